@@ -68,7 +68,11 @@ t.test('marks of IPv6 travel in IPv6', async (t) => {
     'and inside as it was sent',
   );
 
-  await b.exec('nft', `add rule ip6 marks congest iifname wire0 udp dport ${PORT} ip6 ecn set ce`);
+  // Sets CE. With nft 1.0.6, `ip6 ecn set ce` writes a single byte, which marks nothing on Linux 7.3.
+  await b.exec(
+    'nft',
+    `add rule ip6 marks congest iifname wire0 udp dport ${PORT} @nh,0,32 set @nh,0,32 | 0x00300000`,
+  );
   t.match(
     await carried(EF | ECT0),
     { answers: COUNT, inner: COUNT, inner_ce: COUNT },
