@@ -1,5 +1,6 @@
 /**
- * Who may import whom: the table "The rooms" of the design. A room reads the rooms listed for it, itself, and packages.
+ * The import rule (ops/docs/architecture.md). A room imports itself, packages, the rooms listed for it, and the types of
+ * contracts.
  * It takes swc to read the sources: TypeScript 7 has no interface for the cruiser, which then cruises nothing and
  * reports success. ops/test/checks.ts therefore compares what was cruised with what is on disk.
  */
@@ -15,24 +16,59 @@ const ROOMS = {
   'src/engines': ['src/kernel', 'src/native'],
   'src/native': [],
   'src/identity': ['events'],
-  cli: ['events', 'projections', 'src/identity', 'src/health', 'src/settings.ts'],
+  'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
+  'src/host': [
+    'events',
+    'projections',
+    'src/health',
+    'src/identity',
+    'src/kernel',
+    'src/reconcilers',
+    'src/settings.ts',
+  ],
+  'src/settings.ts': ['events'],
+  'src/version.ts': [],
+  'src/agent': ['events', 'projections', 'src'],
+  cli: ['events', 'projections', 'src/identity', 'src/health', 'src/settings.ts', 'src/version.ts'],
 };
 
 /** Composition roots: the agent with its process, and the two short jobs done in its place while it does not run. */
-const AGENT = '^src/(agent|agent-process|cleanup|inspection)\\.ts$';
+const AGENT = '^src/(agent/(agent|process)|host/(cleanup|inspection))\\.ts$';
 const AGENT_COMMAND = '^cli/commands/agent\\.ts$';
 const ADDON = '^src/native/addon\\.ts$';
 
 const within = (place) => (place.endsWith('.ts') ? `^${place.replaceAll('.', '\\.')}$` : `^${place}/`);
 const OURS = '^(events|projections|src|cli|fixtures|ops|test)/';
 
-const rooms = Object.entries(ROOMS).map(([room, allowed]) => ({
-  name: `room-${room.replace('/', '-')}`,
-  comment: `${room} may import ${allowed.length === 0 ? 'nothing of ours' : allowed.join(', ')}`,
-  severity: 'error',
-  from: { path: within(room) },
-  to: { path: OURS, pathNot: [room, ...allowed].map(within).concat(room === 'cli' ? [AGENT] : []) },
-}));
+/** Files whose types every room of src/ and the CLI may import. ops/test/checks.ts knows the rule by its name. */
+const CONTRACTS = [
+  '/contract\\.ts$',
+  '^src/api/schemas/',
+  '^events/(brand|clock)\\.ts$',
+  '^projections/views\\.ts$',
+];
+const INNERMOST = ['events', 'projections'];
+
+const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
+  const from = { path: within(room) };
+  const open = [room, ...allowed].map(within).concat(room === 'cli' ? [AGENT] : []);
+  return [
+    {
+      name: `room-${room.replace('/', '-')}`,
+      comment: `${room} may import ${allowed.length === 0 ? 'nothing of ours' : allowed.join(', ')}`,
+      severity: 'error',
+      from,
+      to: { path: OURS, pathNot: INNERMOST.includes(room) ? open : [...open, ...CONTRACTS] },
+    },
+    {
+      name: 'contracts-give-types-only',
+      comment: "use `import type` for another room's contract",
+      severity: 'error',
+      from,
+      to: { path: CONTRACTS, pathNot: open },
+    },
+  ];
+});
 
 module.exports = {
   forbidden: [
@@ -53,11 +89,11 @@ module.exports = {
       to: { path: AGENT, dynamic: false },
     },
     {
-      name: 'settings-know-no-room',
-      comment: 'src/settings.ts is read before anything is built; it knows events only',
+      name: 'every-file-has-a-room',
+      comment: 'move the file into a room, or add its room to .dependency-cruiser.cjs',
       severity: 'error',
-      from: { path: '^src/settings\\.ts$' },
-      to: { path: OURS, pathNot: '^events/' },
+      from: {},
+      module: { path: '^src/', pathNot: Object.keys(ROOMS).map(within), numberOfDependentsLessThan: 100 },
     },
     {
       name: 'product-needs-no-tooling',

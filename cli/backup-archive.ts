@@ -76,8 +76,8 @@ export interface Source {
 export async function makeBackup(file: string, source: Source): Promise<Manifest> {
   const { dataDir, configDir, now } = source;
   const [{ backUpLog }, { openLogReader }] = await Promise.all([
-    import('../events/log-backup.ts'),
-    import('../events/log.ts'),
+    import('../events/log/backup.ts'),
+    import('../events/log/log.ts'),
   ]);
   const work = mkdtempSync(join(dataDir, '.backup-'));
   return temporarily(work, async () => {

@@ -1,6 +1,6 @@
 import type { AnyEvent } from './envelope.ts';
 import { timeOf } from './hlc.ts';
-import type { LogReader } from './log-contract.ts';
+import type { LogReader } from './log/contract.ts';
 
 /**
  * When an event happened, ms since the epoch. Its clock reading says so, save for what a host notes of itself: the readings of that

@@ -1,5 +1,5 @@
 import type Database from 'better-sqlite3';
-import { logError } from './log-errors.ts';
+import { logError } from './log/errors.ts';
 
 /** Typed raw queries. `all` and `get` give arrays of columns; errors become sentences that name the file. */
 export interface RowQueries {

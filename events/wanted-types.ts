@@ -1,6 +1,6 @@
 import { CATALOGUE, isKnownType } from './catalogue.ts';
 import { ArcticError } from './errors.ts';
-import type { LogReader } from './log-contract.ts';
+import type { LogReader } from './log/contract.ts';
 import { didYouMean } from './suggest.ts';
 
 /**

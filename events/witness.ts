@@ -10,7 +10,7 @@ import {
 } from './checkpoint.ts';
 import type { Clock } from './clock.ts';
 import { publicKeyObject, type Signer } from './ed25519.ts';
-import type { CheckpointLog, StoredCheckpoint } from './log-contract.ts';
+import type { CheckpointLog, StoredCheckpoint } from './log/contract.ts';
 import { decodeFrontier, EMPTY_FRONTIER, encodeFrontier, extend, type Frontier, rootOf } from './merkle.ts';
 import {
   cosign,

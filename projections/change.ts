@@ -1,7 +1,7 @@
-import type { ChangeReader } from '../events/audit-format.ts';
+import type { ChangeReader } from '../events/audit/format.ts';
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import type { Forks } from '../events/log-contract.ts';
+import type { Forks } from '../events/log/contract.ts';
 import { upcast } from '../events/upcast.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 

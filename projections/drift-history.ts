@@ -4,7 +4,7 @@ import { describeEvent, type NameOf } from '../events/describe.ts';
 import type { AnyEvent, ArcticEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
 import { isoTime } from '../events/hlc.ts';
-import type { LogReader } from '../events/log-contract.ts';
+import type { LogReader } from '../events/log/contract.ts';
 import type { DesiredName } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
 import { Fold } from './fold.ts';

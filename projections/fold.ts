@@ -1,7 +1,7 @@
 import type { PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import type { Forks } from '../events/log-contract.ts';
+import type { Forks } from '../events/log/contract.ts';
 import { Cluster } from './cluster.ts';
 import { Credentials } from './credentials.ts';
 import { sha256 } from './digest.ts';

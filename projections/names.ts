@@ -9,3 +9,7 @@ export const namesIn =
     id.startsWith('rte_')
       ? routes.numberOf(id as RouteKey)?.toString()
       : (services.get(id as ServiceId)?.name ?? peers.get(id as PeerId)?.name);
+
+/** What people call a service; its id once it is gone. */
+export const nameOfService = (views: Views, id: string): string =>
+  views.services.get(id as ServiceId)?.name ?? id;

@@ -2,7 +2,7 @@ import { EventEmitter } from 'eventemitter3';
 import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import type { Log } from '../events/log-contract.ts';
+import type { Log } from '../events/log/contract.ts';
 import type { DesiredName, DesiredState, RouteChanges } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
 import { FirewallIndex } from './desired/firewall-index.ts';

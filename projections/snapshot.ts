@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { finished } from 'node:stream/promises';
 import { createDeflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Position } from '../events/brand.ts';
-import type { Log } from '../events/log-contract.ts';
+import type { Log } from '../events/log/contract.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
 

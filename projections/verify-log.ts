@@ -1,5 +1,5 @@
 import type { Position } from '../events/brand.ts';
-import type { LogReader } from '../events/log-contract.ts';
+import type { LogReader } from '../events/log/contract.ts';
 import { Fold, VIEW_NAMES } from './fold.ts';
 import { foldAll, pagesAfter, settled } from './replay.ts';
 import type { Verification } from './runner.ts';

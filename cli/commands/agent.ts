@@ -24,7 +24,7 @@ function requireLinux(): void {
 
 /** Takes everything of the agent out of the kernel, also where its settings are not usable: they may be why it is wanted. */
 async function cleanUp(context: Context): Promise<readonly Step[]> {
-  const { cleanUpKernel } = await import('../../src/cleanup.ts');
+  const { cleanUpKernel } = await import('../../src/host/cleanup.ts');
   return cleanUpKernel(readAgentSettings(context.env));
 }
 
@@ -36,7 +36,7 @@ export const agent: Run = async (context, input) => {
     await context.output.either({ done }, () => done.map((one) => `${one}\n`).join(''));
     return EXIT.success;
   }
-  const { runAgent } = await import('../../src/agent-process.ts');
+  const { runAgent } = await import('../../src/agent/process.ts');
   return runAgent(input.flag('observe-only') ? { ...context.env, OBSERVE_ONLY: '1' } : context.env, {
     verify: input.flag('verify-full') ? 'full' : 'tail',
   });
@@ -44,9 +44,9 @@ export const agent: Run = async (context, input) => {
 
 /** The kernel of this host as the agent would find it; for doctor and setup. */
 export async function inspect(
-  options: Parameters<typeof import('../../src/inspection.ts').inspectHost>[0],
-): Promise<import('../../src/inspection.ts').Inspection> {
-  const { inspectHost } = await import('../../src/inspection.ts');
+  options: Parameters<typeof import('../../src/host/inspection.ts').inspectHost>[0],
+): Promise<import('../../src/host/inspection.ts').Inspection> {
+  const { inspectHost } = await import('../../src/host/inspection.ts');
   return inspectHost(options);
 }
 

@@ -9,9 +9,9 @@ import {
   rmSync,
   writeSync,
 } from 'node:fs';
-import { createCsvRows } from '../../events/audit-csv.ts';
-import { type HeaderLine, splitLink } from '../../events/audit-format.ts';
-import { type AuditReport, createAuditVerifier } from '../../events/audit-verify.ts';
+import { createCsvRows } from '../../events/audit/csv.ts';
+import { type HeaderLine, splitLink } from '../../events/audit/format.ts';
+import { type AuditReport, createAuditVerifier } from '../../events/audit/verify.ts';
 import { EXIT } from '../../events/errors.ts';
 import type { Span } from '../../events/moment.ts';
 import type { Run } from '../command.ts';
@@ -60,8 +60,8 @@ async function* fromFile(
 ): AsyncGenerator<Piece> {
   const [{ openLogReader }, { exportAudit }, { expectTypes }, { createChanges }, { readPeerKey }] =
     await Promise.all([
-      import('../../events/log.ts'),
-      import('../../events/audit-export.ts'),
+      import('../../events/log/log.ts'),
+      import('../../events/audit/export.ts'),
       import('../../events/wanted-types.ts'),
       import('../../projections/change.ts'),
       import('../../src/identity/peer-key.ts'),

@@ -46,9 +46,9 @@ const plain = (path: string, peer: string, found: Verification) => ({
 export const verify: Run = async (context, input) => {
   const path = input.text('db') ?? join(readAgentSettings(context.env).dataDir, 'arctic.db');
   const [{ openLogReader }, { describeFault, verifyLog }, { damaged }] = await Promise.all([
-    import('../../events/log.ts'),
+    import('../../events/log/log.ts'),
     import('../../events/verify.ts'),
-    import('../../events/log-errors.ts'),
+    import('../../events/log/errors.ts'),
   ]);
   if (!input.flag('full')) {
     const log = openLogReader({ path, verify: 'tail' });

@@ -39,7 +39,7 @@ async function agentSource(context: Context): Promise<Source> {
 async function fileSource(path: string): Promise<Source> {
   const [{ openLogReader }, { momentOf, upTo }, { replay: fold }, { compareMoments }, { verifyFolds }] =
     await Promise.all([
-      import('../../events/log.ts'),
+      import('../../events/log/log.ts'),
       import('../../events/moment.ts'),
       import('../../projections/replay.ts'),
       import('../../projections/difference.ts'),

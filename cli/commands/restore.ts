@@ -45,8 +45,8 @@ export const restore: Run = async (context, input) => {
   const logPath = join(dataDir, 'arctic.db');
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const [{ lockLog }, { openLogReader }] = await Promise.all([
-    import('../../events/log-lock.ts'),
-    import('../../events/log.ts'),
+    import('../../events/log/lock.ts'),
+    import('../../events/log/log.ts'),
   ]);
   // On the file system of the data directory, so that putting it in place is a rename.
   const work = mkdtempSync(join(dataDir, '.restore-'));

@@ -84,7 +84,7 @@ export async function databaseFacts({ dataDir }: AgentSettings, full: boolean): 
   const key = keyMode === undefined ? 'missing' : (keyMode & 0o077) === 0 ? 'present' : 'exposed';
   const common = { path, keyPath, key } as const;
   if (!existsSync(path)) return { ...common, exists: false, fault: undefined, newestEvent: undefined };
-  const { openLogReader } = await import('../../events/log.ts');
+  const { openLogReader } = await import('../../events/log/log.ts');
   const { timeOf } = await import('../../events/hlc.ts');
   try {
     const log = openLogReader({ path, verify: full ? 'full' : 'tail' });

@@ -2,7 +2,7 @@ import { MARK } from '../../projections/desired/contract.ts';
 import type { FirewallObstacle } from '../../src/health/facts.ts';
 import { runProgram } from '../setup/systemd.ts';
 
-/** As src/foreign-firewalls.ts judges tables of nf_tables. `lets`: what a rule matches that lets it pass, the first as it is saved. */
+/** As src/host/foreign-firewalls.ts judges tables of nf_tables. `lets`: what a rule matches that lets it pass, the first as it is saved. */
 const PASSAGES = [
   {
     chain: 'INPUT',

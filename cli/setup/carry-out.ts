@@ -259,7 +259,7 @@ export async function standingInLog(dataDir: string): Promise<Standing | undefin
   const path = join(dataDir, 'arctic.db');
   if (!existsSync(path)) return undefined;
   const [{ openLogReader }, { replay }] = await Promise.all([
-    import('../../events/log.ts'),
+    import('../../events/log/log.ts'),
     import('../../projections/replay.ts'),
   ]);
   const log = openLogReader({ path });

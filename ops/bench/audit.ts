@@ -8,12 +8,12 @@ import { closeSync, createReadStream, mkdtempSync, openSync, rmSync, statSync, w
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readLines } from '../../cli/line-reader.ts';
-import { exportAudit } from '../../events/audit-export.ts';
-import { createAuditVerifier } from '../../events/audit-verify.ts';
+import { exportAudit } from '../../events/audit/export.ts';
+import { createAuditVerifier } from '../../events/audit/verify.ts';
 import { systemClock, systemRandom } from '../../events/clock.ts';
 import { createSigner } from '../../events/ed25519.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { openLog, openLogReader } from '../../events/log.ts';
+import { openLog, openLogReader } from '../../events/log/log.ts';
 import { createChanges } from '../../projections/change.ts';
 import { describeMachine } from './machine.ts';
 import { median, spread } from './statistics.ts';

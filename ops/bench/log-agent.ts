@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { systemClock, systemRandom } from '../../events/clock.ts';
-import { openLog } from '../../events/log.ts';
+import { openLog } from '../../events/log/log.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
 import {
   createCluster,

@@ -8,7 +8,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import Database from 'better-sqlite3';
-import { CHECKPOINT_PAGES, WAL_BYTES } from '../../events/log-schema.ts';
+import { CHECKPOINT_PAGES, WAL_BYTES } from '../../events/log/schema.ts';
 
 /** The newest pair of which both halves were published with one version number. */
 const EMMETT_VERSION = '0.38.5';

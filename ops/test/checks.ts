@@ -104,15 +104,25 @@ function sourcesOf(root: string, directories: readonly string[]): string[] {
 }
 
 // The CLI also runs where these do not load (an operator's Mac).
-const NOT_FOR_CLI =
-  /^src\/(native|kernel|engines)\/|^src\/agent\.ts$|node_modules\/better-sqlite3\/|^better-sqlite3$/;
+const NOT_FOR_CLI = /^src\/(native|kernel|engines|agent)\/|node_modules\/better-sqlite3\/|^better-sqlite3$/;
+
+/** True when `from` imports only types of `to`. With swc as its parser the cruiser cannot tell. */
+function importsTypesOnly(root: string, from: string, to: string): boolean {
+  const text = readFileSync(join(root, from), 'utf8');
+  const count = (pattern: RegExp): number =>
+    [...text.matchAll(pattern)].filter(([, path = '']) => join(dirname(from), path) === to).length;
+  const types = count(/^(?:import|export) type [^;']*'([^']+)'/gm);
+  return types > 0 && types === count(/'(\.[^'\n]+)'/g);
+}
 
 /** Chains of static imports by which loading the CLI would load native code. */
-function cliReachesNative(cruise: Cruise): string[] {
+function cliReachesNative(root: string, cruise: Cruise): string[] {
   const staticImports = new Map(
     cruise.modules.map(({ source, dependencies }) => [
       source,
-      dependencies.filter(({ dynamic }) => !dynamic).map(({ resolved }) => resolved),
+      dependencies
+        .filter(({ dynamic, resolved }) => !dynamic && !importsTypesOnly(root, source, resolved))
+        .map(({ resolved }) => resolved),
     ]),
   );
   const found: string[] = [];
@@ -173,15 +183,18 @@ const dependencies: Check = {
     const comments = new Map(
       cruise.summary.ruleSetUsed?.forbidden?.map(({ name, comment }) => [name, comment]),
     );
+    const violations = cruise.summary.violations.filter(
+      ({ rule, from, to }) => rule.name !== 'contracts-give-types-only' || !importsTypesOnly(root, from, to),
+    );
     const problems = [
       ...missed.map((path) => `not read: ${path}`),
       ...silent.map(({ source }) => `no import was read of: ${source}`),
       ...(sources.length === 0 ? ['there are no sources'] : []),
-      ...cruise.summary.violations.map(({ rule, from, to, cycle }) => {
+      ...violations.map(({ rule, from, to, cycle }) => {
         const path = cycle === undefined ? to : cycle.map(({ name }) => name).join(' -> ');
         return `${rule.name}: ${from} -> ${path} (${comments.get(rule.name) ?? rule.severity})`;
       }),
-      ...cliReachesNative(cruise),
+      ...cliReachesNative(root, cruise),
       ...strayLoaders(root),
     ];
     const passed = problems.length === 0;

@@ -56,7 +56,7 @@ export interface DesiredFirewall {
     readonly on_failure: 'direct' | 'reject';
     /**
      * Its new connections go directly now: its peer is out of reach. Never derived from the views; laid over them by what this
-     * host alone can see (src/failover.ts).
+     * host alone can see (src/desired-state/bypass.ts).
      */
     readonly rests?: true;
   }[];

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { Type } from 'typebox';
-import { exportAudit } from '../../events/audit-export.ts';
-import type { AuditFilter } from '../../events/audit-format.ts';
+import { exportAudit } from '../../events/audit/export.ts';
+import type { AuditFilter } from '../../events/audit/format.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { momentText, type Span } from '../../events/moment.ts';
 import { expectTypes } from '../../events/wanted-types.ts';

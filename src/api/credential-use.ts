@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { ClientId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { happenedAt } from '../../events/event-time.ts';
-import type { Log } from '../../events/log-contract.ts';
+import type { Log } from '../../events/log/contract.ts';
 import type { Executor } from '../commands/execute.ts';
 
 /** An event an hour and client is enough to see a forgotten credential, and an idle cluster writes none. */

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import type { Log, ReadFilter } from '../../events/log-contract.ts';
+import type { Log, ReadFilter } from '../../events/log/contract.ts';
 
 /**
  * Positions looked at in one turn of the event loop. For an actor or a time every event has to be read, which takes some 20 ms for

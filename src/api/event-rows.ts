@@ -3,7 +3,7 @@ import { describeEvent, type NameOf } from '../../events/describe.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { happenedAt } from '../../events/event-time.ts';
 import { isoTime } from '../../events/hlc.ts';
-import type { Log } from '../../events/log-contract.ts';
+import type { Log } from '../../events/log/contract.ts';
 import { type EventSummary, summaryOf } from '../../projections/drift-history.ts';
 import { type FieldOutcome, isConflict, overridden } from '../../projections/explain.ts';
 import { namesIn } from '../../projections/names.ts';

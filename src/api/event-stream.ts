@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import type { Position } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
-import type { Log, ReadFilter } from '../../events/log-contract.ts';
+import type { Log, ReadFilter } from '../../events/log/contract.ts';
 import { SPAN } from './event-pages.ts';
 import type { EventRows, ListedEvent } from './event-rows.ts';
 

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import type { EventId, PeerId, Position } from '../../events/brand.ts';
 import { EventIdField, PeerIdField } from '../../events/catalogue/fields.ts';
 import { ArcticError } from '../../events/errors.ts';
-import type { Log, ReadFilter } from '../../events/log-contract.ts';
+import type { Log, ReadFilter } from '../../events/log/contract.ts';
 import { upTo } from '../../events/moment.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import { type ApiContext, type App, type Caller, documented } from './context.ts';

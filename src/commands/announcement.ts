@@ -4,7 +4,7 @@ import { schemeOf } from '../../events/endpoint.ts';
 import type { Actor, ArcticEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { type Ids, newCorrelationId } from '../../events/ids.ts';
-import type { Log } from '../../events/log-contract.ts';
+import type { Log } from '../../events/log/contract.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { Executor } from './execute.ts';
 import { type Announced, isMember, newsOf, type OwnProfile } from './peers.ts';

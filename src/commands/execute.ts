@@ -3,7 +3,7 @@ import type { Clock, Random } from '../../events/clock.ts';
 import type { Actor, AnyEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { Ids } from '../../events/ids.ts';
-import type { Log } from '../../events/log-contract.ts';
+import type { Log } from '../../events/log/contract.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 

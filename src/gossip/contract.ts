@@ -1,5 +1,4 @@
 import type { PeerId } from '../../events/brand.ts';
-import type { DataPort } from './machine/data-plane.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
@@ -70,4 +69,26 @@ export interface PeerResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
+}
+
+/** A port that agents reach each other by, beside the API's. */
+export interface DataPort {
+  readonly protocol: 'tcp' | 'udp';
+  readonly port: number;
+}
+
+/** One try of the ways between this host and a peer. It ends with `end`. */
+export interface DataPlaneTry {
+  /** Ports at which nobody proved to be the peer; undefined while they are being tried. */
+  closed(): readonly DataPort[] | undefined;
+  /** What the peer sent to the tunnel port of this host has come in. */
+  heard(): boolean;
+  end(): void;
+}
+
+/** The sockets of it are not this machine's affair. */
+export interface DataPlane {
+  /** The port that answers nobody: whoever listens says what came in. */
+  readonly tunnel: DataPort;
+  try(peer: PeerId, host: string, token: string): DataPlaneTry;
 }

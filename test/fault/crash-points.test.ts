@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { systemClock } from '../../events/clock.ts';
-import { openLogReader } from '../../events/log.ts';
+import { openLogReader } from '../../events/log/log.ts';
 import { describeFault, verifyLog } from '../../events/verify.ts';
 import {
   agentStarted,

@@ -1,7 +1,7 @@
 /** A disk that is full or read-only under a log and under a running agent: refused, said, survived, and over by itself. */
 import { join } from 'node:path';
 import t from 'tap';
-import { openLogReader } from '../../events/log.ts';
+import { openLogReader } from '../../events/log/log.ts';
 import { verifyLog } from '../../events/verify.ts';
 import { createLab } from '../../ops/lab/lab.ts';
 import { bootstrap, createIssuer, eventually } from '../e2e/cluster.ts';

@@ -3,7 +3,7 @@ import { type ChainHead, linkFault } from '../../events/chain.ts';
 import type { Signer } from '../../events/ed25519.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { HybridClock } from '../../events/hlc.ts';
-import type { Examination } from '../../events/log-receive.ts';
+import type { Examination } from '../../events/log/receive.ts';
 import type { Channel } from '../../src/gossip/machine/channel-contract.ts';
 import type { Agreement, MachineDeps } from '../../src/gossip/machine/core.ts';
 import { GOSSIP_PATH, type Reply, type Request } from '../../src/gossip/messages.ts';

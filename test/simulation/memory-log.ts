@@ -6,7 +6,7 @@ import { publicKeyObject, type Signer } from '../../events/ed25519.ts';
 import type { AnyEvent, Stream } from '../../events/envelope.ts';
 import { createHostClocks, ZERO_HLC } from '../../events/hlc.ts';
 import { createIds, newEventId } from '../../events/ids.ts';
-import { type Examination, examineBatch } from '../../events/log-receive.ts';
+import { type Examination, examineBatch } from '../../events/log/receive.ts';
 import type { GossipLog } from '../../src/gossip/machine/core.ts';
 import { examineLightly } from './light.ts';
 

@@ -8,6 +8,7 @@ import { Fold } from '../../projections/fold.ts';
 import { settled } from '../../projections/replay.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import { createAdmission } from '../../src/gossip/admission.ts';
+import type { DataPlane } from '../../src/gossip/contract.ts';
 import type {
   HistoryMark,
   Mark,
@@ -15,7 +16,6 @@ import type {
   PostOutcome,
   Transport,
 } from '../../src/gossip/machine/core.ts';
-import type { DataPlane } from '../../src/gossip/machine/data-plane.ts';
 import { createMachine, type Machine } from '../../src/gossip/machine/machine.ts';
 import { PUSH_ALL_LIMIT } from '../../src/gossip/parameters.ts';
 import { createSessions } from '../../src/gossip/sessions.ts';

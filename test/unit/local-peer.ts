@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Clock, Random } from '../../events/clock.ts';
 import { createSigner } from '../../events/ed25519.ts';
 import { createIds } from '../../events/ids.ts';
-import { openLog } from '../../events/log.ts';
+import { openLog } from '../../events/log/log.ts';
 import { peerIdOf } from '../../events/peer-id.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { createExecutor } from '../../src/commands/execute.ts';

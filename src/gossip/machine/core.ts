@@ -2,15 +2,15 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { Clock, Random } from '../../../events/clock.ts';
 import type { Actor, AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import type { Log } from '../../../events/log-contract.ts';
+import type { Log } from '../../../events/log/contract.ts';
 import type { Witness } from '../../../events/witness.ts';
 import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
 import type { Identity, Verify } from '../../identity/contract.ts';
 import type { Ephemeral, PairKeys } from '../../identity/key-schedule.ts';
+import type { DataPlane } from '../contract.ts';
 import type { TransportFault } from '../failures.ts';
 import type { Sessions } from '../sessions.ts';
 import type { Channel } from './channel-contract.ts';
-import type { DataPlane } from './data-plane.ts';
 
 /**
  * What the machine is given. It opens no socket, reads no clock and draws no random number but through these, so the same code

@@ -1,10 +1,10 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
+import type { DataPort } from '../contract.ts';
 import { admissionFailure, FAILURES, type HandshakeFailure, toError, transportFailure } from '../failures.ts';
 import { HANDSHAKE_PAUSES, HANDSHAKE_TRIES, LAST_TRY, LAST_WAIT } from '../parameters.ts';
 import { type AdmissionCandidate, type JoinContext, type MachineDeps, once } from './core.ts';
-import type { DataPort } from './data-plane.ts';
 import type { Exchange } from './exchange.ts';
 import { type Agreement, initiate, licenseOf, localParty } from './handshake.ts';
 import { addressEndpoints, type Link } from './links.ts';

@@ -2,7 +2,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ArcticError } from '../../../events/errors.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
-import type { PeerObservation, PeerRequest, PeerResponse } from '../contract.ts';
+import type { DataPort, PeerObservation, PeerRequest, PeerResponse } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
   beyondPatience,
@@ -15,7 +15,6 @@ import {
 import { createSessions, type Sessions } from '../sessions.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { cannotChange, type JoinContext, type MachineDeps, once, SYSTEM } from './core.ts';
-import type { DataPort } from './data-plane.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
 import { createHistory, lagOf } from './history.ts';

@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { PeerId } from '../../../events/brand.ts';
-import type { ClosedPort } from '../contract.ts';
+import type { ClosedPort, DataPlaneTry, DataPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
 import { REACH_ANSWERING, REACH_LIMIT, REACH_POLL, retryUnreachable } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
-import type { DataPlaneTry, DataPort } from './data-plane.ts';
 import type { Link } from './links.ts';
 
 /** Whether both ways are open for the traffic itself, which the ways between the APIs do not tell. */

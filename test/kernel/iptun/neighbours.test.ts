@@ -1,7 +1,7 @@
 /** The tunnel on hosts on which others route, mark and translate too. */
 import t from 'tap';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { obstacles } from '../../../src/foreign-firewalls.ts';
+import { obstacles } from '../../../src/host/foreign-firewalls.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
 import { CLIENT, desiredOf, EXIT, makeReconcilerLab, SERVER } from './reconciler-lab.ts';

@@ -1,7 +1,7 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
-import { foreignMarks, obstacles } from '../../../src/foreign-firewalls.ts';
+import { foreignMarks, obstacles } from '../../../src/host/foreign-firewalls.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab, serviceId } from './lab.ts';

@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { createFailover } from '../../../src/failover.ts';
+import { createFailover } from '../../../src/desired-state/bypass.ts';
 import { hlcAt, id } from '../projections/history.ts';
 
 const web = id('svc', 1) as ServiceId;

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { logError } from '../../../events/log-errors.ts';
-import { mayPass } from '../../../src/host.ts';
+import { logError } from '../../../events/log/errors.ts';
+import { mayPass } from '../../../src/host/requirements.ts';
 import { fileRefusal } from '../../../src/identity/private-file.ts';
 
 const refused = (code: string): Error => Object.assign(new Error('as the system says it'), { code });

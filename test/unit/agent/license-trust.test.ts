@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import t from 'tap';
 import { createProjections } from '../../../projections/runner.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
-import { createLicenseTrust, requireSoundLicense } from '../../../src/license-trust.ts';
+import { createLicenseTrust, requireSoundLicense } from '../../../src/identity/license-trust.ts';
 import { openLocalPeer, random } from '../local-peer.ts';
 
 t.test('a license that its issuer made for another customer never takes effect', async (t) => {

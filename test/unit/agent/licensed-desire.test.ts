@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { LicenseId } from '../../../events/brand.ts';
 import { createIds } from '../../../events/ids.ts';
-import { openLog } from '../../../events/log.ts';
+import { openLog } from '../../../events/log/log.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { createExecutor } from '../../../src/commands/execute.ts';
 import { createLicenseWatch } from '../../../src/commands/license-watch.ts';
-import { createLicensedDesire } from '../../../src/licensed-desire.ts';
+import { createLicensedDesire } from '../../../src/desired-state/license-gate.ts';
 import { seededRandom, VirtualTime } from '../../simulation/virtual-clock.ts';
 import { SYSTEM_CONTEXT, testLicense, World } from '../../simulation/world.ts';
 

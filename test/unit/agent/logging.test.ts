@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { createLogger, toLogfmt } from '../../../src/logging.ts';
+import { createLogger, toLogfmt } from '../../../src/agent/logging.ts';
 
 const capture = (format: 'logfmt' | 'json', level: 'info' | 'debug' = 'info') => {
   const lines: string[] = [];

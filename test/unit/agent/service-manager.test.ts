@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
+import { notifyReady } from '../../../src/agent/systemd-notify.ts';
 import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { writeHost16 } from '../../../src/native/byte-order.ts';
-import { notifyReady } from '../../../src/service-manager.ts';
 
 t.test('systemd is told at the socket it names, by path or in the abstract', async (t) => {
   const addon = loadAddon();

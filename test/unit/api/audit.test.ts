@@ -1,6 +1,6 @@
 import t from 'tap';
 import { request } from 'undici';
-import { createAuditVerifier } from '../../../events/audit-verify.ts';
+import { createAuditVerifier } from '../../../events/audit/verify.ts';
 import { createChanges } from '../../../projections/change.ts';
 import { createHarness } from './harness.ts';
 

@@ -2,7 +2,7 @@
 import t from 'tap';
 import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import type { PageOptions, ReadFilter } from '../../../events/log-contract.ts';
+import type { PageOptions, ReadFilter } from '../../../events/log/contract.ts';
 import { readInTurns, SPAN } from '../../../src/api/event-pages.ts';
 
 t.test('events that fit are found across spans, in either order', async (t) => {

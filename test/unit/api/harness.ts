@@ -8,7 +8,7 @@ import { Compile } from 'typebox/compile';
 import { Agent, request } from 'undici';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Actor } from '../../../events/envelope.ts';
-import type { Log } from '../../../events/log-contract.ts';
+import type { Log } from '../../../events/log/contract.ts';
 import type { MediaAnswer } from '../../../src/api/context.ts';
 import type {
   ApiDeps,

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { systemClock, systemRandom } from '../../../events/clock.ts';
-import { openLog } from '../../../events/log.ts';
+import { openLog } from '../../../events/log/log.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { loadOrCreatePeerKey } from '../../../src/identity/peer-key.ts';
 import { agentStarted, operator } from '../events/given-log.ts';

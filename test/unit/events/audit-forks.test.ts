@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { Forks, Log } from '../../../events/log-contract.ts';
+import type { Forks, Log } from '../../../events/log/contract.ts';
 import { replay } from '../../../projections/replay.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { exported, relinked, verified } from './audit-lab.ts';

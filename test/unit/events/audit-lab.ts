@@ -1,9 +1,9 @@
 /** A log worth exporting, its export, what verification says of it, and what a forger can do without a key. */
-import { exportAudit } from '../../../events/audit-export.ts';
-import { type AuditFilter, closeLine, FIRST_LINK, linkOf, splitLink } from '../../../events/audit-format.ts';
-import { type AuditReport, createAuditVerifier } from '../../../events/audit-verify.ts';
+import { exportAudit } from '../../../events/audit/export.ts';
+import { type AuditFilter, closeLine, FIRST_LINK, linkOf, splitLink } from '../../../events/audit/format.ts';
+import { type AuditReport, createAuditVerifier } from '../../../events/audit/verify.ts';
 import { createSigner } from '../../../events/ed25519.ts';
-import type { Log } from '../../../events/log-contract.ts';
+import type { Log } from '../../../events/log/contract.ts';
 import { createChanges } from '../../../projections/change.ts';
 import {
   agentStarted,

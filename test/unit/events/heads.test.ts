@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import { openLogReader } from '../../../events/log.ts';
+import { openLogReader } from '../../../events/log/log.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t, { type Test } from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { openLogReader } from '../../../events/log.ts';
-import type { LogReader, ReadFilter } from '../../../events/log-contract.ts';
-import { createReads } from '../../../events/log-read.ts';
+import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
+import { openLogReader } from '../../../events/log/log.ts';
+import { createReads } from '../../../events/log/read.ts';
 import { createRowQueries } from '../../../events/row-queries.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import {

@@ -5,9 +5,9 @@ import Database from 'better-sqlite3';
 import t from 'tap';
 import type { EventId, PeerId, Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { openLogReader } from '../../../events/log.ts';
-import { logError } from '../../../events/log-errors.ts';
-import { openDatabase } from '../../../events/log-schema.ts';
+import { logError } from '../../../events/log/errors.ts';
+import { openLogReader } from '../../../events/log/log.ts';
+import { openDatabase } from '../../../events/log/schema.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { type EventRow, isIntact, rowOf } from '../../../events/log-rows.ts';
+import { type EventRow, isIntact, rowOf } from '../../../events/log/rows.ts';
 
 t.test('the checksum is the CRC-32 of position, time, hash, signature and body', async (t) => {
   const text = fc.string({ unit: 'binary', maxLength: 200 });

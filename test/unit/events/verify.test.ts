@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import { linkFault } from '../../../events/chain.ts';
-import { openLogReader } from '../../../events/log.ts';
-import { LogError } from '../../../events/log-errors.ts';
+import { LogError } from '../../../events/log/errors.ts';
+import { openLogReader } from '../../../events/log/log.ts';
 import { startChecksPages, verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,
@@ -120,7 +120,7 @@ t.test(
   async (t) => {
     const directory = temporaryDirectory(t);
     const path = madeLog(directory);
-    const { rowOf, COLUMNS, eventAsWritten } = await import('../../../events/log-rows.ts');
+    const { rowOf, COLUMNS, eventAsWritten } = await import('../../../events/log/rows.ts');
     const { hashPreimage } = await import('../../../events/chain.ts');
     for (const [position, faultAt, reason, mendsHash] of [
       [3, 5, /prev_hash/, true],

@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
-import type { LogReader } from '../../../events/log-contract.ts';
+import type { LogReader } from '../../../events/log/contract.ts';
 import { createChanges } from '../../../projections/change.ts';
 import { deriveOne, desiredDigest } from '../../../projections/desired/derive.ts';
 import { compareMoments } from '../../../projections/difference.ts';

@@ -1,6 +1,6 @@
 import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import type { Log } from '../../../events/log-contract.ts';
+import type { Log } from '../../../events/log/contract.ts';
 
 type Row = { position: Position; digest: string; foldVersion: number; state: Uint8Array };
 

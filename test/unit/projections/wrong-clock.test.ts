@@ -4,7 +4,7 @@ import t from 'tap';
 import type { Position } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { endOfMs } from '../../../events/hlc.ts';
-import type { Log } from '../../../events/log-contract.ts';
+import type { Log } from '../../../events/log/contract.ts';
 import { driftAt, driftSince, undoings } from '../../../projections/drift-history.ts';
 import { exported, verified } from '../events/audit-lab.ts';
 import {

@@ -9,7 +9,7 @@ const CONFIGURATION = ['tsconfig.json', 'biome.json', '.dependency-cruiser.cjs']
 /** A tree that every check passes: one module a room, each importing what its room may. */
 const SOUND: Readonly<Record<string, string>> = {
   'events/errors.ts': "export const code = 'NOT_FOUND';\n",
-  'events/log.ts':
+  'events/log/log.ts':
     "import Database from 'better-sqlite3';\n\nexport const open = (): unknown => new Database(':memory:');\n",
   'projections/views.ts': "export { code } from '../events/errors.ts';\n",
   'src/settings.ts': "export { code } from '../events/errors.ts';\n",
@@ -20,13 +20,16 @@ const SOUND: Readonly<Record<string, string>> = {
   'src/native/addon.ts':
     "import { createRequire } from 'node:module';\n\nexport const load = createRequire(import.meta.url);\n",
   'src/kernel/netlink.ts': "export { load } from '../native/addon.ts';\n",
+  'src/engines/contract.ts': 'export const code = 1;\nexport type Engine = number;\n',
+  'src/api/ports.ts': "export type { Engine } from '../engines/contract.ts';\n",
   'src/engines/relay.ts': "export { load } from '../kernel/netlink.ts';\n",
   'src/reconcilers/firewall.ts': "export { load } from '../engines/relay.ts';\n",
-  'src/agent.ts':
-    "export { open } from '../events/log.ts';\nexport { code } from './api/services.ts';\nexport { load } from './reconcilers/firewall.ts';\n",
+  'src/agent/agent.ts':
+    "export { open } from '../../events/log/log.ts';\nexport { code } from '../api/services.ts';\nexport { load } from '../reconcilers/firewall.ts';\n",
   'cli/main.ts':
-    "import { code } from '../events/errors.ts';\n\nexport const replay = async (): Promise<unknown> => (await import('../events/log.ts')).open();\nexport { code };\n",
-  'cli/commands/agent.ts': "export const run = async (): Promise<unknown> => import('../../src/agent.ts');\n",
+    "import { code } from '../events/errors.ts';\n\nexport const replay = async (): Promise<unknown> => (await import('../events/log/log.ts')).open();\nexport { code };\n",
+  'cli/commands/agent.ts':
+    "export const run = async (): Promise<unknown> => import('../../src/agent/agent.ts');\n",
 };
 
 function plant(t: { teardown(action: () => void): void }, files: Readonly<Record<string, string>>): string {
@@ -142,7 +145,7 @@ const FAULTS: readonly Planted[] = [
   {
     what: 'a room importing the agent',
     check: checkDependencies,
-    files: { 'src/engines/late.ts': from('../agent.ts') },
+    files: { 'src/engines/late.ts': from('../agent/agent.ts') },
     report: /room-src-engines:/,
   },
   {
@@ -155,7 +158,19 @@ const FAULTS: readonly Planted[] = [
     what: 'the settings knowing the kernel',
     check: checkDependencies,
     files: { 'src/settings.ts': from('./kernel/netlink.ts', 'load') },
-    report: /settings-know-no-room:/,
+    report: /room-src-settings\.ts:/,
+  },
+  {
+    what: "a value from another room's contract",
+    check: checkDependencies,
+    files: { 'src/api/value.ts': from('../engines/contract.ts') },
+    report: /contracts-give-types-only: src\/api\/value\.ts/,
+  },
+  {
+    what: 'a file outside every room',
+    check: checkDependencies,
+    files: { 'src/loose.ts': 'export const loose = 1;\n' },
+    report: /every-file-has-a-room: src\/loose\.ts/,
   },
   {
     what: 'a cycle',
@@ -187,21 +202,25 @@ const FAULTS: readonly Planted[] = [
   {
     what: 'the command line loading SQLite by a way round',
     check: checkDependencies,
-    files: { 'events/way.ts': from('./log.ts', 'open'), 'cli/round.ts': from('../events/way.ts', 'open') },
+    files: {
+      'events/way.ts': from('./log/log.ts', 'open'),
+      'cli/round.ts': from('../events/way.ts', 'open'),
+    },
     report:
-      /cli-loads-no-native-code: cli\/round\.ts -> events\/way\.ts -> events\/log\.ts -> .*better-sqlite3/,
+      /cli-loads-no-native-code: cli\/round\.ts -> events\/way\.ts -> events\/log\/log\.ts -> .*better-sqlite3/,
   },
   {
     what: 'the agent command loading the agent with every command',
     check: checkDependencies,
-    files: { 'cli/commands/agent.ts': from('../../src/agent.ts') },
+    files: { 'cli/commands/agent.ts': from('../../src/agent/agent.ts') },
     report: /agent-command-imports-dynamically:/,
   },
   {
     what: 'another command starting the agent',
     check: checkDependencies,
     files: {
-      'cli/commands/peers.ts': "export const late = (): Promise<unknown> => import('../../src/agent.ts');\n",
+      'cli/commands/peers.ts':
+        "export const late = (): Promise<unknown> => import('../../src/agent/agent.ts');\n",
     },
     report: /cli-starts-the-agent-lazily:/,
   },

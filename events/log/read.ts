@@ -1,0 +1,216 @@
+import type { EventId, PeerId, Position } from '../brand.ts';
+import { CATALOGUE } from '../catalogue.ts';
+import type { AnyEvent, Stream } from '../envelope.ts';
+import { timeOf } from '../hlc.ts';
+import type { RowQueries } from '../row-queries.ts';
+import type {
+  Forks,
+  LogReader,
+  PageOptions,
+  PinnedChain,
+  ReadFilter,
+  Snapshot,
+  VersionVector,
+} from './contract.ts';
+import { damaged } from './errors.ts';
+import { readHeads } from './heads.ts';
+import { countOf, type KeyTerm, type Lookup, lookUp } from './keys.ts';
+import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from './rows.ts';
+import { createTimes } from './times.ts';
+
+/**
+ * Rows a page. Measured with bodies of 560 bytes: 4.2 us an event at 128 and 256, 4.9 at 512, 8 at 5,000, for a page must die
+ * in V8's young generation instead of being copied out of it.
+ */
+export const PAGE_SIZE = 256;
+
+const SELECT = `SELECT ${COLUMNS} FROM events`;
+
+type Reads = Omit<LogReader, 'origin' | 'head' | 'close'>;
+
+export function createReads(queries: RowQueries, path: string): Reads {
+  const decode = (row: EventRow, asWritten: boolean): AnyEvent => {
+    if (!isIntact(row)) throw damaged(path, 'the stored row does not match its checksum', row[0]);
+    return asWritten ? eventAsWritten(row) : eventOf(row);
+  };
+
+  /** Positions have no holes, so a hole in an unfiltered page is a row the file has lost. */
+  const expectConsecutive = (rows: readonly EventRow[], first: number, step: number): void => {
+    let due = first;
+    for (const row of rows) {
+      if (row[0] !== due) throw damaged(path, 'the event is missing', due);
+      due += step;
+    }
+  };
+
+  function* rowPages(filter: ReadFilter, reverse: boolean): IterableIterator<readonly EventRow[]> {
+    const size = filter.limit ?? PAGE_SIZE;
+    const { choices, also, alsoValues } = conditions(filter);
+    const unkeyed = choices.length === 1 && choices[0]?.length === 0;
+    const dense = unkeyed && also === '';
+    const order = reverse ? 'position DESC' : 'position ASC';
+    const sql = `${SELECT} WHERE position > ? AND position <= ?${also === '' ? '' : ` AND ${also}`} ORDER BY ${order} LIMIT ?`;
+    let low: number = filter.after ?? 0;
+    let high: number = filter.until ?? Number.MAX_SAFE_INTEGER;
+    let begun = false;
+    while (true) {
+      const rows = unkeyed
+        ? queries.all<EventRow>(sql, low, high, ...alsoValues, size)
+        : lookUpAny(queries, choices, { also, alsoValues, low, high, reverse, limit: size });
+      const first = rows[0];
+      const last = rows.at(-1);
+      if (first === undefined || last === undefined) return;
+      if (dense) expectConsecutive(rows, reverse ? (begun ? high : first[0]) : low + 1, reverse ? -1 : 1);
+      begun = true;
+      yield rows;
+      if (rows.length < size) return;
+      if (reverse) high = last[0] - 1;
+      else low = last[0];
+    }
+  }
+
+  function* pages(filter: ReadFilter, options: PageOptions = {}): IterableIterator<readonly AnyEvent[]> {
+    for (const rows of rowPages(filter, options.reverse === true))
+      yield rows.map((row) => decode(row, options.asWritten === true));
+  }
+
+  function* rows(filter: ReadFilter): IterableIterator<readonly EventRow[]> {
+    for (const page of rowPages(filter, false)) {
+      for (const row of page)
+        if (!isIntact(row)) throw damaged(path, 'the stored row does not match its checksum', row[0]);
+      yield page;
+    }
+  }
+
+  const forks = (until = Number.MAX_SAFE_INTEGER): Forks => {
+    const ends = new Map<PeerId, number>();
+    const terms: readonly KeyTerm[] = [['type', '= ?', 'peer.forked']];
+    for (const row of lookUp(queries, { terms, high: until, limit: Number.MAX_SAFE_INTEGER })) {
+      const event = decode(row, false);
+      // As in the fold: what a newer peer means by it is not guessed.
+      if (event.type !== 'peer.forked' || event.version > CATALOGUE[event.type].version) continue;
+      const peer = event.data.peer_id as PeerId;
+      ends.set(peer, Math.min(event.data.seq, ends.get(peer) ?? event.data.seq));
+    }
+    return ends;
+  };
+
+  const latestSnapshot = (name: string): Snapshot | undefined => {
+    const row = queries.get<[Position, string, number, Buffer]>(
+      'SELECT position, digest, fold_version, state FROM snapshots WHERE name = ? ORDER BY position DESC LIMIT 1',
+      name,
+    );
+    return row && { position: row[0], digest: row[1], foldVersion: row[2], state: row[3] };
+  };
+
+  return {
+    pages,
+    rows,
+    chains: () => readHeads(queries),
+    read(filter) {
+      if (filter.limit === undefined) return [...pages(filter)].flat();
+      const [page = []] = pages(filter);
+      return page;
+    },
+    get(id: EventId) {
+      const [row] = lookUp(queries, { terms: [['id', '= ?', id]], limit: 1 });
+      return row && decode(row, false);
+    },
+    range(origin, fromSeq, maxEvents) {
+      const events: AnyEvent[] = [];
+      let from = fromSeq;
+      while (true) {
+        const terms = chainTerms(origin, 'config', '>= ?', from);
+        const rows = lookUp(queries, { terms, order: 'seq', limit: Math.max(1, maxEvents) });
+        for (const row of rows) events.push(decode(row, true));
+        const end = events.findLastIndex((event) => event.signature !== null);
+        if (end >= 0 || rows.length === 0) return events.slice(0, end + 1);
+        // The transaction is larger than asked for: it goes whole or not at all.
+        from += rows.length;
+      }
+    },
+    versionVector: () => vectorOf(readHeads(queries)),
+    forks,
+    entityVersion(entity) {
+      // Without what a forked origin signed from the fork on: it counts nowhere, and so not in the views' versions.
+      const terms: readonly KeyTerm[] = [
+        ['entity', '= ?', entity],
+        ['stream', '= ?', 'config'],
+      ];
+      let version = countOf(queries, terms);
+      for (const [origin, seq] of forks())
+        version -= countOf(queries, [...terms, ['origin', '= ?', origin], ['seq', '>= ?', seq]]);
+      return version;
+    },
+    ...createTimes(queries),
+    latestSnapshot,
+  };
+}
+
+export const vectorOf = (chains: Iterable<PinnedChain>): VersionVector => {
+  const vector: Record<PeerId, number> = {};
+  for (const { origin, stream, seq } of chains) if (stream === 'config') vector[origin] = seq;
+  return vector;
+};
+
+/** Conditions for events of one chain, by sequence number. */
+export const chainTerms = (origin: PeerId, stream: Stream, test: string, seq: number): readonly KeyTerm[] => [
+  ['origin', '= ?', origin],
+  ['stream', '= ?', stream],
+  ['seq', test, seq],
+];
+
+/**
+ * What fits any of several lists of terms, of which no event fits two: an index has the entries of one value by position, not those
+ * of several.
+ */
+function lookUpAny(
+  queries: RowQueries,
+  choices: readonly (readonly KeyTerm[])[],
+  lookup: Omit<Lookup, 'terms'>,
+): EventRow[] {
+  const [only] = choices;
+  if (choices.length === 1 && only !== undefined) return lookUp(queries, { ...lookup, terms: only });
+  // Of one moment, also while another process appends.
+  const end = queries.get<[number | null]>('SELECT max(position) FROM events')?.[0] ?? 0;
+  const high = Math.min(lookup.high ?? end, end);
+  return choices
+    .flatMap((terms) => lookUp(queries, { ...lookup, high, terms }))
+    .sort(([a], [b]) => (lookup.reverse === true ? b - a : a - b))
+    .slice(0, lookup.limit);
+}
+
+const STREAMS: readonly Stream[] = ['config', 'local'];
+
+/** Conditions beyond the range of positions: those there are keys for, as the choices there are, and the others. */
+function conditions(filter: ReadFilter) {
+  const { entity, origin, stream } = filter;
+  const shared: KeyTerm[] = [];
+  if (origin !== undefined) shared.push(['origin', '= ?', origin]);
+  if (entity !== undefined) shared.push(['entity', '= ?', entity]);
+  // The index by entity has its streams apart.
+  const streams = stream !== undefined ? [stream] : entity !== undefined ? STREAMS : [undefined];
+  const types = filter.types === undefined ? [undefined] : [...new Set(filter.types)];
+  const choices = types.flatMap((type) =>
+    streams.map((one): readonly KeyTerm[] => [
+      ...shared,
+      ...(type === undefined ? [] : [['type', '= ?', type] as const]),
+      ...(one === undefined ? [] : [['stream', '= ?', one] as const]),
+    ]),
+  );
+  const also: string[] = [];
+  const alsoValues: (string | number)[] = [];
+  if (filter.untilHlc !== undefined) {
+    // A local clock reading may be ahead of the time, never behind it, so only past the limit it takes a second look.
+    also.push("(body ->> 'hlc' <= ? OR recorded_at_ms <= ? AND body ->> 'stream' = 'local')");
+    alsoValues.push(filter.untilHlc, timeOf(filter.untilHlc));
+  }
+  // A client or peer by its id; `system` and `recovery`, which have none, by their kind.
+  if (filter.actor !== undefined) {
+    also.push(
+      "(body ->> '$.actor.id' = ? OR (body ->> '$.actor.id' IS NULL AND body ->> '$.actor.kind' = ?))",
+    );
+    alsoValues.push(filter.actor, filter.actor);
+  }
+  return { choices, also: also.join(' AND '), alsoValues };
+}

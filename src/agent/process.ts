@@ -1,0 +1,55 @@
+/** The agent as a process: what `arctic agent` runs, until systemd or the operator ends it. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import closeWithGrace from 'close-with-grace';
+import type { Logger } from 'pino';
+import { ArcticError, EXIT } from '../../events/errors.ts';
+import { mayPass } from '../host/requirements.ts';
+import { loadAddon } from '../native/addon.ts';
+import { readSettings } from '../settings.ts';
+import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
+import { boundHeapGrowth } from './heap.ts';
+import { createLogger } from './logging.ts';
+import { notifyReady } from './systemd-notify.ts';
+
+/** Between two starts where the first was refused for what may pass. The unit gives up after five ends in ten seconds. */
+const PAUSE_MS = 10_000;
+
+/**
+ * Runs the agent until SIGTERM or SIGINT. Returns the exit code. A refusal at start is one line on
+ * stderr and exit code 3, so that systemd does not try again what cannot succeed; for what may pass it is 1, after a pause.
+ */
+export async function runAgent(
+  env: Readonly<Record<string, string | undefined>>,
+  options: StartOptions = {},
+): Promise<number> {
+  // What `ss -tlnp` and `ps` show.
+  process.title = 'arctic';
+  boundHeapGrowth();
+  let agent: RunningAgent;
+  let logger: Logger;
+  try {
+    const settings = readSettings(env);
+    logger = createLogger({ level: settings.logLevel, format: settings.logFormat, stream: process.stderr });
+    agent = await startAgent(settings, logger, options);
+  } catch (error) {
+    if (error instanceof ArcticError) {
+      process.stderr.write(`Error: ${error.message}\n`);
+      if (!mayPass(error)) return EXIT.configuration;
+      await sleep(PAUSE_MS);
+      return EXIT.general;
+    }
+    const text = error instanceof Error ? error.message : String(error);
+    process.stderr.write(`Error: the agent could not start: ${text}\n`);
+    return EXIT.general;
+  }
+  if (env['NOTIFY_SOCKET']) notifyReady(loadAddon(), env['NOTIFY_SOCKET']);
+  return new Promise((resolve) => {
+    const handler = closeWithGrace({ delay: 20_000, logger: false }, async ({ signal, err }) => {
+      if (err !== undefined) logger.fatal({ err }, 'unhandled error');
+      await agent.stop(signal ?? err?.message ?? 'asked to stop');
+      process.exitCode = err === undefined ? EXIT.success : EXIT.general;
+      handler.uninstall();
+      resolve(err === undefined ? EXIT.success : EXIT.general);
+    });
+  });
+}
