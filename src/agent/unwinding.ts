@@ -13,6 +13,13 @@ export class Unwinding {
     this.#steps.push({ what, undo });
   }
 
+  /** Starts a part and registers its stop. */
+  async start<T>(what: string, part: { start(): T; stop(): void | Promise<void> }): Promise<Awaited<T>> {
+    const started = await part.start();
+    this.add(what, () => part.stop());
+    return started;
+  }
+
   async run(): Promise<void> {
     for (let step = this.#steps.pop(); step !== undefined; step = this.#steps.pop()) {
       try {

@@ -1,0 +1,96 @@
+/** The parts that all others use: identity, log, projections and kernel. */
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { collectDefaultMetrics, Registry } from 'prom-client';
+import { systemClock, systemRandom } from '../../events/clock.ts';
+import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
+import { createIds, newCorrelationId } from '../../events/ids.ts';
+import { openLog } from '../../events/log/log.ts';
+import { createProjections } from '../../projections/runner.ts';
+import { judgeKernel } from '../host/kernel-check.ts';
+import { createLicenseTrust, requireSoundLicense } from '../identity/license-trust.ts';
+import { createRecoveryToken } from '../identity/recovery-token.ts';
+import { loadTrustRoots } from '../identity/trust-roots.ts';
+import { createKernel } from '../kernel/kernel.ts';
+import { loadAddon } from '../native/addon.ts';
+import type { Settings } from '../settings.ts';
+import { readVersion } from '../version.ts';
+import { loadIdentity } from './identity.ts';
+import type { Unwinding } from './unwinding.ts';
+
+const SYSTEM: Actor = { kind: 'system', id: null, address: null };
+
+export type Core = Awaited<ReturnType<typeof openCore>>;
+
+export async function openCore(settings: Settings, logger: Logger, undo: Unwinding, verify: 'tail' | 'full') {
+  const clock = systemClock;
+  const random = systemRandom;
+  const version = readVersion();
+  const addon = loadAddon();
+  const ids = createIds({ clock, random });
+  const registry = new Registry();
+  // Each sample wakes the process; the default of 10 ms would double the CPU time of an idle agent.
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: 50 });
+
+  const logPath = join(settings.dataDir, 'arctic.db');
+  const identity = loadIdentity(settings, logPath, logger, { clock, random });
+  const log = openLog(
+    { path: logPath, origin: identity.peerId, verify },
+    {
+      signer: identity,
+      clock,
+      random,
+      onError: (error) => logger.error({ err: error }, 'a subscriber of the log failed'),
+    },
+  );
+  undo.add('log', () => log.close());
+  const rootsPath = join(settings.configDir, 'trust-roots');
+  const trustRoots = () => loadTrustRoots(rootsPath);
+  const licenseTrust = createLicenseTrust({ trustRoots, log, clock });
+  const projections = createProjections(
+    { localPeer: identity.peerId },
+    {
+      log,
+      clock,
+      trusts: licenseTrust.trusts,
+      onSnapshotProblem: (reason) => logger.warn({ reason }, 'snapshot of the projections'),
+    },
+  );
+  projections.start();
+  undo.add('projections', () => projections.stop());
+  const { views } = projections;
+
+  requireSoundLicense(views, trustRoots);
+
+  const recovery = createRecoveryToken(join(settings.configDir, 'recovery.token'), random);
+  const record = (events: readonly AnyNewEvent[]): void => {
+    log.append(events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
+  };
+
+  const kernel = createKernel({ addon });
+  await undo.start('kernel', kernel);
+  const kernelFacts = await judgeKernel(settings, kernel, logger);
+
+  return {
+    settings,
+    logger,
+    undo,
+    clock,
+    random,
+    version,
+    addon,
+    ids,
+    registry,
+    identity,
+    log,
+    rootsPath,
+    trustRoots,
+    licenseTrust,
+    projections,
+    views,
+    recovery,
+    record,
+    kernel,
+    kernelFacts,
+  };
+}

@@ -1,0 +1,57 @@
+/** Wires the executor of commands, and the parts that issue commands by themselves. */
+import { createAnnouncement } from '../commands/announcement.ts';
+import { createExecutor } from '../commands/execute.ts';
+import { createHeldExecutor } from '../commands/held-executor.ts';
+import { createLicenseWatch } from '../commands/license-watch.ts';
+import type { Core } from './core.ts';
+import type { Peering } from './peering.ts';
+
+export type Decisions = ReturnType<typeof wireDecisions>;
+
+export function wireDecisions(core: Core, { gossip, scheme, advertise }: Peering) {
+  const { settings, logger, undo, clock, random, ids, version } = core;
+  const { identity, log, projections, views, licenseTrust } = core;
+  const executor = createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId });
+  const licenseWatch = createLicenseWatch({
+    clock,
+    ids,
+    log,
+    views,
+    executor,
+    onError: (error) => logger.error({ err: error }, 'could not record the state of the license'),
+  });
+  const appending = createHeldExecutor(executor, () => gossip.requireAppendable());
+  const announcement = createAnnouncement(
+    {
+      peerId: identity.peerId,
+      version,
+      scheme,
+      advertised: settings.advertiseAddress === undefined ? undefined : advertise(),
+    },
+    {
+      clock,
+      ids,
+      log,
+      views,
+      executor: appending,
+      isActive: (peer) => gossip.observed(peer).state === 'active',
+      onError: (error) =>
+        logger.error({ err: error }, 'could not announce the address and version of this host'),
+    },
+  );
+  return {
+    executor: appending,
+    announcement,
+    watchLicense(): void {
+      licenseWatch.start();
+      undo.add('license watch', () => licenseWatch.stop());
+      undo.add(
+        'trust roots',
+        licenseTrust.watch(() => {
+          projections.reconsiderLicenses();
+          licenseWatch.refresh();
+        }),
+      );
+    },
+  };
+}

@@ -1,0 +1,49 @@
+/** Starts the two data planes: the TCP engine, and the tunnel for all other protocols. */
+import type { PeerId } from '../../events/brand.ts';
+import { MARK } from '../../projections/desired/contract.ts';
+import { nameOfService } from '../../projections/names.ts';
+import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
+import { createTproxyEngine } from '../engines/tproxy/engine.ts';
+import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
+import { loadRelayAddon } from '../native/relay/addon.ts';
+import type { Core } from './core.ts';
+import type { Peering } from './peering.ts';
+
+/** How long flows may go on after a request to stop; systemd's TimeoutStopSec is longer. */
+const DRAIN_MS = 2_000;
+/** Descriptors asked for: two a flow and some for everything else. The hard limit bounds it. */
+const FILE_LIMIT = 1_048_576;
+
+export type Engines = Awaited<ReturnType<typeof startEngines>>;
+
+export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
+  const { settings, logger, undo, clock, random, addon, registry, views } = core;
+  addon.raiseFileLimit(FILE_LIMIT);
+  const engine = createTproxyEngine(
+    {
+      carrierPort: settings.tproxyPort,
+      mostFlows: settings.tproxyConnections,
+      ...(settings.tproxyServiceConnections === undefined
+        ? {}
+        : { mostServiceFlows: settings.tproxyServiceConnections }),
+      flowIdleTimeout: settings.tproxyIdleSeconds * 1_000,
+      sockets: { ownMark: MARK.own, aegis: settings.tunnelAegis },
+    },
+    {
+      addon,
+      relay: loadRelayAddon(),
+      keys: gossip.keys,
+      clock,
+      random,
+      logger: logger.child({ engine: 'tproxy' }),
+    },
+  );
+  registerTproxyMetrics(registry, engine, (id) => nameOfService(views, id));
+  await engine.start();
+  undo.add('TCP engine', () => engine.stop(DRAIN_MS));
+
+  registerTunnelMetrics(registry, tunnel, (id) => views.peers.get(id as PeerId)?.name ?? '');
+  await undo.start('tunnel', tunnel);
+
+  return { engine, tunnel };
+}

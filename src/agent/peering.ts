@@ -1,0 +1,126 @@
+/** Wires gossip, and the tunnel with it: gossip probes the tunnel's port, and the tunnel takes its keys from gossip. */
+import { X509Certificate } from 'node:crypto';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import type { PeerId } from '../../events/brand.ts';
+import { createWitness } from '../../events/witness.ts';
+import { MARK } from '../../projections/desired/contract.ts';
+import { placeOf } from '../commands/announcement.ts';
+import { createTunnelEngine } from '../engines/iptun/engine.ts';
+import { createDataPlaneTries } from '../engines/reach/port-probes.ts';
+import { createTunnelPort } from '../engines/reach/tunnel-port.ts';
+import { createGossip } from '../gossip/gossip.ts';
+import { createHistoryMark } from '../gossip/history-mark.ts';
+import type { Report } from '../gossip/machine/core.ts';
+import { createMembershipWatch } from '../gossip/membership-watch.ts';
+import { createHttpTransport } from '../gossip/transport.ts';
+import { followOwnAddress } from '../host/address.ts';
+import { createMarkedConnector } from '../kernel/marked-connector.ts';
+import type { Core } from './core.ts';
+
+export type Peering = Awaited<ReturnType<typeof wirePeering>>;
+
+export async function wirePeering(core: Core, protocols: readonly number[] | undefined) {
+  const { settings, logger, undo, clock, random, version, addon, kernel } = core;
+  const { identity, log, projections, views, licenseTrust } = core;
+  const ownAddress = await followOwnAddress(settings, { rt: kernel.rt, clock, logger });
+  undo.add('address', () => ownAddress.stop());
+  const scheme: 'http' | 'https' = settings.tls === undefined ? 'http' : 'https';
+  const advertise = () => {
+    const address = ownAddress.current();
+    return { address, endpoints: [`${scheme}://${address}`] };
+  };
+
+  const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
+  const certificate = settings.tls && new X509Certificate(settings.tls.cert).fingerprint256;
+  const sockets = { addon, mark: MARK.own, timeoutMs: 5_000 };
+  const tunnelPort = createTunnelPort(
+    { port: settings.tunnelPort, mark: MARK.own },
+    {
+      addon,
+      engine: createTunnelEngine(
+        { port: settings.tunnelPort, ownMark: MARK.own, aegis: settings.tunnelAegis },
+        {
+          addon,
+          rt: kernel.rt,
+          keys: {
+            current: (peer) => gossip.keys.current(peer),
+            tunnelKeys: (peer, epoch) => gossip.tunnelKeys(peer as PeerId, epoch),
+            onRetired: (listener) => gossip.keys.onRetired(listener),
+          },
+          clock,
+          logger: logger.child({ engine: 'iptun' }),
+        },
+      ),
+    },
+  );
+  const tunnel = tunnelPort.engine;
+  const gossip = createGossip(
+    {
+      heartbeatSeconds: settings.heartbeatSeconds,
+      dataPorts: [
+        { protocol: 'tcp', port: settings.tproxyPort },
+        { protocol: 'udp', port: settings.tproxyPort },
+        { protocol: 'udp', port: settings.tunnelPort },
+      ],
+    },
+    {
+      clock,
+      random,
+      identity,
+      log,
+      views,
+      profile: () => {
+        const { address, endpoints } = placeOf(identity.peerId, advertise(), { log, views });
+        const name = views.peers.get(identity.peerId)?.name ?? hostname();
+        return { name, address, endpoints, version, certificate };
+      },
+      verifyLicense: licenseTrust.trusts,
+      projectionDigest: () => (projections.caughtUp ? projections.digest() : null),
+      report,
+      witness: createWitness({ log, signer: identity, clock }),
+      mark: createHistoryMark(join(settings.dataDir, 'history.mark'), {
+        peerId: identity.peerId,
+        report,
+      }),
+      transport: createHttpTransport({ connect: createMarkedConnector(sockets) }),
+      ...(protocols === undefined ? {} : { protocols }),
+      dataPlane: createDataPlaneTries(
+        { carrierPort: settings.tproxyPort, tunnelPort: settings.tunnelPort },
+        {
+          addon,
+          clock,
+          random,
+          mark: MARK.own,
+          keys: { current: (peer) => gossip.keys.current(peer) },
+          port: tunnelPort,
+        },
+      ),
+    },
+  );
+
+  const membership = createMembershipWatch({
+    views,
+    localPeer: identity.peerId,
+    report,
+  });
+  membership.review();
+  projections.bus.on('changed', (name) => {
+    if (name === 'peers') membership.review();
+  });
+
+  return {
+    gossip,
+    tunnel,
+    advertise,
+    scheme,
+    sockets,
+    async start(): Promise<void> {
+      await gossip.start();
+      undo.add('gossip', async () => {
+        await gossip.leave();
+        await gossip.stop();
+      });
+    },
+  };
+}
