@@ -15,7 +15,7 @@ export const AGENT: Group = {
   commands: [
     {
       name: 'agent',
-      summary: 'Run the agent in the foreground (what the systemd unit starts).',
+      summary: 'Run the agent in the foreground, as the systemd unit does.',
       description:
         'Runs the agent in the foreground until SIGTERM or SIGINT. Its settings are environment variables: ' +
         `${SETTING_NAMES.join(', ')}. Linux only.`,
@@ -23,12 +23,12 @@ export const AGENT: Group = {
         {
           name: 'cleanup',
           type: 'boolean',
-          summary: 'Instead, remove everything of Arctic from the kernel and exit; the agent must not run.',
+          summary: "Remove Arctic's kernel state and exit. Stop the agent first.",
         },
         {
           name: 'observe-only',
           type: 'boolean',
-          summary: 'Report what differs from the desired state and change nothing (OBSERVE_ONLY=1).',
+          summary: 'Report differences from the desired state and change nothing (OBSERVE_ONLY=1).',
         },
         {
           name: 'verify-full',
@@ -41,7 +41,7 @@ export const AGENT: Group = {
       examples: [
         { line: 'arctic agent', says: 'run with the default settings' },
         { line: 'DATA_DIR=/var/lib/arctic API_PORT=8090 arctic agent', says: 'another directory and port' },
-        { line: 'arctic agent --cleanup', says: 'take tables, routing and interfaces of Arctic away' },
+        { line: 'arctic agent --cleanup', says: "remove Arctic's tables, routing rules and interfaces" },
       ],
       standalone: true,
       json: { schema: async () => (await import('../json/host.ts')).CLEANED },
@@ -51,10 +51,10 @@ export const AGENT: Group = {
       name: 'agent install',
       summary: 'Install the systemd unit and start the agent.',
       description:
-        'Writes the unit, the directories, the settings file arctic.env and the manual page, enables the unit and starts ' +
-        'it. Run again, it changes nothing. Settings with which the agent would not start are refused, and one that runs keeps ' +
-        'those it was started with until it is restarted. Where systemd does not run it writes the files, says what it did not do, and ' +
-        'ends with exit code 6.',
+        'Writes the unit, the directories, the settings file arctic.env and the manual page, then enables and ' +
+        'starts the unit. A second run changes nothing. Invalid settings are refused. A running agent keeps ' +
+        'its old settings until it restarts. Without systemd the command writes the files, lists the skipped ' +
+        'steps and exits with code 6.',
       flags: [
         ROOT,
         {
@@ -84,7 +84,7 @@ export const AGENT: Group = {
     },
     {
       name: 'agent uninstall',
-      summary: 'Stop the agent, remove its unit and everything of it in the kernel.',
+      summary: 'Stop the agent and remove its unit and kernel state.',
       flags: [
         ROOT,
         {
@@ -124,7 +124,7 @@ export const BOOTSTRAP: Group = {
           completes: 'file',
         },
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name of the peer (default: its host name).' },
-        { name: 'description', type: 'text', value: 'TEXT', summary: 'What the cluster is for.' },
+        { name: 'description', type: 'text', value: 'TEXT', summary: 'Purpose of the cluster.' },
       ],
       examples: [
         {

@@ -36,8 +36,8 @@ export const CLUSTER: Group = {
       name: 'cluster unlock',
       summary: 'Break the cluster lock.',
       description:
-        'Breaks the cluster lock. Only when its holder is gone: the lease ends by itself, and a holder that still works ' +
-        'is refused from then on.',
+        'Breaks the cluster lock. Use it only when the holder is gone: the lease expires by itself, and the ' +
+        'further changes of a running holder are refused.',
       examples: [{ line: 'arctic cluster unlock --yes', says: 'break a stuck lock' }],
       json: { schema: async () => (await import('../json/deletions.ts')).UNLOCKED },
       load: async () => (await import('../commands/cluster.ts')).unlock,
@@ -45,7 +45,7 @@ export const CLUSTER: Group = {
     {
       name: 'cluster init',
       summary: 'Initialise the cluster record.',
-      flags: [{ name: 'force', type: 'boolean', summary: 'Again, even when there is one.' }],
+      flags: [{ name: 'force', type: 'boolean', summary: 'Initialise it even if it exists.' }],
       examples: [{ line: 'arctic cluster init --force', says: 'initialise it again' }],
       json: { api: 'InitAnswer' },
       load: async () => (await import('../commands/cluster.ts')).init,

@@ -30,9 +30,9 @@ const PRUNE: Flag = {
 const IGNORE: Flag = {
   name: 'ignore-unreachable',
   type: 'boolean',
-  summary: 'Go on without peers that cannot be reached, and without services that lead to new ones of them.',
+  summary: 'Skip unreachable peers. Services to an unreachable new peer are skipped too.',
 };
-const STRICT: Flag = { name: 'strict', type: 'boolean', summary: 'Take a warning for an error.' };
+const STRICT: Flag = { name: 'strict', type: 'boolean', summary: 'Treat warnings as errors.' };
 const CREDENTIALS: Flag = {
   name: 'credentials-file',
   type: 'text',
@@ -45,13 +45,12 @@ const DRY_RUN: Flag = { name: 'dry-run', type: 'boolean', summary: 'Show the pla
 
 export const COMPOSE: Group = {
   name: 'compose',
-  summary: 'A cluster as a file: plan it, apply it, take it back.',
+  summary: 'A cluster as a file: plan, apply and roll back.',
   commands: [
     {
       name: 'compose init',
       summary: 'Write a cluster.yaml to start from.',
-      description:
-        'Writes a compose file with an example of everything it can say. An existing file is left alone.',
+      description: 'Writes a compose file with an example of every key. An existing file is kept.',
       args: [FILE],
       flags: [FILE_FLAG],
       examples: [{ line: 'arctic compose init', says: 'write cluster.yaml here' }],
@@ -63,7 +62,9 @@ export const COMPOSE: Group = {
       name: 'compose export',
       summary: 'Print the cluster as a compose file.',
       description:
-        "Prints the cluster as a compose file; 'compose diff' finds no difference to it. A service that carries nothing is left out, with a warning; so is the peer that a host was before it was bootstrapped anew.",
+        "Prints the cluster as a compose file in which 'compose diff' finds no difference. Services that " +
+        'carry nothing are omitted with a warning, and so is the former peer of a host that was bootstrapped ' +
+        'again.',
       flags: [
         {
           name: 'file',
@@ -83,9 +84,10 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose fmt',
-      summary: 'Lay a compose file out in the common form.',
+      summary: 'Reformat a compose file.',
       description:
-        'Lays a compose file out with two spaces of indentation and no folded lines. Comments and blank lines stay, and nothing it says changes.',
+        'Reformats a compose file with two spaces of indentation and no folded lines. Comments, blank lines ' +
+        'and the meaning stay.',
       args: [FILE],
       flags: [
         FILE_FLAG,
@@ -126,7 +128,7 @@ export const COMPOSE: Group = {
       args: [FILE],
       flags: [FILE_FLAG, PRUNE, IGNORE, CREDENTIALS, ENV_FILE, STRICT],
       examples: [
-        { line: 'arctic compose diff', says: 'what would apply change' },
+        { line: 'arctic compose diff', says: 'show the plan' },
         { line: 'arctic compose diff --prune', says: 'with the services that would be deleted' },
       ],
       json: { schema: async () => (await import('../json/compose.ts')).PLAN },
@@ -134,9 +136,11 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose apply',
-      summary: 'Make the cluster what a compose file says.',
+      summary: 'Make the cluster match a compose file.',
       description:
-        'Shows the plan, asks, takes the cluster lock, bootstraps and joins new peers, changes services and routes, and waits until every reconciler of every touched peer has applied it. Run it again after an interruption: it goes on from what is there. Applied twice, it changes nothing.',
+        'Shows the plan, asks for confirmation, takes the cluster lock, bootstraps and joins new peers, ' +
+        'changes services and routes, and waits until every affected peer has applied the change. After an ' +
+        'interruption, run it again to continue. A second apply changes nothing.',
       args: [FILE],
       flags: [
         FILE_FLAG,
@@ -165,7 +169,7 @@ export const COMPOSE: Group = {
         { line: 'arctic compose apply prod.yaml --yes --json', says: 'in a pipeline' },
         {
           line: 'arctic compose apply --credentials-file ci.json --env-file prod.env --prune --yes',
-          says: 'with credentials of its own, deleting what the file does not have',
+          says: 'with separate credentials, deleting services that the file lacks',
         },
       ],
       json: { schema: async () => (await import('../json/compose.ts')).RUN },
@@ -173,15 +177,19 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose rollback',
-      summary: 'Take back the last change, or go back to a position of the log.',
+      summary: 'Undo the last change, or return to a position of the log.',
       description:
-        "Makes services, routes and settings of peers what they were. Without --to it takes back the newest change, whether made by 'compose apply' or by hand; run again it takes the rollback back. What agents write by themselves is no such change. Peers that joined since stay, and keep their addresses; where the newest change is that a peer joined, left or was removed, nothing is changed, and the command that undoes it is named. Positions are those of the agent that is asked ('arctic events list').",
+        'Restores earlier services, routes and peer settings. Without --to it undoes the newest change by an ' +
+        "operator, whether made by 'compose apply' or by hand; a second run undoes the rollback. Peers that " +
+        'joined since then stay and keep their addresses. If the newest change added or removed a peer, the ' +
+        'rollback changes nothing and names the command that undoes it. Positions refer to the log of the ' +
+        "queried agent ('arctic events list').",
       flags: [
         {
           name: 'to',
           type: 'text',
           value: 'POSITION',
-          summary: 'Position of the log, or a time, whose state is to stand again.',
+          summary: 'Log position or time to return to.',
         },
         DRY_RUN,
         IGNORE,
@@ -189,10 +197,10 @@ export const COMPOSE: Group = {
         STRICT,
       ],
       examples: [
-        { line: 'arctic compose rollback', says: 'take back the last change' },
+        { line: 'arctic compose rollback', says: 'undo the last change' },
         {
           line: 'arctic compose rollback --to 120 --dry-run',
-          says: 'what would go back to position 120 change',
+          says: 'show the plan for a return to position 120',
         },
       ],
       json: { schema: async () => (await import('../json/compose.ts')).RUN },

@@ -63,7 +63,8 @@ export const CREDENTIALS: Group = {
       name: 'credentials rotate',
       summary: 'Give the shared credential of the cluster a new secret.',
       description:
-        'Gives the shared credential of the cluster a new secret, which is shown once. The old one is taken for 24 hours more.',
+        'Gives the shared credential of the cluster a new secret, which is shown once. The old secret stays ' +
+        'valid for 24 hours.',
       flags: [
         {
           name: 'update-config',

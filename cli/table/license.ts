@@ -25,8 +25,8 @@ export const LICENSE: Group = {
       name: 'license install',
       summary: 'Install a newer license of the same customer.',
       description:
-        'Installs a newer license of the same customer. One that has fewer nodes than the cluster has members stops the services ' +
-        'of those that joined last, so it names them and asks first.',
+        'Installs a newer license of the same customer. If it allows fewer nodes than the cluster has, the ' +
+        'services of the newest members stop. The command then names these members and asks first.',
       args: [
         {
           name: 'FILE',
@@ -81,8 +81,13 @@ export const LICENSE: Group = {
           required: true,
           summary: "Customer id; 'acme' and 'cust_acme' are the same.",
         },
-        { name: 'max-nodes', type: 'integer', value: 'N', summary: 'Most peers (default 10).' },
-        { name: 'max-services', type: 'integer', value: 'N', summary: 'Most services (default 100).' },
+        { name: 'max-nodes', type: 'integer', value: 'N', summary: 'Maximum number of peers (default 10).' },
+        {
+          name: 'max-services',
+          type: 'integer',
+          value: 'N',
+          summary: 'Maximum number of services (default 100).',
+        },
         { name: 'features', type: 'list', value: 'A,B', summary: 'Features to name in it.' },
         {
           name: 'expires',

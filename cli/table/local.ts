@@ -9,11 +9,11 @@ const CLUSTER: Argument = {
 
 export const HEALTH: Group = {
   name: 'health',
-  summary: 'Whether an agent lives, or is ready.',
+  summary: 'Liveness and readiness of an agent.',
   commands: [
     {
       name: 'health',
-      summary: 'Ask an agent whether it lives; exit code 0 when it does.',
+      summary: 'Check that an agent is alive; exit code 0 if it is.',
       flags: [{ name: 'readyz', type: 'boolean', summary: 'Ask whether it is ready, check by check.' }],
       examples: [
         { line: 'arctic health', says: 'does it answer' },
@@ -27,15 +27,15 @@ export const HEALTH: Group = {
 
 export const DOCTOR: Group = {
   name: 'doctor',
-  summary: 'Find out what is the matter, and what to do about it.',
+  summary: 'Find problems and their remedies.',
   commands: [
     {
       name: 'doctor',
       summary: 'Check host, kernel, ports, clock, peers, license, database and drift.',
       description:
-        'Looks at this host and asks its agent, and says for each thing that is the matter what to do about it. Works ' +
-        'with the agent down. With --url of another host it checks what that agent can tell. Exit code 1 when something ' +
-        'is critical, else 0.',
+        'Checks this host, queries its agent and gives a remedy for each problem. Works while the agent is ' +
+        "down. With the --url of another host it shows that agent's own findings. Exit code 1 for a critical " +
+        'problem, otherwise 0.',
       flags: [
         { name: 'full', type: 'boolean', summary: 'Verify every event of the log, not only the newest.' },
       ],

@@ -12,7 +12,7 @@ export const PEERS: Group = {
       aliases: ['peers ls'],
       summary: 'List the peers.',
       flags: [
-        { name: 'local', type: 'boolean', summary: 'Only the peer of the agent that is asked.' },
+        { name: 'local', type: 'boolean', summary: "Only the queried agent's own peer." },
         { name: 'remote', type: 'boolean', summary: 'Only the other peers.' },
       ],
       examples: [
@@ -35,9 +35,10 @@ export const PEERS: Group = {
       name: 'peers add',
       summary: 'Handshake with another agent and admit it.',
       description:
-        'Asks the agent to shake hands with another agent and admit it to the cluster. Both must have been bootstrapped ' +
-        'with licenses of one customer, and TCP 8080, TCP 61000 and UDP 51840 must be open in both directions. The ports of the ' +
-        'traffic are tried: what is closed, and for whom, stands under Reason, here and in cluster status, until it is open.',
+        'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
+        'with licenses of one customer. TCP 8080, TCP 61000 and UDP 51840 must be open in both directions. ' +
+        "The data ports are probed: a closed port and its direction appear under Reason, here and in 'cluster " +
+        "status', until it is open.",
       args: [{ name: 'HOST:PORT', required: true, summary: 'API address of the other agent.' }],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
@@ -60,7 +61,8 @@ export const PEERS: Group = {
           name: 'address',
           type: 'text',
           value: 'HOST:PORT',
-          summary: 'Where the other members reach it; stands until ADVERTISE_ADDRESS is changed on its host.',
+          summary:
+            'Address at which other members reach it; valid until ADVERTISE_ADDRESS changes on its host.',
         },
         {
           name: 'api-access',
@@ -83,8 +85,8 @@ export const PEERS: Group = {
       aliases: ['peers rm', 'peers remove'],
       summary: 'Remove a peer from the cluster.',
       description:
-        'Removes a peer from the cluster. It cannot come back by itself; it has to be added again. The credentials that were made ' +
-        'on its host are revoked, but for the one the command uses, and named.',
+        'Removes a peer from the cluster. The peer cannot rejoin until a member adds it. The credentials ' +
+        'created on its host are revoked and listed, except the one that this command uses.',
       args: [PEER],
       examples: [{ line: 'arctic peers delete paris --yes', says: 'remove it without being asked' }],
       json: { api: 'RemovedPeer' },
@@ -92,7 +94,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers remove-self',
-      summary: 'Take the agent that is asked out of its cluster.',
+      summary: 'Remove the queried agent from its cluster.',
       examples: [
         {
           line: 'arctic peers remove-self --url http://10.0.0.2:8080',

@@ -8,8 +8,8 @@ export const BACKUP: Group = {
       name: 'backup',
       summary: 'Copy the event log and key of this host into a file.',
       description:
-        'Copies the event log as of one moment, while the agent runs or not, with the key it is written with, the trust ' +
-        'roots and the settings, into one compressed archive (mode 0600). Runs on the host of the agent, as root.',
+        'Writes a consistent copy of the event log, the signing key, the trust roots and the settings into ' +
+        "one compressed archive (mode 0600). The agent may keep running. Run it as root on the agent's host.",
       args: [{ name: 'FILE', required: true, summary: 'Archive to write.', completes: 'file' }],
       examples: [{ line: 'arctic backup /var/backups/arctic.tar.gz --yes', says: 'replace the last backup' }],
       json: { schema: async () => (await import('../json/host.ts')).BACKUP },
@@ -20,15 +20,15 @@ export const BACKUP: Group = {
 
 export const RESTORE: Group = {
   name: 'restore',
-  summary: 'Put a backup in place of the event log of this host.',
+  summary: 'Replace the event log of this host with a backup.',
   commands: [
     {
       name: 'restore',
-      summary: 'Put a backup in place of the event log of this host.',
+      summary: 'Replace the event log of this host with a backup.',
       description:
-        'Checks the whole backup first, and puts what was there aside. A systemd unit that runs is stopped and started ' +
-        'again; another agent must be stopped by hand. What this peer wrote after the backup comes back from the other ' +
-        'members.',
+        'Verifies the whole backup, then moves the existing files aside. A running systemd unit is stopped ' +
+        'and restarted; stop any other agent yourself. The agent fetches the events that it wrote after the ' +
+        'backup from the other peers.',
       args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
       examples: [{ line: 'arctic restore /var/backups/arctic.tar.gz', says: 'after a damaged database' }],
       json: { schema: async () => (await import('../json/host.ts')).RESTORED },
@@ -39,14 +39,14 @@ export const RESTORE: Group = {
 
 export const DEBUG: Group = {
   name: 'debug',
-  summary: 'Collect what a support ticket needs.',
+  summary: 'Collect diagnostics for a support ticket.',
   commands: [
     {
       name: 'debug bundle',
       summary: 'Write one archive with everything a support ticket needs, secrets removed.',
       description:
-        'Collects what the troubleshooting page asks for: versions, unit, log, addresses, routes, tables, peers, services, ' +
-        'routes, events, metrics and the findings of doctor. Works with the agent down.',
+        'Collects versions, unit, log, addresses, kernel routes, tables, peers, services, routes, events, ' +
+        'metrics and the findings of doctor. Works while the agent is down.',
       flags: [
         {
           name: 'file',
@@ -59,14 +59,14 @@ export const DEBUG: Group = {
           name: 'for',
           type: 'text',
           value: 'TIME',
-          summary: 'First raise the log level and wait so long, e.g. 5m, while the problem is reproduced.',
+          summary: 'First raise the log level for this long, e.g. 5m, while you reproduce the problem.',
         },
       ],
       examples: [
         { line: 'arctic debug bundle', says: 'now' },
         {
           line: 'arctic debug bundle --for 5m --file /tmp/ticket.tar.gz',
-          says: 'and what happens meanwhile',
+          says: 'with five minutes of detailed logs',
         },
       ],
       json: { schema: async () => (await import('../json/host.ts')).BUNDLE },

@@ -26,7 +26,7 @@ const PRIORITY: Flag = {
 export const RESET_FLOWS: Flag = {
   name: 'reset-flows',
   type: 'boolean',
-  summary: 'End the connections it carries; without this they go on until they end by themselves.',
+  summary: 'Reset its established connections; by default they continue.',
 };
 
 export const ROUTES: Group = {
@@ -66,8 +66,7 @@ export const ROUTES: Group = {
     {
       name: 'routes update',
       summary: 'Change a route.',
-      description:
-        "Changes what is given and leaves the rest. An empty value takes a CIDR away (--source-cidr '').",
+      description: "Changes only the given fields. An empty value removes a CIDR (--source-cidr '').",
       args: [ROUTE],
       flags: [SERVICE, PRIORITY, SOURCE, DEST, RESET_FLOWS],
       examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],

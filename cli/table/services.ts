@@ -60,10 +60,10 @@ export const SERVICES: Group = {
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        'Lists the services. FLAGS: I own interface, T fully transparent, Q bandwidth limit. STATUS is that of the agent ' +
-        'that is asked: applied, pending or failed, or what becomes of new connections while the target is out of reach: direct ' +
-        "(not encrypted) or refused; 'services get' says why. A terminal too narrow for names and ids shows the names, which " +
-        'every command takes.',
+        'Lists the services. FLAGS: I own interface, T fully transparent, Q bandwidth limit. STATUS comes ' +
+        'from the queried agent: applied, pending or failed; while the target is unreachable, direct (not ' +
+        "encrypted) or refused. 'services get' gives the reason. A narrow terminal shows names without ids; " +
+        'every command accepts names.',
       flags: [
         {
           name: 'source-peer',
@@ -95,7 +95,7 @@ export const SERVICES: Group = {
     {
       name: 'services get',
       aliases: ['services show'],
-      summary: 'Show one service with its routes and what each reconciler did.',
+      summary: 'Show one service, its routes and the state of each reconciler.',
       args: [SERVICE],
       examples: [{ line: 'arctic services get web', says: 'settings, routes and status of one service' }],
       json: { api: 'Service' },
@@ -142,9 +142,9 @@ export const SERVICES: Group = {
       name: 'services update',
       summary: 'Change settings of a service.',
       description:
-        "Changes the settings that are given and leaves the others. A boolean is switched off by '--no-NAME', an address " +
-        "taken away by an empty value (--desired-ipv4 ''). Established connections go on; they end when the service gets " +
-        'another source or target peer or is no longer transparent, and with --reset-flows.',
+        "Changes only the given settings. '--no-NAME' switches a boolean off, and an empty value removes an " +
+        "address (--desired-ipv4 ''). Established connections continue, unless the source or target peer " +
+        'changes, transparency is switched off, or --reset-flows is given.',
       args: [SERVICE],
       flags: [
         ...SETTINGS,
@@ -173,19 +173,20 @@ export const SERVICES: Group = {
     },
     {
       name: 'services top',
-      summary: 'Show what goes through the services, like top.',
+      summary: 'Show the traffic of the services, like top.',
       description:
-        'Shows connections, rates, open latency and limits of the services on the agent that is asked, the busiest first, ' +
-        'and round trip and loss of the links to other peers, over KCP of those that this agent dials; again and again on a ' +
-        'terminal, once otherwise. IN is read from clients (entry) or destinations (exit), OUT written to them.',
+        'Shows connections, rates, open latency and limits of the services on the queried agent, busiest ' +
+        'first. It also shows round trip and loss of the links to other peers (for KCP, only links that this ' +
+        'agent dials). The display refreshes on a terminal and prints once otherwise. IN is read from clients ' +
+        '(entry) or destinations (exit), OUT is written to them.',
       flags: [
         {
           name: 'interval',
           type: 'integer',
           value: 'SECONDS',
-          summary: 'Seconds between two looks, 1 to 60 (default 2).',
+          summary: 'Seconds between samples, 1 to 60 (default 2).',
         },
-        { name: 'once', type: 'boolean', summary: 'Look over one interval and end, also on a terminal.' },
+        { name: 'once', type: 'boolean', summary: 'Measure one interval and exit, also on a terminal.' },
       ],
       examples: [
         { line: 'arctic services top', says: 'watch until interrupted' },
@@ -201,12 +202,13 @@ export const SERVICES: Group = {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        'Lists the connections of a service on the agent that is asked, the largest first, 1,000 at most. OPEN is how long ' +
-        'it took to connect the destination; RTT and LOSS are those of the link under it, in the direction this agent sends; ' +
-        'over KCP all connections to a peer share one. A narrow terminal shows fewer columns.',
+        'Lists up to 1,000 connections of a service on the queried agent, largest first. OPEN is the time ' +
+        "taken to connect to the destination. RTT and LOSS describe the connection's link in this agent's " +
+        'sending direction; over KCP all connections to a peer share one link. A narrow terminal shows fewer ' +
+        'columns.',
       args: [SERVICE],
       examples: [
-        { line: 'arctic services flows web', says: 'who is connected, where to, and how it fares' },
+        { line: 'arctic services flows web', says: 'clients, destinations and link quality' },
         { line: 'arctic services flows web --json', says: 'with every counter' },
       ],
       json: { api: 'FlowNow', list: true },
@@ -217,13 +219,13 @@ export const SERVICES: Group = {
       aliases: ['services rm', 'services remove'],
       summary: 'Delete a service and its routes.',
       description:
-        'Deletes a service with its routes and ends its connections. To let those run out first, delete its routes, and the ' +
-        "service when 'arctic services flows SERVICE' lists none.",
+        'Deletes a service with its routes and resets its connections. To drain it first, delete its routes ' +
+        "and wait until 'arctic services flows SERVICE' lists no connection.",
       args: [SERVICE],
       flags: [
         {
           ...RESET_FLOWS,
-          summary: 'As in other commands; the connections of a deleted service end in any case.',
+          summary: 'No effect: the connections of a deleted service always end.',
         },
       ],
       examples: [{ line: 'arctic services delete web --yes', says: 'delete without being asked' }],
