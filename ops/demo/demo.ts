@@ -37,7 +37,7 @@ function explainKept(lab: Lab): void {
   say('As an operator on the entry:');
   say(`  ip netns exec ${entry.namespace} env ${configuration} ${command} services list`);
   say(`Logs and data: ${lab.directory}`);
-  say(`To remove it:  cd ${quote(ROOT)} && node --import=tsx ops/lab/remove.ts`);
+  say(`To remove it:  cd ${quote(ROOT)} && node --import=tsx ops/lab/remove.ts ${lab.prefix}`);
 }
 
 /** An unprivileged lab ends with the process that made its namespaces, so that one has to stay. */
@@ -87,7 +87,7 @@ async function main(): Promise<void> {
   process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
   const begun = performance.now();
   for (const { prefix } of keptLabs())
-    say(`Note: an earlier lab, ${prefix}, still stands; node --import=tsx ops/lab/remove.ts`);
+    say(`Note: an earlier lab, ${prefix}, still stands; node --import=tsx ops/lab/remove.ts ${prefix}`);
 
   say('Arctic: client -- entry == exit -- server, each a network namespace of its own.');
   const link = longLink();

@@ -138,7 +138,7 @@ export function writeRecord(record: LabRecord): void {
   writeFileSync(recordPath(record.prefix), JSON.stringify(record), { mode: 0o600 });
 }
 
-function readRecords(): LabRecord[] {
+export function readRecords(): LabRecord[] {
   return entriesOf(RECORDS).flatMap((file) => {
     try {
       return [JSON.parse(readFileSync(join(RECORDS, file), 'utf8')) as LabRecord];

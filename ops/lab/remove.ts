@@ -1,7 +1,14 @@
-/** `node --import=tsx ops/lab/remove.ts`: removes labs left standing by `--keep`, and those whose owner died. */
-import { keptLabs, removeLab, sweepDeadLabs } from './namespaces.ts';
+/** `node --import=tsx ops/lab/remove.ts NAME`: removes one lab that `--keep` left standing. */
+import { keptLabs, removeLab } from './namespaces.ts';
 
+const [name] = process.argv.slice(2);
 const kept = keptLabs();
-for (const lab of kept) removeLab(lab);
-for (const name of [...kept.map((lab) => lab.prefix), ...sweepDeadLabs()])
-  process.stdout.write(`removed ${name}\n`);
+const lab = kept.find(({ prefix }) => prefix === name);
+if (lab === undefined) {
+  const fault = name === undefined ? 'Name the lab to remove' : `No kept lab is named ${name}`;
+  process.stderr.write(`${fault}. Kept labs: ${kept.map(({ prefix }) => prefix).join(', ') || 'none'}.\n`);
+  process.exitCode = 2;
+} else {
+  removeLab(lab);
+  process.stdout.write(`removed ${lab.prefix}\n`);
+}

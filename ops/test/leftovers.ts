@@ -1,7 +1,13 @@
-/** What a test run must not leave behind: processes, network namespaces, temporary files. */
+/** The leftovers of a test run: processes, network namespaces, temporary files. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { arcticNamespaces, removeNamespaces, startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
+import {
+  arcticNamespaces,
+  readRecords,
+  removeNamespaces,
+  startTimeOf,
+  sweepDeadLabs,
+} from '../lab/namespaces.ts';
 
 /** Every process of a run carries this variable with the run's name, whoever started it. */
 export const RUN_VARIABLE = 'ARCTIC_TEST_RUN';
@@ -33,27 +39,32 @@ function commandOf(pid: number): string {
   }
 }
 
-function orphanedNamespaces(before: ReadonlySet<string>): string[] {
-  return arcticNamespaces().filter(
-    (name) => !before.has(name) && startTimeOf(Number(name.split('-')[1])) === undefined,
-  );
+/** A namespace has its maker's pid in its name, and a lab has its files in the maker's temporary directory. */
+function namespacesOf(directory: string, tests: ReadonlySet<number>): string[] {
+  const labs = readRecords();
+  return arcticNamespaces().filter((name) => {
+    const lab = labs.find(({ prefix }) => name.startsWith(`${prefix}-`));
+    if (lab !== undefined) return lab.directory.startsWith(`${directory}/`);
+    const maker = Number(name.split('-')[1]);
+    return tests.has(maker) && startTimeOf(maker) === undefined;
+  });
 }
 
 /**
- * Finds, names and removes what the run left. `before`: the namespaces that stood when it began; other runs' own are
- * known by their living owner. What is just ending gets two seconds for it.
+ * Finds, names and removes the leftovers of one run, and of no other. `tests`: the pids of its test files. A process that is
+ * just ending gets two seconds.
  */
 export async function removeLeftovers(
   run: string,
   directory: string,
-  before: ReadonlySet<string>,
+  tests: ReadonlySet<number>,
 ): Promise<string[]> {
   let processes = processesOf(run);
   for (let attempt = 0; attempt < 40 && processes.length > 0; attempt += 1) {
     await sleep(50);
     processes = processesOf(run);
   }
-  const namespaces = orphanedNamespaces(before);
+  const namespaces = namespacesOf(directory, tests);
   const files = readdirSync(directory).filter((name) => !CACHES.test(name));
   const found = [
     ...processes.map((pid) => `process ${pid}: ${commandOf(pid)}`),

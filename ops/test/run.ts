@@ -14,7 +14,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
-import { arcticNamespaces, startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
+import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { COMPILED_VARIABLE, compile, compiledPath } from './compile.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
@@ -40,6 +40,7 @@ const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0 };
 const begun = Date.now();
 /** What runs now, each in a process group of its own; nothing else is begun after a stop. */
 const running = new Set<ChildProcess>();
+const started = new Set<number>();
 let stopped = false;
 
 function say(text: string): void {
@@ -150,6 +151,7 @@ async function runNode(
     detached: true,
   });
   running.add(child);
+  if (child.pid !== undefined) started.add(child.pid);
   const ended = new Promise<number | NodeJS.Signals>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code, signal) => resolve(code ?? signal ?? 'SIGKILL'));
@@ -231,7 +233,6 @@ async function main(): Promise<void> {
   // An agent that is tested without privileges has its program below it.
   chmodSync(directory, 0o711);
   const run = basename(directory);
-  const standing = new Set(arcticNamespaces());
   const environment = {
     ...process.env,
     TMPDIR: directory,
@@ -252,7 +253,7 @@ async function main(): Promise<void> {
     if (files.length > 0) await runFiles(files, environment);
     const namespaces = process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1';
     if (long && wanted.length === 0 && namespaces) await runSanitized(environment);
-    const left = await removeLeftovers(run, directory, standing);
+    const left = await removeLeftovers(run, directory, started);
     countOne(left.length === 0);
     say(
       left.length === 0 ? 'ok    nothing was left behind' : `FAIL  left behind\n${indent(left.join('\n'))}`,

@@ -1,7 +1,6 @@
-/** kill -9 at random moments of a stream of writes: what was acknowledged is there, and the digest is the same. */
+/** kill -9 after the n-th acknowledgement in a stream of writes: every acknowledged write is there, and the digest is the same. */
 
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createLab } from '../../ops/lab/lab.ts';
 import { bootstrap, createIssuer, eventually, obtainToken } from './cluster.ts';
@@ -24,27 +23,26 @@ t.test(`${KILLS} times kill -9 during writes loses nothing acknowledged`, { time
   const acknowledged = new Set<string>();
 
   for (let round = 0; round < KILLS; round += 1) {
-    let alive = true;
+    // Three other writes are under way at the kill, each at another stage.
+    const last = acknowledged.size + 1 + ((round * 7) % 23);
     const writers = Array.from({ length: 4 }, async () => {
-      while (alive) {
+      while (acknowledged.size < last) {
         try {
           const answer = await agent.request('POST', '/v1/credentials', {
             token,
             body: { scopes: ['services.read'] },
           });
           if (answer.status === 201) acknowledged.add(answer.json<{ client_id: string }>().client_id);
+          if (answer.status !== 201 || acknowledged.size === last) agent.kill();
         } catch {
           // The connection died with the agent: not acknowledged.
           return;
         }
       }
     });
-    // From 5 to 105 ms: before, inside and after the first transactions, and during idle snapshots.
-    await sleep(5 + Math.random() * 100);
-    agent.kill();
-    alive = false;
-    await agent.process.ended;
     await Promise.all(writers);
+    t.ok(acknowledged.size >= last, `round ${round}: the agent ran until it was killed`);
+    await agent.process.ended;
     agent = await lab.startAgent('entry');
     token = await obtainToken(agent, identity.client_id, identity.client_secret);
   }
