@@ -24,7 +24,7 @@ export interface Choice extends Transport {
 
 /**
  * TCP with BBR carries more up to some two percent of loss and takes a fifth of the CPU; beyond, or where a lost packet
- * costs a long round trip, KCP does (ops/docs/performance.md). Between the two pairs of bounds the last choice stays.
+ * costs a long round trip, KCP does (ops/bench/README.md). Between the two pairs of bounds the last choice stays.
  */
 export const ENTER_LOSS = 0.02;
 export const LEAVE_LOSS = 0.01;
