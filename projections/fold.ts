@@ -198,7 +198,10 @@ export class Fold implements Views {
     return touched;
   }
 
-  /** SHA-256 of one view, or of all; equal on every peer that has folded the same events. */
+  /**
+   * SHA-256 of one view, or of all; equal on every peer that has folded the same events. Peers of v1.4.0 compare it too, so it
+   * covers only the fields that they know, and newer event types never write those fields.
+   */
   digest(view?: ViewName): string {
     switch (view) {
       case undefined:

@@ -10,6 +10,8 @@ export interface Session {
   /** Which side of the handshake this host was: names its sending keys. */
   readonly side: Direction;
   readonly keys: PairKeys;
+  /** Version of the peer's agent, signed in the handshake. */
+  readonly version: string;
   /** Monotonic milliseconds. */
   readonly establishedAt: number;
   /** The peer's wall clock minus ours at the handshake, ms. */
@@ -40,6 +42,8 @@ export interface CarrierKey {
   /** 32 bytes, for carriers only. */
   readonly key: Uint8Array;
   readonly initiator: boolean;
+  /** Version of the peer's agent, for `supports`. */
+  readonly version: string;
 }
 
 export interface Sessions {
@@ -132,6 +136,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       peerId: session.peerId,
       key: session.keys.carrier,
       initiator: session.side === 'initiator',
+      version: session.version,
     };
 
   return {
@@ -191,6 +196,9 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
 }
 
 /** A session out of a finished handshake. `endsAt` bounds one that the other side never uses. */
-export const newSession = (
-  fields: Pick<Session, 'peerId' | 'side' | 'keys' | 'establishedAt' | 'offset' | 'confirmed' | 'endsAt'>,
-): Session => ({ ...fields, id: fields.keys.sessionId, window: createReplayWindow(), sent: 0 });
+export const newSession = (fields: Omit<Session, 'id' | 'window' | 'sent'>): Session => ({
+  ...fields,
+  id: fields.keys.sessionId,
+  window: createReplayWindow(),
+  sent: 0,
+});

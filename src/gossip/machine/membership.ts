@@ -196,6 +196,7 @@ export function createMembership(
       peerId: party.peer_id,
       side,
       keys,
+      version: party.version,
       offset,
       establishedAt: now,
       confirmed: initiator,

@@ -203,7 +203,7 @@ export function createHarness(
       port: listen.port ?? 0,
       tls: listen.tls,
       trustRoots: '/etc/arctic/trust-roots',
-      version: '1.4.0',
+      version: '1.5.0',
       hostName: 'host-a',
     },
     {

@@ -52,14 +52,14 @@ t.test('a start tells the others what is new about the host, and nothing else', 
       .filter(({ actor }) => actor.kind === 'system')
       .map((event) => (event as ArcticEvent<'peer.updated'>).data);
 
-  start('1.4.0', '192.0.2.1:8080');
+  start('1.5.0', '192.0.2.1:8080');
   t.same(told(), [], 'not bootstrapped');
   bootstrap();
-  start('1.4.0', '192.0.2.1:8080');
-  start('1.4.0');
-  t.same(told(), [], 'all is known');
+  start('1.5.0', '192.0.2.1:8080');
   start('1.5.0');
-  t.same(told(), [{ version: '1.5.0' }], 'an upgrade; a host without peers waits for nobody');
+  t.same(told(), [], 'all is known');
+  start('1.6.0');
+  t.same(told(), [{ version: '1.6.0' }], 'an upgrade; a host without peers waits for nobody');
 
   const other = newIdentity();
   run((now, at) =>
@@ -77,7 +77,7 @@ t.test('a start tells the others what is new about the host, and nothing else', 
     ),
   );
   isActive.now = false;
-  start('1.5.0', 'new.example:8080');
+  start('1.6.0', 'new.example:8080');
   t.equal(told().length, 1, 'nobody answers yet, who may hold what this log has forgotten');
   isActive.now = true;
   isHeld.now = true;
@@ -92,12 +92,12 @@ t.test('a start tells the others what is new about the host, and nothing else', 
   t.equal(views.peers.get(peerId)?.address, 'new.example:8080');
 
   run((now, at) => decideUpdatePeer(now, peerId, { address: '198.51.100.1:8080' }, at));
-  start('1.5.0', 'new.example:8080');
+  start('1.6.0', 'new.example:8080');
   t.equal(told().length, 2, 'what an operator has set since stands');
   const toldNewcomers = (address: string) =>
     placeOf(peerId, { address, endpoints: [] }, { log, views }).address;
   t.equal(toldNewcomers('new.example:8080'), '198.51.100.1:8080', 'for newcomers, too');
-  start('1.5.0', 'newer.example:8080');
+  start('1.6.0', 'newer.example:8080');
   t.equal(views.peers.get(peerId)?.address, 'newer.example:8080', 'until the setting is another one');
   t.equal(
     toldNewcomers('moved.example:8080'),
@@ -105,12 +105,12 @@ t.test('a start tells the others what is new about the host, and nothing else', 
     'its own word is followed by a newer one',
   );
 
-  start('1.5.0', undefined, 'https');
+  start('1.6.0', undefined, 'https');
   const secure = ['https://newer.example:8080', 'https://new.example:8080', 'https://192.0.2.1:8080'];
   t.same(told().at(-1), { endpoints: secure }, 'it was given a certificate');
   const proxy = ['http://proxy.example:80'];
   run((now, at) => decideUpdatePeer(now, peerId, { endpoints: proxy }, at));
-  start('1.5.0', undefined, 'https');
+  start('1.6.0', undefined, 'https');
   t.same(views.peers.get(peerId)?.endpoints, proxy, 'what an operator has set since stands here, too');
   t.same([waiting, faults], [[], []]);
 });

@@ -60,7 +60,7 @@ export function createGiven(
               publicKey: Buffer.from(identity.publicKey).toString('base64'),
               address: '192.0.2.1:8080',
               endpoints: ['http://192.0.2.1:8080'],
-              agentVersion: '1.4.0',
+              agentVersion: '1.5.0',
             },
             secretHash: `sha256:${'A'.repeat(43)}`,
           },

@@ -16,6 +16,7 @@ t.test('who follows the newest session hears of each, before what it replaces is
   let last: Session;
   const make = (confirmed: boolean): Session => {
     last = newSession({
+      version: 'v1.5.0',
       peerId: PEER,
       side: confirmed ? 'initiator' : 'responder',
       keys: derivePairKeys(new Uint8Array(32).fill(1), Buffer.from(String(now))),
@@ -53,6 +54,7 @@ t.test('when the newest session ends, those who follow are given the one before 
   const sessions = createSessions({ local: LOCAL, monotonic: () => now });
   const make = (n: number): Session => {
     const session = newSession({
+      version: 'v1.5.0',
       peerId: PEER,
       side: 'initiator',
       keys: derivePairKeys(new Uint8Array(32).fill(2), Buffer.from(String(n))),

@@ -1,0 +1,19 @@
+/**
+ * Features that a peer must know to take part in, with the first version of the agent that has each.
+ *
+ * Every agent states its version in two places, also after a downgrade: in the log (`PeerView.agent_version`, known while the
+ * peer is away, for decisions) and in the signed handshake (the `version` of a session, never out of date, for wire formats).
+ */
+export const FEATURES = {
+  invitations: { since: '1.5.0', title: 'invitations' },
+} as const satisfies Record<string, { readonly since: string; readonly title: string }>;
+
+export type Feature = keyof typeof FEATURES;
+
+/** An unknown or malformed version supports nothing. */
+export function supports(version: string | null | undefined, feature: Feature): boolean {
+  const numbers = /^v?(\d+\.\d+\.\d+)/.exec(version ?? '')?.[1];
+  return numbers !== undefined && sortable(numbers) >= sortable(FEATURES[feature].since);
+}
+
+const sortable = (numbers: string): string => numbers.replace(/\d+/g, (part) => part.padStart(10, '0'));

@@ -1,0 +1,18 @@
+import { ArcticError } from '../../events/errors.ts';
+import { FEATURES, type Feature, supports } from '../../events/features.ts';
+import type { PeerView } from '../../projections/views.ts';
+
+/** Refuses a feature unless all the peers that must act on it support it. */
+export function requireFeature(
+  peers: readonly Pick<PeerView, 'name' | 'agent_version'>[],
+  feature: Feature,
+): void {
+  const old = peers.filter((peer) => !supports(peer.agent_version, feature));
+  if (old.length === 0) return;
+  const { title, since } = FEATURES[feature];
+  const versions = old.map((peer) => `peer ${peer.name} runs ${peer.agent_version ?? 'an unknown version'}`);
+  throw new ArcticError(
+    'INVALID_REQUEST',
+    `cannot use ${title}: ${versions.join(', ')}, and v${since} or later is needed. Run 'arctic agent upgrade' there first.`,
+  );
+}
