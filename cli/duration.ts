@@ -1,19 +1,9 @@
+import { durationOf } from '../events/moment.ts';
 import { usageFailure } from './failure.ts';
 
-const UNITS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
-/** Milliseconds of `500ms`, `30s`, `2m`, `1h`, `90d` or a plain number of seconds; undefined when it is none. */
-export function parseDuration(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text.trim());
-  if (match === null) return undefined;
-  return Math.round(Number(match[1]) * (UNITS[match[2] ?? 's'] ?? 1_000));
-}
+/** Milliseconds of a duration, where a bare number means seconds; undefined for any other text. */
+export const parseDuration = (text: string): number | undefined =>
+  durationOf(text.trim().replace(/^[\d.]+$/, '$&s'));
 
 /** Longest wait for a request. Node's timers end at 2^31 - 1 ms. @throws Failure (usage) */
 export function parseTimeout(text: string, name: string): number {

@@ -1,16 +1,22 @@
-import { MOMENT_SHAPE, momentOf, momentText, type Span } from '../events/moment.ts';
+import { calendarSpan, MOMENT_SHAPE, momentOf, momentText, type Span, utcText } from '../events/moment.ts';
 import type { Context } from './context.ts';
 import { usageFailure } from './failure.ts';
 import { isRow, show } from './fields.ts';
 
 /**
- * A position, or a time in full RFC 3339, which agents of every version take.
- * @param edge which end of a day, minute or second counts: the last for what is up to it, the first for what begins with it
+ * The value of a time flag as a position or in full RFC 3339, which agents of every version accept. A note gives the date and zone
+ * of a time that was typed without a date.
+ * @param edge the end of a day, minute or second that counts: `first` for --since
  * @throws Failure (usage)
  */
-export function readMoment(text: string, flag: string, edge: keyof Span = 'last'): string {
-  const moment = momentOf(text);
+export function readMoment(context: Context, text: string, flag: string, edge: keyof Span = 'last'): string {
+  const now = context.clock.now();
+  const moment = momentOf(text, now);
   if (moment === undefined) throw usageFailure(`--${flag} must be ${MOMENT_SHAPE}, not '${text}'.`);
+  if ('first' in moment && calendarSpan(text) === undefined) {
+    const future = moment.first > now ? ', which is in the future' : '';
+    context.terminal.note(`Note: --${flag} ${text} is ${utcText(moment[edge])}${future}.`);
+  }
   return momentText(moment, edge);
 }
 

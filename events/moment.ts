@@ -10,19 +10,36 @@ export interface Span {
 /** A place in the history, as a person or a program names it: a position of one log, or a time. */
 export type Moment = { readonly position: Position } | Span;
 
-/** For the sentence that refuses anything else. */
+/** The accepted forms, for help texts and refusals. */
 export const MOMENT_SHAPE =
-  'a position, or a day or time that exists, such as 2026-03-01 or 2026-03-01T12:00:00Z';
+  'a position in the log, or a time such as 10m, 2h, yesterday, 08:31, 2026-03-01 or 2026-03-01T12:00:00+01:00';
+
+const DAY_MS = 86_400_000;
+const UNITS: readonly (readonly [name: RegExp, ms: number])[] = [
+  [/^ms$/, 1],
+  [/^(s|secs?|seconds?)$/, 1_000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hours?)$/, 3_600_000],
+  [/^(d|days?)$/, DAY_MS],
+  [/^(w|weeks?)$/, 7 * DAY_MS],
+];
+
+/** Milliseconds of `500ms`, `10m`, `1h30m` or `2 days`; undefined for any other text. Units are lower case: `1M` is ambiguous. */
+export function durationOf(text: string): number | undefined {
+  let total = 0;
+  let read = 0;
+  for (const [part, amount, unit = ''] of text.matchAll(/(\d{1,15}(?:\.\d+)?) ?([a-z]+) ?/gy)) {
+    total += Number(amount) * (UNITS.find(([name]) => name.test(unit))?.[1] ?? Number.NaN);
+    read += part.length;
+  }
+  return read === 0 || read < text.length || Number.isNaN(total) ? undefined : Math.round(total);
+}
 
 const TIME =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d+))?)?(?: ?(?:Z|UTC)|([+-])([01]\d|2[0-3]):([0-5]\d))?)?$/i;
 
-/**
- * All of the day, minute, second or millisecond that a text names, for who asks for the history until a day wants that day too.
- * RFC 3339, which may break off after the day or the minute. Without a zone it is UTC, as every time is shown: the answer must not
- * depend on where the question is typed. Undefined for anything else, and for days that no calendar has.
- */
-export function spanOf(text: string): Span | undefined {
+/** RFC 3339, which may end after the day or the minute. Undefined for any other text, and for a day that does not exist. */
+export function calendarSpan(text: string): Span | undefined {
   const parts = TIME.exec(text);
   if (parts === null) return undefined;
   const [, day, minute, second, fraction, sign, hours, minutes] = parts;
@@ -38,9 +55,35 @@ export function spanOf(text: string): Span | undefined {
   return first < 0 ? undefined : { first, last: first + length - 1 };
 }
 
+/**
+ * The time that a person typed. A day, minute or second is meant whole, so `--until yesterday` includes that day. A duration counts
+ * back from `now`, and a time of day is today's. Without a zone a time is UTC: the answer must not depend on where it is typed.
+ */
+export function spanOf(typed: string, now: number): Span | undefined {
+  const text = typed.trim();
+  const back = /^now$/i.test(text) ? 0 : durationOf(text.replace(/ ago$/, ''));
+  if (back !== undefined) return { first: Math.max(0, now - back), last: Math.max(0, now - back) };
+  if (/^@\d{1,11}$/.test(text)) return calendarSpan(utcText(Number(text.slice(1)) * 1_000));
+  const dayOf = (ms: number): string => isoTime(ms).slice(0, 10);
+  return calendarSpan(
+    text
+      .replace(/^(?=\d\d?:)/, 'today ')
+      .replace(/^today/i, dayOf(now))
+      .replace(/^yesterday/i, dayOf(now - DAY_MS))
+      .replace(/ (?=\d:)/, ' 0'),
+  );
+}
+
+/** Bare digits are a position in the log, never a time. */
+export const isPosition = (text: string): boolean => /^\d{1,15}$/.test(text);
+
 /** Undefined when the text names no moment. */
-export const momentOf = (text: string): Moment | undefined =>
-  /^\d{1,15}$/.test(text) ? { position: Number(text) as Position } : spanOf(text);
+export const momentOf = (text: string, now: number): Moment | undefined =>
+  isPosition(text) ? { position: Number(text) as Position } : spanOf(text, now);
+
+/** `2026-03-01 12:00:07 UTC`, from milliseconds or from a time of the API. `spanOf` reads it back. */
+export const utcText = (time: number | string): string =>
+  `${(typeof time === 'number' ? isoTime(time) : time).slice(0, 19).replace('T', ' ')} UTC`;
 
 /** A moment in the one form that needs no reading: a position, or the first or last millisecond in RFC 3339. */
 export const momentText = (moment: Moment, edge: keyof Span): string =>

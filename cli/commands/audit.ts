@@ -32,10 +32,10 @@ interface Wanted {
   readonly format: 'jsonl' | 'csv';
 }
 
-function readWanted(input: Input): Wanted {
+function readWanted(context: Context, input: Input): Wanted {
   const moment = (flag: string, edge: keyof Span): string | undefined => {
     const given = input.text(flag);
-    return given === undefined ? undefined : readMoment(given, flag, edge);
+    return given === undefined ? undefined : readMoment(context, given, flag, edge);
   };
   return {
     since: moment('since', 'first'),
@@ -154,7 +154,7 @@ const stdoutSink = (context: Context): Sink => ({
 });
 
 export const exportHistory: Run = async (context, input) => {
-  const wanted = readWanted(input);
+  const wanted = readWanted(context, input);
   const path = input.text('db');
   const key = input.text('key');
   if (key !== undefined && path === undefined)

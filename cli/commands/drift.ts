@@ -154,7 +154,7 @@ export const drift: Run = async (context, input) => {
   const given = input.text('at');
   if (given !== undefined && input.flag('watch'))
     throw usageFailure('--at is about the past, which does not change; leave out --watch.');
-  const at = given === undefined ? undefined : readMoment(given, 'at');
+  const at = given === undefined ? undefined : readMoment(context, given, 'at');
   const client = await context.hostClient();
   const differs = at === undefined ? await look(context, client) : await lookBack(context, client, at);
   if (input.flag('watch')) return watch(context, client);

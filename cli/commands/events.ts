@@ -44,7 +44,7 @@ async function listAsJson(context: Context, client: Client, query: Query, most: 
 
 export const list: Run = async (context, input) => {
   const until = input.text('until');
-  const moment = until === undefined ? undefined : readMoment(until, 'until');
+  const moment = until === undefined ? undefined : readMoment(context, until, 'until');
   const client = await context.hostClient();
   const query = { ...(await filtersOf(input, client)), after: input.number('after'), until: moment };
   const most = input.number('limit') ?? Number.POSITIVE_INFINITY;

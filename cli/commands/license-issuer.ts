@@ -4,13 +4,12 @@ import { join } from 'node:path';
 import type { Random } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import { createIds } from '../../events/ids.ts';
-import { spanOf } from '../../events/moment.ts';
+import { calendarSpan, durationOf } from '../../events/moment.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
 import type { Run } from '../command.ts';
 import { exposure } from '../config-file.ts';
-import { parseDuration } from '../duration.ts';
 import { errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
 
 const random: Random = {
@@ -49,9 +48,9 @@ export const createRoot: Run = async (context, input) => {
 
 /** Milliseconds since the epoch of a date, a time, or a distance from now. @throws Failure (usage) */
 export function parseExpiry(text: string, now: number): number {
-  const distance = /[a-z]$/i.test(text) ? parseDuration(text) : undefined;
+  const distance = durationOf(text);
   if (distance !== undefined) return now + distance;
-  const named = spanOf(text);
+  const named = calendarSpan(text);
   if (named === undefined)
     throw usageFailure(
       `--expires must be a date such as 2027-12-31 or a time from now such as 90d, not '${text}'.`,

@@ -36,7 +36,7 @@ async function agentSource(context: Context): Promise<Source> {
   };
 }
 
-async function fileSource(path: string): Promise<Source> {
+async function fileSource(path: string, now: number): Promise<Source> {
   const [{ openLogReader }, { momentOf, upTo }, { replay: fold }, { compareMoments }, { verifyFolds }] =
     await Promise.all([
       import('../../events/log/log.ts'),
@@ -47,7 +47,7 @@ async function fileSource(path: string): Promise<Source> {
     ]);
   const log = openLogReader({ path });
   const at = (text: string | undefined) => {
-    const moment = text === undefined ? undefined : momentOf(text);
+    const moment = text === undefined ? undefined : momentOf(text, now);
     return moment === undefined ? undefined : upTo(moment);
   };
   return {
@@ -60,10 +60,10 @@ async function fileSource(path: string): Promise<Source> {
   };
 }
 
-function readQuestion(input: Input): Question {
+function readQuestion(context: Context, input: Input): Question {
   const moment = (flag: string): string | undefined => {
     const given = input.text(flag);
-    return given === undefined ? undefined : readMoment(given, flag);
+    return given === undefined ? undefined : readMoment(context, given, flag);
   };
   return {
     until: moment('until'),
@@ -73,7 +73,7 @@ function readQuestion(input: Input): Question {
 }
 
 export const replay: Run = async (context, input) => {
-  const question = readQuestion(input);
+  const question = readQuestion(context, input);
   const verify = input.flag('verify');
   const rebuild = input.flag('rebuild');
   const path = input.text('db');
@@ -91,7 +91,8 @@ export const replay: Run = async (context, input) => {
     await context.output.either(result, () => verified(result, 'rebuilt', context.output.style));
     return EXIT.success;
   }
-  const source = path === undefined ? await agentSource(context) : await fileSource(path);
+  const source =
+    path === undefined ? await agentSource(context) : await fileSource(path, context.clock.now());
   try {
     if (verify) {
       const result = await source.verify();

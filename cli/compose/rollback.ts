@@ -82,7 +82,7 @@ async function stateAt(context: Context, client: Client, until: string): Promise
 export const rollback: Run = async (context, input) => {
   refuseForwarding(input);
   const given = input.text('to');
-  const to = given === undefined ? undefined : readMoment(given, 'to');
+  const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
   const moment = await target(client, to);
   const state = await readCluster(client);

@@ -20,6 +20,7 @@ export interface ReadFilter {
   readonly until?: Position;
   /** Local events by the time they were recorded at (`happenedAt`). */
   readonly untilHlc?: Hlc;
+  readonly sinceHlc?: Hlc;
   readonly types?: readonly string[];
   readonly origin?: PeerId;
   readonly stream?: Stream;

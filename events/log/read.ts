@@ -205,6 +205,10 @@ function conditions(filter: ReadFilter) {
     also.push("(body ->> 'hlc' <= ? OR recorded_at_ms <= ? AND body ->> 'stream' = 'local')");
     alsoValues.push(filter.untilHlc, timeOf(filter.untilHlc));
   }
+  if (filter.sinceHlc !== undefined) {
+    also.push("body ->> 'hlc' >= ? AND (recorded_at_ms >= ? OR body ->> 'stream' = 'config')");
+    alsoValues.push(filter.sinceHlc, timeOf(filter.sinceHlc));
+  }
   // A client or peer by its id; `system` and `recovery`, which have none, by their kind.
   if (filter.actor !== undefined) {
     also.push(

@@ -70,7 +70,7 @@ export function auditRoutes(app: App, { log, identity, clock }: ApiContext): voi
       const { query } = request;
       const bound = (name: 'since' | 'until', edge: keyof Span): string | null => {
         const text = query[name];
-        return text === undefined ? null : momentText(momentIn(text, name), edge);
+        return text === undefined ? null : momentText(momentIn(text, name, clock.now()), edge);
       };
       const types = query.type?.split(',') ?? null;
       // In full, for it stands in the export and is read there without this API.

@@ -27,7 +27,7 @@ export function driftRoutes(app: App, context: ApiContext): void {
     async (request) => {
       const { at } = request.query;
       if (at !== undefined) {
-        const moment = momentIn(at, 'at');
+        const moment = momentIn(at, 'at', clock.now());
         // Of a day that is not over, the time until now: what comes after it nobody knows.
         const then = 'position' in moment ? moment : { ms: Math.min(moment.last, clock.now()) };
         return driftAt(log, identity.peerId, then);

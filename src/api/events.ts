@@ -2,14 +2,13 @@ import { Type } from 'typebox';
 import type { EventId, PeerId, Position } from '../../events/brand.ts';
 import { EventIdField, PeerIdField } from '../../events/catalogue/fields.ts';
 import { ArcticError } from '../../events/errors.ts';
-import type { Log, ReadFilter } from '../../events/log/contract.ts';
-import { upTo } from '../../events/moment.ts';
+import type { ReadFilter } from '../../events/log/contract.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import { type ApiContext, type App, type Caller, documented } from './context.ts';
 import { readInTurns } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import type { EventStreams } from './event-stream.ts';
-import { Moment, momentIn } from './moment.ts';
+import { Moment, rangeIn } from './moment.ts';
 import { limitOf, PagingQuery } from './paging.ts';
 import { EventList, EventWithOutcome } from './schemas/events.ts';
 
@@ -18,6 +17,7 @@ const ListQuery = Type.Object(
     limit: PagingQuery.limit,
     cursor: Type.Optional(Type.String({ pattern: '^[0-9]{1,15}$' })),
     after: Type.Optional(Type.Integer({ minimum: 0, description: 'Position; only later events.' })),
+    since: Type.Optional(Moment),
     until: Type.Optional(Moment),
     type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
     actor: Type.Optional(Type.String({ maxLength: 100 })),
@@ -49,17 +49,17 @@ export function eventRoutes(app: App, context: ApiContext, rows: EventRows, stre
     { schema: documented({ querystring: ListQuery }, { 200: answer }) },
     async (request, reply) => {
       const { query } = request;
-      const filter = filterOf(query, log);
+      const filter = filterOf(query, context);
       if (request.method === 'GET' && accepts(request.headers.accept, 'text/event-stream')) {
         const resumed = request.headers['last-event-id'];
-        return streams.open(reply, filter, resumeFrom(resumed, query.after), () => mayGoOn(request.caller));
+        return streams.open(reply, filter, resumeFrom(resumed, filter.after), () => mayGoOn(request.caller));
       }
       const limit = limitOf(query);
       const descending = query.order === 'desc';
       const cursor = query.cursor === undefined ? undefined : (Number(query.cursor) as Position);
       const bounded: ReadFilter = descending
         ? withUpperBound(filter, cursor)
-        : { ...filter, after: cursor ?? afterOf(query.after) };
+        : { ...filter, after: cursor ?? afterOf(filter.after) };
       // One more than asked tells whether there is a next page.
       const found = await readInTurns(log, { ...bounded, limit: limit + 1 }, { reverse: descending });
       const events = found.slice(0, limit);
@@ -107,13 +107,13 @@ function resumeFrom(lastEventId: string | string[] | undefined, after: number | 
 const accepts = (accept: string | undefined, type: string): boolean =>
   accept?.split(',').some((one) => one.split(';')[0]?.trim() === type) ?? false;
 
-function filterOf(query: Type.Static<typeof ListQuery>, log: Pick<Log, 'read'>): ReadFilter {
+function filterOf(query: Type.Static<typeof ListQuery>, { log, clock }: ApiContext): ReadFilter {
   const types = query.type?.split(',');
   if (types !== undefined) expectTypes(types, log);
-  const until = query.until === undefined ? undefined : upTo(momentIn(query.until, 'until'));
+  const range = rangeIn(query, clock.now());
   return {
-    ...(query.after === undefined ? {} : { after: query.after as Position }),
-    ...(until === undefined ? {} : 'position' in until ? { until: until.position } : { untilHlc: until.hlc }),
+    ...range,
+    ...(query.after === undefined ? {} : { after: Math.max(query.after, range.after ?? 0) as Position }),
     ...(types === undefined ? {} : { types }),
     ...(query.actor === undefined ? {} : { actor: query.actor }),
     ...(query.origin === undefined ? {} : { origin: query.origin as PeerId }),

@@ -1,19 +1,37 @@
 import { Type } from 'typebox';
+import type { Position } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { endOfMs, formatHlc } from '../../events/hlc.ts';
+import type { ReadFilter } from '../../events/log/contract.ts';
 import { type Moment as HistoryMoment, MOMENT_SHAPE, momentOf } from '../../events/moment.ts';
 
 /** A query parameter that names a moment. */
 export const Moment = Type.String({
   maxLength: 40,
-  description:
-    'A position of this log, or an RFC 3339 time. Seconds, time of day and zone may be missing: without a zone it is UTC, and all of the day, minute or second named belongs to it.',
+  description: `Either ${MOMENT_SHAPE}. A time without a zone is UTC. A day, minute or second is included whole.`,
 });
 
 /** Throws INVALID_REQUEST naming the parameter. */
-export function momentIn(text: string, parameter: string): HistoryMoment {
-  const moment = momentOf(text);
+export function momentIn(text: string, parameter: string, now: number): HistoryMoment {
+  const moment = momentOf(text, now);
   if (moment !== undefined) return moment;
   throw new ArcticError('INVALID_REQUEST', `${parameter} must be ${MOMENT_SHAPE}, not '${text}'.`, [
     { pointer: `querystring/${parameter}`, message: 'is neither a position nor a time' },
   ]);
+}
+
+/** The parameters `since` and `until`, both inclusive, as a filter of the log. */
+export function rangeIn(
+  query: { readonly since?: string | undefined; readonly until?: string | undefined },
+  now: number,
+): ReadFilter {
+  const since = query.since === undefined ? undefined : momentIn(query.since, 'since', now);
+  const until = query.until === undefined ? undefined : momentIn(query.until, 'until', now);
+  return {
+    ...(since &&
+      ('position' in since
+        ? { after: Math.max(0, since.position - 1) as Position }
+        : { sinceHlc: formatHlc(since.first, 0) })),
+    ...(until && ('position' in until ? { until: until.position } : { untilHlc: endOfMs(until.last) })),
+  };
 }

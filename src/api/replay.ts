@@ -15,7 +15,7 @@ const ReplayQuery = Type.Object(
 );
 
 /** Past states of this peer, folded anew from its log beside the live ones. */
-export function replayRoutes(app: App, { projections }: ApiContext): void {
+export function replayRoutes(app: App, { projections, clock }: ApiContext): void {
   app.get(
     '/v1/replay',
     {
@@ -23,9 +23,13 @@ export function replayRoutes(app: App, { projections }: ApiContext): void {
     },
     async (request) => {
       const { until, projection, diff_with } = request.query;
-      const to = until === undefined ? undefined : upTo(momentIn(until, 'until'));
+      const to = until === undefined ? undefined : upTo(momentIn(until, 'until', clock.now()));
       if (diff_with !== undefined)
-        return projections.compare({ from: upTo(momentIn(diff_with, 'diff_with')), to, projection });
+        return projections.compare({
+          from: upTo(momentIn(diff_with, 'diff_with', clock.now())),
+          to,
+          projection,
+        });
       return projections.replay({
         ...(to === undefined ? {} : { until: to }),
         ...(projection === undefined ? {} : { projection }),

@@ -163,7 +163,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     t.equal((await run('audit', 'verify', at('license.json'))).code, 1);
     t.equal((await run('audit', 'verify', at('absent'))).code, 1);
     t.equal((await run('audit', 'export', '--key', 'x')).code, 2);
-    t.equal((await run('audit', 'export', '--since', 'yesterday')).code, 2);
+    t.equal((await run('audit', 'export', '--since', 'lately')).code, 2);
     mkdirSync(at('exports'));
     t.match(await run('audit', 'export', '--file', at('exports')), {
       code: 1,
@@ -202,8 +202,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     for (const command of ['replay', 'events list', 'audit export'])
       t.match(await run(...command.split(' '), '--until', '2026-02-30'), {
         code: 2,
-        stderr:
-          /^Error: --until must be a position, or a day or time that exists, such as 2026-03-01 .*'2026-02-30'/,
+        stderr: /^Error: --until must be a position in the log, or a time such as 10m, .*'2026-02-30'/,
       });
   });
 

@@ -200,7 +200,7 @@ t.test('times', async (t) => {
   t.equal(parseDuration('500ms'), 500);
   t.equal(parseDuration('90d'), 90 * 86_400_000);
   t.equal(parseDuration('2'), 2_000);
-  t.equal(parseDuration('2 weeks'), undefined);
+  t.equal(parseDuration('2 moons'), undefined);
   moveTo(t, 'America/New_York');
   t.equal(parseExpiry('2027-12-31', 0), Date.parse('2027-12-31T23:59:59Z'));
   t.equal(parseExpiry('2027-12-31 12:00:00', 0), Date.parse('2027-12-31T12:00:00Z'));

@@ -2,6 +2,8 @@ import fc from 'fast-check';
 import t from 'tap';
 import { momentOf, momentText, spanOf } from '../../../events/moment.ts';
 
+const NOW = Date.parse('2026-03-01T09:00:00Z');
+
 t.test('what is named belongs to the moment whole, in UTC unless a zone is given', async (t) => {
   for (const [text, first, last] of [
     ['2026-03-01', '2026-03-01T00:00:00.000Z', '2026-03-01T23:59:59.999Z'],
@@ -13,9 +15,19 @@ t.test('what is named belongs to the moment whole, in UTC unless a zone is given
     ['2026-03-01T12:00:07.123456Z', '2026-03-01T12:00:07.123Z', '2026-03-01T12:00:07.123Z'],
     ['2026-03-01T00:30:00+01:00', '2026-02-28T23:30:00.000Z', '2026-02-28T23:30:00.999Z'],
     ['2026-03-01T23:30-05:30', '2026-03-02T05:00:00.000Z', '2026-03-02T05:00:59.999Z'],
+    ['now', '2026-03-01T09:00:00.000Z', '2026-03-01T09:00:00.000Z'],
+    ['10m', '2026-03-01T08:50:00.000Z', '2026-03-01T08:50:00.000Z'],
+    ['1h30m', '2026-03-01T07:30:00.000Z', '2026-03-01T07:30:00.000Z'],
+    ['1 hour ago', '2026-03-01T08:00:00.000Z', '2026-03-01T08:00:00.000Z'],
+    ['99999w', '1970-01-01T00:00:00.000Z', '1970-01-01T00:00:00.000Z'],
+    ['yesterday', '2026-02-28T00:00:00.000Z', '2026-02-28T23:59:59.999Z'],
+    ['Yesterday 23:10', '2026-02-28T23:10:00.000Z', '2026-02-28T23:10:59.999Z'],
+    ['8:31', '2026-03-01T08:31:00.000Z', '2026-03-01T08:31:59.999Z'],
+    ['08:31:07+01:00', '2026-03-01T07:31:07.000Z', '2026-03-01T07:31:07.999Z'],
+    ['@1772355600', '2026-03-01T09:00:00.000Z', '2026-03-01T09:00:00.999Z'],
     ['4711', '4711', '4711'],
   ] as const) {
-    const moment = momentOf(text);
+    const moment = momentOf(text, NOW);
     t.same(moment && [momentText(moment, 'first'), momentText(moment, 'last')], [first, last], text);
   }
 });
@@ -32,16 +44,20 @@ t.test('a time that does not exist is none, whatever Date makes of it', async (t
     '2026-03-01T12:00:00 01:00',
     '2026-03',
     'March 1, 2026',
+    '25:00',
+    '1M',
+    '1h30',
+    '10 moons',
     '-1',
     '',
   ])
-    t.equal(momentOf(text), undefined, text);
+    t.equal(momentOf(text, NOW), undefined, text);
 });
 
 t.test('a time is read as it is written', async () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 253_402_300_799_999 }), (ms) => {
-      const span = spanOf(new Date(ms).toISOString());
+      const span = spanOf(new Date(ms).toISOString(), NOW);
       return span?.first === ms && span.last === ms;
     }),
   );
