@@ -5,7 +5,13 @@ import {
   ClusterLockAcquired,
   ClusterLockReleased,
 } from './catalogue/cluster.ts';
-import { Credential, CredentialRevoked, CredentialRotated, CredentialUsed } from './catalogue/credential.ts';
+import {
+  Credential,
+  CredentialNamed,
+  CredentialRevoked,
+  CredentialRotated,
+  CredentialUsed,
+} from './catalogue/credential.ts';
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
 import {
   AgentStarted,
@@ -100,6 +106,7 @@ export const CATALOGUE = {
   'route.updated': row('config', 1, RouteUpdated, 'A route changed.'),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
   'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.'),
+  'credential.named': row('config', 1, CredentialNamed, 'An OAuth2 client was named or renamed.'),
   'credential.rotated': row(
     'config',
     1,

@@ -1,9 +1,16 @@
 import type { EventData, EventType } from './catalogue.ts';
 import { CATALOGUE, isKnownType } from './catalogue.ts';
-import type { AnyEvent } from './envelope.ts';
+import type { Actor, AnyEvent } from './envelope.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
+
+/** The default name of the credential that the bootstrap of a peer created. */
+export const bootstrapName = (peerName: string): string => `${peerName}-admin`;
+
+/** The name of a credential or peer, or its id if it has none; `system` and `recovery` for actors without an id. */
+export const actorName = ({ kind, id }: Pick<Actor, 'kind' | 'id'>, nameOf: NameOf): string =>
+  id === null ? kind : printable(nameOf(id) ?? id);
 
 type Sentence<T extends EventType> = (
   data: EventData[T],
@@ -48,7 +55,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
       ? `peer ${name(d.peer_id)} removed; its history stands up to event ${d.last_seq}`
       : `peer ${name(d.peer_id)} stays removed; its history stands up to event ${d.last_seq}, which had been received before`,
   'peer.forked': (d, _, name) =>
-    `peer ${name(d.peer_id)} signed two histories; nothing of it counts from its event ${d.seq} on (${d.first.id}, ${d.second.id})`,
+    `peer ${name(d.peer_id)} signed two histories; its events are ignored from number ${d.seq} on (${d.first.id}, ${d.second.id})`,
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
@@ -59,11 +66,12 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'route.updated': (d, entity, name) =>
     `route ${name(entity)} of ${name(d.service_id)} updated: ${settings(d, name)}`,
   'route.deleted': (d, entity, name) => `route ${name(entity)} of ${name(d.service_id)} deleted`,
-  'credential.created': (d) => `credential ${d.client_id} created with ${d.scopes.join(', ')}`,
-  'credential.rotated': (d, entity) =>
-    `secret of ${entity} rotated; the previous one is accepted until ${time(d.previous_valid_until_ms)}`,
-  'credential.revoked': (_, entity) => `credential ${entity} revoked`,
-  'credential.used': (d) => `credential ${d.client_id} used`,
+  'credential.created': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
+  'credential.named': (d, entity) => `credential ${entity} named ${d.name}`,
+  'credential.rotated': (d, entity, name) =>
+    `secret of ${name(entity)} rotated; the previous one is accepted until ${time(d.previous_valid_until_ms)}`,
+  'credential.revoked': (_, entity, name) => `credential ${name(entity)} revoked`,
+  'credential.used': (d, _, name) => `credential ${name(d.client_id)} used`,
   'license.state_changed': (d) => `license ${d.license_id} went from ${d.from ?? 'none'} to ${d.to}`,
   'agent.started': (d) => `agent ${d.version} started on Linux ${d.kernel}, Node ${d.node}`,
   'agent.stopped': (d) => `agent stopped: ${d.reason}`,
@@ -76,14 +84,14 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,
   'service.reachable': (_, entity, name) => `target of service ${name(entity)} reachable again`,
   'tunnel.passed_by': (_, entity, name) =>
-    `tunnel to ${name(entity)} silent: what is not TCP goes directly, not encrypted`,
+    `tunnel to ${name(entity)} silent: non-TCP traffic goes directly, not encrypted`,
   'tunnel.resumed': (_, entity, name) => `tunnel to ${name(entity)} in use again`,
   'clock.skew_detected': (d, _, name) =>
     `clock of ${name(d.peer_id)} is ${Math.abs(d.skew_ms)} ms ${d.skew_ms < 0 ? 'behind' : 'ahead'}`,
   'origin.quarantined': (d, _, name) =>
     `peer ${name(d.origin)} quarantined: it signed two different events as its number ${d.seq} (${d.first}, ${d.second})`,
   'checkpoint.inconsistent': (d, _, name) =>
-    `${name(d.origin)} signed a checkpoint over its first ${d.size} events that contradicts what it signed before: it changed its past`,
+    `${name(d.origin)} signed a checkpoint over its first ${d.size} events that contradicts its earlier signatures: its history was altered`,
   'reconcile.applied': (d) =>
     `${d.reconciler} applied ${count(d.changes, 'change')} up to position ${d.position} (digest ${short(d.digest)})`,
   'reconcile.failed': (d) => `${d.reconciler} failed at position ${d.position}: ${d.reason}`,

@@ -33,6 +33,7 @@ const HIDDEN = new Set([
   'updated_at',
   'secret_hash',
   'previous',
+  'bootstrap_of',
   'created_hlc',
   'joined_hlc',
   'revoked_hlc',

@@ -24,6 +24,8 @@ interface Entry {
   /** Newest first: the one in force, and those that were in their grace period when it came. */
   secrets: readonly Secret[];
   revoked: Stamp | undefined;
+  /** Not part of the digest, which peers without names compare. */
+  named: { readonly stamp: Stamp; readonly name: string } | undefined;
   version: number;
   row: CredentialView | undefined;
 }
@@ -70,6 +72,9 @@ export class Credentials implements Collection<ClientId, CredentialView> {
       });
     } else if (event.type === 'credential.revoked') {
       entry.revoked = earlier(entry.revoked, stamp);
+    } else if (event.type === 'credential.named') {
+      if (entry.named === undefined || compareStamps(stamp, entry.named.stamp) > 0)
+        entry.named = { stamp, name: event.data.name };
     }
     if (entry.created === undefined) return;
     if (known && event.type !== 'credential.created') this.#known.touch();
@@ -103,12 +108,21 @@ export class Credentials implements Collection<ClientId, CredentialView> {
       entry.fixed ?? null,
       entry.secrets.map((s) => [stamps.index(s.stamp), s.hash, s.previousUntil ?? null]),
       stamps.index(entry.revoked),
+      entry.named ? [stamps.index(entry.named.stamp), entry.named.name] : null,
     ]);
   }
 
   load(from: readonly unknown[], stamps: StampReader): void {
-    type Row = [ClientId, number, number, Fixed | null, [number, string, number | null][], number];
-    for (const [id, version, created, fixed, secrets, revoked] of from as readonly Row[]) {
+    type Row = [
+      ClientId,
+      number,
+      number,
+      Fixed | null,
+      [number, string, number | null][],
+      number,
+      [number, string] | null,
+    ];
+    for (const [id, version, created, fixed, secrets, revoked, named] of from as readonly Row[]) {
       const entry = this.#entry(id);
       entry.version = version;
       entry.created = stamps.at(created);
@@ -119,6 +133,7 @@ export class Credentials implements Collection<ClientId, CredentialView> {
         previousUntil: until ?? undefined,
       }));
       entry.revoked = stamps.at(revoked);
+      entry.named = named ? { stamp: stamps.need(named[0]), name: named[1] } : undefined;
       if (entry.created) this.#known.add(entry);
     }
   }
@@ -132,6 +147,7 @@ export class Credentials implements Collection<ClientId, CredentialView> {
       fixed: undefined,
       secrets: [],
       revoked: undefined,
+      named: undefined,
       version: 0,
       row: undefined,
     };
@@ -168,6 +184,8 @@ function row(entry: Entry): CredentialView {
   const until = graces(entry.secrets);
   entry.row = {
     client_id: entry.id,
+    ...(entry.named && { name: entry.named.name }),
+    ...(entry.fixed?.shared && { bootstrap_of: created.origin }),
     secret_hash: current?.hash ?? '',
     made_by: (current?.stamp ?? created).origin,
     previous: earlier.map(({ hash, stamp }, at) => ({

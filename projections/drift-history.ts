@@ -1,6 +1,6 @@
 import type { EventId, PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { EventData } from '../events/catalogue.ts';
-import { describeEvent, type NameOf } from '../events/describe.ts';
+import { actorName, describeEvent, type NameOf } from '../events/describe.ts';
 import type { AnyEvent, ArcticEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
 import { isoTime } from '../events/hlc.ts';
@@ -150,6 +150,7 @@ export interface EventSummary {
   readonly time: string;
   readonly type: string;
   readonly actor: AnyEvent['actor'];
+  readonly actor_name: string;
   readonly text: string;
 }
 
@@ -176,6 +177,7 @@ export const summaryOf = (event: AnyEvent, nameOf: NameOf): EventSummary => ({
   time: timeOf(event.hlc),
   type: event.type,
   actor: event.actor,
+  actor_name: actorName(event.actor, nameOf),
   text: describeEvent(event, nameOf),
 });
 

@@ -75,6 +75,10 @@ export interface RouteView {
 
 export interface CredentialView {
   readonly client_id: ClientId;
+  /** The name it was given. `namesIn` also knows the default name of a bootstrap credential. */
+  readonly name?: string;
+  /** The peer whose bootstrap created it. */
+  readonly bootstrap_of?: PeerId;
   readonly secret_hash: string;
   /** The peer on whose host the secret was made, and therefore seen. */
   readonly made_by: PeerId;

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ClientIdField, LicenseIdField } from './fields.ts';
+import { ClientIdField, LicenseIdField, NameField } from './fields.ts';
 
 /** `sha256:` + base64url. The secret has 256 random bits, so a fast hash loses nothing (NIST SP 800-63B 5.1.1.2 is for passwords). */
 const SecretHash = Type.String({ pattern: '^sha256:[A-Za-z0-9_-]{43}$' });
@@ -34,5 +34,6 @@ export const CredentialRotated = Type.Object(
   { additionalProperties: false },
 );
 
+export const CredentialNamed = Type.Object({ name: NameField }, { additionalProperties: false });
 export const CredentialRevoked = Type.Object({}, { additionalProperties: false });
 export const CredentialUsed = Type.Object({ client_id: ClientIdField }, { additionalProperties: false });

@@ -50,6 +50,7 @@ export const ACCESS: Readonly<Record<string, Access>> = {
   'POST /v1/changes': { scope: 'admin' },
   'GET /v1/credentials': { scope: 'credentials.read' },
   'POST /v1/credentials': { scope: 'credentials.write' },
+  'PUT /v1/credentials/:client_id': { scope: 'credentials.write' },
   'DELETE /v1/credentials/:client_id': { scope: 'credentials.write' },
   'POST /v1/cluster/sync': { scope: 'admin' },
   'GET /v1/cluster/status': { scope: 'peers.read', suspended: true },

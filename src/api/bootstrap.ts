@@ -52,6 +52,7 @@ export function bootstrapRoutes(app: App, context: ApiContext): void {
             description: description ?? null,
             peer: { publicKey, ...context.advertise(), agentVersion: options.version },
             secretHash: hashSecret(secret),
+            credentialName: request.body.credential_name,
           },
           at,
         ),

@@ -4,8 +4,10 @@ import { ArcticError } from '../../events/errors.ts';
 import { isoTime } from '../../events/hlc.ts';
 import {
   decideCreateCredential,
+  decideRenameCredential,
   decideRevokeCredential,
   decideRotateCredential,
+  requireCredential,
   requireSharedCredential,
 } from '../commands/credentials.ts';
 import { parseScopes } from '../commands/scopes.ts';
@@ -18,6 +20,7 @@ import {
   Credential,
   CredentialParams,
   NewCredential,
+  RenameCredentialBody,
   RotatedCredential,
   SharedCredential,
 } from './schemas/credentials.ts';
@@ -50,6 +53,7 @@ export function credentialRoutes(app: App, context: ApiContext): void {
         decideCreateCredential(
           now,
           {
+            name: request.body.name,
             scopes: request.body.scopes && parseScopes(request.body.scopes, '/scopes'),
             callerScopes: request.caller.scopes,
             secretHash: hashSecret(secret),
@@ -63,6 +67,18 @@ export function credentialRoutes(app: App, context: ApiContext): void {
         .code(201)
         .header('etag', etag(credential.version))
         .send({ ...credentialResource(context, credential), client_secret: secret });
+    },
+  );
+
+  app.put(
+    '/v1/credentials/:client_id',
+    { schema: documented({ params: CredentialParams, body: RenameCredentialBody }, { 200: Credential }) },
+    (request, reply) => {
+      const clientId = request.params.client_id as ClientId;
+      const command = { clientId, name: request.body.name, callerScopes: request.caller.scopes };
+      executor.execute(commandOf(request, clientId), (now, at) => decideRenameCredential(now, command, at));
+      const credential = requireCredential(views, clientId);
+      return reply.header('etag', etag(credential.version)).send(credentialResource(context, credential));
     },
   );
 

@@ -1,5 +1,5 @@
 import type { EventId, Position } from '../../events/brand.ts';
-import { describeEvent, type NameOf } from '../../events/describe.ts';
+import { actorName, describeEvent, type NameOf } from '../../events/describe.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { happenedAt } from '../../events/event-time.ts';
 import { isoTime } from '../../events/hlc.ts';
@@ -15,6 +15,8 @@ type ToldEvent = AnyEvent & {
   /** When it happened. */
   readonly time: string;
   readonly text: string;
+  readonly actor_name: string;
+  readonly origin_name: string;
 };
 
 export type ListedEvent = ToldEvent & {
@@ -82,6 +84,8 @@ export function createEventRows(deps: {
     ...event,
     time: isoTime(happenedAt(log, event)),
     text: describeEvent(event, nameOf),
+    actor_name: actorName(event.actor, nameOf),
+    origin_name: nameOf(event.origin) ?? event.origin,
   });
   const winnerOf = (id: EventId): EventSummary | null => {
     const winner = log.get(id);

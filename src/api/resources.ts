@@ -1,4 +1,5 @@
 import { isoTime } from '../../events/hlc.ts';
+import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
 import { licenseStateAt, nextLicenseChange } from '../commands/license-state.ts';
@@ -169,6 +170,7 @@ export const routeResource = (route: RouteView) => ({
 
 export const credentialResource = (context: ApiContext, credential: CredentialView) => ({
   client_id: credential.client_id,
+  name: namesIn(context.views)(credential.client_id) ?? null,
   scopes: credential.scopes,
   license_id: credential.license_id,
   created_at: credential.created_at,

@@ -2,6 +2,7 @@ import type { ClientId, ClusterId, LicenseId, PeerId } from '../../events/brand.
 import { ArcticError } from '../../events/errors.ts';
 import { newClientId, newClusterId } from '../../events/ids.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import { namingEvents } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 
 export interface BootstrapCommand {
@@ -19,6 +20,7 @@ export interface BootstrapCommand {
   };
   /** Hash of the first client's secret. */
   readonly secretHash: string;
+  readonly credentialName?: string | undefined;
 }
 
 export interface Bootstrapped {
@@ -84,6 +86,7 @@ export function decideBootstrap(
           shared: true,
         },
       },
+      ...namingEvents(views, clientId, command.credentialName),
     ],
     result: { peerId: context.localPeer, clusterId, clientId, licenseId: license.license_id },
   };

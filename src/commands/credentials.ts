@@ -2,6 +2,7 @@ import type { ClientId, PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { newClientId } from '../../events/ids.ts';
+import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireLicense, requireWritable } from './gate.ts';
@@ -11,6 +12,7 @@ import { covers, type Scope } from './scopes.ts';
 const ROTATION_GRACE_MS = 24 * 3_600_000;
 
 export interface CreateCredentialCommand {
+  readonly name?: string | undefined;
   /** Undefined: those of the caller. */
   readonly scopes: readonly Scope[] | undefined;
   readonly callerScopes: readonly Scope[];
@@ -48,9 +50,64 @@ export function decideCreateCredential(
           shared: false,
         },
       },
+      ...namingEvents(views, clientId, command.name),
     ],
     result: clientId,
   };
+}
+
+/** The event that gives a credential this name; none without a name, or if it has the name already. */
+export function namingEvents(views: Views, clientId: ClientId, name: string | undefined): AnyNewEvent[] {
+  if (name === undefined || name === views.credentials.get(clientId)?.name) return [];
+  if (/^(system$|recovery$|cli_|peer_|\s)|\s$|\p{C}/iu.test(name)) {
+    const message =
+      "must not be 'system' or 'recovery', begin like an id, or contain outer spaces or invisible characters";
+    throw new ArcticError('INVALID_REQUEST', `the name of a credential ${message}.`, [
+      { pointer: '/name', message },
+    ]);
+  }
+  const nameOf = namesIn(views);
+  const other = views.credentials
+    .list()
+    .find(
+      (one) =>
+        !one.revoked &&
+        one.client_id !== clientId &&
+        nameOf(one.client_id)?.toLowerCase() === name.toLowerCase(),
+    );
+  if (other !== undefined) {
+    throw new ArcticError(
+      'ALREADY_EXISTS',
+      `credential ${other.client_id} is already named '${nameOf(other.client_id)}'; choose another name.`,
+    );
+  }
+  return [{ type: 'credential.named', entity: clientId, data: { name } }];
+}
+
+/** Names a credential, even a revoked one: its past events show the name too. */
+export function decideRenameCredential(
+  views: Views,
+  command: { readonly clientId: ClientId; readonly name: string; readonly callerScopes: readonly Scope[] },
+  context: DecisionContext,
+): Decision<null> {
+  requireWritable(views, context);
+  const { clientId, name, callerScopes } = command;
+  const scopes = requireCredential(views, clientId).scopes as readonly Scope[];
+  const wider = scopes.filter((scope) => !covers(callerScopes, scope));
+  if (wider.length > 0) {
+    throw new ArcticError(
+      'FORBIDDEN',
+      `cannot rename credential ${clientId}: it has scopes that yours lacks (${wider.join(', ')}).`,
+    );
+  }
+  return { events: namingEvents(views, clientId, name), result: null };
+}
+
+/** @throws ArcticError NOT_FOUND */
+export function requireCredential(views: Views, clientId: ClientId): CredentialView {
+  const credential = views.credentials.get(clientId);
+  if (credential !== undefined) return credential;
+  throw new ArcticError('NOT_FOUND', `there is no credential ${clientId}; see: arctic credentials list`);
 }
 
 /** Revokes a client for good; the tokens it has die with it. */
@@ -61,10 +118,7 @@ export function decideRevokeCredential(
   context: DecisionContext,
 ): Decision<null> {
   requireWritable(views, context);
-  const credential = views.credentials.get(clientId);
-  if (credential === undefined) {
-    throw new ArcticError('NOT_FOUND', `there is no credential ${clientId}; see: arctic credentials list`);
-  }
+  const credential = requireCredential(views, clientId);
   if (credential.revoked) throw new ArcticError('NOT_FOUND', `credential ${clientId} was revoked already.`);
   if (clientId === callerClientId) {
     throw new ArcticError(

@@ -1,10 +1,13 @@
 import { Type } from 'typebox';
 import { Scope as ShortScope } from '../../../events/catalogue/credential.ts';
-import { ClientIdField, LicenseIdField } from '../../../events/catalogue/fields.ts';
+import { ClientIdField, LicenseIdField, NameField } from '../../../events/catalogue/fields.ts';
 import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
 
 const credential = {
   client_id: ClientIdField,
+  name: Nullable(
+    Type.String({ description: 'The credential of a bootstrap is named PEER-admin by default.' }),
+  ),
   scopes: Type.Array(ShortScope),
   license_id: LicenseIdField,
   created_at: Time,
@@ -16,10 +19,12 @@ export const NewCredential = Type.Object({ ...credential, client_secret: SecretT
 export const CredentialParams = Type.Object({ client_id: ClientIdField }, strict);
 export const CreateCredentialBody = Type.Object(
   {
+    name: Type.Optional(NameField),
     scopes: Type.Optional(Type.Array(Type.String({ maxLength: 60 }), { minItems: 1, maxItems: 14 })),
   },
   strict,
 );
+export const RenameCredentialBody = Type.Object({ name: NameField }, strict);
 export const SharedCredential = Type.Object(
   { ...credential, previous_secret_valid_until: Nullable(Time) },
   strict,

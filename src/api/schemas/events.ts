@@ -2,6 +2,11 @@ import { Type } from 'typebox';
 import { EventEnvelope } from '../../../events/schema-check.ts';
 import { listOf, Nullable, strict, Time } from './fields.ts';
 
+export const ActorName = Type.String({
+  description:
+    'Name of the credential or peer that acted, or its id if it has none; else `system` or `recovery`.',
+});
+export const OriginName = Type.String({ description: 'Name of the peer that wrote the event.' });
 const Summary = Type.Object(
   {
     id: EventEnvelope.properties.id,
@@ -9,6 +14,7 @@ const Summary = Type.Object(
     time: Time,
     type: Type.String(),
     actor: EventEnvelope.properties.actor,
+    actor_name: ActorName,
     text: Type.String({ description: 'The event in one line.' }),
   },
   strict,
@@ -39,6 +45,8 @@ export const EventWithOutcome = Type.Object(
     ...EventEnvelope.properties,
     time: Happened,
     text: Text,
+    actor_name: ActorName,
+    origin_name: OriginName,
     outcome: Outcomes('What became of each field it wrote: the loser of a conflict stays in the log.'),
   },
   strict,
@@ -48,6 +56,8 @@ export const ListedEvent = Type.Object(
     ...EventEnvelope.properties,
     time: Happened,
     text: Text,
+    actor_name: ActorName,
+    origin_name: OriginName,
     lost: Outcomes(
       'Fields it lost in a conflict: to a later write of another host that this host had already, to a concurrent delete, or to a fork of its origin.',
     ),

@@ -41,6 +41,7 @@ export const BootstrapBody = Type.Object(
   {
     license: LicenseInput,
     name: Type.Optional(NameField),
+    credential_name: Type.Optional(NameField),
     description: Type.Optional(Type.String({ maxLength: 500 })),
   },
   strict,
