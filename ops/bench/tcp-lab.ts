@@ -225,9 +225,6 @@ export async function createTcpLab(
     let service = '';
     for (const transport of transports) service = await addService(cluster, transport);
     const agents = cluster.members.map(({ agent }) => agent.process);
-    if (agents.some((one) => one.output().includes('falls back to TypeScript'))) {
-      throw new Error('the native relay is not built: run npm run build');
-    }
     for (const transport of transports) {
       contenders.push({
         name: transport === 'tcp' ? 'arctic' : `arctic-${transport}`,

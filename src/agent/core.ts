@@ -13,6 +13,7 @@ import { createRecoveryToken } from '../identity/recovery-token.ts';
 import { loadTrustRoots } from '../identity/trust-roots.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { loadAddon } from '../native/addon.ts';
+import { loadRelayAddon } from '../native/relay/addon.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
 import { loadIdentity } from './identity.ts';
@@ -27,6 +28,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
   const random = systemRandom;
   const version = readVersion();
   const addon = loadAddon();
+  const relay = loadRelayAddon();
   const ids = createIds({ clock, random });
   const registry = new Registry();
   // Each sample wakes the process; the default of 10 ms would double the CPU time of an idle agent.
@@ -79,6 +81,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     random,
     version,
     addon,
+    relay,
     ids,
     registry,
     identity,

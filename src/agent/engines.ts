@@ -5,7 +5,6 @@ import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
 import { createTproxyEngine } from '../engines/tproxy/engine.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
-import { loadRelayAddon } from '../native/relay/addon.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
 
@@ -17,7 +16,7 @@ const FILE_LIMIT = 1_048_576;
 export type Engines = Awaited<ReturnType<typeof startEngines>>;
 
 export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
-  const { settings, logger, undo, clock, random, addon, registry, views } = core;
+  const { settings, logger, undo, clock, addon, relay, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
   const engine = createTproxyEngine(
     {
@@ -31,10 +30,9 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
     },
     {
       addon,
-      relay: loadRelayAddon(),
+      relay,
       keys: gossip.keys,
       clock,
-      random,
       logger: logger.child({ engine: 'tproxy' }),
     },
   );

@@ -68,7 +68,6 @@ export function factsOf(context: ApiContext): Facts {
   const traffic = context.traffic.stats();
   const common: Facts = {
     ...readiness,
-    agent: { ...readiness.agent, engine: traffic.implementation },
     api: {
       bind: options.host,
       tls: options.tls !== undefined,

@@ -19,10 +19,10 @@ export function trafficRoutes(app: App, context: ApiContext): void {
   const { traffic, tunnels, views, clock } = context;
 
   app.get('/v1/traffic', { schema: documented({}, { 200: Traffic }) }, () => {
-    const { implementation, services, carriers, kcp } = traffic.stats();
+    const { services, carriers, kcp } = traffic.stats();
     return {
       at: isoTime(clock.now()),
-      implementation,
+      implementation: 'native' as const,
       services: Object.entries(services).flatMap(([id, sides]) =>
         (['entry', 'exit'] as const)
           .filter((side) => isOurSide(context, id, side) || sides[side].connections > 0)

@@ -111,8 +111,6 @@ export interface AgentFacts {
   readonly version?: string;
   /** Version of the program that looks. */
   readonly cliVersion?: string;
-  /** What carries TCP. Only the agent can tell. */
-  readonly engine?: 'native' | 'typescript';
 }
 
 export interface LicenseFacts {

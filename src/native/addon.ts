@@ -8,33 +8,6 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getSystemErrorName } from 'node:util';
 
-/** A subset of struct tcp_info (linux/tcp.h). A field the running kernel does not know is 0. */
-export interface TcpInfo {
-  /** TCP_ESTABLISHED is 1 (net/tcp_states.h). */
-  readonly state: number;
-  readonly rttMicroseconds: number;
-  readonly rttVarianceMicroseconds: number;
-  readonly minRttMicroseconds: number;
-  readonly sendMss: number;
-  /** In segments. */
-  readonly sendCongestionWindow: number;
-  readonly unackedSegments: number;
-  /** Questions without an answer so far, about a shut window or to a silent connection. */
-  readonly probes: number;
-  /** Since the last acknowledgement came, and since data were last sent or sent again. */
-  readonly heardMilliseconds: number;
-  readonly sentMilliseconds: number;
-  readonly lostSegments: number;
-  readonly totalRetransmits: number;
-  readonly bytesAcked: number;
-  readonly bytesReceived: number;
-  readonly bytesSent: number;
-  readonly bytesRetransmitted: number;
-  readonly notSentBytes: number;
-  readonly deliveryRateBytesPerSecond: number;
-  readonly pacingRateBytesPerSecond: number;
-}
-
 export const READABLE = 1;
 
 /**
@@ -51,7 +24,6 @@ export interface NativeAddon {
   listen(fd: number, backlog: number): number;
   /** Fills `sockaddr` and answers its length. */
   getsockname(fd: number, sockaddr: Uint8Array): number;
-  getpeername(fd: number, sockaddr: Uint8Array): number;
   setsockopt(fd: number, level: number, option: number, value: Uint8Array): number;
   /** Fills `value` and answers its length. */
   getsockopt(fd: number, level: number, option: number, value: Uint8Array): number;
@@ -63,7 +35,6 @@ export interface NativeAddon {
   /** With MSG_TRUNC the answer is the datagram's true length. `sockaddr`, when given, receives the sender. */
   recv(fd: number, bytes: Uint8Array, flags: number, sockaddr?: Uint8Array): number;
   close(fd: number): number;
-  tcpInfo(fd: number): TcpInfo | number;
   /** IFF_TUN | IFF_NO_PI | `flags`, non-blocking. */
   openTun(name: string, flags: number): number;
   /** Raises RLIMIT_NOFILE's soft limit to `wanted`, at most the hard one; answers the limit in force. */

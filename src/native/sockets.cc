@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/if_tun.h>
-#include <linux/tcp.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -60,19 +59,15 @@ napi_value Listen(napi_env env, napi_callback_info info) {
   return Number(env, Retry([&] { return listen(fd, backlog); }));
 }
 
-template <int (*Query)(int, sockaddr*, socklen_t*)>
 napi_value SocketName(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int fd = args.Int(0);
   const Bytes address = args.Buffer(1);
   if (!args.ok()) return nullptr;
   socklen_t length = static_cast<socklen_t>(address.length);
-  const int result = Query(fd, reinterpret_cast<sockaddr*>(address.data), &length);
+  const int result = getsockname(fd, reinterpret_cast<sockaddr*>(address.data), &length);
   return Number(env, result < 0 ? -errno : static_cast<int64_t>(length));
 }
-
-int QuerySockName(int fd, sockaddr* address, socklen_t* length) { return getsockname(fd, address, length); }
-int QueryPeerName(int fd, sockaddr* address, socklen_t* length) { return getpeername(fd, address, length); }
 
 napi_value SetOption(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
@@ -184,45 +179,6 @@ napi_value Close(napi_env env, napi_callback_info info) {
   return Number(env, close(fd) < 0 && errno != EINTR ? -errno : 0);
 }
 
-void SetNumber(napi_env env, napi_value object, const char* name, double value) {
-  napi_value number = nullptr;
-  napi_create_double(env, value, &number);
-  napi_set_named_property(env, object, name, number);
-}
-
-// TCP_INFO; fields a kernel does not know stay 0 (it fills as many bytes as it has).
-napi_value TcpInfo(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  if (!args.ok()) return nullptr;
-  tcp_info tcp{};
-  socklen_t length = sizeof tcp;
-  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &tcp, &length) < 0) return Number(env, -errno);
-  napi_value object = nullptr;
-  napi_create_object(env, &object);
-  const auto set = [&](const char* name, double value) { SetNumber(env, object, name, value); };
-  set("state", tcp.tcpi_state);
-  set("rttMicroseconds", tcp.tcpi_rtt);
-  set("rttVarianceMicroseconds", tcp.tcpi_rttvar);
-  set("minRttMicroseconds", tcp.tcpi_min_rtt);
-  set("sendMss", tcp.tcpi_snd_mss);
-  set("sendCongestionWindow", tcp.tcpi_snd_cwnd);
-  set("unackedSegments", tcp.tcpi_unacked);
-  set("probes", tcp.tcpi_probes);
-  set("heardMilliseconds", tcp.tcpi_last_ack_recv);
-  set("sentMilliseconds", tcp.tcpi_last_data_sent);
-  set("lostSegments", tcp.tcpi_lost);
-  set("totalRetransmits", tcp.tcpi_total_retrans);
-  set("bytesAcked", static_cast<double>(tcp.tcpi_bytes_acked));
-  set("bytesReceived", static_cast<double>(tcp.tcpi_bytes_received));
-  set("bytesSent", static_cast<double>(tcp.tcpi_bytes_sent));
-  set("bytesRetransmitted", static_cast<double>(tcp.tcpi_bytes_retrans));
-  set("notSentBytes", tcp.tcpi_notsent_bytes);
-  set("deliveryRateBytesPerSecond", static_cast<double>(tcp.tcpi_delivery_rate));
-  set("pacingRateBytesPerSecond", static_cast<double>(tcp.tcpi_pacing_rate));
-  return object;
-}
-
 // Opens or attaches to the TUN device `name`; `flags` adds to IFF_TUN | IFF_NO_PI (IFF_VNET_HDR, IFF_MULTI_QUEUE).
 napi_value OpenTun(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
@@ -273,8 +229,7 @@ void RegisterSockets(napi_env env, napi_value exports) {
   Export(env, exports, "bind", Bind);
   Export(env, exports, "connect", Connect);
   Export(env, exports, "listen", Listen);
-  Export(env, exports, "getsockname", SocketName<QuerySockName>);
-  Export(env, exports, "getpeername", SocketName<QueryPeerName>);
+  Export(env, exports, "getsockname", SocketName);
   Export(env, exports, "setsockopt", SetOption);
   Export(env, exports, "getsockopt", GetOption);
   Export(env, exports, "attachFilter", AttachFilter);
@@ -282,7 +237,6 @@ void RegisterSockets(napi_env env, napi_value exports) {
   Export(env, exports, "sendAsync", SendAsync);
   Export(env, exports, "recv", Recv);
   Export(env, exports, "close", Close);
-  Export(env, exports, "tcpInfo", TcpInfo);
   Export(env, exports, "openTun", OpenTun);
   Export(env, exports, "raiseFileLimit", RaiseFileLimit);
   Export(env, exports, "interfaceIndex", InterfaceIndex);

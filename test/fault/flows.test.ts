@@ -18,7 +18,7 @@ const FLOWS = Number(process.env['ARCTIC_FLOWS'] ?? 5_000);
 const OPENING = 250;
 const PART = 8_192;
 
-const lab = await startLab('native', 'native');
+const lab = await startLab();
 t.teardown(() => lab.stop());
 await lab.serve(4, 5_000, (socket) => socket.pipe(socket));
 

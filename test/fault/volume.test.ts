@@ -242,7 +242,7 @@ async function tearOne(lab: Lab): Promise<void> {
 }
 
 async function carry(t: Test, transport: Transport): Promise<void> {
-  const lab = await startLab('native', 'native', transport);
+  const lab = await startLab(transport);
   t.teardown(() => lab.stop());
   const plans = new Map<number, Plan>();
   await accept(lab, plans);

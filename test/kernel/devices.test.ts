@@ -6,13 +6,8 @@ import { type AddressInfo, createServer, Socket, type SocketConstructorOpts } fr
 import t from 'tap';
 import { createKernel } from '../../src/kernel/kernel.ts';
 import { loadAddon, READABLE, SystemCallError } from '../../src/native/addon.ts';
-import {
-  openDialer,
-  openListener,
-  readCongestionControl,
-  readMark,
-  tuneSocket,
-} from '../../src/native/transparent.ts';
+import { openDialer, openListener } from '../../src/native/transparent.ts';
+import { readMark } from '../unit/engines/tproxy/stream-ends.ts';
 import { makeNetns } from './netns.ts';
 
 const addon = loadAddon();
@@ -75,8 +70,6 @@ function checksum(bytes: Buffer): number {
 t.test('socket options reach accepted sockets, and a refusal says which', async (t) => {
   const options = {
     mark: 0x1234,
-    congestionControl: 'reno',
-    sendBuffer: 1 << 20,
     receiveBuffer: 1 << 20,
   } as const;
   const listener = openListener(addon, { address: '127.0.0.1', port: 0, transparent: true, ...options });
@@ -87,24 +80,12 @@ t.test('socket options reach accepted sockets, and a refusal says which', async 
   const dialer = openDialer(addon, {
     sourceAddress: '127.0.0.5',
     transparent: true,
-    notSentLowWater: 65_536,
-    longestRetry: 5000,
   });
   const init: SocketConstructorOpts & { readonly manualStart: boolean } = { fd: dialer, manualStart: true };
   const client = new Socket(init).connect({ host: '127.0.0.1', port });
   const [accepted] = (await once(server, 'connection')) as [Socket];
-  // Node has no public way to a socket's descriptor; the handle's getter is what the engine uses as well.
-  const fd = (accepted as unknown as { readonly _handle: { readonly fd: number } })._handle.fd;
-  t.equal(readMark(addon, fd), 0x1234);
-  t.equal(readCongestionControl(addon, fd), 'reno');
-  const info = addon.tcpInfo(fd);
-  t.match(info, { state: 1 });
-  t.ok(typeof info === 'object' && info.sendMss > 500);
+  t.equal(readMark(accepted), 0x1234);
   t.equal(accepted.remoteAddress, '127.0.0.5');
-  t.throws(() => tuneSocket(addon, fd, { congestionControl: 'no_such_control' }), {
-    code: 'ENOENT',
-    syscall: 'setsockopt',
-  });
   client.destroy();
   accepted.destroy();
   server.close();
@@ -112,7 +93,6 @@ t.test('socket options reach accepted sockets, and a refusal says which', async 
   t.throws(() => openListener(addon, { address: '127.0.0.1', port: 0, netnsPath: '/run/netns/none' }), {
     code: 'ENOENT',
   });
-  t.equal(addon.tcpInfo(987_654), -9);
 });
 
 t.test('the limit of open files is raised, never lowered', async (t) => {

@@ -85,7 +85,7 @@ export const Traffic = Type.Object(
   {
     at: Time,
     implementation: Type.Union([Type.Literal('native'), Type.Literal('typescript')], {
-      description: 'What the fallback in TypeScript does not measure is null.',
+      description: 'Always `native`; only agents before 1.5.0 can answer `typescript`.',
     }),
     services: Type.Array(SidesTraffic),
     links: Type.Array(LinksTraffic),

@@ -1,23 +1,10 @@
 /** Whether a peer takes carriers: the handshake of one link, without a flow. */
-import { timingSafeEqual } from 'node:crypto';
 import { isIPv6, Socket } from 'node:net';
 import type { NativeAddon } from '../../native/addon.ts';
 import { openDialer } from '../../native/transparent.ts';
 import type { CarrierSession } from '../tproxy/contract.ts';
 import type { EngineRandom } from '../tproxy/dependencies.ts';
-import { decodeHeader, FRAME, HEADER_LENGTH, TAG_LENGTH } from '../tproxy/frames.ts';
-import {
-  createOpener,
-  createSealer,
-  decodeWelcome,
-  deriveSecrets,
-  encodeHello,
-  NONCE_LENGTH,
-  WELCOME_LENGTH,
-} from '../tproxy/link-keys.ts';
-
-/** WELCOME and the CONFIRM frame behind it: all that an acceptor says by itself. */
-const ANSWER_LENGTH = WELCOME_LENGTH + HEADER_LENGTH + 32 + TAG_LENGTH;
+import { ANSWER_LENGTH, confirmAnswer, encodeHello, NONCE_LENGTH } from './carrier-handshake.ts';
 
 export interface Target {
   /** IP address. */
@@ -62,33 +49,13 @@ export function tryCarrier(
   socket.on('data', (bytes: Buffer) => {
     answer = Buffer.concat([answer, bytes]);
     if (answer.length < ANSWER_LENGTH) return;
-    try {
-      const proof = proofOf(answer, session, nonce);
-      // The other side has a whole link then, which ends in order.
-      if (proof !== undefined) socket.end(proof);
-      tell(proof !== undefined);
-    } catch {
-      tell(false);
-    }
+    const proof = confirmAnswer(session, nonce, answer);
+    // The proof completes the link, so the peer does not count a failed handshake.
+    if (proof !== undefined) socket.end(proof);
+    tell(proof !== undefined);
   });
   socket.connect({ host: target.address, port: target.port }, () => {
-    socket.write(encodeHello(session.sessionId, nonce));
+    socket.write(encodeHello(session, nonce));
   });
   return () => tell(false);
-}
-
-/** This side's CONFIRM when the other's is right; undefined when it is not. Throws FrameError for what is no answer. */
-function proofOf(answer: Buffer, session: CarrierSession, nonce: Uint8Array): Buffer | undefined {
-  const theirs = decodeWelcome(answer.subarray(0, WELCOME_LENGTH));
-  const frame = answer.subarray(WELCOME_LENGTH, ANSWER_LENGTH);
-  const { type, length } = decodeHeader(frame);
-  if (type !== FRAME.confirm || length !== 32) return undefined;
-  const secrets = deriveSecrets(session, session.initiator, nonce, theirs);
-  const payload = createOpener(secrets.toDialer).open(
-    type,
-    frame.subarray(0, HEADER_LENGTH),
-    frame.subarray(HEADER_LENGTH),
-  );
-  if (!timingSafeEqual(payload, secrets.transcript)) return undefined;
-  return createSealer(secrets.toAcceptor).seal(FRAME.confirm, secrets.transcript);
 }

@@ -1,7 +1,7 @@
 /** HELLO and WELCOME of a KCP association (ops/docs/carrier-format.md; src/native/kcp/keys.cc), to see whether a peer answers. */
 import { createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
 import type { CarrierSession } from '../tproxy/contract.ts';
-import { NONCE_LENGTH } from '../tproxy/link-keys.ts';
+import { NONCE_LENGTH } from './carrier-handshake.ts';
 
 const HELLO = 16;
 const WELCOME = 17;

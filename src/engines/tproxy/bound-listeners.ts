@@ -1,15 +1,21 @@
-/** The engine's listening sockets, bound for IPv4 and, where the host has it, IPv6; whoever takes them listens. */
+/** The engine's listening sockets, bound for IPv4 and, where the host has it, IPv6; the caller starts listening. */
 import { type NativeAddon, SystemCallError, systemCall } from '../../native/addon.ts';
+import { hostInt } from '../../native/byte-order.ts';
 import { decodeSockaddr, SOCKADDR_LENGTH } from '../../native/sockaddr.ts';
 import { openListener } from '../../native/transparent.ts';
 import type { CarrierTuning } from './carrier-tuning.ts';
-import { prepareLocal } from './local-sockets.ts';
 
 export interface BoundListener {
   readonly fd: number;
   readonly address: string;
   readonly port: number;
 }
+
+const SOL_SOCKET = 1;
+const SO_OOBINLINE = 10;
+const SO_LINGER = 13;
+const IPPROTO_TCP = 6;
+const TCP_CONGESTION = 13;
 
 export const BACKLOG = 16_384;
 
@@ -18,27 +24,34 @@ export const portInWords = (port: number): string =>
   `TCP port ${port} (another program may hold it; see TPROXY_PORT)`;
 
 /** For redirected connections. Throws SystemCallError. */
-export function bindCaptured(
-  addon: NativeAddon,
-  port: number,
-  transparent: boolean,
-): readonly BoundListener[] {
+export function bindCaptured(addon: NativeAddon, port: number): readonly BoundListener[] {
   return bindBoth(addon, port, (address, chosen) => {
-    const fd = openListener(addon, { address, port: chosen, transparent });
-    prepareLocal(addon, fd);
+    const fd = openListener(addon, { address, port: chosen, transparent: true });
+    // Accepted connections inherit both options. A linger time of 0 resets them if the agent is killed: a FIN would tell the
+    // client that it has all the data. An urgent byte stays in its place in the stream (RFC 6093 section 3.1).
+    addon.setsockopt(fd, SOL_SOCKET, SO_LINGER, Buffer.concat([hostInt(1), hostInt(0)]));
+    addon.setsockopt(fd, SOL_SOCKET, SO_OOBINLINE, hostInt(1));
     return fd;
   });
 }
 
-/** For peers' carriers; buffers are set before listen, because they decide the window scale. Throws SystemCallError. */
+/** For peers' carriers; the buffer is set before listen, because it decides the window scale. Throws SystemCallError. */
 export function bindCarriers(
   addon: NativeAddon,
   port: number,
   carrier: CarrierTuning,
 ): readonly BoundListener[] {
-  return bindBoth(addon, port, (address, chosen) =>
-    carrier.open((tcp) => openListener(addon, { address, port: chosen, ...tcp })),
-  );
+  return bindBoth(addon, port, (address, chosen) => {
+    const fd = openListener(addon, {
+      address,
+      port: chosen,
+      mark: carrier.ownMark,
+      receiveBuffer: carrier.carrierBuffer,
+    });
+    // Accepted links begin as on a short path (src/native/relay/congestion.cc). A kernel that refuses keeps its default.
+    addon.setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, Buffer.from(carrier.shortCongestionControl));
+    return fd;
+  });
 }
 
 function bindBoth(

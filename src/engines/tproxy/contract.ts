@@ -3,8 +3,6 @@ import type { KcpStats } from '../kcp/stats.ts';
 
 /**
  * The TCP engine as the rest of Arctic sees it. What crosses this boundary is configuration in and counters out; bytes never do.
- * Two implementations: the TypeScript relay (model and fallback) and the native loop; both under
- * `test/kernel/engines/compliance.ts`.
  */
 export interface TproxyService {
   readonly serviceId: string;
@@ -91,7 +89,7 @@ export const OPEN_BOUNDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
 ] as const;
 
-/** What the native relay counts beyond the model. */
+/** Further counters, for the side of a service that this host runs. */
 export interface FlowDetail {
   /** On a link that had carried a flow before. */
   readonly reused: number;
@@ -140,7 +138,6 @@ export interface FlowView {
 }
 
 export interface TproxyStats {
-  readonly implementation: 'typescript' | 'native';
   readonly congestionControl: string;
   readonly services: Readonly<
     Record<
@@ -148,7 +145,7 @@ export interface TproxyStats {
       {
         readonly entry: FlowCounters & { readonly detail?: FlowDetail };
         readonly exit: FlowCounters & { readonly detail?: FlowDetail };
-        /** The last connection that a limit turned away: which, and how long ago. Only of the native relay. */
+        /** The last connection that a limit turned away: which, and how long ago. */
         readonly full?: { readonly limit: string; readonly agoMs: number };
       }
     >
@@ -163,7 +160,7 @@ export interface TproxyStats {
         readonly accepted: number;
         readonly reused: number;
         readonly failed: number;
-        /** This side's sending, sampled: seconds behind. Only of the native relay. */
+        /** This side's sending, sampled: seconds behind. */
         readonly path?: {
           readonly rttMs: number;
           readonly leastRttMs: number;

@@ -1,36 +1,290 @@
-/** The TCP engine this host gets: the native relay where it is built and loads, otherwise the TypeScript one. */
-import type { NativeAddon } from '../../native/addon.ts';
-import type { LoadedRelay } from '../../native/relay/addon.ts';
-import type { TproxyEngine } from './contract.ts';
-import { createNativeRelay } from './native-relay.ts';
-import { createTypescriptRelay, type RelayDependencies } from './relay.ts';
-import type { RelayOptions } from './relay-options.ts';
-import { createTransparentSockets, type TransparentSocketsOptions } from './transparent-sockets.ts';
+/**
+ * The TCP engine. TypeScript decides: it opens the listeners, hands over
+ * configuration, limits and session keys, and answers when the relay's thread meets a session it does not know.
+ * Bytes, frames and flows are the thread's (`src/native/relay`).
+ */
+import { lookup } from 'node:dns/promises';
+import { type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
+import type { RelayAddon } from '../../native/relay/addon.ts';
+import { carriageOf } from '../kcp/carriage.ts';
+import { createSelection } from '../kcp/selection.ts';
+import type { KcpStats } from '../kcp/stats.ts';
+import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
+import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
+import type { CarrierKeys, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
+import type { EngineClock, EngineLogger } from './dependencies.ts';
+import {
+  type ChosenService,
+  encodeConfigure,
+  encodeLimits,
+  encodeListen,
+  encodeListenDatagrams,
+  encodeNoSession,
+  encodeResetAll,
+  encodeRetire,
+  encodeSampleFlows,
+  encodeSetPath,
+  encodeSetSession,
+  encodeStopAccepting,
+} from './native-commands.ts';
+import { createEventLog } from './native-events.ts';
+import { createFlowViews } from './native-flows.ts';
+import { NO_FLOWS, parseStats } from './native-stats.ts';
+import { type PathSeen, SHORT_RTT_MS } from './path-kind.ts';
+import { createPathKinds } from './path-kinds.ts';
+import { createPeerAddresses } from './peer-addresses.ts';
+import { createWarnSeldom } from './rate-limited-log.ts';
+import { completeOptions, type RelayOptions } from './relay-options.ts';
 
 export interface TproxyEngineOptions extends RelayOptions {
-  readonly sockets: TransparentSocketsOptions;
+  readonly sockets: CarrierTuningOptions;
 }
 
-export interface TproxyEngineDependencies extends Omit<RelayDependencies, 'sockets'> {
+export interface TproxyEngineDependencies {
   readonly addon: NativeAddon;
-  /** What `loadRelayAddon` found; without `addon` the reason is logged. */
-  readonly relay: LoadedRelay;
+  readonly relay: RelayAddon;
+  readonly keys: CarrierKeys;
+  readonly clock: EngineClock;
+  readonly logger: EngineLogger;
 }
+
+const EMPTY: TproxyConfig = { entries: [], exits: [], peers: [] };
+/** Milliseconds between looks at what is left while stopping. */
+const DRAIN_POLL = 20;
+
+const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen])[] =>
+  Object.entries(carriers).flatMap(([peerId, { path }]) =>
+    path === undefined ? [] : [[peerId, path] as const],
+  );
 
 export function createTproxyEngine(
   options: TproxyEngineOptions,
-  { addon, relay, ...deps }: TproxyEngineDependencies,
+  deps: TproxyEngineDependencies,
 ): TproxyEngine {
-  if (relay.addon !== undefined) {
-    return createNativeRelay(options, { ...deps, addon, relay: relay.addon });
-  }
-  deps.logger.warn(
-    { reason: relay.reason },
-    'the TCP engine falls back to TypeScript: slower, without KCP, without bounds for one service or one peer, without ' +
-      'idle time-outs, and without figures of paths and of how long connections take to open',
-  );
-  return createTypescriptRelay(options, {
-    ...deps,
-    sockets: createTransparentSockets(addon, options.sockets),
+  const { addon, relay, keys, clock, logger } = deps;
+  const chosen = completeOptions(options);
+  const carrier = completeTuning(options.sockets);
+  const warnSeldom = createWarnSeldom(logger, clock);
+  const logEvent = createEventLog(logger, warnSeldom);
+  let config: TproxyConfig = EMPTY;
+  let slot: number | undefined;
+  let poll = -1;
+  let listenPort = chosen.listenPort;
+  let unsubscribe: () => void = () => undefined;
+  const counters = () => parseStats(slot === undefined ? '' : relay.relayStats(slot));
+  const selection = createSelection({
+    clock,
+    peers: () => config.entries.filter(({ transport }) => transport === 'auto').map(({ peerId }) => peerId),
+    pathTo: (peerId) => pathTo(peerId),
+    changed(peerId, choice) {
+      logger.info(
+        { peer: peerId, transport: choice.transport, reason: choice.reason },
+        'the transport to a peer changed',
+      );
+      sendConfig(config);
+    },
   });
+  const pathKinds = createPathKinds({
+    clock,
+    // The thread counts for every peer it ever met; one without a session has been removed.
+    paths: () => pathsOf(counters().carriers).filter(([peerId]) => keys.current(peerId) !== undefined),
+    changed(peerId, { kind, reason }) {
+      logger.debug({ peer: peerId, path: kind, reason }, 'congestion control follows the path');
+      command(encodeSetPath(peerId, kind));
+    },
+  });
+  /** By service: the last connection for which there was no room. */
+  const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
+  /** Peers the thread has had a session of; it asks for the first of each. */
+  const known = new Set<string>();
+
+  function command(bytes: Buffer, wipe = false): void {
+    if (slot === undefined) return;
+    systemCall('relayCommand', relay.relayCommand(slot, bytes));
+    if (wipe) bytes.fill(0);
+  }
+
+  const views = createFlowViews(
+    clock,
+    (token, serviceId) => command(encodeSampleFlows(token, serviceId)),
+    (token) => (slot === undefined ? '' : relay.relayFlows(slot, token)),
+  );
+
+  const pathTo = (peerId: string): KcpStats | undefined => counters().kcp[peerId];
+
+  function handOver(sessionId: string): void {
+    const session = keys.byId(sessionId);
+    if (session === undefined) {
+      command(encodeNoSession(sessionId));
+      return;
+    }
+    const current = keys.current(session.peerId)?.sessionId === sessionId;
+    known.add(session.peerId);
+    command(encodeSetSession(session, current), true);
+  }
+
+  function handOverCurrent(peerId: string): void {
+    const session = keys.current(peerId);
+    if (session !== undefined) handOver(session.sessionId);
+  }
+
+  function drainEvents(): void {
+    if (slot === undefined) return;
+    for (const line of relay.relayEvents(slot).split('\n')) {
+      const [kind = '', subject = '', ...rest] = line.split('\t');
+      if (kind === 'session') handOver(subject);
+      else if (kind === 'want') handOverCurrent(subject);
+      else if (kind === 'flows') views.ready(Number(subject));
+      else if (kind !== '') {
+        logEvent(kind, subject, rest);
+        if (kind === 'full') turnedAway.set(rest[0] ?? '', { limit: subject, at: clock.monotonic() });
+        const peer = kind === 'dial' && config.peers.find(({ peerId }) => peerId === subject);
+        if (peer) addresses.unreachable(peer.host);
+      }
+    }
+  }
+
+  const addresses = createPeerAddresses({
+    clock,
+    lookup: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+    changed: () => sendConfig(config),
+    failed: (host, error) =>
+      warnSeldom(
+        `lookup ${host}`,
+        { host, err: error },
+        "cannot resolve a peer's name; using its last known address until a retry succeeds",
+      ),
+  });
+
+  const chosenEntries = (wanted: TproxyConfig): readonly ChosenService[] =>
+    wanted.entries.map((service) => ({
+      ...service,
+      chosen: selection.of(service.peerId)?.transport ?? 'tcp',
+    }));
+
+  function sendConfig(wanted: TproxyConfig): void {
+    command(
+      encodeConfigure({
+        ...wanted,
+        entries: chosenEntries(wanted),
+        peers: addresses.resolve(wanted.peers),
+      }),
+    );
+  }
+
+  function handListeners(bound: readonly BoundListener[], captured: boolean): void {
+    for (const { fd, port } of bound) {
+      systemCall('listen', addon.listen(fd, BACKLOG), portInWords(port));
+      command(encodeListen(fd, captured, port));
+    }
+  }
+
+  function bindAll(): { captured: readonly BoundListener[]; carriers: readonly BoundListener[] } {
+    const captured = bindCaptured(addon, chosen.listenPort);
+    try {
+      return { captured, carriers: bindCarriers(addon, chosen.carrierPort, carrier) };
+    } catch (error) {
+      for (const { fd } of captured) addon.close(fd);
+      throw error;
+    }
+  }
+
+  return {
+    async start() {
+      if (slot !== undefined) return;
+      const { captured, carriers } = bindAll();
+      slot = systemCall('relayStart', relay.relayStart());
+      command(
+        encodeLimits({
+          ...chosen.pool,
+          mostLinks: chosen.pool.most,
+          ...chosen.link,
+          ...chosen,
+          ...carrier,
+          aegis: carrier.aegis ? 1 : 0,
+          shortPath: SHORT_RTT_MS * 1_000,
+        }),
+      );
+      sendConfig(config);
+      addresses.follow(config.peers);
+      command(encodeListenDatagrams(carriers[0]?.port ?? chosen.carrierPort));
+      poll = systemCall(
+        'pollStart',
+        addon.pollStart(relay.relayEventFd(slot), READABLE, () => drainEvents()),
+      );
+      const following = [
+        keys.onCurrent((peerId) => {
+          if (known.has(peerId)) handOverCurrent(peerId);
+        }),
+        keys.onRetired((sessionId, reason, peerId) =>
+          command(encodeRetire(sessionId, peerId, reason === 'removed')),
+        ),
+      ];
+      unsubscribe = () => {
+        for (const unfollow of following) unfollow();
+      };
+      selection.start();
+      pathKinds.start();
+      listenPort = captured[0]?.port ?? chosen.listenPort;
+      handListeners(carriers, false);
+      handListeners(captured, true);
+    },
+    async stop(graceMs = 0) {
+      if (slot === undefined) return;
+      command(encodeStopAccepting());
+      const end = clock.monotonic() + graceMs;
+      while (clock.monotonic() < end && parseStats(relay.relayStats(slot)).flows > 0) {
+        await new Promise<void>((resolve) => {
+          clock.after(Math.min(DRAIN_POLL, graceMs), resolve);
+        });
+        if (slot === undefined) return;
+      }
+      command(encodeResetAll());
+      selection.stop();
+      pathKinds.stop();
+      addresses.stop();
+      unsubscribe();
+      addon.pollStop(poll);
+      const ended = slot;
+      slot = undefined;
+      known.clear();
+      relay.relayStop(ended);
+    },
+    configure(wanted) {
+      // Comes first: a malformed CIDR throws, and then nothing has changed.
+      sendConfig(wanted);
+      config = wanted;
+      if (slot !== undefined) addresses.follow(wanted.peers);
+      selection.review();
+    },
+    configured: () => config,
+    silentOverKcp() {
+      const { kcp, carriers } = counters();
+      // Some links are always kept ready; those in use may stand for long after the path is gone.
+      const answers = (peerId: string): boolean => (carriers[peerId]?.idle ?? 0) > 0;
+      return config.peers.filter(({ peerId }) => kcp[peerId]?.state === 'unreachable' && answers(peerId));
+    },
+    carriage(serviceId) {
+      const service = config.entries.find((one) => one.serviceId === serviceId);
+      if (service === undefined) return undefined;
+      return carriageOf(service.transport, pathTo(service.peerId), selection.of(service.peerId));
+    },
+    stats(): TproxyStats {
+      const { flows: _, ...stats } = counters();
+      // A configured service has counters, also when nothing has happened yet.
+      const services = { ...stats.services };
+      for (const { serviceId } of [...config.entries, ...config.exits]) {
+        const full = turnedAway.get(serviceId);
+        services[serviceId] = {
+          ...(services[serviceId] ?? { entry: NO_FLOWS, exit: NO_FLOWS }),
+          ...(full && { full: { limit: full.limit, agoMs: clock.monotonic() - full.at } }),
+        };
+      }
+      return { ...stats, services };
+    },
+    flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
+    get listenPort() {
+      return listenPort;
+    },
+  };
 }

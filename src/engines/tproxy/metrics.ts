@@ -7,20 +7,23 @@ const SIDES = ['entry', 'exit'] as const;
 
 /** What of a service's counters is shown, and whether it only ever grows. */
 const FLOWS: readonly (readonly [suffix: string, help: string, read: (flow: FlowCounters) => number])[] = [
-  ['connections_total', 'Connections taken.', (flow) => flow.connections],
-  ['active_connections', 'Connections under way.', (flow) => flow.active],
+  ['connections_total', 'Connections accepted.', (flow) => flow.connections],
+  ['active_connections', 'Open connections.', (flow) => flow.active],
   ['received_bytes_total', 'Bytes read from clients (entry) or destinations (exit).', (flow) => flow.bytesIn],
   ['sent_bytes_total', 'Bytes written to clients (entry) or destinations (exit).', (flow) => flow.bytesOut],
   ['refused_total', 'Connections refused by a rule or a limit.', (flow) => flow.refused],
-  ['failed_total', 'Connections that failed on the way.', (flow) => flow.failed],
+  ['failed_total', 'Connections that did not reach their destination.', (flow) => flow.failed],
 ];
 
-/** The native relay's own. */
 const DETAILS: readonly (readonly [suffix: string, help: string, read: (detail: FlowDetail) => number])[] = [
   ['reused_links_total', 'Connections on a link that had carried one before.', (detail) => detail.reused],
-  ['timed_out_total', 'Connections ended because nothing moved.', (detail) => detail.timedOut],
+  ['timed_out_total', 'Connections reset by the idle timeout.', (detail) => detail.timedOut],
   ['limiter_waits_total', 'Times the bandwidth limit held a connection.', (detail) => detail.limiterWaits],
-  ['limiter_wait_seconds_total', 'How long it held them.', (detail) => detail.limiterWaitMs / 1_000],
+  [
+    'limiter_wait_seconds_total',
+    'Time that connections waited for the bandwidth limit.',
+    (detail) => detail.limiterWaitMs / 1_000,
+  ],
 ];
 
 /** Of links to a peer, this side's sending. */
@@ -80,7 +83,7 @@ export function registerTproxyMetrics(
   );
   registerFigures(registry, {
     name: 'arctic_tproxy_stray_refusals_total',
-    help: 'Refused without a service: connections nobody redirected, links without a session, and what no route allows.',
+    help: 'Refused without a service: connections that were not captured, links without a session, and flows that no route allows.',
     labelNames: ['kind'],
     read(give) {
       const { connections, carriers, flows } = engine.stats().refused;

@@ -104,7 +104,8 @@ class Writer {
   prefix(cidr: string | null): this {
     if (cidr === null) return this.flag(false);
     const [address = '', width = ''] = cidr.split('/');
-    if (!/^\d{1,3}$/.test(width)) throw new RangeError(`not a CIDR: ${cidr}`);
+    if (!/^\d{1,3}$/.test(width) || Number(width) > addressBytes(address).length * 8)
+      throw new RangeError(`not a CIDR: ${cidr}`);
     return this.flag(true).address(address).u8(Number(width));
   }
 

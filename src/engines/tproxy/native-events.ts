@@ -1,4 +1,4 @@
-/** What the native relay's thread has to say, put into the log. */
+/** Logs the events of the relay's thread. */
 
 import { errnoName } from '../../native/addon.ts';
 import type { EngineLogger } from './dependencies.ts';
@@ -14,7 +14,7 @@ export function createEventLog(logger: EngineLogger, warnSeldom: WarnSeldom): Lo
         warnSeldom(
           `stray ${subject}`,
           { client: subject, mark: Number(first) },
-          'connection refused: it was not redirected here for a service',
+          'connection refused: no service captured it',
         );
         return;
       case 'full':
@@ -28,7 +28,7 @@ export function createEventLog(logger: EngineLogger, warnSeldom: WarnSeldom): Lo
         warnSeldom(
           'budget',
           { flows: Number(subject), wanted: Number(first) },
-          'fewer flows than configured: raise the limit of open files (LimitNOFILE)',
+          'the limit of open files allows fewer connections than configured; raise LimitNOFILE',
         );
         return;
       case 'refused':
@@ -42,25 +42,29 @@ export function createEventLog(logger: EngineLogger, warnSeldom: WarnSeldom): Lo
         warnSeldom(
           `looped ${first}`,
           { peer: subject, service: first, destination: second },
-          'flow refused: the service leads back to where it came from; are its source and target in the wrong order?',
+          'flow refused: the service loops back to its source; check whether its source and target are swapped',
         );
         return;
       case 'dial':
         warnSeldom(
           `dial ${subject}`,
           { peer: subject, error: errnoName(Number(first)) },
-          'a carrier to the peer cannot be dialed',
+          'cannot dial a link to the peer',
         );
         return;
       case 'unreachable':
         warnSeldom(
           `unreachable ${subject}`,
           { peer: subject, service: first },
-          'connection reset: no carrier to the peer could be had in time',
+          'connection reset: timed out waiting for a link to the peer',
         );
         return;
       case 'lost':
-        warnSeldom(`lost ${subject}`, { peer: subject, reason: first }, 'carrier link lost under a flow');
+        warnSeldom(
+          `lost ${subject}`,
+          { peer: subject, reason: first },
+          'connection reset: its link to the peer was lost',
+        );
         return;
       case 'handshake':
         warnSeldom(`handshake ${subject}`, { peer: subject, reason: first }, 'carrier handshake failed');
@@ -82,7 +86,7 @@ export function createEventLog(logger: EngineLogger, warnSeldom: WarnSeldom): Lo
         } else if (first === '2') logger.info({ peer: subject }, 'the peer answers over KCP');
         return;
       case 'descriptors':
-        warnSeldom('descriptors', {}, 'accepting pauses: the process is out of file descriptors');
+        warnSeldom('descriptors', {}, 'new connections are delayed: the process is out of file descriptors');
         return;
       case 'idle':
         logger.debug({ peer: subject, reason: first }, 'idle carrier link closed');

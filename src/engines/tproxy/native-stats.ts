@@ -1,9 +1,17 @@
 /** The counters of the native relay: lines of tab-separated fields (`Shared::Stats` in src/native/relay/relay.cc). */
 import { type KcpStats, readKcpStats } from '../kcp/stats.ts';
-import { OPEN_BOUNDS, type TproxyStats } from './contract.ts';
-import { createCounters } from './counters.ts';
+import { type FlowCounters, OPEN_BOUNDS, type TproxyStats } from './contract.ts';
 
 type Sides = TproxyStats['services'][string];
+
+export const NO_FLOWS: FlowCounters = {
+  connections: 0,
+  active: 0,
+  bytesIn: 0,
+  bytesOut: 0,
+  refused: 0,
+  failed: 0,
+};
 
 export function parseStats(text: string): TproxyStats & { readonly flows: number } {
   const services: Record<string, { -readonly [Side in 'entry' | 'exit']: Sides[Side] }> = {};
@@ -27,7 +35,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
       case 'service': {
         const [id = '', side] = fields;
-        services[id] ??= { entry: createCounters(), exit: createCounters() };
+        services[id] ??= { entry: NO_FLOWS, exit: NO_FLOWS };
         services[id][side === 'entry' ? 'entry' : 'exit'] = {
           connections: number(2),
           active: number(3),
@@ -67,5 +75,5 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
     }
   }
-  return { implementation: 'native', congestionControl, services, carriers, kcp, refused, flows };
+  return { congestionControl, services, carriers, kcp, refused, flows };
 }

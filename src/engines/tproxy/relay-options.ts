@@ -1,7 +1,32 @@
-/** What can be set about a relay, TypeScript or native, and what it is when nothing is said. */
+/** The relay's limits and timeouts, with their defaults. */
 import { totalmem } from 'node:os';
-import type { LinkOptions } from './link.ts';
-import type { PoolOptions } from './link-pool.ts';
+
+interface PoolOptions {
+  /** Idle links kept ready while the peer has services. */
+  readonly warm: number;
+  /** Links to one peer, leased and idle. Default as many as flows. */
+  readonly most: number;
+  /** Milliseconds a flow waits for a link. */
+  readonly waitTimeout: number;
+  /** Milliseconds after which an idle link beyond `warm` is closed. */
+  readonly idleTimeout: number;
+  /** Milliseconds between PINGs on an idle link; one without an answer in this time is closed. */
+  readonly pingEvery: number;
+  /** Milliseconds before the first retry after a failed dial; doubled up to `backoffMost`. */
+  readonly backoffLeast: number;
+  readonly backoffMost: number;
+}
+
+interface LinkOptions {
+  /** Milliseconds from the TCP connection to the peer's CONFIRM. */
+  readonly handshakeTimeout: number;
+  /** Frames after which a direction gets a new key. */
+  readonly rekeyFrames: number;
+  /** Milliseconds after which it does, at the next frame. */
+  readonly rekeyAfter: number;
+  /** Milliseconds without a due acknowledgement before a link counts as dead. A zero window alone never ends a link. */
+  readonly userTimeout: number;
+}
 
 export interface RelayOptions {
   /** Port of the transparent listeners, as the firewall names it. Default: the neighbour of `carrierPort`, 61001 of 61000. */
@@ -51,22 +76,10 @@ const LINK: LinkOptions = {
   userTimeout: 30_000,
 };
 
-export type CompleteRelayOptions = Readonly<{
-  listenPort: number;
-  carrierPort: number;
-  pool: PoolOptions;
-  link: LinkOptions;
-  connectTimeout: number;
-  mostFlows: number;
-  mostServiceFlows: number;
-  mostPeerFlows: number;
-  unread: number;
-  flowIdleTimeout: number;
-  mostHandshakes: number;
-  mostSourceHandshakes: number;
-  renewalGrace: number;
-  silenceTimeout: number;
-}>;
+type CompleteRelayOptions = Required<RelayOptions> & {
+  readonly pool: PoolOptions;
+  readonly link: LinkOptions;
+};
 
 export function completeOptions(options: RelayOptions): CompleteRelayOptions {
   const mostFlows = options.mostFlows ?? 8_192;

@@ -64,26 +64,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       ),
   },
   {
-    code: 'engine-fallback',
-    severity: 'warning',
-    area: 'services',
-    summary: 'TCP is carried by the fallback, which is slower and has no limits for one service or peer.',
-    symptoms: ['High latency'],
-    dependsOn: ['agent-silent'],
-    detect: ({ agent }) =>
-      agent?.engine === undefined
-        ? undefined
-        : agent.engine === 'native'
-          ? []
-          : [
-              {
-                text: 'the native TCP engine cannot be loaded; the fallback carries connections, slower and not over KCP.',
-                remedy:
-                  "'journalctl -u arctic | grep falls.back' says why; install the agent again from a whole build ('npm run build').",
-              },
-            ],
-  },
-  {
     code: 'service-failed',
     severity: 'critical',
     area: 'services',

@@ -19,16 +19,6 @@ export interface RelayAddon {
   relayStop(slot: number): number;
 }
 
-/** Without `addon` the reason: the TypeScript relay takes over then. */
-export type LoadedRelay =
-  | { readonly addon: RelayAddon }
-  | { readonly addon: undefined; readonly reason: string };
-
-/** Never throws. `path` is for a build somewhere else, such as one with a sanitizer. */
-export function loadRelayAddon(path?: string): LoadedRelay {
-  try {
-    return { addon: loadBinary('arctic_relay.node', path) as RelayAddon };
-  } catch (error) {
-    return { addon: undefined, reason: error instanceof Error ? error.message : String(error) };
-  }
-}
+/** Throws as `loadBinary`. `path` is for a build somewhere else, such as one with a sanitizer. */
+export const loadRelayAddon = (path?: string): RelayAddon =>
+  loadBinary('arctic_relay.node', path) as RelayAddon;

@@ -1,4 +1,5 @@
 // What a member may not do to an exit, one thing after another: each is refused, and nothing of it reaches a destination.
+#include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
 
@@ -143,6 +144,44 @@ void Destinations(World* world) {
   }
 }
 
+Address Ip(const char* text) {
+  Address address;
+  address.width = strchr(text, ':') == nullptr ? 4 : 16;
+  Require(inet_pton(address.width == 4 ? AF_INET : AF_INET6, text, address.bytes) == 1, text);
+  return address;
+}
+
+// The rules by themselves, without a socket.
+void Rules() {
+  const auto allows = [](std::vector<Rule> rules, const char* destination) {
+    Service service;
+    service.rules = std::move(rules);
+    Open open;
+    open.destination = Ip(destination);
+    open.source = Ip(open.destination.width == 4 ? "192.0.2.9" : "fd00::9");
+    open.destination_port = 80;
+    return service.Allows(service.peer, open);
+  };
+  const auto to = [](const char* network, uint8_t length) { return Rule{std::nullopt, Prefix{Ip(network), length}}; };
+  const Rule by_source{Prefix{Ip("192.0.2.0"), 24}, std::nullopt};
+  const std::vector<Rule> wide{to("0.0.0.0", 0), to("::", 0), by_source};
+  Require(!allows({}, "10.0.0.1") && !allows({Rule{}}, "10.0.0.1"), "no rule, or an empty one");
+  Require(allows({by_source}, "203.0.113.1") && allows(wide, "2001:db8::1"), "wide rules");
+  for (const char* special : {"127.0.0.1", "127.9.9.9", "0.0.0.0", "224.0.0.1", "255.255.255.255", "::1", "::", "ff02::1"}) {
+    Require(!allows(wide, special), special);
+  }
+  Require(allows({to("::1", 128)}, "::1"), "a rule that names loopback");
+  for (const Address& network : {Ip("10.170.85.3"), Ip("fd02:aa55::f00f")}) {
+    for (uint8_t length = 0; length <= network.width * 8; ++length) {
+      for (int bit = 0; bit < network.width * 8; ++bit) {
+        Address other = network;
+        other.bytes[bit / 8] ^= static_cast<uint8_t>(0x80 >> bit % 8);
+        Require(Prefix{network, length}.Contains(other) == (bit >= length), "a prefix matches by its bits");
+      }
+    }
+  }
+}
+
 // With a flow open: `misbehaves` ends the link, and the destination has had `before` and no more.
 void Breaks(World* world, const char* what, const char* before, const std::function<void(End*)>& misbehaves) {
   End end;
@@ -284,6 +323,7 @@ void Sessions(World* world) {
 }  // namespace
 
 int main() {
+  Rules();
   World world;
   Destinations(&world);
   Order(&world);

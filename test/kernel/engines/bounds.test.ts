@@ -8,7 +8,7 @@ import { failure, readAll, resetSocket, until } from '../../unit/engines/tproxy/
 import { LARGE, pour } from './compliance-stalls.ts';
 import { CLIENT, type EngineHost, SERVER, SERVICES, startLab } from './lab.ts';
 
-const lab = await startLab('native', 'native');
+const lab = await startLab();
 t.teardown(() => lab.stop());
 await lab.serve(4, 5_000, (socket) => socket.pipe(socket));
 await lab.serve(4, 9_000, (socket) => socket.pipe(socket));

@@ -1,4 +1,4 @@
-/** What every implementation must do with IPv4 and with IPv6: whole streams, ends and resets, what is dialed and as whom. */
+/** How the relay behaves with IPv4 and with IPv6: whole streams, ends and resets, what is dialed and as whom. */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';

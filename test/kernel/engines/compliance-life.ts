@@ -1,4 +1,4 @@
-/** What every implementation must do over its life: keys renewed and withdrawn, short times, a peer that dies, its own end. */
+/** How the relay behaves over its life: keys renewed and withdrawn, short times, a peer that dies, its own end. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -98,6 +98,40 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
       listener.close();
     },
   );
+
+  await t.test('a removed service resets its connections; a malformed CIDR changes nothing', async (t) => {
+    const listener = await lab.serve(4, 5_044, (socket) => socket.pipe(socket));
+    const client = lab.dial(SERVER.v4, 5_044);
+    client.write('x');
+    await once(client, 'data');
+    const ended = failure(client);
+    const before = (await lab.entry.call({ verb: 'configured' })) as TproxyConfig;
+    for (const destination of ['10.0.0.0', '10.0.0.0/33', '10.0.0.0/', 'x/8', '::/129']) {
+      const exits = before.entries.map((one) => ({ ...one, allowed: [{ source: null, destination }] }));
+      await t.rejects(lab.entry.call({ verb: 'configure', config: { ...before, exits } }), destination);
+    }
+    t.same(await lab.entry.call({ verb: 'configured' }), before);
+    await lab.entry.call({ verb: 'configure', config: { ...before, entries: [] } });
+    t.equal(await ended, 'ECONNRESET');
+    await lab.entry.call({ verb: 'configure', config: before });
+    await whenQuiet(lab);
+    listener.close();
+  });
+
+  await t.test('an open connection may finish while the engine stops', async (t) => {
+    const listener = await lab.serve(4, 5_045, (socket) => socket.pipe(socket));
+    const client = lab.dial(SERVER.v4, 5_045);
+    client.write('a');
+    await once(client, 'data');
+    const stopped = lab.entry.call({ verb: 'stop', graceMs: 10_000 });
+    // Calls are handled in order, so the stop has begun.
+    await lab.entry.stats();
+    client.end('b');
+    t.equal(String(await readAll(client)), 'b');
+    await stopped;
+    await lab.restart('entry', {});
+    listener.close();
+  });
 
   await t.test('a peer given by name is there whenever its name has been found once', async (t) => {
     const listener = await lab.serve(4, 5_043, (socket) => socket.pipe(socket));

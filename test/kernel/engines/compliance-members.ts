@@ -1,8 +1,8 @@
-/** What every implementation must do with a member that asks for too much, and with a service that leads back to its source. */
+/** How the relay behaves with a member that asks for too much, and with a service that leads back to its source. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Test } from 'tap';
-import { encodeOpen, FRAME } from '../../../src/engines/tproxy/frames.ts';
+import { encodeOpen, FRAME } from '../../unit/engines/tproxy/carrier-model.ts';
 import { failure } from '../../unit/engines/tproxy/stream-ends.ts';
 import { type Lab, SERVICES } from './lab.ts';
 import { dialAsMember, type MemberLink } from './member.ts';
@@ -20,7 +20,7 @@ export async function runMemberCompliance(t: Test, lab: Lab): Promise<void> {
     peerId: 'member',
     initiator: false,
   });
-  const session = { sessionId, key, peerId: 'member', initiator: true };
+  const session = { sessionId, key };
   const dial = (): Promise<MemberLink> => dialAsMember(lab.dial('10.71.1.1', 61_000), session);
 
   await t.test('a member that sends nothing but REKEY does not hold up the others', async (t) => {
@@ -70,8 +70,6 @@ export async function runMemberCompliance(t: Test, lab: Lab): Promise<void> {
     );
     const before = await taken();
     t.equal(await failure(lab.dial('10.71.9.9', 5_999)), 'ECONNRESET');
-    // The client's, and the one that it led to. The model learns its own port when it is connected, and that one may be back before.
-    const count = (await taken()) - before;
-    t.ok(count >= 2 && count <= 4, `${count} connections`);
+    t.equal((await taken()) - before, 2, "the client's connection, and the exit's");
   });
 }

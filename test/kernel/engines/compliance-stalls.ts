@@ -1,4 +1,4 @@
-/** What every implementation must do when somebody does not read, and when nobody answers. */
+/** How the relay behaves when somebody does not read, and when nobody answers. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';

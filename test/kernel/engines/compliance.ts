@@ -1,7 +1,4 @@
-/**
- * What every implementation of the TCP engine must do, on a real kernel. Runs with one implementation at the entry
- * and one, the same or another, at the exit.
- */
+/** The behaviour of the TCP engine on a real kernel, over either transport. */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,7 +9,6 @@ import { runFamilyCompliance } from './compliance-family.ts';
 import { runLifeCompliance } from './compliance-life.ts';
 import { runMemberCompliance } from './compliance-members.ts';
 import { runStallCompliance } from './compliance-stalls.ts';
-import type { Implementation } from './engine-process.ts';
 import { type EngineHost, LIMIT_BITS, SERVER, startLab, type Transport } from './lab.ts';
 import { whenQuiet } from './quiet.ts';
 
@@ -27,13 +23,8 @@ function createRandom(seed: number): (below: number) => number {
   };
 }
 
-export async function runCompliance(
-  t: Test,
-  entryBy: Implementation,
-  exitBy: Implementation,
-  transport: Transport = 'tcp',
-): Promise<void> {
-  const lab = await startLab(entryBy, exitBy, transport);
+export async function runCompliance(t: Test, transport: Transport = 'tcp'): Promise<void> {
+  const lab = await startLab(transport);
   t.teardown(() => lab.stop());
   await until(async () => ((await lab.entry.stats()).carriers['exit']?.idle ?? 0) >= 8, 'links are warm');
   if (transport === 'kcp') {
@@ -43,9 +34,7 @@ export async function runCompliance(
     );
   }
 
-  await t.test('each says what it is, and what the carriers run on', async (t) => {
-    t.equal((await lab.entry.stats()).implementation, entryBy);
-    t.equal((await lab.exit.stats()).implementation, exitBy);
+  await t.test('the engine names the congestion control of its links', async (t) => {
     t.match((await lab.entry.stats()).congestionControl, /^(bbr|cubic|reno)$/);
   });
 

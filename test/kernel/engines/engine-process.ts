@@ -1,5 +1,4 @@
-/** An engine in a process of its own, led by its parent over IPC. Started as `node engine-process.ts <implementation>`. */
-import { randomBytes } from 'node:crypto';
+/** An engine in a process of its own, led by its parent over IPC. */
 import type { LookupAddress, LookupOptions } from 'node:dns';
 import dns from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
@@ -9,9 +8,7 @@ import { createTproxyEngine } from '../../../src/engines/tproxy/engine.ts';
 import type { RelayOptions } from '../../../src/engines/tproxy/relay-options.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { loadRelayAddon } from '../../../src/native/relay/addon.ts';
-import { createTestKeys } from '../../unit/engines/tproxy/loopback.ts';
-
-export type Implementation = 'typescript' | 'native';
+import { createTestKeys } from './keys.ts';
 
 export type HostCall =
   | {
@@ -65,20 +62,14 @@ const logger = { debug: write('debug'), info: write('info'), warn: write('warn')
 const keys = createTestKeys();
 let engine: TproxyEngine | undefined;
 
-function create(implementation: Implementation, options: RelayOptions): TproxyEngine {
-  const relay =
-    implementation === 'native'
-      ? loadRelayAddon(process.env['ARCTIC_RELAY_ADDON'])
-      : { addon: undefined, reason: 'the test wants it so' };
-  if (implementation === 'native' && relay.addon === undefined) throw new Error(relay.reason);
+function create(options: RelayOptions): TproxyEngine {
   return createTproxyEngine(
     { ...options, sockets: { ownMark: 0x41f0_0001 } },
     {
       addon: loadAddon(),
-      relay,
+      relay: loadRelayAddon(process.env['ARCTIC_RELAY_ADDON']),
       keys,
       clock: systemClock,
-      random: { bytes: (count) => randomBytes(count) },
       logger,
     },
   );
@@ -87,7 +78,7 @@ function create(implementation: Implementation, options: RelayOptions): TproxyEn
 async function handle(call: HostCall): Promise<unknown> {
   switch (call.verb) {
     case 'start':
-      engine = create((process.argv[2] ?? 'typescript') as Implementation, {
+      engine = create({
         listenPort: call.listenPort,
         carrierPort: call.carrierPort,
         ...call.options,

@@ -7,7 +7,6 @@ import type { Socket } from 'node:net';
 import t from 'tap';
 import { failure, readAll, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { LARGE, PATIENCE, pour, whenHeld } from './compliance-stalls.ts';
-import type { Implementation } from './engine-process.ts';
 import { type Lab, SERVER, SERVICES, startLab } from './lab.ts';
 
 /** Both ends of a connection over which something has gone both ways. */
@@ -38,41 +37,37 @@ async function stalled(lab: Lab, port: number, reader: 'client' | 'server'): Pro
   return reader === 'server' ? accepted : client;
 }
 
-for (const implementation of ['native', 'typescript'] as const satisfies readonly Implementation[]) {
-  for (const side of ['entry', 'exit'] as const) {
-    t.test(`${implementation}: the ${side} is killed`, async (t) => {
-      const lab = await startLab(implementation, implementation);
-      t.teardown(() => lab.stop());
-      await lab.serve(4, 5_001, (socket) => socket.end('all of it'));
-      await lab.serve(4, 5_002, (socket) => socket.end('all of it'));
-      const whole = lab.dial(SERVER.v4, 5_001);
-      whole.end();
-      t.equal((await readAll(whole)).toString(), 'all of it', 'one that ends before is whole');
-      const half = lab.dial(SERVER.v4, 5_002);
-      t.equal((await readAll(half)).toString(), 'all of it', 'so is the half of one that has ended before');
-      const [client, server] = await middle(lab, 5_003);
+for (const side of ['entry', 'exit'] as const) {
+  t.test(`the ${side} is killed`, async (t) => {
+    const lab = await startLab();
+    t.teardown(() => lab.stop());
+    await lab.serve(4, 5_001, (socket) => socket.end('all of it'));
+    await lab.serve(4, 5_002, (socket) => socket.end('all of it'));
+    const whole = lab.dial(SERVER.v4, 5_001);
+    whole.end();
+    t.equal((await readAll(whole)).toString(), 'all of it', 'one that ends before is whole');
+    const half = lab.dial(SERVER.v4, 5_002);
+    t.equal((await readAll(half)).toString(), 'all of it', 'so is the half of one that has ended before');
+    const [client, server] = await middle(lab, 5_003);
 
-      const ends = [failure(client), failure(server)];
-      await lab[side].kill();
-      t.same(await Promise.all(ends), ['ECONNRESET', 'ECONNRESET'], 'both see that it was cut off');
-      half.destroy();
-    });
+    const ends = [failure(client), failure(server)];
+    await lab[side].kill();
+    t.same(await Promise.all(ends), ['ECONNRESET', 'ECONNRESET'], 'both see that it was cut off');
+    half.destroy();
+  });
 
-    t.test(`${implementation}: the ${side} is killed while the other end does not read`, async (t) => {
-      const lab = await startLab(implementation, implementation);
-      t.teardown(() => lab.stop());
-      const [survivor, other, reader] =
-        side === 'entry'
-          ? (['exit', lab.exit, 'server'] as const)
-          : (['entry', lab.entry, 'client'] as const);
-      await lab.restart(survivor, { link: { userTimeout: PATIENCE } });
-      const end = await stalled(lab, 5_004, reader);
-      await lab[side].kill();
-      await until(
-        async () => (await other.stats()).services[SERVICES.plain.id]?.[survivor].active === 0,
-        'the connection is given up',
-      );
-      t.equal(await failure(end), 'ECONNRESET');
-    });
-  }
+  t.test(`the ${side} is killed while the other end does not read`, async (t) => {
+    const lab = await startLab();
+    t.teardown(() => lab.stop());
+    const [survivor, other, reader] =
+      side === 'entry' ? (['exit', lab.exit, 'server'] as const) : (['entry', lab.entry, 'client'] as const);
+    await lab.restart(survivor, { link: { userTimeout: PATIENCE } });
+    const end = await stalled(lab, 5_004, reader);
+    await lab[side].kill();
+    await until(
+      async () => (await other.stats()).services[SERVICES.plain.id]?.[survivor].active === 0,
+      'the connection is given up',
+    );
+    t.equal(await failure(end), 'ECONNRESET');
+  });
 }

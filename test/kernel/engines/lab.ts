@@ -15,7 +15,7 @@ import type { RelayOptions } from '../../../src/engines/tproxy/relay-options.ts'
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
 import { joinByVeth, makeNetns, type Netns } from '../netns.ts';
-import type { HostCall, HostReply, Implementation } from './engine-process.ts';
+import type { HostCall, HostReply } from './engine-process.ts';
 
 const run = promisify(execFile);
 const addon = loadAddon();
@@ -73,8 +73,8 @@ export interface Lab {
   stop(): Promise<void>;
 }
 
-async function startHost(netns: Netns, implementation: Implementation): Promise<EngineHost> {
-  const child = spawn('ip', [...netns.prefix, process.execPath, ...programArguments(HOST), implementation], {
+async function startHost(netns: Netns): Promise<EngineHost> {
+  const child = spawn('ip', [...netns.prefix, process.execPath, ...programArguments(HOST)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     // For a relay built with a sanitizer: its runtime has to be loaded first.
     env: { ...process.env, LD_PRELOAD: process.env['ENGINE_PRELOAD'] ?? '' },
@@ -208,11 +208,7 @@ function configs(transport: Transport): { readonly entry: TproxyConfig; readonly
 }
 
 /** Builds the namespaces, starts both engines and waits until links are warm. */
-export async function startLab(
-  entryBy: Implementation,
-  exitBy: Implementation,
-  transport: Transport = 'tcp',
-): Promise<Lab> {
+export async function startLab(transport: Transport = 'tcp'): Promise<Lab> {
   const [client, entry, exit, server] = await Promise.all(
     ['client', 'entry', 'exit', 'server'].map((label) => makeNetns(label)),
   );
@@ -272,7 +268,7 @@ export async function startLab(
     await nft(entry, captureRules());
     await entry.exec('sysctl', '-qw', 'net.ipv4.tcp_fwmark_accept=1');
     await nft(exit, divertRules);
-    hosts.push(await startHost(entry, entryBy), await startHost(exit, exitBy));
+    hosts.push(await startHost(entry), await startHost(exit));
     const [left, right] = hosts;
     if (left === undefined || right === undefined) throw new Error('the engines did not start');
     await agree();

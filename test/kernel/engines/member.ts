@@ -2,16 +2,15 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { CarrierSession } from '../../../src/engines/tproxy/contract.ts';
-import { FRAME, HEADER_LENGTH, TAG_LENGTH } from '../../../src/engines/tproxy/frames.ts';
 import {
+  CONFIRM_LENGTH,
   createSealer,
-  decodeWelcome,
   deriveSecrets,
   encodeHello,
-  NONCE_LENGTH,
+  FRAME,
   type Sealer,
   WELCOME_LENGTH,
-} from '../../../src/engines/tproxy/link-keys.ts';
+} from '../../unit/engines/tproxy/carrier-model.ts';
 import { until } from '../../unit/engines/tproxy/stream-ends.ts';
 
 export interface MemberLink {
@@ -20,19 +19,20 @@ export interface MemberLink {
 }
 
 /** Shakes hands; what comes from the socket afterwards are the frames that answer ours. */
-export async function dialAsMember(socket: Socket, session: CarrierSession): Promise<MemberLink> {
-  const nonce = randomBytes(NONCE_LENGTH);
+export async function dialAsMember(
+  socket: Socket,
+  session: Pick<CarrierSession, 'sessionId' | 'key'>,
+): Promise<MemberLink> {
+  const hello = encodeHello('ARC1', session.sessionId, randomBytes(32));
   let received = Buffer.alloc(0);
   const take = (chunk: Buffer): void => {
     received = Buffer.concat([received, chunk]);
   };
   socket.on('data', take);
-  socket.write(encodeHello(session.sessionId, nonce));
-  const confirm = HEADER_LENGTH + 32 + TAG_LENGTH;
-  await until(() => received.length >= WELCOME_LENGTH + confirm, 'WELCOME and CONFIRM have come');
+  socket.write(hello);
+  await until(() => received.length >= WELCOME_LENGTH + CONFIRM_LENGTH, 'WELCOME and CONFIRM have come');
   socket.removeListener('data', take);
-  const welcome = decodeWelcome(received.subarray(0, WELCOME_LENGTH));
-  const secrets = deriveSecrets(session, session.initiator, nonce, welcome);
+  const secrets = deriveSecrets(session.key, hello, received.subarray(0, WELCOME_LENGTH));
   const sealer = createSealer(secrets.toAcceptor);
   socket.write(sealer.seal(FRAME.confirm, secrets.transcript));
   return { socket, sealer };

@@ -27,7 +27,7 @@ async function drop(space: Lab['spaces']['entry'], what: string): Promise<() => 
 t.setTimeout(60_000);
 // A dialer that asks again shortly before the answer it never heard would be given up at the other end.
 t.test('an association whose first answers were lost carries flows from its beginning', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   const listener = await lab.serve(4, 5_000, (socket) => socket.end('here'));
   t.teardown(() => listener.close());
@@ -50,7 +50,7 @@ t.test('an association whose first answers were lost carries flows from its begi
 t.test(
   'a UDP port that is shut is told while the peer answers over TCP, and not of one that is gone',
   async (t) => {
-    const lab = await startLab('native', 'native', 'kcp');
+    const lab = await startLab('kcp');
     t.teardown(() => lab.stop());
     const silent = async (): Promise<number> =>
       ((await lab.entry.call({ verb: 'silent' })) as readonly unknown[]).length;

@@ -40,7 +40,7 @@ async function echo(lab: Lab): Promise<boolean> {
 
 t.setTimeout(60_000);
 t.test('a path that drops long datagrams carries flows both ways', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   await narrow(lab.spaces);
   // Associations that know nothing of the path yet.
@@ -52,7 +52,7 @@ t.test('a path that drops long datagrams carries flows both ways', async (t) => 
 });
 
 t.test('a link for shorter packets carries flows without fragments', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   const { entry, exit } = lab.spaces;
   // As that of WireGuard.
@@ -71,7 +71,7 @@ t.test('a link for shorter packets carries flows without fragments', async (t) =
 });
 
 t.test('one that comes to drop them resets the flows that it holds up, and carries the next', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
   t.teardown(() => listener.close());
@@ -82,7 +82,7 @@ t.test('one that comes to drop them resets the flows that it holds up, and carri
 });
 
 t.test('the side that sends tells the other that its flows are over', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
   t.teardown(() => listener.close());

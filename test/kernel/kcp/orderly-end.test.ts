@@ -12,7 +12,7 @@ const flowsOverKcp = async (lab: Lab): Promise<number> => (await lab.entry.stats
 
 t.setTimeout(60_000);
 t.test('an upload is whole that is read after its session was renewed', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   await until(async () => (await lab.entry.stats()).kcp['exit']?.state === 'up', 'the exit answers over KCP');
   const servers: Socket[] = [];
@@ -34,7 +34,7 @@ t.test('an upload is whole that is read after its session was renewed', async (t
 });
 
 t.test('a stop waits until the end of an answer has arrived', async (t) => {
-  const lab = await startLab('native', 'native', 'kcp');
+  const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   await until(async () => (await lab.entry.stats()).kcp['exit']?.state === 'up', 'the exit answers over KCP');
   // So slow that the exit has taken all of the answer long before it is there.

@@ -9,8 +9,9 @@ import type { RouteView } from '../../../projections/views.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
-import { openDialer, openListener, readMark } from '../../../src/native/transparent.ts';
+import { openDialer, openListener } from '../../../src/native/transparent.ts';
 import { createFirewallReconciler, type FirewallOptions } from '../../../src/reconcilers/firewall.ts';
+import { readMark } from '../../unit/engines/tproxy/stream-ends.ts';
 import { joinByVeth, makeSpaces, type Netns } from '../netns.ts';
 
 const addon = loadAddon();
@@ -105,8 +106,7 @@ export async function makeLab(t: Test): Promise<Lab> {
     serve: (netns, text) => serve(netns, SERVER_PORT, false, () => text),
     startEngine: () =>
       serve(router, LISTEN_PORT, true, (socket) => {
-        const { fd } = (socket as unknown as { _handle: { fd: number } })._handle;
-        const mark = readMark(addon, fd);
+        const mark = readMark(socket);
         const kind = (mark & MARK.kindMask) >>> 0;
         // The kind must be our own: a socket with another would be captured or sent to the local table again.
         if (kind !== MARK.own && kind !== MARK.arrived) return `mark 0x${mark.toString(16)}`;

@@ -81,7 +81,6 @@ t.test('traffic names services and sides; what the fallback does not measure is 
   const { admin, send, admit } = createHarness(t, {
     traffic: {
       stats: () => ({
-        implementation: 'native',
         services: {
           [service]: {
             entry: {

@@ -58,7 +58,6 @@ const WELL = {
     clusterId: 'clu_1',
     version: 'v1.4.0',
     cliVersion: 'v1.4.0',
-    engine: 'native',
   },
   license: {
     licenseId: 'lic_1',
@@ -246,7 +245,6 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'cluster-locked': {
     lock: { holder: 'ann', purpose: 'compose apply', expiresAt: '2026-06-01T12:01:00Z' },
   },
-  'engine-fallback': agent({ engine: 'typescript' }),
   'service-takes-neighbours': service({
     neighbours: [{ device: 'eth0', cidr: '10.1.0.5/24', route: '10.0.0.0/8' }],
   }),

@@ -1,12 +1,10 @@
 /** A member written from ops/docs/carrier-format.md alone speaks AEGIS-128L with the native relay. */
-import { createHash, hkdfSync } from 'node:crypto';
+import { hkdfSync } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { decodeHeader, encodeHeader, FRAME, type FrameType } from '../../../../src/engines/tproxy/frames.ts';
-import { deriveSecrets, encodeHello } from '../../../../src/engines/tproxy/link-keys.ts';
 import {
   encodeLimits,
   encodeListen,
@@ -19,6 +17,7 @@ import { loadRelayAddon } from '../../../../src/native/relay/addon.ts';
 import { decodeSockaddr, SOCKADDR_LENGTH } from '../../../../src/native/sockaddr.ts';
 import { openListener } from '../../../../src/native/transparent.ts';
 import { aegisOpen, aegisSeal } from './aegis128l.ts';
+import { deriveSecrets, encodeHeader, encodeHello, FRAME } from './carrier-model.ts';
 
 const session = {
   sessionId: '000102030405060708090a0b0c0d0e0f',
@@ -51,7 +50,7 @@ function createDirection(secret: Buffer) {
     return next;
   };
   return {
-    seal(type: FrameType, payload: Buffer): Buffer {
+    seal(type: number, payload: Buffer): Buffer {
       const header = encodeHeader(type, payload.length);
       return Buffer.concat([header, aegisSeal(key, nonce(), header, payload)]);
     },
@@ -60,13 +59,8 @@ function createDirection(secret: Buffer) {
 }
 
 t.test('handshake, PING and PONG', async (t) => {
-  const loaded = loadRelayAddon();
-  if (loaded.addon === undefined) {
-    t.comment(`no native relay: ${loaded.reason}`);
-    return;
-  }
   const addon = loadAddon();
-  const relay = loaded.addon;
+  const relay = loadRelayAddon();
   const slot = systemCall('relayStart', relay.relayStart());
   t.teardown(() => relay.relayStop(slot));
   const { pool, link, ...rest } = completeOptions({ carrierPort: 0 });
@@ -115,7 +109,7 @@ t.test('handshake, PING and PONG', async (t) => {
   };
   await once(socket, 'connect');
   const nonce = Buffer.alloc(32, 0x22);
-  const hello = encodeHello(session.sessionId, nonce, true);
+  const hello = encodeHello('ARC2', session.sessionId, nonce);
   socket.write(hello);
   const welcome = await take(36);
   const able = / aes\b/.test(readFileSync('/proc/cpuinfo', 'utf8'));
@@ -125,13 +119,12 @@ t.test('handshake, PING and PONG', async (t) => {
     'AEGIS was offered, and is taken where it is fast',
   );
   if (!able) return;
-  const { toAcceptor, toDialer } = deriveSecrets(session, true, nonce, welcome.subarray(4), true);
-  const transcript = createHash('sha256').update(hello).update(welcome).digest();
+  const { toAcceptor, toDialer, transcript } = deriveSecrets(session.key, hello, welcome);
   const outward = createDirection(toAcceptor);
   const inward = createDirection(toDialer);
-  const frame = async (): Promise<{ type: FrameType; payload: Buffer | undefined }> => {
+  const frame = async (): Promise<{ type: number; payload: Buffer | undefined }> => {
     const header = Buffer.from(await take(4));
-    const { type, length } = decodeHeader(header);
+    const [type, length] = [header.readUInt8(0), header.readUIntBE(1, 3)];
     return { type, payload: inward.open(header, Buffer.from(await take(length + 16))) };
   };
   t.same(await frame(), { type: FRAME.confirm, payload: transcript });

@@ -5,7 +5,6 @@ import { registerTproxyMetrics } from '../../../../src/engines/tproxy/metrics.ts
 t.test('what strangers try is counted where operators see it', async (t) => {
   const registry = new Registry();
   const stats = () => ({
-    implementation: 'native' as const,
     congestionControl: 'bbr',
     services: {},
     carriers: {},

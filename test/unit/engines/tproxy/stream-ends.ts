@@ -3,13 +3,32 @@ import { createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getSystemErrorName } from 'node:util';
-import { createTransparentSockets } from '../../../../src/engines/tproxy/transparent-sockets.ts';
 import { loadAddon } from '../../../../src/native/addon.ts';
+import { hostInt, readHostInt32 } from '../../../../src/native/byte-order.ts';
 
-const probe = createTransparentSockets(loadAddon(), { ownMark: 0 });
+const addon = loadAddon();
+const SOL_SOCKET = 1;
+const SO_ERROR = 4;
+const SO_LINGER = 13;
+const SO_MARK = 36;
 
-/** Closes with RST, also after FIN. */
-export const resetSocket = (socket: Socket): void => probe.reset(socket);
+/** Node has no public way to it. -1 once the socket is closed. */
+const descriptorOf = (socket: Socket): number =>
+  (socket as { readonly _handle?: { readonly fd: number } | null })._handle?.fd ?? -1;
+
+function readOption(socket: Socket, option: number): number {
+  const value = Buffer.alloc(4);
+  addon.getsockopt(descriptorOf(socket), SOL_SOCKET, option, value);
+  return readHostInt32(value, 0) >>> 0;
+}
+
+export const readMark = (socket: Socket): number => readOption(socket, SO_MARK);
+
+/** Closes with RST, also after FIN, when `resetAndDestroy` fails. */
+export function resetSocket(socket: Socket): void {
+  addon.setsockopt(descriptorOf(socket), SOL_SOCKET, SO_LINGER, Buffer.concat([hostInt(1), hostInt(0)]));
+  socket.destroy();
+}
 
 /** Hands on what comes until FIN; rejects on a reset. */
 export function consume(socket: Socket, take: (chunk: Buffer) => void): Promise<void> {
@@ -18,7 +37,8 @@ export function consume(socket: Socket, take: (chunk: Buffer) => void): Promise<
     socket.resume();
     socket.on('error', reject);
     socket.on('end', () => {
-      const errno = probe.pendingError(socket);
+      // libuv reports a reset right behind data as an orderly end.
+      const errno = readOption(socket, SO_ERROR);
       if (errno === 0) resolve();
       else reject(new Error(getSystemErrorName(-errno)));
     });
