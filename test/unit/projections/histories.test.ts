@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
+import { CATALOGUE } from '../../../events/catalogue.ts';
 import { type ChainHead, GENESIS_HASH, hashOf, signTransaction, verifyRun } from '../../../events/chain.ts';
 import { describeEvent } from '../../../events/describe.ts';
 import { publicKeyObject } from '../../../events/ed25519.ts';
@@ -21,7 +22,7 @@ import {
   recordedForms,
   SIGNERS,
 } from '../../../fixtures/histories/make.ts';
-import { PEER } from '../../../fixtures/histories/samples.ts';
+import { BEGAN_MS, PEER, samplesFor } from '../../../fixtures/histories/samples.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { keyOf, openHost, overTheWire, setClock, temporaryDirectory } from '../events/given-log.ts';
 
@@ -44,8 +45,30 @@ t.test('the schema of a version is what it was when the version came', async (t)
       recorded[form] === undefined
         ? REMEDY
         : `${form}: agents of earlier releases refuse events that their schema of it does not allow, and with them all that ` +
-            'follows of their origin. Raise the version in the catalogue, lift the old one in upcast.ts',
+            'follows of their origin. Put the new fact into a new event type',
     );
+});
+
+/** The first five histories hold one event of every type of v1.4.0. */
+const released = historyFiles().slice(0, 5).flatMap(readHistory);
+
+t.test('released event types keep their version and stream', async (t) => {
+  for (const { type, version, stream } of released)
+    t.has(CATALOGUE[type], { version, stream }, `${type}: v1.4.0 ignores any higher version`);
+});
+
+t.test('newer event types leave the digest as v1.4.0 computes it', async (t) => {
+  const known = new Set(released.map(({ type }) => type));
+  const key = (n: 1 | 2) => Buffer.from(SIGNERS[n].publicKey).toString('base64');
+  const [ours, theirs] = [new Fold(), new Fold()];
+  for (const [index, { n, ...sample }] of samplesFor({ 1: key(1), 2: key(2) }).entries()) {
+    const { stream, version } = CATALOGUE[sample.type];
+    const hlc = `${(BEGAN_MS + index).toString(16).padStart(12, '0')}.0000`;
+    const event = { ...released[0], ...sample, stream, version, hlc, origin: PEER[n], seq: index + 1 };
+    ours.apply(event as AnyEvent);
+    theirs.apply({ ...event, type: known.has(sample.type) ? sample.type : 'unknown' } as AnyEvent);
+    t.equal(ours.digest(), theirs.digest(), sample.type);
+  }
 });
 
 t.test('each history still verifies, is still accepted, read and folded to what it meant', async (t) => {

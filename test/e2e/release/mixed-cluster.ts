@@ -1,0 +1,51 @@
+/** A cluster of the released agent and the current one. Each feature has its test beside the release in this folder. */
+import type { Test } from 'tap';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { releaseCommand } from '../../../ops/lab/release.ts';
+import { callerOf, createCluster, eventually, type Member } from '../cluster.ts';
+
+export type Role = 'entry' | 'exit';
+
+/** `role`: the host that runs the release. The lab is removed with the test. */
+export async function createMixedCluster(t: Test, role: Role) {
+  const programs = { released: await releaseCommand(), current: arcticCommand() };
+  const env = { HEARTBEAT_SECONDS: '1' };
+  const { lab, member, issuer } = await createCluster({
+    env,
+    programOf: async ({ name }) => (name === role ? programs.released : programs.current),
+  });
+  t.teardown(() => lab.destroy());
+  const [entry, exit] = [member(0), member(1)];
+  return {
+    lab,
+    issuer,
+    programs,
+    entry,
+    exit,
+    released: role === 'entry' ? entry : exit,
+    current: role === 'entry' ? exit : entry,
+    /** Waits until both agents hold the same events and compute the same digest of projections. */
+    agree: () =>
+      eventually(
+        'both agents have the same digest',
+        async () => {
+          const [here, there] = await Promise.all([entry, exit].map(settledDigest));
+          return here !== undefined && here === there;
+        },
+        60_000,
+      ),
+    /** Upgrades or downgrades a host. Requests of the `Member` reach the new agent. */
+    async restart({ agent: { host } }: Member, as: keyof typeof programs): Promise<void> {
+      await lab.agents.findLast((agent) => agent.host === host)?.stop();
+      await lab.startAgent(host.name, { env, program: programs[as] });
+    },
+  };
+}
+
+async function settledDigest(member: Member): Promise<string | undefined> {
+  const status: { projection_digest: string; peers: { state: string; lag: number }[] } = JSON.parse(
+    await callerOf(member)('GET', '/v1/cluster/status'),
+  );
+  const settled = status.peers.every(({ state, lag }) => state === 'active' && lag === 0);
+  return settled ? status.projection_digest : undefined;
+}
