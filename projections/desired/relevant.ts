@@ -10,16 +10,21 @@ export interface Relevant {
 }
 
 /** A service whose source or target is not a member (any more, or set aside by the node cap) is not carried. */
-export function relevantServices(views: Views, local: PeerId): Relevant {
+export function isCarried(views: Pick<Views, 'peers'>, service: ServiceView): boolean {
   const isMember = (peer: PeerId): boolean => views.peers.get(peer)?.membership === 'member';
-  const carried = (service: ServiceView): boolean =>
+  return (
     service.source_peer_id !== service.target_peer_id &&
     isMember(service.source_peer_id) &&
-    isMember(service.target_peer_id);
+    isMember(service.target_peer_id)
+  );
+}
+
+export function relevantServices(views: Views, local: PeerId): Relevant {
   const concerned = views.services
     .list()
     .filter(
-      (service) => (service.source_peer_id === local || service.target_peer_id === local) && carried(service),
+      (service) =>
+        (service.source_peer_id === local || service.target_peer_id === local) && isCarried(views, service),
     );
   return {
     entries: concerned.filter((service) => service.source_peer_id === local),

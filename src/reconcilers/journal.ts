@@ -70,7 +70,7 @@ export class Journal {
       pid: culprit?.pid ?? null,
       program: culprit?.program?.slice(0, LONGEST_PROGRAM) ?? null,
     });
-    const who = culprit?.pid === undefined ? {} : { pid: culprit.pid, program: culprit.program };
+    const who = culprit?.program === undefined ? {} : { pid: culprit.pid, program: culprit.program };
     this.#logger.warn({ total, ...shown[0], ...who }, 'drift found');
   }
 

@@ -1,6 +1,7 @@
 import type { Position, ServiceId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import type { KernelNotice } from '../kernel/contract.ts';
 import type {
   Difference,
   DriftReport,
@@ -8,8 +9,9 @@ import type {
   ReconcilerStatus,
   ServiceReconcileStatus,
 } from './contract.ts';
+import { Culprits } from './culprits.ts';
 import { Fights } from './fights.ts';
-import { type Culprit, Journal, type LoopLogger, MOST_DIFFERENCES } from './journal.ts';
+import { Journal, type LoopLogger, MOST_DIFFERENCES } from './journal.ts';
 import type { Passable, Problem } from './pass.ts';
 
 export interface LoopOptions {
@@ -70,7 +72,7 @@ export class ReconcileLoop {
   #problems: ReadonlyMap<ServiceId, string> = new Map();
   /** How long the last pass took that found nothing to do; 0 when it found something. */
   #idlePassMs = 0;
-  #culprit: Culprit | undefined;
+  readonly #culprits = new Culprits();
   readonly #fights = new Fights();
   /** What was last reported without being repaired. */
   #reported = '';
@@ -103,11 +105,14 @@ export class ReconcileLoop {
     this.#schedule(afterMs, 'change');
   }
 
-  /** Somebody else changed what we look after; `lost`: it is not known what. */
-  wakeForForeignChange(culprit: Culprit, afterMs: number, lost = false): void {
-    if (culprit.program !== undefined || this.#culprit === undefined) this.#culprit = culprit;
+  /** Another program changed a subsystem that this reconciler watches. */
+  wakeForForeignChange(notice: KernelNotice, afterMs: number): void {
+    this.#culprits.note(notice);
     const delay = this.#fights.delayMs(this.#deps.clock.monotonic());
-    this.#schedule(Math.max(afterMs, delay, this.#idlePassMs * IDLE_SHARE), lost ? 'full' : 'notice');
+    this.#schedule(
+      Math.max(afterMs, delay, this.#idlePassMs * IDLE_SHARE),
+      notice.overrun ? 'full' : 'notice',
+    );
   }
 
   /** A pass over everything now, whatever the retry timer says; resolves when it ran. */
@@ -207,11 +212,10 @@ export class ReconcileLoop {
     }
     this.#running = true;
     this.#lastRun = new Date(this.#deps.clock.now()).toISOString();
-    const culprit = this.#culprit;
-    this.#culprit = undefined;
+    this.#culprits.beginPass();
     const started = this.#deps.clock.monotonic();
     try {
-      const changes = await this.#attempt(culprit);
+      const changes = await this.#attempt();
       this.#idlePassMs = changes === 0 ? this.#deps.clock.monotonic() - started : 0;
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error), error);
@@ -221,7 +225,7 @@ export class ReconcileLoop {
   }
 
   /** Observes and applies; answers how many differences there were. */
-  async #attempt(culprit: Culprit | undefined): Promise<number> {
+  async #attempt(): Promise<number> {
     const { clock } = this.#deps;
     const isDue = clock.monotonic() - this.#observedAt >= this.#options.resyncMs;
     let scope: PassScope = isDue ? 'full' : this.#scope;
@@ -237,11 +241,12 @@ export class ReconcileLoop {
       if (prepared.observed) this.#observedAt = clock.monotonic();
       const { differences, problems } = prepared;
       if (this.#options.observeOnly === true) {
-        this.#report(differences, culprit);
+        this.#report(differences);
         return differences.length;
       }
       const drifted = this.#isDrift(digest, differences, problems);
-      if (drifted && attempt === 1) this.#journal.driftFound(differences, culprit);
+      if (drifted && attempt === 1)
+        this.#journal.driftFound(differences, await this.#culprits.of(differences));
       if (differences.length > 0) {
         try {
           await prepared.apply();
@@ -334,11 +339,12 @@ export class ReconcileLoop {
   }
 
   /** Says what differs, once for each state of affairs. */
-  #report(differences: readonly Difference[], culprit: Culprit | undefined): void {
+  #report(differences: readonly Difference[]): void {
     this.#state = differences.length === 0 ? 'applied' : 'pending';
     this.#lastError = null;
     const seen = JSON.stringify(differences.slice(0, MOST_DIFFERENCES));
-    if (seen !== this.#reported && differences.length > 0) this.#journal.driftFound(differences, culprit);
+    // Nothing was applied, so a difference need not stem from the latest commit.
+    if (seen !== this.#reported && differences.length > 0) this.#journal.driftFound(differences, undefined);
     this.#reported = seen;
     this.#arm(this.#options.resyncMs);
   }

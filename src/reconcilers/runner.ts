@@ -92,11 +92,7 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
   function onNotice(notice: KernelNotice): void {
     for (const { entry, loop } of running)
       if (notice.overrun || entry.watches.includes(notice.subsystem))
-        loop.wakeForForeignChange(
-          { pid: notice.pid, program: notice.program },
-          NOTICE_COALESCE_MS,
-          notice.overrun,
-        );
+        loop.wakeForForeignChange(notice, NOTICE_COALESCE_MS);
   }
 
   return {

@@ -28,7 +28,7 @@ t.test('the export is streamed, sealed and filtered; a reader that goes away cos
   t.match(verify(whole.text), { sound: true, sealed: true, changesRecomputed: true, events: log.head });
   const csv = await send('GET', `/v1/audit?format=csv&type=service.created`, { token });
   t.match(verify(csv.text), { sound: true, sealed: true });
-  for (const query of ['format=xml', 'since=yesterday', 'until=-1', 'x=1'])
+  for (const query of ['format=xml', 'since=lately', 'until=-1', 'x=1'])
     t.match(
       await send('GET', `/v1/audit?${query}`, { token }),
       { status: 400, body: { code: 'INVALID_REQUEST' } },

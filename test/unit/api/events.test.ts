@@ -46,7 +46,7 @@ t.test('events are listed, filtered, paged and shown with what became of them', 
   );
   for (const query of [
     'type=nothing.happened',
-    'until=yesterday',
+    'until=lately',
     'until=2026-02-30',
     'after=-1',
     'limit=0',

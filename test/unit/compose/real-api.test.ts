@@ -121,7 +121,7 @@ services:
     await good('rollback', '--to', String(before), '--dry-run'),
     '- service web  (london to paris, 1 route)',
   );
-  const beyond = await run('rollback', '--to', 'yesterday');
+  const beyond = await run('rollback', '--to', 'lately');
   t.equal(beyond.code, 2);
   const ahead = await run('rollback', '--to', '99999', '--yes');
   t.match(ahead.stderr, /the log ends at position \d+; there is no 99999 yet/);

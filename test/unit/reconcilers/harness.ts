@@ -80,6 +80,7 @@ export function makeRunner(
 /** A reconciler over one string: what stands there is to be what is desired. */
 export function makeShelf() {
   const shelf = {
+    item: 'shelf',
     desired: 'a',
     there: '',
     problems: [] as Problem[],
@@ -112,7 +113,7 @@ export function makeShelf() {
           ? []
           : [
               {
-                item: 'shelf',
+                item: shelf.item,
                 desired,
                 observed: observed || null,
                 ...(shelf.service && { service_id: shelf.service }),

@@ -72,6 +72,7 @@ t.test('a foreign change is drift: found with its culprit, repaired within milli
   run.notice({ subsystem: 'route' });
   await run.clock.advance(1_000);
   t.equal(shelf.there, 'z', 'what it does not watch does not wake it');
+  shelf.item = 'chain guard';
   run.notice({ pid: 4711, program: 'nft' });
   run.notice({ subsystem: 'rule' });
   await run.clock.advance(5);
@@ -80,7 +81,7 @@ t.test('a foreign change is drift: found with its culprit, repaired within milli
     {
       type: 'drift.found',
       data: {
-        differences: [{ item: 'shelf', desired: 'a', observed: 'z' }],
+        differences: [{ item: 'chain guard', desired: 'a', observed: 'z' }],
         total: 1,
         pid: 4711,
         program: 'nft',
@@ -94,6 +95,30 @@ t.test('a foreign change is drift: found with its culprit, repaired within milli
   run.notice({ subsystem: 'link', overrun: true });
   await run.clock.advance(5);
   t.match(run.recorded[0], { type: 'drift.found', data: { pid: null, program: null } });
+});
+
+t.test('a program is named only when no other can have made the change', async (t) => {
+  const nft = { pid: 1, program: 'nft' };
+  const docker = { pid: 2, program: 'dockerd' };
+  const nobody = { pid: null, program: null };
+  for (const [why, item, before, during, named] of [
+    ['one commit', 'table inet arctic', [nft], undefined, nft],
+    ['the change is not in nftables', 'ip rule 92', [nft, { subsystem: 'rule' }], undefined, nobody],
+    ['two programs', 'chain guard', [nft, docker], undefined, nobody],
+    ['one program twice', 'chain guard', [nft, { ...nft, pid: 3 }], undefined, { pid: null, program: 'nft' }],
+    ['lost notices', 'chain guard', [{ overrun: true }, nft], undefined, nobody],
+    ['a commit during the pass', 'chain guard', [docker], nft, nobody],
+  ] as const) {
+    const { shelf, entry } = makeShelf();
+    const run = makeRunner([entry]);
+    await run.reconcilers.start();
+    await run.clock.advance(10);
+    run.types();
+    Object.assign(shelf, { item, there: 'z', meanwhile: () => during && run.notice(during) });
+    for (const notice of before) run.notice(notice);
+    await run.clock.advance(5);
+    t.hasStrict(run.recorded[0], { type: 'drift.found', data: named }, why);
+  }
 });
 
 t.test('a desired state that changes while observing is no drift', async (t) => {
