@@ -1,9 +1,11 @@
 import type { Clock } from '../events/clock.ts';
 import type { ErrorDetail } from '../events/errors.ts';
+import type { AnswerTo, ItemOf } from './answers.ts';
 import type { Cache } from './cache.ts';
 import type { Config, ConfigCluster } from './config.ts';
 import { type Answer, type Exchange, type Request, secured, Unreachable } from './exchange.ts';
 import { connectionFailure, type Failure, Refusal } from './failure.ts';
+import { isRow } from './fields.ts';
 import { clusterOfIdentity, type Endpoint, type Target } from './target.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -21,22 +23,36 @@ export interface CallOptions {
   readonly accept?: readonly number[];
 }
 
+type Send<Method extends string> = <Path extends string>(
+  path: Path,
+  options?: CallOptions,
+) => Promise<AnswerTo<`${Method} ${Path}`>>;
+type Page<Path extends string> = AnswerTo<`GET ${Path}`>;
+
 /** The HTTP API as the commands see it. Every refusal is thrown as a `Refusal`, every silence as exit code 4. */
 export interface Client {
-  get(path: string, options?: CallOptions): Promise<unknown>;
-  post(path: string, options?: CallOptions): Promise<unknown>;
-  put(path: string, options?: CallOptions): Promise<unknown>;
-  delete(path: string, options?: CallOptions): Promise<unknown>;
-  /** Raw status and body, for answers whose status is the message. */
-  call(
-    method: Request['method'],
-    path: string,
+  readonly get: Send<'GET'>;
+  readonly post: Send<'POST'>;
+  readonly put: Send<'PUT'>;
+  readonly delete: Send<'DELETE'>;
+  /** For answers whose status is the message. Check the status first: the body of an accepted refusal is an error. */
+  call<Method extends Request['method'], Path extends string>(
+    method: Method,
+    path: Path,
     options?: CallOptions,
-  ): Promise<{ status: number; body: unknown }>;
-  /** All pages of a list. */
-  list(path: string, key: string, query?: Query): Promise<readonly Record<string, unknown>[]>;
-  /** The same one by one, a page fetched when it is needed. */
-  pages(path: string, key: string, query?: Query): AsyncIterable<Record<string, unknown>>;
+  ): Promise<{ status: number; body: AnswerTo<`${Method} ${Path}`> }>;
+  /** All items of a paged list. */
+  list<Path extends string, Key extends keyof Page<Path> & string>(
+    path: Path,
+    key: Key,
+    query?: Query,
+  ): Promise<readonly ItemOf<Page<Path>[Key]>[]>;
+  /** The same one by one; each page is fetched when it is needed. */
+  pages<Path extends string, Key extends keyof Page<Path> & string>(
+    path: Path,
+    key: Key,
+    query?: Query,
+  ): AsyncIterable<ItemOf<Page<Path>[Key]>>;
   /** The bytes of an endless answer; a stream that breaks is a connection failure. */
   open(path: string, options?: CallOptions): Promise<AsyncIterable<Uint8Array>>;
   /** The agent that answered last. */
@@ -72,9 +88,6 @@ interface Dependencies {
   readonly onSecured: (base: string) => Promise<void>;
 }
 
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** A token is renewed this long before it ends, so that none ends on its way. */
 const EARLY_MS = 30_000;
 /** A token this young was refused for another reason than its age. */
@@ -98,14 +111,12 @@ function parseBody(answer: Answer, base: string): unknown {
 function readDetails(value: unknown): readonly ErrorDetail[] {
   if (!Array.isArray(value)) return [];
   return value.flatMap((item: unknown) =>
-    isRecord(item)
-      ? [{ pointer: String(item['pointer'] ?? ''), message: String(item['message'] ?? '') }]
-      : [],
+    isRow(item) ? [{ pointer: String(item['pointer'] ?? ''), message: String(item['message'] ?? '') }] : [],
   );
 }
 
 function refusal(status: number, body: unknown, base: string): Failure {
-  if (!isRecord(body) || typeof body['error'] !== 'string')
+  if (!isRow(body) || typeof body['error'] !== 'string')
     return connectionFailure(
       `${base} does not answer as an Arctic agent (HTTP ${status}). Check the address.`,
     );
@@ -217,7 +228,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     );
     if (answer.status !== 200) return;
     const identity = parseBody(answer, answered.base);
-    if (isRecord(identity)) cluster = clusterOfIdentity(options.config, identity);
+    if (isRow(identity)) cluster = clusterOfIdentity(options.config, identity);
   };
 
   const fetchToken = async (of: ConfigCluster): Promise<string> => {
@@ -240,7 +251,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       const isUseless = failure instanceof Refusal && answer.status === 401;
       throw isUseless ? withoutCredentials(failure, failure.message) : failure;
     }
-    if (!isRecord(parsed) || typeof parsed['access_token'] !== 'string')
+    if (!isRow(parsed) || typeof parsed['access_token'] !== 'string')
       throw connectionFailure(`${answered.base} gave no access token. Check the address.`);
     const seconds = typeof parsed['expires_in'] === 'number' ? parsed['expires_in'] : 0;
     tokenFetchedAt = clock.now();
@@ -311,7 +322,8 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return withoutCredentials(failure, why);
   };
 
-  const call: Client['call'] = async (method, path, how = {}) => {
+  /** `Body` is taken on trust: the agent's tests check its answers against the schemas that `Client` is typed by. */
+  const call = async <Body>(method: Request['method'], path: string, how: CallOptions = {}) => {
     const send = async () => {
       const request = await requestOf(method, path, how);
       return anywhere((base) => exchange.send({ ...request, base }), method === 'GET');
@@ -319,24 +331,31 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     let answer = await send();
     if (renewable(answer.status)) answer = await send();
     const body = parseBody(answer, answered.base);
-    if ((answer.status >= 200 && answer.status < 300) || how.accept?.includes(answer.status))
-      return { status: answer.status, body };
-    throw explain401(refusal(answer.status, body, answered.base));
+    const { status } = answer;
+    if ((status < 200 || status >= 300) && !how.accept?.includes(status))
+      throw explain401(refusal(status, body, answered.base));
+    if (status !== 204 && !isRow(body))
+      throw connectionFailure(
+        `this CLI cannot read the agent's answer to ${method} ${path}. Compare 'arctic version' on both.`,
+      );
+    return { status, body: body as Body };
   };
   const bodyOf =
     (method: Request['method']) =>
-    async (path: string, how?: CallOptions): Promise<unknown> =>
-      (await call(method, path, how)).body;
+    async <Body>(path: string, how?: CallOptions): Promise<Body> =>
+      (await call<Body>(method, path, how)).body;
   const get = bodyOf('GET');
 
-  async function* pages(path: string, key: string, query?: Query): AsyncGenerator<Record<string, unknown>> {
+  async function* pages<Item>(path: string, key: string, query?: Query): AsyncGenerator<Item> {
     let cursor: string | undefined;
     do {
       const page = await get(path, { query: { limit: PAGE, ...query, cursor } });
-      const items = isRecord(page) ? page[key] : undefined;
-      if (!isRecord(page) || !Array.isArray(items))
-        throw connectionFailure(`${answered.base}${path} answers without '${key}'. Is its version another?`);
-      yield* items.filter(isRecord);
+      const items = isRow(page) ? page[key] : undefined;
+      if (!isRow(page) || !Array.isArray(items))
+        throw connectionFailure(
+          `${answered.base}${path} returned no '${key}'; the agent may be a different version.`,
+        );
+      yield* items;
       const next = page['next_cursor'];
       cursor = typeof next === 'string' && next !== '' && next !== cursor ? next : undefined;
     } while (cursor !== undefined);
@@ -358,9 +377,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     put: bodyOf('PUT'),
     delete: bodyOf('DELETE'),
     pages,
-    async list(path, key, query) {
-      const rows: Record<string, unknown>[] = [];
-      for await (const row of pages(path, key, query)) rows.push(row);
+    async list<Item>(path: string, key: string, query?: Query) {
+      const rows: Item[] = [];
+      for await (const row of pages<Item>(path, key, query)) rows.push(row);
       return rows;
     },
     async open(path, how = {}) {

@@ -1,19 +1,16 @@
+import type { Peer } from './answers.ts';
 import type { Client } from './client.ts';
 import type { Config, ConfigPeer } from './config.ts';
 import type { Context } from './context.ts';
 import { secured } from './exchange.ts';
-import { type Row, show, textOf } from './fields.ts';
+import { show } from './fields.ts';
 import { rememberNames } from './known-names.ts';
 
 const PRESENT = new Set(['active', 'pending', 'unreachable']);
 
-const endpointsOf = (row: Row): readonly string[] => {
-  const listed = Array.isArray(row['endpoints'])
-    ? row['endpoints'].filter((one) => typeof one === 'string')
-    : [];
-  const address = textOf(row, 'address');
-  const usable = listed.filter((one) => URL.canParse(one) && /^https?:/.test(one));
-  return usable.length > 0 || address === undefined ? usable : [`http://${address}`];
+const endpointsOf = (row: Peer): readonly string[] => {
+  const usable = row.endpoints.filter((one) => URL.canParse(one) && /^https?:/.test(one));
+  return usable.length > 0 ? usable : [`http://${row.address}`];
 };
 
 /**
@@ -43,11 +40,11 @@ export function withSecured(config: Config, base: string): Config {
  * Brings the peers of the cluster in the configuration up to date with a full list of peers, so that another member is
  * asked when one is down. A configuration that cannot be written is no reason to fail: the list itself was asked for.
  */
-export async function rememberPeers(context: Context, client: Client, rows: readonly Row[]): Promise<void> {
+export async function rememberPeers(context: Context, client: Client, rows: readonly Peer[]): Promise<void> {
   rememberNames(
     context.configPath,
     'peer',
-    rows.flatMap((row) => (PRESENT.has(String(row['state'])) ? [show(row, 'name')] : [])),
+    rows.flatMap((row) => (PRESENT.has(row.state) ? [show(row, 'name')] : [])),
   );
   const cluster = client.cluster();
   if (cluster === undefined) return;
@@ -57,13 +54,12 @@ export async function rememberPeers(context: Context, client: Client, rows: read
     ) ?? [];
   if (key === undefined || saved === undefined) return;
   const peers = rows
-    .filter((row) => PRESENT.has(String(row['state'])))
+    .filter((row) => PRESENT.has(row.state))
     .flatMap((row): ConfigPeer[] => {
-      const id = textOf(row, 'id');
-      if (id === undefined) return [];
+      const { id, name } = row;
       const before = saved.peers.find((peer) => peer.peer_id === id)?.endpoints ?? [];
       const endpoints = mergeEndpoints(before, endpointsOf(row));
-      return endpoints.length === 0 ? [] : [{ peer_id: id, name: textOf(row, 'name') ?? id, endpoints }];
+      return endpoints.length === 0 ? [] : [{ peer_id: id, name, endpoints }];
     });
   if (peers.length === 0 || JSON.stringify(peers) === JSON.stringify(saved.peers)) return;
   try {

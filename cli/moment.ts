@@ -1,7 +1,7 @@
 import { calendarSpan, MOMENT_SHAPE, momentOf, momentText, type Span, utcText } from '../events/moment.ts';
 import type { Context } from './context.ts';
 import { usageFailure } from './failure.ts';
-import { isRow, show } from './fields.ts';
+import { show } from './fields.ts';
 
 /**
  * The value of a time flag as a position or in full RFC 3339, which agents of every version accept. A note gives the date and zone
@@ -21,9 +21,13 @@ export function readMoment(context: Context, text: string, flag: string, edge: k
 }
 
 /** A position that is not there yet is answered with the head; who asked for it is told. */
-export function notePastEnd(context: Context, asked: string | undefined, reached: unknown): void {
-  if (asked === undefined || !/^\d+$/.test(asked) || !isRow(reached)) return;
-  if (Number(asked) > Number(reached['position']))
+export function notePastEnd(
+  context: Context,
+  asked: string | undefined,
+  reached: { readonly position: number } | undefined,
+): void {
+  if (asked === undefined || !/^\d+$/.test(asked) || !reached) return;
+  if (Number(asked) > reached.position)
     context.terminal.note(
       `Note: the log ends at position ${show(reached, 'position')}; there is no ${asked} yet.`,
     );

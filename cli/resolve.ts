@@ -1,24 +1,25 @@
 import { EXIT } from '../events/errors.ts';
 import { didYouMean } from '../events/suggest.ts';
+import type { Peer, Service } from './answers.ts';
 import type { Client } from './client.ts';
 import type { Config } from './config.ts';
 import { Failure } from './failure.ts';
-import { type Row, textOf } from './fields.ts';
 import { currentCluster } from './target.ts';
 
 const PEER_ID = /^peer_[0-9A-HJKMNP-TV-Z]{26}$/;
 const SERVICE_ID = /^svc_[0-9A-HJKMNP-TV-Z]{26}$/;
 
 /** A peer that is no member any more. */
-const isGone = (row: Row): boolean => row['state'] === 'left' || row['state'] === 'removed';
+const isGone = (row: Peer | Service): boolean =>
+  'state' in row && (row.state === 'left' || row.state === 'removed');
 
 /**
  * The one row with this name, or with an id that begins so. A host that was set up anew has the name of the peer it was before.
  * @throws Failure when there is none, or more than one
  */
-function pick(kind: string, wanted: string, rows: readonly Row[]): string {
-  const ids = (found: readonly Row[]) => found.flatMap((row) => textOf(row, 'id') ?? []);
-  const bearers = rows.filter((row) => row['name'] === wanted);
+function pick(kind: string, wanted: string, rows: readonly (Peer | Service)[]): string {
+  const ids = (found: readonly (Peer | Service)[]) => found.map((row) => row.id);
+  const bearers = rows.filter((row) => row.name === wanted);
   const present = bearers.filter((row) => !isGone(row));
   const named = ids(present.length > 0 ? present : bearers);
   const prefixed = wanted.includes('_') ? ids(rows).filter((id) => id.startsWith(wanted)) : [];
@@ -30,7 +31,7 @@ function pick(kind: string, wanted: string, rows: readonly Row[]): string {
       `there are ${found.length} ${kind}s that '${wanted}' could be: ${found.join(', ')}. Give the id.`,
     );
   if (only !== undefined) return only;
-  const names = rows.flatMap((row) => textOf(row, 'name') ?? []);
+  const names = rows.map((row) => row.name);
   throw new Failure(
     EXIT.general,
     `there is no ${kind} '${wanted}'.${didYouMean(wanted, names)} 'arctic ${kind}s list' shows them.`,
@@ -62,17 +63,17 @@ export async function serviceId(wanted: string, client: Client): Promise<string>
 }
 
 /** Names of the peers by id, for people; a client that may not read peers sees ids. */
-export const peerNames = (client: Client): Promise<ReadonlyMap<string, string>> => namesOf(client, 'peers');
+export const peerNames = (client: Client): Promise<ReadonlyMap<string, string>> =>
+  namesOf(client.list('/v1/peers', 'peers'));
 
 /** Names of peers and services by id. */
 export async function allNames(client: Client): Promise<ReadonlyMap<string, string>> {
-  return new Map([...(await namesOf(client, 'peers')), ...(await namesOf(client, 'services'))]);
+  return new Map([...(await peerNames(client)), ...(await namesOf(client.list('/v1/services', 'services')))]);
 }
 
-async function namesOf(client: Client, kind: 'peers' | 'services'): Promise<ReadonlyMap<string, string>> {
+async function namesOf(rows: Promise<readonly (Peer | Service)[]>): Promise<ReadonlyMap<string, string>> {
   try {
-    const rows = await client.list(`/v1/${kind}`, kind);
-    return new Map(rows.flatMap((row) => [[String(row['id']), String(row['name'])] as const]));
+    return new Map((await rows).map(({ id, name }) => [id, name]));
   } catch {
     return new Map();
   }

@@ -1,4 +1,4 @@
-import { isRow, type Row, show } from './fields.ts';
+import type { Service } from './answers.ts';
 import type { Style } from './style.ts';
 
 export interface ReconcilerStatus {
@@ -12,16 +12,10 @@ export interface ReconcilerStatus {
 const ORDER = ['network', 'firewall', 'tproxy', 'iptun'];
 
 /** `status` of a service, one entry a reconciler. */
-export function readStatus(value: unknown): readonly ReconcilerStatus[] {
-  if (!isRow(value)) return [];
+export function readStatus(value: Service['status']): readonly ReconcilerStatus[] {
   const rank = (name: string) => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length);
   return Object.entries(value)
-    .map(([reconciler, entry]) => {
-      if (!isRow(entry)) return { reconciler, state: '-', reason: '' };
-      const state = show(entry, 'state');
-      const reason = show(entry, 'reason');
-      return { reconciler, state, reason: reason === '-' ? '' : reason };
-    })
+    .map(([reconciler, { state, reason }]) => ({ reconciler, state, reason: reason ?? '' }))
     .sort((a, b) => rank(a.reconciler) - rank(b.reconciler));
 }
 
@@ -35,10 +29,10 @@ export function overallStatus(status: readonly ReconcilerStatus[]): string {
  * In one word for a list. `direct` and `refused`: all is in place here, but the target is out of reach, and that is what becomes
  * of new connections.
  */
-export function statusWord(service: Row): string {
-  const status = overallStatus(readStatus(service['status']));
-  if (status === 'failed' || !isRow(service['unreachable'])) return status;
-  return service['on_failure'] === 'reject' ? 'refused' : 'direct';
+export function statusWord(service: Service): string {
+  const status = overallStatus(readStatus(service.status));
+  if (status === 'failed' || !service.unreachable) return status;
+  return service.on_failure === 'reject' ? 'refused' : 'direct';
 }
 
 export const paintStatus = (state: string, style: Style): string => {

@@ -123,3 +123,13 @@ export class ArcticError extends Error {
     return ERRORS[this.code].exit;
   }
 }
+
+/** @param until RFC 3339 */
+export const clusterLocked = (
+  lock: { readonly holder: string; readonly purpose: string },
+  until: string,
+): ArcticError =>
+  new ArcticError(
+    'CLUSTER_LOCKED',
+    `the cluster is locked by ${lock.holder} (${lock.purpose}) until ${until}; try again then, or free it with: arctic cluster unlock`,
+  );

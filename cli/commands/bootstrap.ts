@@ -3,13 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
 import { parseLicense } from '../../src/identity/license.ts';
 import { readAgentSettings, urlHere } from '../agent-settings.ts';
+import type { Answer } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Config, ConfigCluster } from '../config.ts';
 import type { Context } from '../context.ts';
 import { Unreachable } from '../exchange.ts';
 import { configurationFailure, Failure, systemReason, toFailure, usageFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show, showTime, textOf } from '../fields.ts';
+import { isRow, type Row, show, showTime, textOf } from '../fields.ts';
 import { isThisHost } from '../this-host.ts';
 
 /** The license document in a file, or on stdin for `-`. @throws Failure (usage) naming the file */
@@ -30,7 +31,7 @@ export async function readLicenseFile(context: Context, path: string): Promise<R
   return document;
 }
 
-function required(answer: Row, field: string): string {
+function required(answer: Answer<'POST /v1/bootstrap'>, field: keyof typeof answer): string {
   const value = textOf(answer, field);
   if (value === undefined)
     throw new Failure(EXIT.general, `the agent was bootstrapped, but its answer has no ${field}.`);
@@ -43,10 +44,9 @@ async function describePeer(context: Context, url: string, cluster: ConfigCluste
   if (peer === undefined) return cluster;
   try {
     const client = await context.clientFor(url, { ...config, clusters: { [cluster.cluster_id]: cluster } });
-    const row = asRow(await client.get(`/v1/peers/${peer.peer_id}`), 'peers get');
-    const endpoints = Array.isArray(row['endpoints']) ? row['endpoints'].map(String) : [];
+    const row = await client.get(`/v1/peers/${peer.peer_id}`);
+    const { name, endpoints } = row;
     const more = endpoints.filter((one) => !peer.endpoints.includes(one) && URL.canParse(one));
-    const name = textOf(row, 'name') ?? peer.name;
     return { ...cluster, name, peers: [{ ...peer, name, endpoints: [...peer.endpoints, ...more] }] };
   } catch {
     // The agent said yes and the credentials are what matters; the rest comes with the next 'peers list'.
@@ -77,7 +77,7 @@ async function untilItListens(context: Context, client: Client): Promise<void> {
 
 /** What `bootstrapAgent` gave: the agent's answer without the secret, and the cluster as it was saved. */
 export interface Bootstrapped {
-  readonly answer: Row;
+  readonly answer: Omit<Answer<'POST /v1/bootstrap'>, 'client_secret'>;
   readonly cluster: ConfigCluster;
 }
 
@@ -100,18 +100,15 @@ export async function bootstrapAgent(
   await context.changeConfig((current) => current);
   const client = await context.clientFor(url);
   if (isThisHost(url)) await untilItListens(context, client);
-  const answer = asRow(
-    await client.post('/v1/bootstrap', {
-      open: true,
-      direct: true,
-      body: {
-        license,
-        ...(name === undefined ? {} : { name }),
-        ...(description === undefined ? {} : { description }),
-      },
-    }),
-    'bootstrap',
-  );
+  const answer = await client.post('/v1/bootstrap', {
+    open: true,
+    direct: true,
+    body: {
+      license,
+      ...(name === undefined ? {} : { name }),
+      ...(description === undefined ? {} : { description }),
+    },
+  });
   const clusterId = required(answer, 'cluster_id');
   const peerId = required(answer, 'peer_id');
   const fresh: ConfigCluster = {

@@ -1,14 +1,15 @@
 import { EXIT } from '../../events/errors.ts';
+import type { ClusterStatus, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { ago } from '../duration.ts';
-import { asRow, isRow, type Row, show, showTime, textOf } from '../fields.ts';
+import { show, showTime, textOf } from '../fields.ts';
 import { type Column, fold } from '../output.ts';
 import { printable } from '../terminal.ts';
 import { paintState } from './peers.ts';
 
 export const identity: Run = async (context) => {
   const client = await context.client();
-  const row = asRow(await client.get('/v1/cluster/identity', { open: true }), 'cluster identity');
+  const row = await client.get('/v1/cluster/identity', { open: true });
   await context.output.fields(row, [
     ['Peer ID', show(row, 'peer_id')],
     ['Public Key', show(row, 'public_key')],
@@ -19,12 +20,12 @@ export const identity: Run = async (context) => {
   return EXIT.success;
 };
 
-const columns = (now: number): readonly Column<Row>[] => [
+const columns = (now: number): readonly Column<ItemOf<ClusterStatus['peers']>>[] => [
   { title: 'PEER', value: (row) => show(row, 'name'), shrinkTo: 8 },
   { title: 'STATE', value: (row) => show(row, 'state'), paint: paintState },
   {
     title: 'LAST SEEN',
-    value: (row) => (row['is_local'] === true ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
+    value: (row) => (row.is_local ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
   },
   { title: 'LAG', value: (row) => show(row, 'lag'), align: 'right' },
   { title: 'LOG HEAD', value: (row) => show(row, 'log_head'), align: 'right' },
@@ -33,9 +34,9 @@ const columns = (now: number): readonly Column<Row>[] => [
 
 export const status: Run = async (context) => {
   const client = await context.client();
-  const answer = asRow(await client.get('/v1/cluster/status'), 'cluster status');
-  const peers = Array.isArray(answer['peers']) ? answer['peers'].filter(isRow) : [];
-  const conditions = Array.isArray(answer['conditions']) ? answer['conditions'].filter(isRow) : [];
+  const answer = await client.get('/v1/cluster/status');
+  const peers = answer.peers;
+  const conditions = answer.conditions;
   await context.output.either(answer, () =>
     [
       context.output.renderFields([
@@ -44,7 +45,7 @@ export const status: Run = async (context) => {
         ['License', show(answer, 'license_state')],
         ['Log Head', show(answer, 'log_head')],
         ['Digest', show(answer, 'projection_digest').slice(0, 12)],
-        ['Lock', isRow(answer['lock']) ? `held by ${show(answer['lock'], 'holder')}` : 'none'],
+        ['Lock', answer.lock ? `held by ${show(answer.lock, 'holder')}` : 'none'],
       ]),
       '\n',
       context.output.renderTable(peers, columns(context.clock.now())),
@@ -65,7 +66,7 @@ export const status: Run = async (context) => {
 
 export const sync: Run = async (context) => {
   const client = await context.client();
-  const answer = asRow(await client.post('/v1/cluster/sync', { body: {} }), 'cluster sync');
+  const answer = await client.post('/v1/cluster/sync', { body: {} });
   await context.output.either(
     answer,
     () => 'Sync triggered: a gossip round and a full pass of every reconciler.\n',
@@ -73,15 +74,12 @@ export const sync: Run = async (context) => {
   return EXIT.success;
 };
 
-/** The lease, when somebody holds it. */
-const leaseOf = (answer: Row): Row | undefined => (isRow(answer['lock']) ? answer['lock'] : undefined);
-
 export const lock: Run = async (context) => {
   const client = await context.client();
-  const answer = asRow(await client.get('/v1/cluster/lock'), 'cluster lock');
-  const lease = leaseOf(answer);
+  const answer = await client.get('/v1/cluster/lock');
+  const lease = answer.lock;
   await context.output.either(answer, () => {
-    if (lease === undefined) return 'The cluster is not locked.\n';
+    if (lease === null) return 'The cluster is not locked.\n';
     return context.output.renderFields([
       ['Holder', show(lease, 'holder')],
       ['Purpose', show(lease, 'purpose')],
@@ -95,8 +93,8 @@ export const lock: Run = async (context) => {
 
 export const unlock: Run = async (context) => {
   const client = await context.client();
-  const lease = leaseOf(asRow(await client.get('/v1/cluster/lock'), 'cluster lock'));
-  if (lease === undefined) {
+  const { lock: lease } = await client.get('/v1/cluster/lock');
+  if (lease === null) {
     await context.output.either({ released: false }, () => 'The cluster is not locked.\n');
     return EXIT.success;
   }
@@ -110,9 +108,9 @@ export const init: Run = async (context, input) => {
   const force = input.flag('force');
   const client = await context.client();
   if (force) await context.confirm('Initialise the cluster record again?');
-  const answer = asRow(await client.post('/v1/cluster/init', { body: { force } }), 'cluster init');
+  const answer = await client.post('/v1/cluster/init', { body: { force } });
   await context.output.either(answer, () =>
-    answer['initialised'] === false
+    answer.initialised === false
       ? `Cluster ${show(answer, 'cluster_id')} is initialised already; --force does it again.\n`
       : `Cluster ${show(answer, 'cluster_id')} initialised.\n`,
   );

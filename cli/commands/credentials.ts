@@ -1,13 +1,14 @@
 import { EXIT } from '../../events/errors.ts';
+import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { ago } from '../duration.ts';
 import { configurationFailure } from '../failure.ts';
-import { asRow, type Row, show, showTime, textOf } from '../fields.ts';
+import { show, showTime, textOf } from '../fields.ts';
 import type { Column } from '../output.ts';
 
-const columns = (now: number): readonly Column<Row>[] => [
+const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credentials'>['credentials']>>[] => [
   { title: 'CLIENT ID', value: (row) => show(row, 'client_id') },
   { title: 'SCOPES', value: (row) => show(row, 'scopes'), shrinkTo: 12 },
   { title: 'CREATED', value: (row) => ago(textOf(row, 'created_at'), now) },
@@ -21,7 +22,11 @@ export const list: Run = async (context) => {
   return EXIT.success;
 };
 
-async function useFromNowOn(context: Context, client: Client, row: Row): Promise<void> {
+async function useFromNowOn(
+  context: Context,
+  client: Client,
+  row: Answer<'POST /v1/credentials'>,
+): Promise<void> {
   const [{ readState }, { rememberCluster }] = await Promise.all([
     import('../compose/cluster-state.ts'),
     import('../compose/save.ts'),
@@ -37,10 +42,7 @@ export const create: Run = async (context, input) => {
   const update = input.flag('update-config');
   // Before anything is made: a secret that cannot be saved would be lost.
   if (update) await context.changeConfig((config) => config);
-  const row = asRow(
-    await client.post('/v1/credentials', { body: scopes === undefined ? {} : { scopes } }),
-    'credentials create',
-  );
+  const row = await client.post('/v1/credentials', { body: scopes === undefined ? {} : { scopes } });
   if (update) {
     await useFromNowOn(context, client, row);
     const { client_secret: _secret, ...shown } = row;
@@ -78,7 +80,7 @@ export const rotate: Run = async (context, input) => {
       throw configurationFailure(`${context.configPath} has no cluster whose secret could be updated.`);
     await context.changeConfig((config) => config);
   }
-  const row = asRow(await client.post('/v1/cluster/credentials/rotate', { body: {} }), 'credentials rotate');
+  const row = await client.post('/v1/cluster/credentials/rotate', { body: {} });
   const clientId = show(row, 'client_id');
   const secret = textOf(row, 'client_secret');
   if (update && secret !== undefined) {

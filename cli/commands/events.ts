@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
+import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { eventFields, eventLine } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { readMoment } from '../moment.ts';
 import { allNames, peerId } from '../resolve.ts';
@@ -22,7 +23,7 @@ async function filtersOf(input: Input, client: Client): Promise<Query> {
 }
 
 /** Prints one event: a line for people, one JSON or YAML document for machines. */
-type Print = (row: Row) => Promise<void>;
+type Print = (row: ListedEvent) => Promise<void>;
 
 async function printer(context: Context, client: Client): Promise<Print> {
   if (context.output.format !== 'table') return (row) => context.output.line(row, () => '');
@@ -50,7 +51,7 @@ export const list: Run = async (context, input) => {
   const most = input.number('limit') ?? Number.POSITIVE_INFINITY;
   if (most < 1) throw usageFailure('--limit must be at least 1.');
   if (context.output.format === 'yaml') {
-    const rows: Row[] = [];
+    const rows: ListedEvent[] = [];
     for await (const row of client.pages('/v1/events', 'events', query)) {
       if (rows.length >= most) break;
       rows.push(row);
@@ -77,9 +78,9 @@ async function eventId(given: string, client: Client): Promise<string> {
     throw usageFailure(`EVENT is a position or an id that 'arctic events list' shows, not '${given}'.`);
   const position = Number(given);
   const query = { after: Math.max(0, position - 1), limit: 1 };
-  const { events } = asRow(await client.get('/v1/events', { query }), 'events list');
-  const [row]: readonly unknown[] = Array.isArray(events) ? events : [];
-  if (!isRow(row) || positionOf(row) !== position)
+  const { events } = await client.get('/v1/events', { query });
+  const [row] = events;
+  if (row?.position !== position)
     throw new Failure(EXIT.general, `there is no event at position ${position} in the log of this peer.`);
   return show(row, 'id');
 }
@@ -87,7 +88,7 @@ async function eventId(given: string, client: Client): Promise<string> {
 export const get: Run = async (context, input) => {
   const client = await context.hostClient();
   const id = await eventId(input.arg(0), client);
-  const row = asRow(await client.get(`/v1/events/${encodeURIComponent(id)}`), 'events get');
+  const row = await client.get(`/v1/events/${encodeURIComponent(id)}`);
   await context.output.fields(row, eventFields(row));
   return EXIT.success;
 };
@@ -97,16 +98,13 @@ const RECONNECT_MS = 1_000;
 /** Rows the API gives at once. */
 const MOST_A_PAGE = 1_000;
 
-/** Position of an event; 0 when it has none. */
-const positionOf = (row: Row): number => (typeof row['position'] === 'number' ? row['position'] : 0);
-
 /** The last events that fit the filters, oldest first, and the position to follow from. */
 async function newest(client: Client, filters: Query, count: number) {
-  const rows: Row[] = [];
+  const rows: ListedEvent[] = [];
   let head = 0;
   const query = { ...filters, order: 'desc', limit: Math.min(Math.max(count, 1), MOST_A_PAGE) };
   for await (const row of client.pages('/v1/events', 'events', query)) {
-    head = Math.max(head, positionOf(row));
+    head = Math.max(head, row.position);
     if (rows.length >= count) break;
     rows.push(row);
   }
@@ -114,11 +112,11 @@ async function newest(client: Client, filters: Query, count: number) {
 }
 
 /** Where an event is in the log now; undefined where it is not. A log that was restored has taken what it lacked in another order. */
-async function whereIs(row: Row, client: Client): Promise<number | undefined> {
+async function whereIs(row: ListedEvent, client: Client): Promise<number | undefined> {
   const { status, body } = await client.call('GET', `/v1/events/${encodeURIComponent(show(row, 'id'))}`, {
     accept: [404],
   });
-  return status === 404 ? undefined : positionOf(asRow(body, 'events get'));
+  return status === 404 ? undefined : body.position;
 }
 
 export const tail: Run = async (context, input) => {
@@ -132,7 +130,7 @@ export const tail: Run = async (context, input) => {
   const filters = await filtersOf(input, client);
   const print = await printer(context, client);
   let position = after ?? 0;
-  let last: Row | undefined;
+  let last: ListedEvent | undefined;
   if (after === undefined) {
     const { rows, head } = await newest(client, filters, lines);
     for (const row of rows) await print(row);
@@ -141,7 +139,7 @@ export const tail: Run = async (context, input) => {
   } else {
     for await (const row of client.pages('/v1/events', 'events', { ...filters, after })) {
       await print(row);
-      position = positionOf(row);
+      position = row.position;
       last = row;
     }
   }
@@ -161,13 +159,13 @@ export const tail: Run = async (context, input) => {
       });
       silent = false;
       for await (const event of readServerSentEvents(bytes)) {
-        const row: unknown = JSON.parse(event.data);
-        if (!isRow(row) || typeof row['hlc'] !== 'string') continue;
-        if (positionOf(row) <= position)
+        const row: ListedEvent | null = JSON.parse(event.data);
+        if (typeof row?.hlc !== 'string') continue;
+        if (row.position <= position)
           context.terminal.note(
             `Note: the log ended before position ${position}, as after a restore; this is what it has written since.`,
           );
-        position = positionOf(row);
+        position = row.position;
         last = row;
         await print(row);
       }

@@ -1,11 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
+import type { License } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { Refusal } from '../failure.ts';
-import { asRow, isRow, type Row, show, showTime, textOf } from '../fields.ts';
+import { show, showTime, textOf } from '../fields.ts';
 import { readLicenseFile } from './bootstrap.ts';
 
 /** `2027-01-01 00:00:00 UTC (in 40 days)`. */
-function expiry(row: Row, now: number): string {
+function expiry(row: License, now: number): string {
   const time = Date.parse(textOf(row, 'expires_at') ?? '');
   if (Number.isNaN(time)) return show(row, 'expires_at');
   const days = Math.floor(Math.abs(time - now) / 86_400_000);
@@ -14,26 +15,26 @@ function expiry(row: Row, now: number): string {
 }
 
 /** `10 (3 in use)`. */
-const cap = (row: Row, limit: string, used: string): string =>
+const cap = (row: License, limit: keyof License, used: keyof License): string =>
   row[used] === undefined ? show(row, limit) : `${show(row, limit)} (${show(row, used)} in use)`;
 
 /** `1 allowed, 3 members: the last 2 are set aside`. */
-function nodes(row: Row): string {
-  const beyond = Number(row['nodes'] ?? 0) - Number(row['max_nodes']);
+function nodes(row: License): string {
+  const beyond = row.nodes - row.max_nodes;
   return beyond > 0
     ? `${show(row, 'max_nodes')} allowed, ${show(row, 'nodes')} members: the last ${beyond === 1 ? 'is' : `${beyond} are`} set aside`
     : cap(row, 'max_nodes', 'nodes');
 }
 
 /** `grace (until 2027-01-15 00:00:00 UTC)`; a valid license needs no such note. */
-function stateText(row: Row): string {
+function stateText(row: License): string {
   const state = show(row, 'state');
   return state === 'valid' || show(row, 'state_changes_at') === '-'
     ? state
     : `${state} (until ${showTime(row, 'state_changes_at')})`;
 }
 
-const fieldsOf = (row: Row, now: number): (readonly [string, string])[] => [
+const fieldsOf = (row: License, now: number): (readonly [string, string])[] => [
   ['License ID', show(row, 'license_id')],
   ['Customer ID', show(row, 'customer_id')],
   ['State', stateText(row)],
@@ -47,14 +48,14 @@ const fieldsOf = (row: Row, now: number): (readonly [string, string])[] => [
 export const status: Run = async (context) => {
   const client = await context.client();
   try {
-    const row = asRow(await client.get('/v1/license'), 'license status');
+    const row = await client.get('/v1/license');
     await context.output.fields(row, fieldsOf(row, context.clock.now()));
     return EXIT.success;
   } catch (error) {
     // An agent of another cluster: what anyone may know is enough to compare licenses.
     if (!(error instanceof Refusal) || error.status !== 401 || client.cluster() !== undefined) throw error;
-    const row = asRow(await client.get('/v1/cluster/identity', { open: true }), 'cluster identity');
-    await context.output.fields({ license_id: row['license_id'], cluster_id: row['cluster_id'] }, [
+    const row = await client.get('/v1/cluster/identity', { open: true });
+    await context.output.fields({ license_id: row.license_id, cluster_id: row.cluster_id }, [
       ['License ID', show(row, 'license_id')],
       ['Cluster ID', show(row, 'cluster_id')],
     ]);
@@ -72,20 +73,16 @@ export const install: Run = async (context, input) => {
     client.put('/v1/license', { body: license, query });
   // An agent takes no license that was issued before the one in force, so this cannot be taken back.
   const before = await client.call('GET', '/v1/license', { accept: [404] });
-  const [ends, endsNow] = [
-    textOf(license, 'expires_at'),
-    isRow(before.body) && textOf(before.body, 'expires_at'),
-  ];
+  const [ends, endsNow] = [textOf(license, 'expires_at'), before.status === 200 && before.body.expires_at];
   if (ends && endsNow && Date.parse(ends) < Date.parse(endsNow))
     await context.confirm(
       `This license ends on ${ends.slice(0, 10)}, the one in force on ${endsNow.slice(0, 10)}, and that cannot be put back. Install it?`,
     );
-  const answer = await put({}).catch(async (error: unknown) => {
+  const row = await put({}).catch(async (error: unknown) => {
     if (!(error instanceof Refusal) || error.code !== 'NODE_LIMIT_EXCEEDED') throw error;
     await context.confirm(`${error.message} Install it all the same?`);
     return put({ set_aside: true });
   });
-  const row = asRow(answer, 'license install');
   await context.output.fields(row, fieldsOf(row, context.clock.now()));
   return EXIT.success;
 };

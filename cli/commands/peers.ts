@@ -1,11 +1,11 @@
 import { EXIT } from '../../events/errors.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
 import { formatAddress, parseMember } from '../address.ts';
-import { closedPortsOf } from '../closed-ports.ts';
+import type { Peer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { ago } from '../duration.ts';
 import { usageFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show, showTime, textOf, yesNo } from '../fields.ts';
+import { show, showTime, textOf, yesNo } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
 import { rememberPeers } from '../known-peers.ts';
 import type { Column } from '../output.ts';
@@ -18,19 +18,19 @@ export const paintState = (state: string, style: Style): string => {
   return state === 'pending' ? style.yellow(state) : style.red(state);
 };
 
-const columns = (rows: readonly Row[], now: number): readonly Column<Row>[] => [
+const columns = (rows: readonly Peer[], now: number): readonly Column<Peer>[] => [
   idColumn(rows),
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 6 },
   { title: 'ADDRESS', value: (row) => show(row, 'address'), shrinkTo: 14 },
   { title: 'STATE', value: (row) => show(row, 'state'), paint: paintState },
   {
     title: 'LAST SEEN',
-    value: (row) => (row['is_local'] === true ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
+    value: (row) => (row.is_local ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
   },
 ];
 
-function fieldsOf(row: Row): readonly (readonly [string, string])[] {
-  const closed = portsReason(closedPortsOf(row));
+function fieldsOf(row: Peer): readonly (readonly [string, string])[] {
+  const closed = portsReason(row.closed_ports ?? []);
   return [
     ['ID', show(row, 'id')],
     ['Name', show(row, 'name')],
@@ -40,9 +40,9 @@ function fieldsOf(row: Row): readonly (readonly [string, string])[] {
     ['Local', yesNo(row, 'is_local')],
     ['API Access', show(row, 'api_access')],
     ['Public Key', show(row, 'public_key')],
-    ...(typeof row['reason'] === 'string' ? [['Reason', row['reason']] as const] : []),
+    ...(typeof row.reason === 'string' ? [['Reason', row.reason] as const] : []),
     ...(closed === null ? [] : [['Ports', closed] as const]),
-    ['Last Seen', row['is_local'] === true ? 'local' : showTime(row, 'last_seen_at')],
+    ['Last Seen', row.is_local ? 'local' : showTime(row, 'last_seen_at')],
     ['Created', showTime(row, 'created_at')],
     ['Version', show(row, 'version')],
   ];
@@ -55,20 +55,20 @@ export const list: Run = async (context, input) => {
   const all = await client.list('/v1/peers', 'peers');
   await rememberPeers(context, client, all);
   const rows = all.filter((row) => {
-    if (input.flag('local')) return row['is_local'] === true;
-    return !input.flag('remote') || row['is_local'] !== true;
+    if (input.flag('local')) return row.is_local;
+    return !input.flag('remote') || !row.is_local;
   });
   await context.output.table(rows, columns(rows, context.clock.now()), 'No peers.');
   for (const row of rows)
-    if (typeof row['reason'] === 'string' && row['state'] !== 'active')
-      context.terminal.note(printable(`${show(row, 'name')}: ${row['reason']}`));
+    if (typeof row.reason === 'string' && row.state !== 'active')
+      context.terminal.note(printable(`${show(row, 'name')}: ${row.reason}`));
   return EXIT.success;
 };
 
 export const get: Run = async (context, input) => {
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
-  const row = asRow(await client.get(`/v1/peers/${encodeURIComponent(id)}`), 'peers get');
+  const row = await client.get(`/v1/peers/${encodeURIComponent(id)}`);
   await context.output.fields(row, fieldsOf(row));
   return EXIT.success;
 };
@@ -85,10 +85,7 @@ export const add: Run = async (context, input) => {
   const address = readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();
-  const row = asRow(
-    await client.post('/v1/peers', { body: { address, ...(name === undefined ? {} : { name }) } }),
-    'peers add',
-  );
+  const row = await client.post('/v1/peers', { body: { address, ...(name === undefined ? {} : { name }) } });
   try {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   } catch {
@@ -111,7 +108,7 @@ export const update: Run = async (context, input) => {
     ...(address === undefined ? {} : { address: readAddress(address) }),
     ...(access === undefined ? {} : { api_access: access }),
   };
-  const row = asRow(await client.put(`/v1/peers/${encodeURIComponent(id)}`, { body }), 'peers update');
+  const row = await client.put(`/v1/peers/${encodeURIComponent(id)}`, { body });
   await context.output.fields(row, fieldsOf(row));
   return EXIT.success;
 };
@@ -123,7 +120,7 @@ export const remove: Run = async (context, input) => {
   await context.confirm(`Remove peer ${label} from the cluster?`);
   const answer = await client.delete(`/v1/peers/${encodeURIComponent(id)}`);
   // An agent of an earlier release answers nothing, and revokes nothing.
-  const row = isRow(answer) ? answer : { deleted: id, revoked_credentials: [], kept_credential: null };
+  const row = answer ?? { deleted: id, revoked_credentials: [], kept_credential: null };
   const revoked = show(row, 'revoked_credentials');
   await context.output.either(
     row,
@@ -142,7 +139,7 @@ export const remove: Run = async (context, input) => {
 
 export const removeSelf: Run = async (context) => {
   const client = await context.hostClient();
-  const identity = asRow(await client.get('/v1/cluster/identity'), 'cluster identity');
+  const identity = await client.get('/v1/cluster/identity');
   const id = show(identity, 'peer_id');
   await context.confirm(
     `Take ${id} (${client.endpoint().base}) out of cluster ${show(identity, 'cluster_id')}?`,

@@ -1,13 +1,18 @@
 import { EXIT } from '../../events/errors.ts';
 import type { ProjectionName } from '../../projections/projection-names.ts';
+import type { verifyFolds } from '../../projections/verify-log.ts';
+import type { Answer, Replayed, StateCompared } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { actorText } from '../event-line.ts';
 import { usageFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show, showTime } from '../fields.ts';
+import { type Row, show, showTime } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import type { Style } from '../style.ts';
+
+type Verified = Answer<'GET /v1/replay/verify'> | Awaited<ReturnType<typeof verifyFolds>>;
+type Mark = Replayed['last_change'];
 
 interface Question {
   /** As the API takes it. */
@@ -18,9 +23,9 @@ interface Question {
 
 /** Where the answers come from: a running agent, or a database file. Both answer alike. */
 interface Source {
-  state(question: Question): Promise<Row>;
-  compare(question: Question): Promise<Row>;
-  verify(): Promise<Row>;
+  state(question: Question): Promise<Replayed>;
+  compare(question: Question): Promise<StateCompared>;
+  verify(): Promise<Verified>;
   close(): void;
 }
 
@@ -28,10 +33,12 @@ async function agentSource(context: Context): Promise<Source> {
   const client = await context.hostClient();
   return {
     state: async ({ until, projection }) =>
-      asRow(await client.get('/v1/replay', { query: { until, projection } }), 'replay'),
+      (await client.get('/v1/replay', { query: { until, projection } })) as Replayed,
     compare: async ({ until, projection, diffWith }) =>
-      asRow(await client.get('/v1/replay', { query: { until, projection, diff_with: diffWith } }), 'replay'),
-    verify: async () => asRow(await client.get('/v1/replay/verify'), 'replay --verify'),
+      (await client.get('/v1/replay', {
+        query: { until, projection, diff_with: diffWith },
+      })) as StateCompared,
+    verify: async () => await client.get('/v1/replay/verify'),
     close: () => {},
   };
 }
@@ -87,7 +94,7 @@ export const replay: Run = async (context, input) => {
     throw usageFailure('--rebuild is for a running agent; a file has no live state. Use --verify.');
   if (rebuild) {
     const client = await context.hostClient();
-    const result = asRow(await client.post('/v1/replay/rebuild', { body: {} }), 'replay --rebuild');
+    const result = await client.post('/v1/replay/rebuild', { body: {} });
     await context.output.either(result, () => verified(result, 'rebuilt', context.output.style));
     return EXIT.success;
   }
@@ -97,12 +104,12 @@ export const replay: Run = async (context, input) => {
     if (verify) {
       const result = await source.verify();
       await context.output.either(result, () => verified(result, 'verified', context.output.style));
-      return result['matches'] === true ? EXIT.success : EXIT.different;
+      return result.matches ? EXIT.success : EXIT.different;
     }
     if (question.diffWith !== undefined) {
       const result = await source.compare(question);
-      notePastEnd(context, question.diffWith, result['from']);
-      notePastEnd(context, question.until, result['to']);
+      notePastEnd(context, question.diffWith, result.from);
+      notePastEnd(context, question.until, result.to);
       await context.output.either(result, () => differences(result, context.output.style));
       return EXIT.success;
     }
@@ -110,8 +117,8 @@ export const replay: Run = async (context, input) => {
     notePastEnd(context, question.until, state);
     // A state is a tree; YAML is the readable form of one.
     const { stringify } = await import('../yaml-writer.ts');
-    const last = state['last_change'];
-    const shown = { ...state, last_change: isRow(last) ? markText(last) : null };
+    const last = state.last_change;
+    const shown = { ...state, last_change: last ? markText(last) : null };
     await context.output.either(state, () => stringify(shown, { lineWidth: 0 }));
     return EXIT.success;
   } finally {
@@ -119,15 +126,13 @@ export const replay: Run = async (context, input) => {
   }
 };
 
-function verified(result: Row, what: string, style: Style): string {
+function verified(result: Verified, what: string, style: Style): string {
   const head = `${show(result, 'events')} events up to position ${show(result, 'position')} folded from the first.\n`;
   const digest = show(result, 'replayed_digest');
-  const problems = Array.isArray(result['problems'])
-    ? result['problems'].map((one) => `${String(one)}\n`)
-    : [];
-  if (result['snapshot_position'] === null)
+  const problems = 'problems' in result ? result.problems.map((one) => `${String(one)}\n`) : [];
+  if ('snapshot_position' in result && result.snapshot_position === null)
     return `${head}${problems.join('')}No snapshot to compare with. Digest ${digest}\n`;
-  if (result['matches'] === true) return `${head}${style.green(`${what}: the digests match`)}, ${digest}\n`;
+  if (result.matches) return `${head}${style.green(`${what}: the digests match`)}, ${digest}\n`;
   const live = show(result, 'live_digest');
   return (
     `${head}${problems.join('')}${style.red(`the digests differ in: ${show(result, 'differing')}`)}\n` +
@@ -138,13 +143,11 @@ function verified(result: Row, what: string, style: Style): string {
   );
 }
 
-const rowsOf = (value: unknown): readonly Row[] => (Array.isArray(value) ? value.filter(isRow) : []);
-
 /** `position 12, 2026-03-01 12:00:00, client cli_... from 10.0.0.9 (route.added evt_...)`. */
-function markText(mark: unknown): string {
-  if (!isRow(mark)) return 'no event between the two moments';
+function markText(mark: Mark): string {
+  if (!mark) return 'no event between the two moments';
   const time = show(mark, 'time').slice(0, 19).replace('T', ' ');
-  return `position ${show(mark, 'position')}, ${time}, ${actorText(mark['actor'])} (${show(mark, 'type')} ${show(mark, 'id')})`;
+  return `position ${show(mark, 'position')}, ${time}, ${actorText(mark.actor)} (${show(mark, 'type')} ${show(mark, 'id')})`;
 }
 
 const valueText = (value: unknown): string =>
@@ -154,8 +157,8 @@ const valueText = (value: unknown): string =>
       ? value
       : JSON.stringify(value);
 
-const rowText = (row: unknown): string =>
-  isRow(row)
+const rowText = (row: Row | null): string =>
+  row
     ? Object.entries(row)
         .filter(([, value]) => value !== null)
         .map(([key, value]) => `${key}=${valueText(value)}`)
@@ -163,18 +166,17 @@ const rowText = (row: unknown): string =>
     : '';
 
 /** `position 12 (last change: position 5, 2026-03-01 12:00:00)`. */
-function momentText(moment: unknown): string {
-  if (!isRow(moment)) return '-';
-  const last = moment['last_change'];
-  const change = isRow(last)
+function momentText(moment: StateCompared['from']): string {
+  const last = moment.last_change;
+  const change = last
     ? `last change: position ${show(last, 'position')}, ${showTime(last, 'time')}`
     : 'before the first change';
   return `position ${show(moment, 'position')} (${change})`;
 }
 
-function differences(result: Row, style: Style): string {
-  const changes = rowsOf(result['changes']);
-  const head = style.dim(`from ${momentText(result['from'])}\nto   ${momentText(result['to'])}`);
+function differences(result: StateCompared, style: Style): string {
+  const changes = result.changes;
+  const head = style.dim(`from ${momentText(result.from)}\nto   ${momentText(result.to)}`);
   if (changes.length === 0) return `${head}\nNo difference.\n`;
   const lines = [head];
   let section = '';
@@ -183,22 +185,22 @@ function differences(result: Row, style: Style): string {
     if (projection !== section) lines.push('', style.bold(`${projection}:`));
     section = projection;
     const name = `${show(change, 'label')} (${show(change, 'item')})`;
-    const by = (mark: unknown) => style.dim(`by ${markText(mark)}`);
-    const kind = change['kind'];
+    const by = (mark: Mark) => style.dim(`by ${markText(mark)}`);
+    const kind = change.kind;
     if (kind === 'changed') lines.push(style.yellow(`  ~ ${name}`));
     else
       lines.push(
         kind === 'added' ? style.green(`  + ${name}`) : style.red(`  - ${name}`),
         `      ${rowText(change[kind === 'added' ? 'after' : 'before'])}`,
-        `      ${by(change['event'])}`,
+        `      ${by(change.event)}`,
       );
-    for (const field of rowsOf(change['fields'])) {
-      const value = kind === 'removed' ? field['before'] : field['after'];
-      const was = kind === 'changed' ? `: ${valueText(field['before'])} -> ` : '=';
-      lines.push(`      ${show(field, 'field')}${was}${valueText(value)}`, `        ${by(field['event'])}`);
+    for (const field of change.fields) {
+      const value = kind === 'removed' ? field.before : field.after;
+      const was = kind === 'changed' ? `: ${valueText(field.before)} -> ` : '=';
+      lines.push(`      ${show(field, 'field')}${was}${valueText(value)}`, `        ${by(field.event)}`);
     }
   }
-  const count = (kind: string): number => changes.filter((change) => change['kind'] === kind).length;
+  const count = (kind: string): number => changes.filter((change) => change.kind === kind).length;
   lines.push('', `${count('added')} added, ${count('changed')} changed, ${count('removed')} removed`);
   return `${lines.join('\n')}\n`;
 }

@@ -1,21 +1,21 @@
 import { EXIT } from '../../events/errors.ts';
+import type { Route } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { asRow, type Row, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
 import type { Column } from '../output.ts';
 import { serviceId } from '../resolve.ts';
 
-export const routeColumns: readonly Column<Row>[] = [
+export const routeColumns: readonly Column<Route>[] = [
   { title: 'ID', value: (row) => show(row, 'id'), align: 'right' },
   { title: 'PRIORITY', value: (row) => show(row, 'priority'), align: 'right' },
   { title: 'SOURCE', value: (row) => show(row, 'source_cidr') },
   { title: 'DESTINATION', value: (row) => show(row, 'dest_cidr') },
 ];
 
-const pathOf = (service: string, route?: string): string =>
-  `/v1/services/${encodeURIComponent(service)}/routes${route === undefined ? '' : `/${route}`}`;
+const routesPath = (service: string) => `/v1/services/${encodeURIComponent(service)}/routes` as const;
 
 function routeNumber(text: string): string {
   if (!/^[1-9]\d{0,15}$/.test(text))
@@ -43,7 +43,7 @@ function ruleOf(input: Input): Record<string, unknown> {
 export const list: Run = async (context, input) => {
   const client = await context.client();
   const wanted = input.requiredText('service');
-  const rows = await client.list(pathOf(await serviceId(wanted, client)), 'routes');
+  const rows = await client.list(routesPath(await serviceId(wanted, client)), 'routes');
   rememberNames(
     context.configPath,
     `route:${wanted}`,
@@ -55,11 +55,11 @@ export const list: Run = async (context, input) => {
 
 export const add: Run = async (context, input) => {
   const rule = ruleOf(input);
-  if (!rule['source_cidr'] && !rule['dest_cidr'])
+  if (!rule.source_cidr && !rule.dest_cidr)
     throw usageFailure('a route needs --source-cidr, --dest-cidr, or both.');
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
-  const answer = asRow(await client.post(pathOf(service), { body: { routes: [rule] } }), 'routes add');
+  const answer = await client.post(routesPath(service), { body: { routes: [rule] } });
   await context.output.either(
     answer,
     () => `Route ${show(answer, 'route_ids')} added to service ${input.requiredText('service')}.\n`,
@@ -74,10 +74,7 @@ export const update: Run = async (context, input) => {
     throw usageFailure('nothing to change: give --priority, --source-cidr or --dest-cidr.');
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
-  const row = asRow(
-    await client.put(pathOf(service, route), { body, query: flowEffect(input) }),
-    'routes update',
-  );
+  const row = await client.put(`${routesPath(service)}/${route}`, { body, query: flowEffect(input) });
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
   return EXIT.success;
 };
@@ -87,7 +84,7 @@ export const remove: Run = async (context, input) => {
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
   await context.confirm(`Delete route ${route} of service ${input.requiredText('service')}?`);
-  await client.delete(pathOf(service, route), { query: flowEffect(input) });
+  await client.delete(`${routesPath(service)}/${route}`, { query: flowEffect(input) });
   await context.output.either(
     { deleted: Number(route), service_id: service },
     () => `Route ${route} of service ${input.requiredText('service')} deleted.\n`,

@@ -1,8 +1,9 @@
 import { EXIT } from '../../events/errors.ts';
+import type { Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show, showTime, yesNo } from '../fields.ts';
+import { show, showTime, yesNo } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
 import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
@@ -12,21 +13,21 @@ import { paintStatus, readStatus, statusWord } from '../service-status.ts';
 import { flowEffect, routeColumns } from './routes.ts';
 
 /** I own interface, T fully transparent, Q bandwidth limit. */
-function flagLetters(row: Row): string {
+function flagLetters(row: Service): string {
   const letters = [
-    row['requires_interface'] === true ? 'I' : '',
-    row['fully_transparent'] === true ? 'T' : '',
-    Number(row['bandwidth_limit_mbps'] ?? 0) > 0 ? 'Q' : '',
+    row.requires_interface ? 'I' : '',
+    row.fully_transparent ? 'T' : '',
+    row.bandwidth_limit_mbps > 0 ? 'Q' : '',
   ].join('');
   return letters === '' ? '-' : letters;
 }
 
 type Names = ReadonlyMap<string, string>;
 
-const nameOf = (names: Names, row: Row, field: string): string =>
+const nameOf = (names: Names, row: Service, field: keyof Service): string =>
   names.get(show(row, field)) ?? show(row, field);
 
-const columns = (rows: readonly Row[], names: Names): readonly Column<Row>[] => [
+const columns = (rows: readonly Service[], names: Names): readonly Column<Service>[] => [
   idColumn(rows),
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 4 },
   { title: 'SOURCE', value: (row) => nameOf(names, row, 'source_peer_id'), shrinkTo: 6 },
@@ -73,11 +74,11 @@ function reasonText(reason: string, columns: number | undefined, before: number)
 }
 
 /** Only the source peer knows; elsewhere there is no such line. */
-function carriedBy(row: Row): readonly (readonly [string, string])[] {
-  const unreachable = row['unreachable'];
-  if (isRow(unreachable)) {
+function carriedBy(row: Service): readonly (readonly [string, string])[] {
+  const unreachable = row.unreachable;
+  if (unreachable) {
     const instead =
-      row['on_failure'] === 'reject' ? 'are refused' : 'go directly, not encrypted, until it can be reached';
+      row.on_failure === 'reject' ? 'are refused' : 'go directly, not encrypted, until it can be reached';
     return [
       [
         'Carried By',
@@ -85,18 +86,18 @@ function carriedBy(row: Row): readonly (readonly [string, string])[] {
       ],
     ];
   }
-  const now = row['carried_by'];
-  if (!isRow(now)) return [];
+  const now = row.carried_by;
+  if (!now) return [];
   return [['Carried By', `${show(now, 'transport')}: ${show(now, 'reason')}`]];
 }
 
 /** Only the two ends have one, and only once a packet of a service may need it. */
-function tunnelTo(row: Row): readonly (readonly [string, string])[] {
-  const tunnel = row['tunnel'];
-  if (!isRow(tunnel)) return [];
-  const age = Number(tunnel['handshake_age_ms'] ?? Number.NaN);
+function tunnelTo(row: Service): readonly (readonly [string, string])[] {
+  const tunnel = row.tunnel;
+  if (!tunnel) return [];
+  const age = tunnel.handshake_age_ms;
   const parts = [
-    Number.isNaN(age) ? 'no handshake yet' : `handshake ${Math.round(age / 1000)} s ago`,
+    age === null ? 'no handshake yet' : `handshake ${Math.round(age / 1000)} s ago`,
     show(tunnel, 'aead'),
     `${show(tunnel, 'bytes_sent')} B sent`,
     `${show(tunnel, 'bytes_received')} B received`,
@@ -109,12 +110,12 @@ function tunnelTo(row: Row): readonly (readonly [string, string])[] {
 }
 
 /** Settings, what the agent made of them, one line a reconciler, and the routes. */
-function describe(row: Row, names: Names, output: Output): string {
-  const withName = (field: string) => {
+function describe(row: Service, names: Names, output: Output): string {
+  const withName = (field: keyof Service) => {
     const name = names.get(show(row, field));
     return name === undefined ? show(row, field) : `${name} (${show(row, field)})`;
   };
-  const limit = Number(row['bandwidth_limit_mbps'] ?? 0);
+  const limit = row.bandwidth_limit_mbps;
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
     ['Name', show(row, 'name')],
@@ -128,7 +129,7 @@ function describe(row: Row, names: Names, output: Output): string {
     ['On Failure', show(row, 'on_failure')],
     ['Requires Interface', yesNo(row, 'requires_interface')],
   ];
-  if (row['requires_interface'] === true)
+  if (row.requires_interface)
     fields.push(
       ['Interface', show(row, 'interface_name')],
       ['Desired IPv4', show(row, 'desired_ipv4_cidr')],
@@ -137,12 +138,12 @@ function describe(row: Row, names: Names, output: Output): string {
       ['Interface IPv6', show(row, 'interface_ipv6_cidr')],
     );
   fields.push(['Created', showTime(row, 'created_at')], ['Updated', showTime(row, 'updated_at')]);
-  const status = readStatus(row['status']);
+  const status = readStatus(row.status);
   const lines = status.map(
     ({ reconciler, state, reason }) =>
       `  ${reconciler}: ${paintStatus(state, output.style)}${reasonText(reason, output.columns, reconciler.length + state.length)}\n`,
   );
-  const routes = Array.isArray(row['routes']) ? row['routes'].filter(isRow) : [];
+  const routes = row.routes;
   return [
     output.renderFields(fields),
     `\n${output.style.bold('Status:')}\n${lines.length === 0 ? '  -\n' : lines.join('')}`,
@@ -154,7 +155,7 @@ function describe(row: Row, names: Names, output: Output): string {
 export const get: Run = async (context, input) => {
   const client = await context.client();
   const id = await serviceId(input.arg(0), client);
-  const row = asRow(await client.get(`/v1/services/${encodeURIComponent(id)}`), 'services get');
+  const row = await client.get(`/v1/services/${encodeURIComponent(id)}`);
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
   await context.output.either(row, () => describe(row, names, context.output));
   return EXIT.success;
@@ -188,7 +189,7 @@ export const create: Run = async (context, input) => {
   // Without a source it starts at the default peer, not at whoever answers in its place.
   const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
   const body = await settings(input, client);
-  const row = asRow(await client.post('/v1/services', { body }), 'services create');
+  const row = await client.post('/v1/services', { body });
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
   await context.output.either(row, () => describe(row, names, context.output));
   return EXIT.success;
@@ -200,10 +201,7 @@ export const update: Run = async (context, input) => {
   if (Object.keys(body).length === 0)
     throw usageFailure("nothing to change: 'arctic services update --help' lists the settings.");
   const id = await serviceId(input.arg(0), client);
-  const row = asRow(
-    await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) }),
-    'services update',
-  );
+  const row = await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) });
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
   await context.output.either(row, () => describe(row, names, context.output));
   return EXIT.success;

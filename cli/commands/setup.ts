@@ -7,6 +7,7 @@ import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import { parseAddress } from '../address.ts';
 import { readAgentSettings, requireAgentSettings, urlHere } from '../agent-settings.ts';
+import type { Peer, Service } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { createContacts } from '../compose/contact.ts';
 import { patiently } from '../compose/patience.ts';
@@ -15,7 +16,7 @@ import { clockSynchronised, installFacts, portFacts } from '../doctor/host-facts
 import { report } from '../doctor/report.ts';
 import { createExchange, type Exchange } from '../exchange.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
-import { type Row, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { fold } from '../output.ts';
 import { type Answers, clusterYaml, equivalentCommands, pathOfLicense, planLines } from '../setup/answers.ts';
@@ -114,7 +115,7 @@ const metricsOf = (context: Context, url: string): Promise<string> =>
     return answer.status === 200 ? answer.text : '';
   });
 
-async function prove(context: Context, url: string, service: Row, address: string): Promise<Proof> {
+async function prove(context: Context, url: string, service: Service, address: string): Promise<Proof> {
   const target = parseAddress(address);
   if (target === undefined) throw new TypeError(`'${address}' was checked before`);
   const id = show(service, 'id');
@@ -229,7 +230,7 @@ export const setup: Run = async (context, input) => {
   process.on('SIGINT', onInterrupt);
   const licensePath = answers.license && pathOfLicense(answers.license, read.configDir);
   let client: Awaited<ReturnType<typeof makeMember>>;
-  let peers: readonly Row[];
+  let peers: readonly Peer[];
   try {
     await installHost(work, answers);
     await startAgent(work);
@@ -254,7 +255,7 @@ export const setup: Run = async (context, input) => {
     save(answers);
   }
   let proof: Proof | undefined;
-  let service: Row | undefined;
+  let service: Service | undefined;
   const wanted = answers.service;
   if (wanted) {
     if (answers.prove === undefined || input.text('prove') !== undefined) {

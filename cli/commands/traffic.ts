@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
+import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import type { Column } from '../output.ts';
 import { peerNames, serviceId } from '../resolve.ts';
 import { printable } from '../terminal.ts';
@@ -14,8 +15,11 @@ const MOST_INTERVAL = 60;
 /** Cursor to the top left, and erase to the end (ECMA-48 CUP, ED). */
 const FROM_THE_TOP = '\u001b[H\u001b[J';
 
-const rowsOf = (value: unknown): readonly Row[] => (Array.isArray(value) ? value.filter(isRow) : []);
-const numberOf = (row: Row, field: string): number => Number(row[field] ?? 0);
+type Traffic = Answer<'GET /v1/traffic'>;
+type Side = ItemOf<Traffic['services']>;
+type Flow = ItemOf<Answer<'GET /v1/services/:id/flows'>['flows']>;
+
+const numberOf = <R>(row: R, field: keyof R): number => Number(row[field] ?? 0);
 
 /** `3.4 Mbit/s`: three significant figures at most. */
 function rateText(bitsPerSecond: number): string {
@@ -57,7 +61,7 @@ const lossText = (share: unknown): string =>
 
 /** One side of a service over one interval. */
 interface Busy {
-  readonly row: Row;
+  readonly row: Side;
   /** Bits and connections a second. */
   readonly inward: number;
   readonly outward: number;
@@ -67,14 +71,14 @@ interface Busy {
 }
 
 /** Counters of an agent that has started again begin at zero: then what there is counts. */
-const grown = (now: Row, before: Row | undefined, field: string): number => {
+const grown = (now: Side, before: Side | undefined, field: keyof Side): number => {
   const [from, to] = [before === undefined ? 0 : numberOf(before, field), numberOf(now, field)];
   return to >= from ? to - from : to;
 };
 
 /** The mean over the interval, from two of all since the agent started. */
-function recentOpenMs(now: Row, before: Row | undefined): number | null {
-  const total = (row: Row): number => numberOf(row, 'mean_open_ms') * numberOf(row, 'opened');
+function recentOpenMs(now: Side, before: Side | undefined): number | null {
+  const total = (row: Side): number => numberOf(row, 'mean_open_ms') * numberOf(row, 'opened');
   const opened = grown(now, before, 'opened');
   if (opened === 0) return null;
   const earlier = before !== undefined && opened < numberOf(now, 'opened') ? total(before) : 0;
@@ -82,11 +86,11 @@ function recentOpenMs(now: Row, before: Row | undefined): number | null {
 }
 
 /** Rates between two answers of /v1/traffic, the busiest first. */
-export function compare(before: Row, after: Row): readonly Busy[] {
+export function compare(before: Traffic, after: Traffic): readonly Busy[] {
   const seconds = Math.max(0.001, (Date.parse(show(after, 'at')) - Date.parse(show(before, 'at'))) / 1_000);
-  const key = (row: Row): string => `${show(row, 'service_id')} ${show(row, 'side')}`;
-  const known = new Map(rowsOf(before['services']).map((row) => [key(row), row]));
-  return rowsOf(after['services'])
+  const key = (row: Side): string => `${show(row, 'service_id')} ${show(row, 'side')}`;
+  const known = new Map(before.services.map((row) => [key(row), row]));
+  return after.services
     .map((row) => {
       const old = known.get(key(row));
       return {
@@ -106,7 +110,7 @@ export function compare(before: Row, after: Row): readonly Busy[] {
 const TOP: readonly Column<Busy>[] = [
   {
     title: 'SERVICE',
-    value: ({ row }) => printable(row['name'] === null ? show(row, 'service_id') : show(row, 'name')),
+    value: ({ row }) => printable(row.name === null ? show(row, 'service_id') : show(row, 'name')),
     shrinkTo: 6,
   },
   { title: 'SIDE', value: ({ row }) => show(row, 'side') },
@@ -120,22 +124,22 @@ const TOP: readonly Column<Busy>[] = [
   { title: 'ERRORS', value: ({ row }) => String(numberOf(row, 'refused') + numberOf(row, 'failed')) },
 ];
 
-const links = (names: ReadonlyMap<string, string>): readonly Column<Row>[] => [
+const links = (names: ReadonlyMap<string, string>): readonly Column<ItemOf<Traffic['links']>>[] => [
   { title: 'PEER', value: (row) => names.get(show(row, 'peer_id')) ?? show(row, 'peer_id'), shrinkTo: 6 },
   { title: 'TRANSPORT', value: (row) => show(row, 'transport') },
-  { title: 'IDLE', value: (row) => (row['transport'] === 'kcp' ? '-' : show(row, 'idle')) },
+  { title: 'IDLE', value: (row) => (row.transport === 'kcp' ? '-' : show(row, 'idle')) },
   { title: 'LEASED', value: (row) => show(row, 'leased') },
-  { title: 'RTT', value: (row) => millisecondsText(row['rtt_ms']) },
-  { title: 'LOSS', value: (row) => lossText(row['loss']) },
+  { title: 'RTT', value: (row) => millisecondsText(row.rtt_ms) },
+  { title: 'LOSS', value: (row) => lossText(row.loss) },
 ];
 
-const look = async (client: Client): Promise<Row> => asRow(await client.get('/v1/traffic'), 'services top');
+const look = (client: Client): Promise<Traffic> => client.get('/v1/traffic');
 
 async function present(
   { output }: Context,
   names: ReadonlyMap<string, string>,
-  before: Row,
-  after: Row,
+  before: Traffic,
+  after: Traffic,
   head: string,
 ): Promise<void> {
   const busy = compare(before, after);
@@ -150,7 +154,7 @@ async function present(
     })),
   };
   await output.either(answer, () => {
-    const peers = rowsOf(after['links']);
+    const peers = after.links;
     return [
       head,
       busy.length === 0 ? 'No services.\n' : output.renderTable(busy, TOP),
@@ -185,36 +189,31 @@ export const top: Run = async (context, input) => {
   }
 };
 
-const endText = (end: unknown): string => {
-  if (!isRow(end)) return '-';
-  const address = show(end, 'address');
-  return `${address.includes(':') ? `[${address}]` : address}:${show(end, 'port')}`;
-};
+const endText = ({ address, port }: Flow['client']): string =>
+  `${address.includes(':') ? `[${address}]` : address}:${port}`;
 
-const pathOf = (row: Row): Row => (isRow(row['path']) ? row['path'] : {});
+const controlText = (path: Flow['path']): string =>
+  path?.transport === 'kcp' ? 'kcp' : (path?.congestion_control ?? '-');
 
-const controlText = (path: Row): string =>
-  path['transport'] === 'kcp' ? 'kcp' : show(path, 'congestion_control');
-
-const FLOWS: readonly Column<Row>[] = [
-  { title: 'CLIENT', value: (row) => endText(row['client']), shrinkTo: 15 },
-  { title: 'DESTINATION', value: (row) => endText(row['destination']), shrinkTo: 15 },
+const FLOWS: readonly Column<Flow>[] = [
+  { title: 'CLIENT', value: (row) => endText(row.client), shrinkTo: 15 },
+  { title: 'DESTINATION', value: (row) => endText(row.destination), shrinkTo: 15 },
   { title: 'SIDE', value: (row) => show(row, 'side') },
   { title: 'STATE', value: (row) => show(row, 'state'), dispensable: 1 },
-  { title: 'AGE', value: (row) => millisecondsText(row['age_ms']) },
+  { title: 'AGE', value: (row) => millisecondsText(row.age_ms) },
   { title: 'IN', value: (row) => sizeText(numberOf(row, 'bytes_in')) },
   { title: 'OUT', value: (row) => sizeText(numberOf(row, 'bytes_out')) },
-  { title: 'OPEN', value: (row) => millisecondsText(row['open_ms']), dispensable: 3 },
-  { title: 'RTT', value: (row) => millisecondsText(pathOf(row)['rtt_ms']), dispensable: 2 },
-  { title: 'LOSS', value: (row) => lossText(pathOf(row)['loss']), dispensable: 4 },
-  { title: 'CONTROL', value: (row) => controlText(pathOf(row)), dispensable: 5 },
+  { title: 'OPEN', value: (row) => millisecondsText(row.open_ms), dispensable: 3 },
+  { title: 'RTT', value: (row) => millisecondsText(row.path?.rtt_ms), dispensable: 2 },
+  { title: 'LOSS', value: (row) => lossText(row.path?.loss), dispensable: 4 },
+  { title: 'CONTROL', value: (row) => controlText(row.path), dispensable: 5 },
   { title: 'WAITS', value: (row) => show(row, 'limiter_waits'), dispensable: 6 },
 ];
 
 export const flows: Run = async (context, input) => {
   const client = await context.hostClient();
   const id = await serviceId(input.arg(0), client);
-  const answer = asRow(await client.get(`/v1/services/${encodeURIComponent(id)}/flows`), 'services flows');
-  await context.output.table(rowsOf(answer['flows']), FLOWS, 'No connections.');
+  const answer = await client.get(`/v1/services/${encodeURIComponent(id)}/flows`);
+  await context.output.table(answer.flows, FLOWS, 'No connections.');
   return EXIT.success;
 };

@@ -1,11 +1,12 @@
 import { systemRandom } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import { createIds, newCorrelationId } from '../../events/ids.ts';
+import type { Answer } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure } from '../failure.ts';
-import { asRow, type Row, show, textOf } from '../fields.ts';
+import { show, textOf } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
 import { type Coordinator, clientOf } from './coordinator.ts';
@@ -22,7 +23,7 @@ export const newRunId = (context: Context): string =>
   newCorrelationId(createIds({ clock: context.clock, random: systemRandom }));
 
 export const clusterIdOf = async (client: Client): Promise<string> =>
-  show(asRow(await client.get('/v1/cluster/identity', { open: true }), 'cluster identity'), 'cluster_id');
+  show(await client.get('/v1/cluster/identity', { open: true }), 'cluster_id');
 
 /** Asks before anything is changed; the plan has been shown. */
 export async function agree(context: Context, prepared: Pick<Prepared, 'plan'>): Promise<void> {
@@ -176,8 +177,8 @@ function hostName(prepared: Prepared, coordinator: Extract<Coordinator, { kind: 
   return named ?? prepared.state.members.find(({ is_local }) => is_local)?.name ?? '';
 }
 
-function factsOf(answer: Row) {
-  const field = (name: string): string => {
+function factsOf(answer: Answer<'POST /v1/bootstrap'>) {
+  const field = (name: keyof typeof answer): string => {
     const value = textOf(answer, name);
     if (value === undefined)
       throw new Failure(EXIT.general, `the agent was bootstrapped, but its answer has no ${name}.`);

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
+import type { Answer, ItemOf, Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { Failure } from '../failure.ts';
-import { asRow, isRow, type Row, show, textOf } from '../fields.ts';
+import { show, textOf } from '../fields.ts';
 import { type ReconcilerStatus, readStatus } from '../service-status.ts';
 import type { MemberState } from './cluster-state.ts';
 import { patiently } from './patience.ts';
@@ -46,7 +47,7 @@ const SILENCE_MS = 20_000;
 const POLL_MS = 150;
 
 /** The part of a service that every peer has alike, as one text. */
-export const configOf = (row: Row): string => {
+export const configOf = (row: Service): string => {
   const {
     status: _status,
     carried_by: _carriedBy,
@@ -91,17 +92,14 @@ async function services(
   client: Client,
   member: MemberState | undefined,
   ids: readonly string[],
-): Promise<ReadonlyMap<string, Row | undefined>> {
+): Promise<ReadonlyMap<string, Service | undefined>> {
   const headers = member === undefined ? {} : { 'x-arctic-peer': member.id };
   if (ids.length > ONE_BY_ONE) {
-    const all = new Map<string, Row>();
+    const all = new Map<string, Service>();
     let cursor: string | undefined;
     do {
-      const page = asRow(
-        await client.get('/v1/services', { headers, query: { limit: 500, cursor } }),
-        'services list',
-      );
-      const rows = (Array.isArray(page['services']) ? page['services'] : []).filter(isRow);
+      const page = await client.get('/v1/services', { headers, query: { limit: 500, cursor } });
+      const rows = page.services;
       for (const row of rows) all.set(show(row, 'id'), row);
       cursor = textOf(page, 'next_cursor');
     } while (cursor !== undefined);
@@ -110,7 +108,7 @@ async function services(
   const rows = await Promise.all(
     ids.map(async (id) => {
       const { status, body } = await client.call('GET', `/v1/services/${id}`, { headers, accept: [404] });
-      return [id, status === 404 ? undefined : asRow(body, 'services get')] as const;
+      return [id, status === 404 ? undefined : body] as const;
     }),
   );
   return new Map(rows);
@@ -118,7 +116,7 @@ async function services(
 
 function createWatcher(
   member: MemberState,
-  wanted: ReadonlyMap<string, Row | undefined>,
+  wanted: ReadonlyMap<string, Service | undefined>,
   ids: readonly string[],
   deps: AwaitDeps,
 ): () => Promise<PeerProgress> {
@@ -149,10 +147,10 @@ function createWatcher(
 
   /** Its API is closed to clients, so what it has received is all that can be seen, by what it tells the others. */
   const fromOutside = async (): Promise<PeerProgress> => {
-    const status = asRow(await client.get('/v1/cluster/status'), 'cluster status');
-    const rows = Array.isArray(status['peers']) ? status['peers'].filter(isRow) : [];
-    const row = rows.find((one) => one['id'] === member.id);
-    const received = row?.['lag'] === 0;
+    const status = await client.get('/v1/cluster/status');
+    const rows = status.peers;
+    const row = rows.find((one) => one.id === member.id);
+    const received = row?.lag === 0;
     const note = 'its API is internal: its reconcilers cannot be asked';
     return { ...base, received, settled: received, note };
   };
@@ -171,15 +169,15 @@ function createWatcher(
       await client.post('/v1/cluster/sync', { headers, body: {} });
       synced = true;
     }
-    const answer = asRow(await client.get('/v1/reconcilers', { headers }), 'reconcilers');
-    const loops = (Array.isArray(answer['reconcilers']) ? answer['reconcilers'] : []).filter(isRow);
+    const answer = await client.get('/v1/reconcilers', { headers });
+    const loops = answer.reconcilers;
     const reconcilers = loops.map((loop) => stateOf(loop, live));
     const failed = reconcilers.filter(({ state }) => state === 'failed');
     const waiting = reconcilers.filter(({ state }) => state === 'pending');
     const failing = lasting('failed', failed.length > 0) > FAILURE_MS;
     const explained = waiting.length > 0 && waiting.every(({ reason }) => reason !== '');
     const passed = waiting.every(({ reconciler }) =>
-      loops.some((loop) => loop['name'] === reconciler && loop['state'] === 'applied'),
+      loops.some((loop) => loop.name === reconciler && loop.state === 'applied'),
     );
     const stuck = lasting('explained', failed.length === 0 && explained && passed) > REASON_MS;
     const done = failed.length === 0 && waiting.length === 0;
@@ -212,9 +210,12 @@ function createWatcher(
 }
 
 /** The worst that a reconciler says of the services, or its own state where there is none to ask about. */
-function stateOf(loop: Row, live: readonly Row[]): ReconcilerStatus {
+function stateOf(
+  loop: ItemOf<Answer<'GET /v1/reconcilers'>['reconcilers']>,
+  live: readonly Service[],
+): ReconcilerStatus {
   const reconciler = show(loop, 'name');
-  const own = live.flatMap((row) => readStatus(row['status']).filter((one) => one.reconciler === reconciler));
+  const own = live.flatMap((row) => readStatus(row.status).filter((one) => one.reconciler === reconciler));
   for (const state of ['failed', 'pending']) {
     const found = own.find((one) => one.state === state);
     if (found !== undefined) return found;

@@ -1,5 +1,7 @@
 import type { Cidr } from '../../events/brand.ts';
-import { isRow, type Row, show, textOf } from '../fields.ts';
+import type { EventData } from '../../events/catalogue.ts';
+import type { Peer, Route, Service } from '../answers.ts';
+import { show, textOf } from '../fields.ts';
 import type { ApiAccess, RouteSpec, ServiceSettings } from './spec.ts';
 
 /** The cluster as one agent knows it, in the terms of a compose file. */
@@ -52,41 +54,39 @@ export const EMPTY_STATE: ClusterState = { members: [], services: [] };
 /** States of a peer that is in the cluster; `left` and `removed` ones are history. */
 const PRESENT = new Set(['active', 'pending', 'unreachable']);
 
-const strings = (value: unknown): readonly string[] =>
-  Array.isArray(value) ? value.filter((one) => typeof one === 'string') : [];
+const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
+  (textOf(row, field) ?? null) as Cidr | null;
 
-const cidrOf = (row: Row, field: string): Cidr | null => (textOf(row, field) ?? null) as Cidr | null;
+export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable'> | 'state'>;
 
 /** Rows of `GET /v1/peers` and `GET /v1/services`, which hold their routes. */
-export function readState(peers: readonly Row[], services: readonly Row[]): ClusterState {
+export function readState(peers: readonly PeerRow[], services: readonly ServiceRow[]): ClusterState {
   const members = peers
-    .filter((row) => PRESENT.has(String(row['state'])))
+    .filter((row) => PRESENT.has(row.state))
     .map(
       (row): MemberState => ({
         id: show(row, 'id'),
         name: show(row, 'name'),
         address: show(row, 'address'),
-        endpoints: strings(row['endpoints']),
-        api_access: row['api_access'] === 'internal' ? 'internal' : 'open',
-        is_local: row['is_local'] === true,
-        unreachable: row['state'] === 'unreachable',
+        endpoints: row.endpoints,
+        api_access: row.api_access,
+        is_local: row.is_local,
+        unreachable: row.state === 'unreachable',
       }),
     );
   const names = new Map(members.map(({ id, name }) => [id, name]));
   return { members, services: services.map((row) => readService(row, names)) };
 }
 
-const TRANSPORTS: readonly ServiceState['transport_type'][] = ['tcp', 'kcp', 'auto'];
+/** A service as both the API and a replayed projection have it. */
+export type ServiceRow = Pick<Service, 'id' | keyof EventData['service.created']> & {
+  readonly routes: readonly Pick<Route, keyof RouteState>[];
+};
 
-/** What a later version has beside these is shown as the default. */
-const transportOf = (row: Row): ServiceState['transport_type'] =>
-  TRANSPORTS.find((one) => one === row['transport_type']) ?? 'tcp';
-
-/** A service as the API or a replayed projection has it. */
-export function readService(row: Row, names: ReadonlyMap<string, string>): ServiceState {
+export function readService(row: ServiceRow, names: ReadonlyMap<string, string>): ServiceState {
   const source = show(row, 'source_peer_id');
   const target = show(row, 'target_peer_id');
-  const routes = Array.isArray(row['routes']) ? row['routes'].filter(isRow) : [];
+  const routes = row.routes;
   return {
     id: show(row, 'id'),
     name: show(row, 'name'),
@@ -94,16 +94,16 @@ export function readService(row: Row, names: ReadonlyMap<string, string>): Servi
     target_peer_id: target,
     source_peer: names.get(source) ?? source,
     target_peer: names.get(target) ?? target,
-    transport_type: transportOf(row),
-    fully_transparent: row['fully_transparent'] === true,
-    interface_enabled: row['requires_interface'] === true,
+    transport_type: row.transport_type,
+    fully_transparent: row.fully_transparent,
+    interface_enabled: row.requires_interface,
     interface_ipv4: cidrOf(row, 'desired_ipv4_cidr'),
     interface_ipv6: cidrOf(row, 'desired_ipv6_cidr'),
-    bandwidth_limit_mbps: Number(row['bandwidth_limit_mbps'] ?? 0),
-    on_failure: row['on_failure'] === 'reject' ? 'reject' : 'direct',
+    bandwidth_limit_mbps: row.bandwidth_limit_mbps,
+    on_failure: row.on_failure === 'reject' ? 'reject' : 'direct',
     routes: routes.map((route) => ({
-      id: Number(route['id']),
-      priority: Number(route['priority']),
+      id: route.id,
+      priority: route.priority,
       source_cidr: cidrOf(route, 'source_cidr'),
       dest_cidr: cidrOf(route, 'dest_cidr'),
     })),

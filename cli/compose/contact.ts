@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import type { AnswerTo } from '../answers.ts';
 import { type Answer, type Exchange, secured, Unreachable } from '../exchange.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, type Row, show, textOf } from '../fields.ts';
@@ -16,7 +17,12 @@ export interface Contacts {
   ask(address: string): Promise<Asked>;
   askUrl(base: string): Promise<Asked>;
   /** `POST /v1/bootstrap`; undefined where the agent says that it has been bootstrapped. */
-  bootstrap(base: string, license: Row, name: string, runId: string): Promise<Row | undefined>;
+  bootstrap(
+    base: string,
+    license: Row,
+    name: string,
+    runId: string,
+  ): Promise<AnswerTo<'POST /v1/bootstrap'> | undefined>;
 }
 
 /** Why a member does not say who it is (`api_access: internal`). */
@@ -37,9 +43,8 @@ export function createContacts(exchange: Exchange, version: string): Contacts {
   const askUrl = async (base: string): Promise<Asked> => {
     const answer = await exchange.send({ method: 'GET', base, path: '/v1/cluster/identity', headers });
     const body = bodyOf(answer);
-    const peerId = textOf(body, 'peer_id');
-    const clusterId = textOf(body, 'cluster_id');
-    if (answer.status === 200 && peerId !== undefined && clusterId !== undefined)
+    const { peer_id: peerId, cluster_id: clusterId }: Partial<AnswerTo<'GET /v1/cluster/identity'>> = body;
+    if (answer.status === 200 && typeof peerId === 'string' && typeof clusterId === 'string')
       return { base, contact: { kind: 'bootstrapped', peerId, clusterId } };
     if (body['code'] === 'NOT_BOOTSTRAPPED') return { base, contact: { kind: 'bare' } };
     const reason =
@@ -85,7 +90,7 @@ export function createContacts(exchange: Exchange, version: string): Contacts {
           throw error instanceof Unreachable ? error.toFailure() : error;
         });
       const body = bodyOf(answer);
-      if (answer.status === 201) return body;
+      if (answer.status === 201) return body as AnswerTo<'POST /v1/bootstrap'>;
       if (body['code'] === 'ALREADY_BOOTSTRAPPED') return undefined;
       const text = textOf(body, 'error');
       if (text === undefined)

@@ -3,10 +3,12 @@ import { hostname, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
+import { clusterLocked } from '../../events/errors.ts';
+import type { Answer, ClusterStatus } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { writeOwnFile } from '../config-file.ts';
 import { errorCode, Failure, Refusal } from '../failure.ts';
-import { asRow, isRow, type Row, show, textOf } from '../fields.ts';
+import { isRow, show, textOf } from '../fields.ts';
 import type { MemberState } from './cluster-state.ts';
 
 /** The cluster lock as a run holds it: a lease with a fencing number that every change carries. */
@@ -41,10 +43,9 @@ export interface LeaseRequest {
   readonly members: readonly MemberState[];
 }
 
-const leaseOf = (answer: unknown): Row | undefined => {
-  const lock = isRow(answer) ? answer['lock'] : undefined;
-  return isRow(lock) ? lock : undefined;
-};
+type Lock = NonNullable<ClusterStatus['lock']>;
+
+const leaseOf = (answer: Answer<'GET /v1/cluster/lock'>): Lock | undefined => answer.lock ?? undefined;
 
 const operator = (): string => {
   try {
@@ -71,13 +72,10 @@ export async function takeLease(request: LeaseRequest, deps: LeaseDeps): Promise
   };
   const headers = { 'x-request-id': runId };
   const acquire = async (fence: number | undefined) => {
-    const answer = asRow(
-      await client.post('/v1/cluster/lock', {
-        body,
-        headers: { ...headers, ...(fence === undefined ? {} : { 'x-arctic-fence': String(fence) }) },
-      }),
-      'cluster lock',
-    );
+    const answer = await client.post('/v1/cluster/lock', {
+      body,
+      headers: { ...headers, ...(fence === undefined ? {} : { 'x-arctic-fence': String(fence) }) },
+    });
     return Number(leaseOf(answer)?.['fence']);
   };
 
@@ -158,13 +156,13 @@ async function confirm({ runId, members }: LeaseRequest, { client, clock }: Leas
   }
 }
 
-const isOurs = (lock: Row, runId: string): boolean => show(lock, 'purpose').endsWith(runId);
+const isOurs = (lock: Lock, runId: string): boolean => show(lock, 'purpose').endsWith(runId);
 
 /** The lock as a member has it; undefined where it has none yet or cannot be asked. */
 async function lockAt(
   client: LeaseDeps['client'],
   member: MemberState | undefined,
-): Promise<Row | undefined> {
+): Promise<Lock | undefined> {
   const headers = member === undefined ? {} : { 'x-arctic-peer': member.id };
   try {
     return leaseOf(await client.get('/v1/cluster/lock', { headers }));
@@ -174,13 +172,10 @@ async function lockAt(
   }
 }
 
-const lockedBy = (lock: Row): Refusal =>
-  new Refusal(
-    409,
-    'CLUSTER_LOCKED',
-    `the cluster is locked by ${show(lock, 'holder')} (${show(lock, 'purpose')}) until ${show(lock, 'expires_at')}; ` +
-      'try again then, or free it with: arctic cluster unlock',
-  );
+function lockedBy(lock: Lock): Refusal {
+  const { status, code, message } = clusterLocked(lock, lock.expires_at);
+  return new Refusal(status, code, message);
+}
 
 interface RunRecord {
   readonly run: string;

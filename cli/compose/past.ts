@@ -1,7 +1,8 @@
 import { EXIT } from '../../events/errors.ts';
+import type { ListedEvent, Route } from '../answers.ts';
 import { Failure } from '../failure.ts';
-import { isRow, type Row, show } from '../fields.ts';
-import { type ClusterState, readService } from './cluster-state.ts';
+import { isRow, show } from '../fields.ts';
+import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 
 /** Events that a rollback undoes. */
@@ -18,6 +19,18 @@ export const UNDONE_TYPES = [
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
 export const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
 
+/** The projections in the `state` of `GET /v1/replay`. */
+export interface PastState {
+  readonly peers: readonly Pick<MemberState, 'id' | 'name' | 'api_access'>[];
+  readonly services: readonly Omit<ServiceRow, 'routes'>[];
+  readonly routes: readonly Omit<Route, 'created_at' | 'version'>[];
+}
+
+export type Change = Pick<ListedEvent, 'position' | 'correlation_id' | 'entity' | 'type'> & {
+  readonly actor: { readonly kind: string };
+  readonly data: unknown;
+};
+
 /** The newest group of changes: all events of one run or request. */
 export interface Group {
   readonly correlationId: string;
@@ -27,35 +40,32 @@ export interface Group {
   readonly touched: ReadonlySet<string>;
   readonly count: number;
   /** Where nothing of it can be undone: the newest of its events. */
-  readonly kept: Row | undefined;
+  readonly kept: Change | undefined;
 }
 
 /** What an agent wrote of its own accord, such as a new address of its host, is no change that anybody made. */
-const isMade = ({ actor }: Row): boolean =>
-  !isRow(actor) || (actor['kind'] !== 'system' && actor['kind'] !== 'peer');
+const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' && actor.kind !== 'peer';
 
 /** Rows of `GET /v1/events`, newest first; undefined where there is no change to undo. */
-export function newestGroup(rows: readonly Row[]): Group | undefined {
+export function newestGroup(rows: readonly Change[]): Group | undefined {
   const newest = rows.find(isMade);
   if (newest === undefined) return undefined;
   const correlationId = show(newest, 'correlation_id');
-  const group = rows.filter((row) => row['correlation_id'] === correlationId);
+  const group = rows.filter((row) => row.correlation_id === correlationId);
   return {
     correlationId,
-    before: Math.min(...group.map((row) => Number(row['position']))) - 1,
+    before: Math.min(...group.map((row) => row.position)) - 1,
     touched: new Set(group.map(subjectOf)),
     count: group.length,
-    kept: group.some((row) => UNDONE_TYPES.some((type) => type === row['type'])) ? undefined : newest,
+    kept: group.some((row) => UNDONE_TYPES.some((type) => type === row.type)) ? undefined : newest,
   };
 }
 
 /** The service or peer an event is about; a route belongs to its service. */
-function subjectOf(row: Row): string {
-  const data = isRow(row['data']) ? row['data'] : {};
-  return typeof data['service_id'] === 'string' ? data['service_id'] : show(row, 'entity');
+function subjectOf(row: Change): string {
+  const data = isRow(row.data) ? row.data : {};
+  return typeof data.service_id === 'string' ? data.service_id : show(row, 'entity');
 }
-
-const rowsOf = (value: unknown): readonly Row[] => (Array.isArray(value) ? value.filter(isRow) : []);
 
 /**
  * What is wanted when a past state is to stand again: the past of what was touched (undefined: of everything) and the present
@@ -64,13 +74,13 @@ const rowsOf = (value: unknown): readonly Row[] => (Array.isArray(value) ? value
  * @throws Failure when a service of the past leads to a peer that is gone
  */
 export function wantedPast(
-  past: Row,
+  past: PastState,
   state: ClusterState,
   touched: ReadonlySet<string> | undefined,
 ): Pick<PlanRequest, 'peers' | 'services' | 'removable'> {
   const isTouched = (id: string) => touched === undefined || touched.has(id);
   const names = new Map(state.members.map(({ id, name }) => [id, name]));
-  const pastPeers = new Map(rowsOf(past['peers']).map((row) => [show(row, 'id'), row]));
+  const pastPeers = new Map(past.peers.map((row) => [show(row, 'id'), row]));
   const peers = state.members.map((member): WantedPeer => {
     const { id, name, address, api_access } = member;
     const then = isTouched(id) ? pastPeers.get(id) : undefined;
@@ -79,15 +89,15 @@ export function wantedPast(
       id,
       name: show(then, 'name'),
       address,
-      api_access: then['api_access'] === 'internal' ? 'internal' : 'open',
+      api_access: then.api_access,
     };
   });
   const finalNames = new Map(peers.map((peer) => [peer.id ?? '', peer.name]));
-  const routes = rowsOf(past['routes']);
-  const pastServices = rowsOf(past['services'])
+  const routes = past.routes;
+  const pastServices = past.services
     .filter((row) => isTouched(show(row, 'id')))
     .map((row): WantedService => {
-      const own = routes.filter((route) => route['service_id'] === row['id']);
+      const own = routes.filter((route) => route.service_id === row.id);
       const service = readService({ ...row, routes: own }, finalNames);
       for (const id of [service.source_peer_id, service.target_peer_id])
         if (!names.has(id))

@@ -2,7 +2,7 @@ import type { Clock } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
-import { asRow, isRow, type Row, show } from '../fields.ts';
+import { type Row, show } from '../fields.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
@@ -54,7 +54,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   const serviceIds = new Map(state.services.map(({ id, name }) => [name, id]));
   let sent = 0;
 
-  const send = async (method: 'POST' | 'PUT', path: string, body: unknown): Promise<unknown> => {
+  const send = async <Method extends 'POST' | 'PUT', Path extends string>(
+    method: Method,
+    path: Path,
+    body: unknown,
+  ) => {
     sent += 1;
     const key = `${runId}-${sent}`;
     return patiently(clock, async () => {
@@ -101,10 +105,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   async function join(peer: PeerSpec): Promise<void> {
     const known = new Set(peerIds.values());
     try {
-      const row = asRow(
-        await send('POST', '/v1/peers', { address: peer.address, name: peer.name }),
-        'peers add',
-      );
+      const row = await send('POST', '/v1/peers', { address: peer.address, name: peer.name });
       peerIds.set(peer.name, show(row, 'id'));
     } catch (error) {
       if (!(error instanceof Refusal) || error.code !== 'ALREADY_EXISTS') throw error;
@@ -159,8 +160,8 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       }
     },
     async performTogether(steps) {
-      const answer = asRow(await send('POST', '/v1/changes', { changes: steps.map(changeOf) }), 'changes');
-      const made = Array.isArray(answer['services']) ? answer['services'].filter(isRow) : [];
+      const answer = await send('POST', '/v1/changes', { changes: steps.map(changeOf) });
+      const made = answer['services'];
       for (const row of made) serviceIds.set(show(row, 'name'), show(row, 'id'));
     },
   };

@@ -1,11 +1,12 @@
 import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
+import type { License } from '../answers.ts';
 import { readLicenseFile } from '../commands/bootstrap.ts';
 import type { Context } from '../context.ts';
 import { parseTimeout } from '../duration.ts';
 import { createExchange } from '../exchange.ts';
 import { configurationFailure, connectionFailure, Failure, usageFailure } from '../failure.ts';
-import { asRow, type Row, show } from '../fields.ts';
+import { type Row, show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { type ClusterState, EMPTY_STATE } from './cluster-state.ts';
 import { type Asked, askAll, type Contacts, createContacts } from './contact.ts';
@@ -226,14 +227,12 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
   const offered = bootstraps ? await prepared.license() : undefined;
   if (added + more === 0) return;
   const license =
-    coordinator.kind === 'member'
-      ? asRow(await coordinator.client.get('/v1/license'), 'license')
-      : (offered ?? {});
+    coordinator.kind === 'member' ? await coordinator.client.get('/v1/license') : (offered ?? {});
   requireRoom(license, 'max_nodes', state.members.length + added, 'peers');
   requireRoom(license, 'max_services', state.services.length + more - fewer, 'services');
 }
 
-function requireRoom(license: Row, cap: string, wanted: number, what: string): void {
+function requireRoom(license: Row, cap: keyof License, wanted: number, what: string): void {
   const most = license[cap];
   if (typeof most !== 'number' || wanted <= most) return;
   throw new Failure(

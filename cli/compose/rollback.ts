@@ -1,9 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
+import type { Replayed } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure } from '../failure.ts';
-import { asRow, isRow, type Row, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import { shellWord } from '../shell-word.ts';
@@ -11,6 +12,7 @@ import { agree, clusterIdOf, newRunId } from './apply.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { clientOf } from './coordinator.ts';
 import { reportPlan, reportRun, runSurroundings } from './outcome.ts';
+import type { PastState } from './past.ts';
 import { type Group, KEPT_TYPES, newestGroup, UNDONE_TYPES, wantedPast } from './past.ts';
 import { type Plan, planChanges } from './plan.ts';
 import { renderPlan } from './plan-text.ts';
@@ -29,7 +31,7 @@ async function pinned(context: Context, input: Input): Promise<Client> {
   if (context.url === undefined) await client.get('/v1/peers', { query: { limit: 1 } });
   const base = context.url ?? client.endpoint().base;
   if (credentials === undefined) return context.clientFor(base);
-  const identity = asRow(await client.get('/v1/cluster/identity', { open: true }), 'cluster identity');
+  const identity = await client.get('/v1/cluster/identity', { open: true });
   return clientOf(context, base, show(identity, 'peer_id'), show(identity, 'cluster_id'), credentials);
 }
 
@@ -39,21 +41,18 @@ async function target(
   to: string | undefined,
 ): Promise<{ readonly until: string; readonly group: Group | undefined } | undefined> {
   if (to !== undefined) return { until: to, group: undefined };
-  const answer = asRow(
-    await client.get('/v1/events', {
-      query: { type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','), order: 'desc', limit: MOST_EVENTS },
-    }),
-    'events list',
-  );
-  const rows = Array.isArray(answer['events']) ? answer['events'].filter(isRow) : [];
+  const answer = await client.get('/v1/events', {
+    query: { type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','), order: 'desc', limit: MOST_EVENTS },
+  });
+  const rows = answer['events'];
   const group = newestGroup(rows);
   if (group?.kept !== undefined) throw await membershipStays(client, group.kept);
   return group === undefined ? undefined : { until: String(group.before), group };
 }
 
 /** A change before it is not what was asked for: the refusal names the command that undoes this one. */
-async function membershipStays(client: Client, event: Row): Promise<Failure> {
-  const peer = asRow(await client.get(`/v1/peers/${encodeURIComponent(show(event, 'entity'))}`), 'peers get');
+async function membershipStays(client: Client, event: NonNullable<Group['kept']>): Promise<Failure> {
+  const peer = await client.get(`/v1/peers/${encodeURIComponent(show(event, 'entity'))}`);
   const name = show(peer, 'name');
   const [what, undo] =
     event['type'] === 'peer.admitted'
@@ -69,14 +68,14 @@ async function membershipStays(client: Client, event: Row): Promise<Failure> {
   );
 }
 
-async function stateAt(context: Context, client: Client, until: string): Promise<Row> {
+async function stateAt(context: Context, client: Client, until: string): Promise<PastState> {
   const parts = await Promise.all(
-    ['peers', 'services', 'routes'].map(async (projection) =>
-      asRow(await client.get('/v1/replay', { query: { until, projection } }), 'replay'),
+    ['peers', 'services', 'routes'].map(
+      async (projection) => (await client.get('/v1/replay', { query: { until, projection } })) as Replayed,
     ),
   );
   notePastEnd(context, until, parts[0]);
-  return Object.assign({}, ...parts.map(({ state }) => (isRow(state) ? state : {})));
+  return Object.assign({}, ...parts.map(({ state }) => state));
 }
 
 export const rollback: Run = async (context, input) => {

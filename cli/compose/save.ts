@@ -1,7 +1,7 @@
 import type { Client } from '../client.ts';
 import type { ConfigCluster } from '../config.ts';
 import type { Context } from '../context.ts';
-import { asRow, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import { mergeEndpoints } from '../known-peers.ts';
 import type { MemberState } from './cluster-state.ts';
 import type { Credentials } from './credentials-file.ts';
@@ -55,7 +55,7 @@ export async function rememberCluster(
   members: readonly MemberState[],
   options: { readonly credentials: Credentials | undefined; readonly save: boolean; readonly base: string },
 ): Promise<void> {
-  const status = asRow(await client.get('/v1/cluster/status'), 'cluster status');
+  const status = await client.get('/v1/cluster/status');
   const local = members.find(({ is_local }) => is_local);
   const config = await context.config();
   const clusterId = show(status, 'cluster_id');

@@ -1,11 +1,11 @@
 import { schemeOf } from '../../events/endpoint.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts, ServiceFacts } from '../../src/health/facts.ts';
-import type { Client } from '../client.ts';
-import { closedPortsOf } from '../closed-ports.ts';
+import type { ClusterStatus, ItemOf, Service } from '../answers.ts';
+import type { Client, Query } from '../client.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
-import { isRow, type Row, show, textOf } from '../fields.ts';
+import { show, textOf } from '../fields.ts';
 import { readStatus } from '../service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 
@@ -17,24 +17,19 @@ export interface Asked {
   readonly reported: readonly Finding[];
 }
 
-const rowsOf = (row: Row | undefined, field: string): readonly Row[] =>
-  Array.isArray(row?.[field]) ? row[field].filter(isRow) : [];
-const numberOf = (row: Row, field: string): number => (typeof row[field] === 'number' ? row[field] : 0);
-
 /** Whether the agent answers at all: /livez, then /readyz. */
 export async function askReadiness(client: Client, url: string): Promise<AgentFacts> {
   try {
     await client.get('/livez', { open: true });
     const { body } = await client.call('GET', '/readyz', { open: true, accept: [503] });
-    const check = (name: string) =>
-      rowsOf(isRow(body) ? body : undefined, 'checks').find((one) => one['name'] === name);
+    const check = (name: string) => body.checks.find((one) => one.name === name);
     const bootstrap = check('bootstrap');
     return {
       url,
       silence: undefined,
-      caughtUp: check('projections')?.['ok'] !== false,
-      bootstrapped: bootstrap?.['ok'] === true,
-      ...(bootstrap?.['ok'] === true ? { clusterId: show(bootstrap, 'detail') } : {}),
+      caughtUp: check('projections')?.ok !== false,
+      bootstrapped: bootstrap?.ok === true,
+      ...(bootstrap?.ok === true ? { clusterId: show(bootstrap, 'detail') } : {}),
     };
   } catch (error) {
     const { message } = toFailure(error);
@@ -42,14 +37,11 @@ export async function askReadiness(client: Client, url: string): Promise<AgentFa
   }
 }
 
-const isFinding = (row: Row): boolean =>
-  typeof row['code'] === 'string' && typeof row['text'] === 'string' && typeof row['remedy'] === 'string';
-
 /** Peers of a service that are no members any more. */
-const goneEnds = (service: Row, status: Row): ServiceFacts['gone'] =>
-  rowsOf(status, 'peers').flatMap((peer) => {
-    const state = peer['state'];
-    const ends = [service['source_peer_id'], service['target_peer_id']].includes(peer['id']);
+const goneEnds = (service: Service, status: ClusterStatus): ServiceFacts['gone'] =>
+  status.peers.flatMap((peer) => {
+    const state = peer.state;
+    const ends = [service.source_peer_id, service.target_peer_id].includes(peer.id);
     return ends && (state === 'left' || state === 'removed') ? [{ name: show(peer, 'name'), state }] : [];
   });
 
@@ -61,10 +53,9 @@ export async function askAgent(
   ports: PeerPorts,
 ): Promise<Asked> {
   const gaps: string[] = [];
-  const ask = async (what: string, path: string): Promise<Row | undefined> => {
+  const ask = async <Path extends string>(what: string, path: Path, query?: Query) => {
     try {
-      const answer = await client.get(path);
-      return isRow(answer) ? answer : undefined;
+      return await client.get(path, { query });
     } catch (error) {
       gaps.push(`${what}: ${toFailure(error).message}`);
       return undefined;
@@ -74,29 +65,29 @@ export async function askAgent(
   if (status === undefined) return { facts: { agent }, gaps, reported: [] };
   const [license, services, reconcilers, drift] = await Promise.all([
     ask('license', '/v1/license'),
-    ask('services', '/v1/services?limit=500'),
+    ask('services', '/v1/services', { limit: 500 }),
     ask('reconcilers', '/v1/reconcilers'),
     ask('drift', '/v1/drift'),
   ]);
   const self = textOf(status, 'peer_id');
   // One that is set aside waits for a node of the license, not for a handshake; the agent reports it.
-  const remote = rowsOf(status, 'peers').filter(
-    (row) => row['is_local'] !== true && !['left', 'removed', 'set_aside'].includes(show(row, 'membership')),
+  const remote = status.peers.filter(
+    (row) => !row.is_local && !['left', 'removed', 'set_aside'].includes(show(row, 'membership')),
   );
   const tried = await tryPeers(
     context,
     remote.map((row) => {
-      const [first] = endpointsOf(row);
+      const [first] = row.endpoints;
       const address = show(row, 'address');
       return { address, base: first !== undefined && URL.canParse(first) ? first : `http://${address}` };
     }),
     ports,
   );
-  const lock = status['lock'];
+  const lock = status.lock;
   // A tunnel's port is open only while there is a tunnel: without a service that carries something between the two, a refusal means nothing.
   const served = new Set(
-    rowsOf(services, 'services')
-      .filter((row) => numberOf(row, 'route_count') > 0)
+    (services?.services ?? [])
+      .filter((row) => row.route_count > 0)
       .map((row) => [show(row, 'source_peer_id'), show(row, 'target_peer_id')])
       .filter((ends) => ends.includes(self ?? ''))
       .flat(),
@@ -106,22 +97,20 @@ export async function askAgent(
       id: show(row, 'id'),
       name: show(row, 'name'),
       address: show(row, 'address'),
-      scheme: schemeOf(endpointsOf(row)),
+      scheme: schemeOf(row.endpoints),
       state: show(row, 'state'),
       reason: textOf(row, 'reason') ?? null,
-      ...(typeof row['forked_at'] === 'number' ? { forkedAt: row['forked_at'] } : {}),
-      closedPorts: closedPortsOf(row),
-      lag: numberOf(row, 'lag'),
+      ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
+      closedPorts: row.closed_ports ?? [],
+      lag: row.lag,
       clockSkewMs:
-        tried[at]?.clockSkewMs ?? (typeof row['clock_skew_ms'] === 'number' ? row['clock_skew_ms'] : null),
-      ...(typeof row['changes_held_until'] === 'string'
-        ? { changesHeldUntil: row['changes_held_until'] }
-        : {}),
+        tried[at]?.clockSkewMs ?? (typeof row.clock_skew_ms === 'number' ? row.clock_skew_ms : null),
+      ...(typeof row.changes_held_until === 'string' ? { changesHeldUntil: row.changes_held_until } : {}),
       ...triedOf(tried[at], served.has(show(row, 'id'))),
     }),
   );
   const version = textOf(status, 'version');
-  const own = rowsOf(status, 'peers').find((row) => row['is_local'] === true);
+  const own = status.peers.find((row) => row.is_local);
   const address = own === undefined ? undefined : textOf(own, 'address');
   const facts: Partial<Facts> = {
     agent: {
@@ -131,7 +120,7 @@ export async function askAgent(
       cliVersion: context.version,
     },
     peers,
-    lock: isRow(lock)
+    lock: lock
       ? { holder: show(lock, 'holder'), purpose: show(lock, 'purpose'), expiresAt: show(lock, 'expires_at') }
       : null,
     ...(license === undefined
@@ -141,41 +130,41 @@ export async function askAgent(
             licenseId: show(license, 'license_id'),
             state: show(license, 'state'),
             expiresAt: show(license, 'expires_at'),
-            maxNodes: numberOf(license, 'max_nodes'),
-            maxServices: numberOf(license, 'max_services'),
-            nodes: numberOf(license, 'nodes'),
-            services: numberOf(license, 'services'),
+            maxNodes: license.max_nodes,
+            maxServices: license.max_services,
+            nodes: license.nodes,
+            services: license.services,
           },
         }),
     ...(services === undefined
       ? {}
       : {
-          services: rowsOf(services, 'services').map((row) => ({
+          services: services.services.map((row) => ({
             id: show(row, 'id'),
             name: show(row, 'name'),
-            fromHere: row['source_peer_id'] === self,
-            routes: numberOf(row, 'route_count'),
-            requiresInterface: row['requires_interface'] === true,
-            limitMbps: numberOf(row, 'bandwidth_limit_mbps'),
-            failed: readStatus(row['status'])
+            fromHere: row.source_peer_id === self,
+            routes: row.route_count,
+            requiresInterface: row.requires_interface,
+            limitMbps: row.bandwidth_limit_mbps,
+            failed: readStatus(row.status)
               .filter(({ state }) => state === 'failed')
               .map(({ reconciler, reason }) => ({ reconciler, reason: reason || 'no reason given' })),
             gone: goneEnds(row, status),
-            ...(isRow(row['unreachable'])
+            ...(row.unreachable
               ? {
                   unreachable: {
-                    reason: show(row['unreachable'], 'reason'),
-                    onFailure: row['on_failure'] === 'reject' ? ('reject' as const) : ('direct' as const),
+                    reason: show(row.unreachable, 'reason'),
+                    onFailure: row.on_failure === 'reject' ? ('reject' as const) : ('direct' as const),
                   },
                 }
               : {}),
-            ...tunnelFacts(row['tunnel']),
+            ...tunnelFacts(row.tunnel),
           })),
         }),
     ...(reconcilers === undefined
       ? {}
       : {
-          reconcilers: rowsOf(reconcilers, 'reconcilers').map((row) => ({
+          reconcilers: reconcilers.reconcilers.map((row) => ({
             name: show(row, 'name'),
             state: show(row, 'state'),
             error: textOf(row, 'last_error') ?? null,
@@ -185,33 +174,30 @@ export async function askAgent(
     ...(drift === undefined
       ? {}
       : {
-          drift: rowsOf(drift, 'reconcilers').map((row) => ({
+          drift: drift.reconcilers.map((row) => ({
             reconciler: show(row, 'reconciler'),
-            items: rowsOf(row, 'differences').map((one) => show(one, 'item')),
+            items: row.differences.map((one) => show(one, 'item')),
           })),
         }),
   };
-  return { facts, gaps, reported: rowsOf(status, 'conditions').filter(isFinding).map(asFinding) };
+  return { facts, gaps, reported: status.conditions.map(asFinding) };
 }
 
 /** Without what a closed tunnel port would say where nothing has to be open. */
-const endpointsOf = (row: Row): readonly string[] =>
-  Array.isArray(row['endpoints']) ? row['endpoints'].map(String) : [];
-
 export const triedOf = (one: Tried | undefined, served: boolean): Pick<PeerFacts, 'tried'> =>
   one === undefined ? {} : { tried: served ? one.tried : { ...one.tried, tunnel: undefined } };
 
-const tunnelFacts = (tunnel: unknown): Pick<ServiceFacts, 'tunnel'> => {
-  if (!isRow(tunnel)) return {};
+const tunnelFacts = (tunnel: Service['tunnel']): Pick<ServiceFacts, 'tunnel'> => {
+  if (!tunnel) return {};
   const { heard_ago_ms: ago } = tunnel;
   return {
-    tunnel: { bytesSent: numberOf(tunnel, 'bytes_sent'), heardAgoMs: typeof ago === 'number' ? ago : null },
+    tunnel: { bytesSent: tunnel.bytes_sent, heardAgoMs: typeof ago === 'number' ? ago : null },
   };
 };
 
-const asFinding = (row: Row): Finding => ({
+const asFinding = (row: ItemOf<ClusterStatus['conditions']>): Finding => ({
   code: show(row, 'code'),
-  severity: row['severity'] === 'critical' ? 'critical' : row['severity'] === 'warning' ? 'warning' : 'info',
+  severity: row.severity,
   area: show(row, 'area') as Finding['area'],
   symptoms: [],
   text: show(row, 'text'),

@@ -7,7 +7,7 @@ import type { Client } from '../client.ts';
 import type { Context } from '../context.ts';
 import { createExchange } from '../exchange.ts';
 import { toFailure } from '../failure.ts';
-import { isRow, show } from '../fields.ts';
+import { show } from '../fields.ts';
 import { backgroundLog } from '../setup/background.ts';
 import { runProgram } from '../setup/systemd.ts';
 
@@ -106,9 +106,10 @@ export async function agentPieces(context: Context, client: Client): Promise<rea
   };
   const pieces: Piece[] = [];
   for (const [name, path] of REPORTS) pieces.push({ name: `${name}.json`, text: json(await ask(path)) });
-  const services = await ask('/v1/services?limit=500');
-  const rows =
-    isRow(services) && Array.isArray(services['services']) ? services['services'].filter(isRow) : [];
+  const rows = await client.get('/v1/services', { query: { limit: 500 } }).then(
+    (page) => page.services,
+    () => [],
+  );
   const routes = await Promise.all(
     rows.map(async (row) => [show(row, 'id'), await ask(`/v1/services/${show(row, 'id')}/routes?limit=500`)]),
   );
@@ -121,7 +122,7 @@ export async function agentPieces(context: Context, client: Client): Promise<rea
 async function newestEvents(client: Client): Promise<unknown> {
   try {
     const status = await client.get('/v1/cluster/status');
-    const head = isRow(status) && typeof status['log_head'] === 'number' ? status['log_head'] : 0;
+    const head = status.log_head;
     const query = { after: Math.max(0, head - EVENTS), limit: EVENTS };
     return await client.get('/v1/events', { query });
   } catch (error) {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
+import type { PeerRow, ServiceRow } from '../compose/cluster-state.ts';
 import { membersByAddress, readState } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
-import type { Row } from '../fields.ts';
 import { shellWord } from '../shell-word.ts';
 
 /** What setup was told. Written to the state file after every answer, so it holds no secret. */
@@ -123,7 +123,11 @@ export function equivalentCommands(
 }
 
 /** The cluster as a compose file (SPEC section 7), which has no place for a service that carries nothing. All rows are the agent's own. */
-export function clusterYaml(peers: readonly Row[], all: readonly Row[], license: string | undefined): string {
+export function clusterYaml(
+  peers: readonly PeerRow[],
+  all: readonly ServiceRow[],
+  license: string | undefined,
+): string {
   const { members, services } = readState(peers, all);
   const carrying = services.filter((one) => one.interface_enabled || one.routes.length > 0);
   return renderFile({ license, peers: [...membersByAddress(members).values()], services: carrying });

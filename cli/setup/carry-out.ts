@@ -6,11 +6,12 @@ import { createIds } from '../../events/ids.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
+import type { Answer, Peer, Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';
 import type { Context } from '../context.ts';
 import { Failure, toFailure } from '../failure.ts';
-import { asRow, isRow, type Row, show, textOf } from '../fields.ts';
+import { isRow, show, textOf } from '../fields.ts';
 import { rememberPeers } from '../known-peers.ts';
 import { overallStatus, readStatus } from '../service-status.ts';
 import {
@@ -146,7 +147,7 @@ export async function makeMember(work: Work, name: string, licensePath: string |
     did(`bootstrapped this host as ${name}, first in cluster ${cluster.cluster_id}`);
     return context.clientFor(url);
   }
-  const identity = asRow(body, 'cluster identity');
+  const identity = body;
   try {
     await client.get('/v1/license');
     return client;
@@ -159,21 +160,20 @@ export async function makeMember(work: Work, name: string, licensePath: string |
   return client;
 }
 
-async function recoverCredentials(work: Work, client: Client, identity: Row, name: string): Promise<void> {
+async function recoverCredentials(
+  work: Work,
+  client: Client,
+  identity: Answer<'GET /v1/cluster/identity'>,
+  name: string,
+): Promise<void> {
   const path = join(work.configDir, 'recovery.token');
   const token = readFileSync(path, 'utf8').trim();
-  const made = asRow(
-    await client.post('/v1/credentials', {
-      open: true,
-      body: { scopes: ['admin'] },
-      headers: { 'x-arctic-recovery': token },
-    }),
-    'credentials create',
-  );
-  const license = asRow(
-    await client.get('/v1/license', { open: true, headers: { 'x-arctic-recovery': token } }),
-    'license status',
-  );
+  const made = await client.post('/v1/credentials', {
+    open: true,
+    body: { scopes: ['admin'] },
+    headers: { 'x-arctic-recovery': token },
+  });
+  const license = await client.get('/v1/license', { open: true, headers: { 'x-arctic-recovery': token } });
   const clusterId = show(identity, 'cluster_id');
   const peerId = show(identity, 'peer_id');
   await work.context.changeConfig((config) => ({
@@ -194,9 +194,9 @@ async function recoverCredentials(work: Work, client: Client, identity: Row, nam
   }));
 }
 
-const isMember = (row: Row): boolean => row['state'] !== 'left' && row['state'] !== 'removed';
+const isMember = (row: Peer): boolean => row['state'] !== 'left' && row['state'] !== 'removed';
 
-export async function peersOf(client: Client): Promise<readonly Row[]> {
+export async function peersOf(client: Client): Promise<readonly Peer[]> {
   return (await client.list('/v1/peers', 'peers')).filter(isMember);
 }
 
@@ -210,7 +210,7 @@ export async function joinCluster(work: Work, client: Client, address: string): 
       const again = "'arctic setup' tries again, with --join HOST:PORT at another address";
       throw new Failure(exit, `${message}; ${again}.`, details);
     });
-    const row = asRow(added, 'peers add');
+    const row = added;
     did(`joined the cluster of ${show(row, 'name')} (${address})`);
   }
   context.terminal.status('waiting for the cluster ...');
@@ -273,24 +273,21 @@ export async function standingInLog(dataDir: string): Promise<Standing | undefin
   }
 }
 
-async function serviceNamed(client: Client, name: string): Promise<Row | undefined> {
+async function serviceNamed(client: Client, name: string): Promise<Service | undefined> {
   return (await client.list('/v1/services', 'services')).find((row) => row['name'] === name);
 }
 
 /** Makes the service and its route, each unless it is there, and waits until the host has applied them. */
-export async function makeService(work: Work, client: Client, service: ServiceAnswer): Promise<Row> {
+export async function makeService(work: Work, client: Client, service: ServiceAnswer): Promise<Service> {
   const { context, did } = work;
   const { name, target, targetName, destination } = service;
   let row = await serviceNamed(client, name);
   if (row === undefined) {
-    row = asRow(
-      await client.post('/v1/services', { body: { name, target_peer_id: target } }),
-      'services create',
-    );
+    row = await client.post('/v1/services', { body: { name, target_peer_id: target } });
     did(`made service ${name} to ${targetName}`);
   }
   const id = show(row, 'id');
-  const routes = Array.isArray(row['routes']) ? row['routes'].filter(isRow) : [];
+  const routes = row['routes'];
   if (!routes.some((route) => route['dest_cidr'] === destination)) {
     const body = { routes: [{ priority: 100, dest_cidr: destination }] };
     await client.post(`/v1/services/${id}/routes`, { body });
@@ -299,7 +296,7 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
   context.terminal.status('waiting for the kernel ...');
   const state = async (forwarded?: string): Promise<string> => {
     const headers = forwarded === undefined ? {} : { 'x-arctic-peer': forwarded };
-    const now = asRow(await client.get(`/v1/services/${id}`, { headers }), 'services get');
+    const now = await client.get(`/v1/services/${id}`, { headers });
     // The tunnel carries everything but TCP; a connection does not wait for it.
     return overallStatus(readStatus(now['status']).filter(({ reconciler }) => reconciler !== 'iptun'));
   };
@@ -308,7 +305,7 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
     return (await state(target).catch((error: unknown) => fatal(error))) === 'applied';
   });
   context.terminal.status('');
-  return asRow(await client.get(`/v1/services/${id}`), 'services get');
+  return await client.get(`/v1/services/${id}`);
 }
 
 /** The other peer may not know the service yet: that is waited for. */

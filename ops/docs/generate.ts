@@ -4,6 +4,7 @@
  *   node --import=tsx ops/docs/generate.ts           writes them
  *   node --import=tsx ops/docs/generate.ts --check   says which are out of date, exit code 1
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,7 +15,8 @@ import { ENVIRONMENT, EXIT_MEANINGS } from '../../cli/man-page.ts';
 import { GROUPS } from '../../cli/table.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import { ERRORS, EXIT } from '../../events/errors.ts';
-import { ACCESS, type Access } from '../../src/api/access.ts';
+import type { Access, Operation } from '../../src/api/schemas/operation.ts';
+import { OPERATIONS } from '../../src/api/schemas/operations.ts';
 import { definitionOf, outputSchemas, sharedTypes } from '../schema/cli-schema.ts';
 import { shapeOf } from '../schema/shape.ts';
 
@@ -127,7 +129,7 @@ function api(): string {
     '## Routes and scopes',
     table(
       ['Route', 'Scope', 'Before bootstrap', 'While suspended', 'On an internal peer'],
-      Object.entries(ACCESS).map(([route, access]) => [
+      Object.entries<Operation>(OPERATIONS).map(([route, access]) => [
         code(route),
         scopeText(access),
         access.bare === true ? 'answers' : '412',

@@ -7,7 +7,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { momentText, type Span } from '../../events/moment.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import { createChanges } from '../../projections/change.ts';
-import { type ApiContext, type App, documented } from './context.ts';
+import type { ApiContext, App } from './context.ts';
 import { Moment, momentIn } from './moment.ts';
 
 const AuditQuery = Type.Object(
@@ -31,7 +31,7 @@ const CONTENT_TYPES = {
 const MAX_EXPORTS = 4;
 
 /** The history with its proof, streamed: a page of the log is read when the one before it is on its way. */
-export function auditRoutes(app: App, { log, identity, clock }: ApiContext): void {
+export function auditEndpoints(app: App, { log, identity, clock }: ApiContext): void {
   let running = 0;
 
   async function* pieces(filter: AuditFilter, format: 'jsonl' | 'csv'): AsyncGenerator<string> {
@@ -52,19 +52,7 @@ export function auditRoutes(app: App, { log, identity, clock }: ApiContext): voi
     '/v1/audit',
     {
       exposeHeadRoute: false,
-      schema: documented(
-        { querystring: AuditQuery },
-        {
-          200: {
-            content: {
-              'application/x-ndjson': {
-                schema: Type.String({ description: '`arctic audit verify` reads it.' }),
-              },
-              'text/csv': { schema: Type.String() },
-            },
-          },
-        },
-      ),
+      schema: { querystring: AuditQuery },
     },
     (request, reply) => {
       const { query } = request;

@@ -4,15 +4,9 @@ import { decideReplaceLicense } from '../commands/license.ts';
 import { covers } from '../commands/scopes.ts';
 import { verifyLicense } from '../identity/license.ts';
 import { createSecret, hashSecret } from '../identity/secrets.ts';
-import { type ApiContext, type App, commandOf, documented } from './context.ts';
+import { type ApiContext, type App, commandOf } from './context.ts';
 import { licenseResource } from './resources.ts';
-import {
-  BootstrapAnswer,
-  BootstrapBody,
-  License,
-  ReplaceLicenseBody,
-  ReplaceLicenseQuery,
-} from './schemas/license.ts';
+import { BootstrapBody, ReplaceLicenseBody, ReplaceLicenseQuery } from './schemas/license.ts';
 
 /** Of `NameField` in the catalogue. */
 const MAX_NAME_LENGTH = 63;
@@ -26,7 +20,7 @@ const defaultName = (hostName: string): string => {
 /** A license and two names; the sender has proved nothing yet. */
 const BODY_LIMIT_BYTES = 65_536;
 
-export function bootstrapRoutes(app: App, context: ApiContext): void {
+export function bootstrapEndpoints(app: App, context: ApiContext): void {
   const { executor, identity, random, options } = context;
 
   app.post(
@@ -35,7 +29,7 @@ export function bootstrapRoutes(app: App, context: ApiContext): void {
       bodyLimit: BODY_LIMIT_BYTES,
       // Before the body is read: who may not bootstrap has nothing to send.
       onRequest: async () => refuseIfBootstrapped(context),
-      schema: documented({ body: BootstrapBody }, { 201: BootstrapAnswer }),
+      schema: { body: BootstrapBody },
     },
     (request, reply) => {
       const { license: document, name, description } = request.body;
@@ -73,7 +67,7 @@ export function bootstrapRoutes(app: App, context: ApiContext): void {
     },
   );
 
-  app.get('/v1/license', { schema: documented({}, { 200: License }) }, (request) => {
+  app.get('/v1/license', (request) => {
     const { signature, ...terms } = licenseResource(context);
     // Whoever holds the whole document can bootstrap a host with it and join, and a member has every right.
     return covers(request.caller.scopes, 'admin') ? { ...terms, signature } : terms;
@@ -82,7 +76,7 @@ export function bootstrapRoutes(app: App, context: ApiContext): void {
   app.put(
     '/v1/license',
     {
-      schema: documented({ body: ReplaceLicenseBody, querystring: ReplaceLicenseQuery }, { 200: License }),
+      schema: { body: ReplaceLicenseBody, querystring: ReplaceLicenseQuery },
     },
     (request) => {
       const license = verifyLicense(request.body, context.trustRoots());

@@ -1,24 +1,20 @@
 import type { Static } from 'typebox';
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { type Change, decideChanges } from '../commands/changes.ts';
-import { type ApiContext, type App, commandOf, documented } from './context.ts';
-import { type Change as ChangeSchema, ChangesAnswer, ChangesBody } from './schemas/changes.ts';
+import { type ApiContext, type App, commandOf } from './context.ts';
+import { type Change as ChangeSchema, ChangesBody } from './schemas/changes.ts';
 
 /** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
-export function changeRoutes(app: App, { executor }: ApiContext): void {
-  app.post(
-    '/v1/changes',
-    { schema: documented({ body: ChangesBody }, { 200: ChangesAnswer }) },
-    (request, reply) => {
-      const changes = request.body.changes.map(changeOf);
-      const { events } = executor.execute(commandOf(request), (now, at) => decideChanges(now, changes, at));
-      // From the events, so that a request that is sent again gets the same answer.
-      const services = events.flatMap((event) =>
-        event.type === 'service.created' ? [{ id: event.entity as ServiceId, name: event.data.name }] : [],
-      );
-      return reply.send({ count: events.length, services });
-    },
-  );
+export function changeEndpoints(app: App, { executor }: ApiContext): void {
+  app.post('/v1/changes', { schema: { body: ChangesBody } }, (request, reply) => {
+    const changes = request.body.changes.map(changeOf);
+    const { events } = executor.execute(commandOf(request), (now, at) => decideChanges(now, changes, at));
+    // From the events, so that a request that is sent again gets the same answer.
+    const services = events.flatMap((event) =>
+      event.type === 'service.created' ? [{ id: event.entity as ServiceId, name: event.data.name }] : [],
+    );
+    return reply.send({ count: events.length, services });
+  });
 }
 
 /** The schema has checked the shape of the ids. */

@@ -1,4 +1,3 @@
-import { Type } from 'typebox';
 import {
   decideAcquireLock,
   decideInitCluster,
@@ -9,25 +8,17 @@ import {
 import { notBootstrapped } from '../commands/gate.ts';
 import { evaluate } from '../health/evaluate.ts';
 import { factsOf } from './conditions.ts';
-import { type ApiContext, type App, commandOf, documented, emptyBody } from './context.ts';
+import { type ApiContext, type App, commandOf, emptyBody } from './context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from './resources.ts';
-import {
-  AcquireLockBody,
-  ClusterIdentity,
-  ClusterStatus,
-  InitAnswer,
-  InitBody,
-  LockAnswer,
-  Triggered,
-} from './schemas/cluster.ts';
+import { AcquireLockBody, InitBody } from './schemas/cluster.ts';
 
 /** How long `cluster sync` waits for the gossip round; the round itself goes on. */
 const SYNC_TIMEOUT_MS = 10_000;
 
-export function clusterRoutes(app: App, context: ApiContext): void {
+export function clusterEndpoints(app: App, context: ApiContext): void {
   const { views, executor, identity, options, log, projections, clock } = context;
 
-  app.get('/v1/cluster/identity', { schema: documented({}, { 200: ClusterIdentity }) }, () => {
+  app.get('/v1/cluster/identity', () => {
     const license = views.license();
     const { cluster_id } = views.cluster();
     if (license === undefined || cluster_id === undefined) throw notBootstrapped();
@@ -40,7 +31,7 @@ export function clusterRoutes(app: App, context: ApiContext): void {
     };
   });
 
-  app.get('/v1/cluster/status', { schema: documented({}, { 200: ClusterStatus }) }, () => {
+  app.get('/v1/cluster/status', () => {
     const cluster = views.cluster();
     return {
       cluster_id: cluster.cluster_id,
@@ -59,7 +50,7 @@ export function clusterRoutes(app: App, context: ApiContext): void {
     };
   });
 
-  app.post('/v1/cluster/sync', { schema: documented({}, { 200: Triggered }) }, async () => {
+  app.post('/v1/cluster/sync', async () => {
     // Both go on if one fails: an unreachable peer must not keep the kernel from being put right.
     const outcomes = await Promise.allSettled([
       context.peerSide.sync(SYNC_TIMEOUT_MS),
@@ -72,27 +63,23 @@ export function clusterRoutes(app: App, context: ApiContext): void {
     return { triggered: true };
   });
 
-  app.post(
-    '/v1/cluster/init',
-    { preValidation: emptyBody, schema: documented({ body: InitBody }, { 200: InitAnswer }) },
-    (request) => {
-      executor.execute(commandOf(request), (now, at) =>
-        decideInitCluster(now, request.body.force ?? false, at),
-      );
-      return { cluster_id: views.cluster().cluster_id, initialised: true };
-    },
-  );
+  app.post('/v1/cluster/init', { preValidation: emptyBody, schema: { body: InitBody } }, (request) => {
+    executor.execute(commandOf(request), (now, at) =>
+      decideInitCluster(now, request.body.force ?? false, at),
+    );
+    return { cluster_id: views.cluster().cluster_id, initialised: true };
+  });
 
   const lockAnswer = () => {
     const lock = lockResource(liveLock(views, clock.now()));
     return { locked: lock !== null, lock };
   };
 
-  app.get('/v1/cluster/lock', { schema: documented({}, { 200: LockAnswer }) }, lockAnswer);
+  app.get('/v1/cluster/lock', lockAnswer);
 
   app.post(
     '/v1/cluster/lock',
-    { preValidation: emptyBody, schema: documented({ body: AcquireLockBody }, { 201: LockAnswer }) },
+    { preValidation: emptyBody, schema: { body: AcquireLockBody } },
     (request, reply) => {
       const { purpose, holder, ttl_seconds } = request.body;
       executor.execute(commandOf(request), (now, at) =>
@@ -110,7 +97,7 @@ export function clusterRoutes(app: App, context: ApiContext): void {
     },
   );
 
-  app.delete('/v1/cluster/lock', { schema: documented({}, { 204: Type.Null() }) }, (request, reply) => {
+  app.delete('/v1/cluster/lock', (request, reply) => {
     executor.execute(commandOf(request), (now, at) => decideReleaseLock(now, at));
     return reply.code(204).send();
   });

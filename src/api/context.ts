@@ -8,7 +8,6 @@ import type {
   RawRequestDefaultExpression,
   RawServerDefault,
 } from 'fastify';
-import type { TSchema } from 'typebox';
 import type { ClientId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -54,17 +53,6 @@ export interface ApiContext extends ApiDeps {
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
 }
-
-/** An answer that is not, or not only, JSON. */
-export interface MediaAnswer {
-  readonly content: Readonly<Record<string, { readonly schema: TSchema }>>;
-}
-
-/** Adds the answers to a route's schema for the OpenAPI document; what is sent is tested against them, not filtered. */
-export const documented = <S extends object>(
-  schema: S,
-  answers: Readonly<Record<number, TSchema | MediaAnswer>>,
-): S => ({ ...schema, response: answers });
 
 export const actorOf = (caller: Caller): Actor => ({
   kind: caller.kind === 'anonymous' ? 'system' : caller.kind,

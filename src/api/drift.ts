@@ -6,60 +6,54 @@ import {
   lastEventBehind,
   undoings,
 } from '../../projections/drift-history.ts';
-import { type ApiContext, type App, documented } from './context.ts';
+import type { ApiContext, App } from './context.ts';
 import { Moment, momentIn } from './moment.ts';
-import { Drift, DriftThen } from './schemas/drift.ts';
-import { Reconcilers } from './schemas/reconcilers.ts';
 
 const DriftQuery = Type.Object({ at: Type.Optional(Moment) }, { additionalProperties: false });
 
 /** How the reconcilers are doing, and desired against observed, now or then. */
-export function driftRoutes(app: App, context: ApiContext): void {
+export function driftEndpoints(app: App, context: ApiContext): void {
   const { log, views, identity, reconcilers, clock } = context;
 
-  app.get('/v1/reconcilers', { schema: documented({}, { 200: Reconcilers }) }, () => ({
+  app.get('/v1/reconcilers', () => ({
     reconcilers: reconcilers.status(),
   }));
 
-  app.get(
-    '/v1/drift',
-    { schema: documented({ querystring: DriftQuery }, { 200: Type.Union([Drift, DriftThen]) }) },
-    async (request) => {
-      const { at } = request.query;
-      if (at !== undefined) {
-        const moment = momentIn(at, 'at', clock.now());
-        // Of a day that is not over, the time until now: what comes after it nobody knows.
-        const then = 'position' in moment ? moment : { ms: Math.min(moment.last, clock.now()) };
-        return driftAt(log, identity.peerId, then);
-      }
-      const lastPass = new Map(reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
-      const reports = await reconcilers.drift();
-      return {
-        drift: reports.some((report) => report.differences.length > 0),
-        reconcilers: reports.map(({ reconciler, differences, repair_at }) => {
-          const names = differences.map(({ item }) => item);
-          const items = itemsSince(log, reconciler, names);
-          const undone = repair_at === null ? undefined : undoings(log, reconciler, names);
-          return {
-            reconciler,
-            since:
-              differences.length === 0 ? null : driftSince(log, reconciler, lastPass.get(reconciler) ?? null),
-            differences: differences.map((one) => ({
-              ...one,
-              since: items.get(one.item) ?? null,
-              repair:
-                repair_at === null
-                  ? null
-                  : {
-                      waits_until: repair_at,
-                      undone: undone?.get(one.item)?.times ?? 0,
-                      by: undone?.get(one.item)?.by ?? null,
-                    },
-              last_event: lastEventBehind(log, views, one),
-            })),
-          };
-        }),
-      };
-    },
-  );
+  app.get('/v1/drift', { schema: { querystring: DriftQuery } }, async (request) => {
+    const { at } = request.query;
+    if (at !== undefined) {
+      const moment = momentIn(at, 'at', clock.now());
+      // Of a day that is not over, the time until now: what comes after it nobody knows.
+      const then = 'position' in moment ? moment : { ms: Math.min(moment.last, clock.now()) };
+      return driftAt(log, identity.peerId, then);
+    }
+    const lastPass = new Map(reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
+    const reports = await reconcilers.drift();
+    return {
+      drift: reports.some((report) => report.differences.length > 0),
+      reconcilers: reports.map(({ reconciler, differences, repair_at }) => {
+        const names = differences.map(({ item }) => item);
+        const items = itemsSince(log, reconciler, names);
+        const undone = repair_at === null ? undefined : undoings(log, reconciler, names);
+        return {
+          reconciler,
+          since:
+            differences.length === 0 ? null : driftSince(log, reconciler, lastPass.get(reconciler) ?? null),
+          differences: differences.map((one) => ({
+            ...one,
+            since: items.get(one.item) ?? null,
+            repair:
+              repair_at === null
+                ? null
+                : {
+                    waits_until: repair_at,
+                    undone: undone?.get(one.item)?.times ?? 0,
+                    by: undone?.get(one.item)?.by ?? null,
+                  },
+            last_event: lastEventBehind(log, views, one),
+          })),
+        };
+      }),
+    };
+  });
 }

@@ -4,13 +4,12 @@ import { EventIdField, PeerIdField } from '../../events/catalogue/fields.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
-import { type ApiContext, type App, type Caller, documented } from './context.ts';
+import type { ApiContext, App, Caller } from './context.ts';
 import { readInTurns } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import type { EventStreams } from './event-stream.ts';
 import { Moment, rangeIn } from './moment.ts';
 import { limitOf, PagingQuery } from './paging.ts';
-import { EventList, EventWithOutcome } from './schemas/events.ts';
 
 const ListQuery = Type.Object(
   {
@@ -29,59 +28,43 @@ const ListQuery = Type.Object(
 );
 const EventParams = Type.Object({ id: EventIdField }, { additionalProperties: false });
 
-export function eventRoutes(app: App, context: ApiContext, rows: EventRows, streams: EventStreams): void {
+export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, streams: EventStreams): void {
   const { log, views, clock } = context;
   /** A stream outlives the request that was let in, so who reads it is looked at again and again. */
   const mayGoOn = ({ clientId, expiresAt }: Caller): boolean =>
     (expiresAt === null || clock.now() < expiresAt) &&
     (clientId === null || views.credentials.get(clientId)?.revoked === false);
 
-  const answer = {
-    content: {
-      'application/json': { schema: EventList },
-      'text/event-stream': {
-        schema: Type.String({ description: 'Each event as it comes, without an end.' }),
-      },
-    },
-  };
-  app.get(
-    '/v1/events',
-    { schema: documented({ querystring: ListQuery }, { 200: answer }) },
-    async (request, reply) => {
-      const { query } = request;
-      const filter = filterOf(query, context);
-      if (request.method === 'GET' && accepts(request.headers.accept, 'text/event-stream')) {
-        const resumed = request.headers['last-event-id'];
-        return streams.open(reply, filter, resumeFrom(resumed, filter.after), () => mayGoOn(request.caller));
-      }
-      const limit = limitOf(query);
-      const descending = query.order === 'desc';
-      const cursor = query.cursor === undefined ? undefined : (Number(query.cursor) as Position);
-      const bounded: ReadFilter = descending
-        ? withUpperBound(filter, cursor)
-        : { ...filter, after: cursor ?? afterOf(filter.after) };
-      // One more than asked tells whether there is a next page.
-      const found = await readInTurns(log, { ...bounded, limit: limit + 1 }, { reverse: descending });
-      const events = found.slice(0, limit);
-      const last = events.at(-1);
-      return {
-        events: rows.listed(events),
-        next_cursor: found.length > limit && last !== undefined ? String(last.position) : null,
-      };
-    },
-  );
+  app.get('/v1/events', { schema: { querystring: ListQuery } }, async (request, reply) => {
+    const { query } = request;
+    const filter = filterOf(query, context);
+    if (request.method === 'GET' && accepts(request.headers.accept, 'text/event-stream')) {
+      const resumed = request.headers['last-event-id'];
+      return streams.open(reply, filter, resumeFrom(resumed, filter.after), () => mayGoOn(request.caller));
+    }
+    const limit = limitOf(query);
+    const descending = query.order === 'desc';
+    const cursor = query.cursor === undefined ? undefined : (Number(query.cursor) as Position);
+    const bounded: ReadFilter = descending
+      ? withUpperBound(filter, cursor)
+      : { ...filter, after: cursor ?? afterOf(filter.after) };
+    // One more than asked tells whether there is a next page.
+    const found = await readInTurns(log, { ...bounded, limit: limit + 1 }, { reverse: descending });
+    const events = found.slice(0, limit);
+    const last = events.at(-1);
+    return {
+      events: rows.listed(events),
+      next_cursor: found.length > limit && last !== undefined ? String(last.position) : null,
+    };
+  });
 
-  app.get(
-    '/v1/events/:id',
-    { schema: documented({ params: EventParams }, { 200: EventWithOutcome }) },
-    (request) => {
-      const event = log.get(request.params.id as EventId);
-      if (event === undefined) {
-        throw new ArcticError('NOT_FOUND', `there is no event ${request.params.id} in the log of this peer.`);
-      }
-      return rows.full(event);
-    },
-  );
+  app.get('/v1/events/:id', { schema: { params: EventParams } }, (request) => {
+    const event = log.get(request.params.id as EventId);
+    if (event === undefined) {
+      throw new ArcticError('NOT_FOUND', `there is no event ${request.params.id} in the log of this peer.`);
+    }
+    return rows.full(event);
+  });
 }
 
 /** Newest first, the cursor is the last position of the page before: everything below it. */

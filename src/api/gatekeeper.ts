@@ -5,10 +5,11 @@ import { notBootstrapped, revokedCredential, suspended } from '../commands/gate.
 import { licenseStateAt } from '../commands/license-state.ts';
 import { isMember } from '../commands/peers.ts';
 import { covers, parseScopes, SCOPES } from '../commands/scopes.ts';
-import { type Access, accessOf } from './access.ts';
 import type { ApiContext, Caller } from './context.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
+import type { Access } from './schemas/operation.ts';
+import { operationOf } from './schemas/operations.ts';
 
 /** Decides, before a body is read, whether this agent answers the request, who is asking, and whether it is for another. */
 export function createGatekeeper(context: ApiContext) {
@@ -23,8 +24,9 @@ export function createGatekeeper(context: ApiContext) {
     const direct = plainAddress(request.socket.remoteAddress);
     request.caller = anonymous(direct);
     if (request.is404) return undefined;
-    const access = accessOf(request.method, request.routeOptions.url ?? '');
-    if (access === undefined) throw new Error(`no row in the access table for ${request.routeOptions.url}`);
+    const access = operationOf(request.method, request.routeOptions.url ?? '');
+    if (access === undefined)
+      throw new Error(`no row in schemas/operations.ts for ${request.routeOptions.url}`);
     const bootstrapped = views.cluster().cluster_id !== undefined;
     if (!bootstrapped && access.bare === undefined) throw notBootstrapped();
     const address =

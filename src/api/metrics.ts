@@ -1,17 +1,16 @@
 import { Counter, Gauge, Histogram } from 'prom-client';
-import { Type } from 'typebox';
 import { isMember } from '../commands/peers.ts';
 import { evaluate } from '../health/evaluate.ts';
 import { CONDITIONS } from '../health/table.ts';
 import { factsOf } from './conditions.ts';
-import { type ApiContext, type App, documented } from './context.ts';
+import type { ApiContext, App } from './context.ts';
 import { peerResource } from './resources.ts';
 
 /** Seconds; API answers are expected within 20 ms. */
 const BUCKETS = [0.001, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 5];
 const STATES = ['pending', 'active', 'unreachable', 'left', 'removed'] as const;
 
-export function metricRoutes(app: App, context: ApiContext): void {
+export function metricEndpoints(app: App, context: ApiContext): void {
   const { registry, views, log, options } = context;
   const registers = [registry];
   const gauge = (name: string, help: string, read: () => number) =>
@@ -108,8 +107,7 @@ export function metricRoutes(app: App, context: ApiContext): void {
     seconds.observe({ method: request.method, route }, reply.elapsedTime / 1_000);
   });
 
-  const schema = documented({}, { 200: { content: { 'text/plain': { schema: Type.String() } } } });
-  app.get('/metrics', { schema }, async (_request, reply) =>
+  app.get('/metrics', async (_request, reply) =>
     reply.type(registry.contentType).send(await registry.metrics()),
   );
 }

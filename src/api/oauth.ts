@@ -8,9 +8,9 @@ import { covers, parseScopes, SCOPES } from '../commands/scopes.ts';
 import { networkOf } from '../identity/network.ts';
 import { secretMatches } from '../identity/secrets.ts';
 import { TOKEN_SECONDS } from '../identity/tokens.ts';
-import { type ApiContext, type App, documented } from './context.ts';
+import type { ApiContext, App } from './context.ts';
 import { createRateLimit } from './rate-limit.ts';
-import { KeySet, ServerMetadata, TokenAnswer, TokenBody } from './schemas/oauth.ts';
+import { TokenBody } from './schemas/oauth.ts';
 
 const FORM = 'application/x-www-form-urlencoded';
 const FORM_LIMIT_BYTES = 16_384;
@@ -22,31 +22,27 @@ const PER_ADDRESS = { burst: 60, perSecond: 2, maxKeys: 10_000 } as const;
 const PER_CLIENT = { burst: 30, perSecond: 1, maxKeys: 10_000 } as const;
 
 /** `POST /v1/oauth/token` (RFC 6749 4.4) and what describes it (RFC 8414, RFC 7517). */
-export function oauthRoutes(app: App, context: ApiContext): void {
+export function oauthEndpoints(app: App, context: ApiContext): void {
   const { clock, tokens, views, identity } = context;
   const perAddress = createRateLimit(PER_ADDRESS, { clock });
   const perClient = createRateLimit(PER_CLIENT, { clock });
 
-  app.get(
-    '/.well-known/openid-configuration',
-    { schema: documented({}, { 200: ServerMetadata }) },
-    (request) => {
-      const base = `${request.protocol}://${request.host}`;
-      return {
-        issuer: identity.peerId,
-        token_endpoint: `${base}/v1/oauth/token`,
-        jwks_uri: `${base}/.well-known/jwks.json`,
-        grant_types_supported: ['client_credentials'],
-        response_types_supported: [],
-        subject_types_supported: ['public'],
-        token_endpoint_auth_methods_supported: ['client_secret_basic', 'client_secret_post'],
-        id_token_signing_alg_values_supported: ['EdDSA'],
-        scopes_supported: SCOPES,
-      };
-    },
-  );
+  app.get('/.well-known/openid-configuration', (request) => {
+    const base = `${request.protocol}://${request.host}`;
+    return {
+      issuer: identity.peerId,
+      token_endpoint: `${base}/v1/oauth/token`,
+      jwks_uri: `${base}/.well-known/jwks.json`,
+      grant_types_supported: ['client_credentials'],
+      response_types_supported: [],
+      subject_types_supported: ['public'],
+      token_endpoint_auth_methods_supported: ['client_secret_basic', 'client_secret_post'],
+      id_token_signing_alg_values_supported: ['EdDSA'],
+      scopes_supported: SCOPES,
+    };
+  });
 
-  app.get('/.well-known/jwks.json', { schema: documented({}, { 200: KeySet }) }, () => tokens.keys());
+  app.get('/.well-known/jwks.json', () => tokens.keys());
 
   // In a scope of its own, so that no other route takes forms.
   app.register(async (scope) => {
@@ -56,7 +52,7 @@ export function oauthRoutes(app: App, context: ApiContext): void {
       '/v1/oauth/token',
       {
         bodyLimit: FORM_LIMIT_BYTES,
-        schema: documented({ consumes: [FORM], body: TokenBody }, { 200: TokenAnswer }),
+        schema: { consumes: [FORM], body: TokenBody },
       },
       (request, reply) => {
         const { address } = request.caller;

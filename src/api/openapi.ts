@@ -1,7 +1,7 @@
 import type { SwaggerOptions } from '@fastify/swagger';
 import { ERRORS, type ErrorCode } from '../../events/errors.ts';
-import { accessOf } from './access.ts';
 import { ErrorAnswer } from './schemas/fields.ts';
+import { operationOf } from './schemas/operations.ts';
 
 /** What a route can answer besides its own; the texts are the catalogue's. */
 const errorsBy = (status: number): string =>
@@ -12,7 +12,7 @@ const errorsBy = (status: number): string =>
 
 const STATUSES = [...new Set(Object.values(ERRORS).map((row) => row.status))].sort((a, b) => a - b);
 
-/** The OpenAPI 3.1 document: routes and schemas as they are registered, security from the access table. */
+/** The OpenAPI 3.1 document: routes and schemas as they are registered, security from schemas/operations.ts. */
 export const openApiOptions = (version: string): SwaggerOptions => ({
   openapi: {
     openapi: '3.1.0',
@@ -34,13 +34,13 @@ export const openApiOptions = (version: string): SwaggerOptions => ({
   },
   transform: ({ schema, url, route }) => {
     const [method] = [route.method].flat();
-    const access = accessOf(method ?? 'GET', url);
+    const access = operationOf(method ?? 'GET', url);
     const scope = access?.scope;
     const security =
       scope === undefined || scope === 'none' || scope === 'peer'
         ? []
         : [{ oauth2: scope === 'any' ? [] : [scope] }, { recovery: [] }];
-    const own = (schema?.response ?? {}) as Readonly<Record<string, unknown>>;
+    const own = access?.answers ?? {};
     const refusals = Object.fromEntries(
       STATUSES.filter((status) => !(String(status) in own)).map((status) => [
         status,

@@ -4,7 +4,7 @@ import type { ApiContext, App } from './context.ts';
 import { createPeerBodies } from './peer-body.ts';
 
 /** `/v1/peer/*`: the raw message goes to gossip, which knows who may speak. */
-export function peerSideRoutes(app: App, context: ApiContext): void {
+export function peerSideEndpoints(app: App, context: ApiContext): void {
   const bodies = createPeerBodies(context);
   // In a scope of its own, so that bodies are not parsed here and no other route takes raw ones.
   app.register(async (scope) => {

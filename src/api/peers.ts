@@ -7,84 +7,63 @@ import {
   decideUpdatePeer,
   requirePeer,
 } from '../commands/peers.ts';
-import { type ApiContext, type App, actorOf, commandOf, documented, etag } from './context.ts';
+import { type ApiContext, type App, actorOf, commandOf, etag } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { peerResource } from './resources.ts';
-import { listOf } from './schemas/fields.ts';
-import { AddPeerBody, Peer, PeerParams, RemovedPeer, UpdatePeerBody } from './schemas/peers.ts';
+import { AddPeerBody, PeerParams, UpdatePeerBody } from './schemas/peers.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
-export function peerRoutes(app: App, context: ApiContext): void {
+export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
 
-  app.get(
-    '/v1/peers',
-    { schema: documented({ querystring: ListQuery }, { 200: listOf('peers', Peer) }) },
-    (request) => {
-      const { items, next_cursor } = pageOf(views.peers.list(), request.query, (peer) => ({
-        hlc: peer.joined_hlc,
-        id: peer.id,
-      }));
-      return { peers: items.map((peer) => peerResource(context, peer)), next_cursor };
-    },
-  );
+  app.get('/v1/peers', { schema: { querystring: ListQuery } }, (request) => {
+    const { items, next_cursor } = pageOf(views.peers.list(), request.query, (peer) => ({
+      hlc: peer.joined_hlc,
+      id: peer.id,
+    }));
+    return { peers: items.map((peer) => peerResource(context, peer)), next_cursor };
+  });
 
-  app.post(
-    '/v1/peers',
-    { schema: documented({ body: AddPeerBody }, { 201: Peer }) },
-    async (request, reply) => {
-      const { address, name } = request.body;
-      const command = commandOf(request);
-      executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
-      const id = await peerSide.addPeer(address, name, {
-        actor: actorOf(request.caller),
-        correlationId: command.correlationId,
-      });
-      const peer = requirePeer(views, id);
-      return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
-    },
-  );
+  app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
+    const { address, name } = request.body;
+    const command = commandOf(request);
+    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
+    const id = await peerSide.addPeer(address, name, {
+      actor: actorOf(request.caller),
+      correlationId: command.correlationId,
+    });
+    const peer = requirePeer(views, id);
+    return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
+  });
 
-  app.get(
-    '/v1/peers/:id',
-    { schema: documented({ params: PeerParams }, { 200: Peer }) },
-    (request, reply) => {
-      const peer = requirePeer(views, request.params.id as PeerId);
-      return reply.header('etag', etag(peer.version)).send(peerResource(context, peer));
-    },
-  );
+  app.get('/v1/peers/:id', { schema: { params: PeerParams } }, (request, reply) => {
+    const peer = requirePeer(views, request.params.id as PeerId);
+    return reply.header('etag', etag(peer.version)).send(peerResource(context, peer));
+  });
 
-  app.put(
-    '/v1/peers/:id',
-    { schema: documented({ params: PeerParams, body: UpdatePeerBody }, { 200: Peer }) },
-    (request, reply) => {
-      const id = request.params.id as PeerId;
-      executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, request.body, at));
-      const peer = requirePeer(views, id);
-      return reply.header('etag', etag(peer.version)).send(peerResource(context, peer));
-    },
-  );
+  app.put('/v1/peers/:id', { schema: { params: PeerParams, body: UpdatePeerBody } }, (request, reply) => {
+    const id = request.params.id as PeerId;
+    executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, request.body, at));
+    const peer = requirePeer(views, id);
+    return reply.header('etag', etag(peer.version)).send(peerResource(context, peer));
+  });
 
-  app.delete(
-    '/v1/peers/:id',
-    { schema: documented({ params: PeerParams }, { 200: RemovedPeer }) },
-    (request) => {
-      const id = request.params.id as PeerId;
-      const { events, result } = executor.execute(commandOf(request, id), (now, at) =>
-        decideRemovePeer(now, id, log.versionVector()[id] ?? 0, at),
-      );
-      return {
-        deleted: id,
-        revoked_credentials: events
-          .filter(({ type }) => type === 'credential.revoked')
-          .map(({ entity }) => entity),
-        kept_credential: result?.kept ?? null,
-      };
-    },
-  );
+  app.delete('/v1/peers/:id', { schema: { params: PeerParams } }, (request) => {
+    const id = request.params.id as PeerId;
+    const { events, result } = executor.execute(commandOf(request, id), (now, at) =>
+      decideRemovePeer(now, id, log.versionVector()[id] ?? 0, at),
+    );
+    return {
+      deleted: id,
+      revoked_credentials: events
+        .filter(({ type }) => type === 'credential.revoked')
+        .map(({ entity }) => entity),
+      kept_credential: result?.kept ?? null,
+    };
+  });
 
-  app.delete('/v1/peers/self', { schema: documented({}, { 204: Type.Null() }) }, async (request, reply) => {
+  app.delete('/v1/peers/self', async (request, reply) => {
     executor.execute(commandOf(request, context.identity.peerId), (now, at) => decideLeave(now, at));
     // The others should hear it from us while we still speak to them; the event stands whether they do or not.
     await peerSide.sync(5_000).catch((error: unknown) => {

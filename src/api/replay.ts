@@ -1,9 +1,8 @@
 import { Type } from 'typebox';
 import { upTo } from '../../events/moment.ts';
 import { PROJECTION_NAMES } from '../../projections/replay.ts';
-import { type ApiContext, type App, documented, emptyBody } from './context.ts';
+import { type ApiContext, type App, emptyBody } from './context.ts';
 import { Moment, momentIn } from './moment.ts';
-import { Replayed, ReplayVerified, StateCompared } from './schemas/replay.ts';
 
 const ReplayQuery = Type.Object(
   {
@@ -15,11 +14,11 @@ const ReplayQuery = Type.Object(
 );
 
 /** Past states of this peer, folded anew from its log beside the live ones. */
-export function replayRoutes(app: App, { projections, clock }: ApiContext): void {
+export function replayEndpoints(app: App, { projections, clock }: ApiContext): void {
   app.get(
     '/v1/replay',
     {
-      schema: documented({ querystring: ReplayQuery }, { 200: Type.Union([Replayed, StateCompared]) }),
+      schema: { querystring: ReplayQuery },
     },
     async (request) => {
       const { until, projection, diff_with } = request.query;
@@ -37,16 +36,14 @@ export function replayRoutes(app: App, { projections, clock }: ApiContext): void
     },
   );
 
-  app.get('/v1/replay/verify', { schema: documented({}, { 200: ReplayVerified }) }, () =>
-    projections.verify(),
-  );
+  app.get('/v1/replay/verify', () => projections.verify());
 
   // Every reader keeps its answer: the new fold takes the place of the old one within one tick.
   app.post(
     '/v1/replay/rebuild',
     {
       preValidation: emptyBody,
-      schema: documented({ body: Type.Object({}, { additionalProperties: false }) }, { 200: ReplayVerified }),
+      schema: { body: Type.Object({}, { additionalProperties: false }) },
     },
     () => projections.rebuild(),
   );

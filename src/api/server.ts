@@ -9,33 +9,33 @@ import { ArcticError } from '../../events/errors.ts';
 import { newCorrelationId } from '../../events/ids.ts';
 import { isMember } from '../commands/peers.ts';
 import { createTokens } from '../identity/tokens.ts';
-import { accessOf } from './access.ts';
-import { auditRoutes } from './audit.ts';
-import { bootstrapRoutes } from './bootstrap.ts';
-import { changeRoutes } from './changes.ts';
-import { clusterRoutes } from './cluster.ts';
+import { auditEndpoints } from './audit.ts';
+import { bootstrapEndpoints } from './bootstrap.ts';
+import { changeEndpoints } from './changes.ts';
+import { clusterEndpoints } from './cluster.ts';
 import { limitConnections } from './connections.ts';
 import type { ApiContext, App } from './context.ts';
 import { createCredentialUse } from './credential-use.ts';
-import { credentialRoutes } from './credentials.ts';
-import { driftRoutes } from './drift.ts';
+import { credentialEndpoints } from './credentials.ts';
+import { driftEndpoints } from './drift.ts';
 import { answerError, errorBody } from './error-answers.ts';
 import { createEventRows } from './event-rows.ts';
 import { createEventStreams } from './event-stream.ts';
-import { eventRoutes } from './events.ts';
+import { eventEndpoints } from './events.ts';
 import { createGatekeeper } from './gatekeeper.ts';
-import { healthRoutes } from './health.ts';
+import { healthEndpoints } from './health.ts';
 import { createHeldBytes } from './held-bytes.ts';
-import { metricRoutes } from './metrics.ts';
-import { oauthRoutes } from './oauth.ts';
+import { metricEndpoints } from './metrics.ts';
+import { oauthEndpoints } from './oauth.ts';
 import { openApiOptions } from './openapi.ts';
-import { peerSideRoutes } from './peer-side.ts';
-import { peerRoutes } from './peers.ts';
+import { peerSideEndpoints } from './peer-side.ts';
+import { peerEndpoints } from './peers.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
-import { replayRoutes } from './replay.ts';
-import { routeRoutes } from './service-routes.ts';
-import { serviceRoutes } from './services.ts';
-import { trafficRoutes } from './traffic.ts';
+import { replayEndpoints } from './replay.ts';
+import { routeEndpoints } from './routes.ts';
+import { operationOf } from './schemas/operations.ts';
+import { serviceEndpoints } from './services.ts';
+import { trafficEndpoints } from './traffic.ts';
 import { validatorCompiler } from './validation.ts';
 
 /** Is there when the kernel has IPv6 (proc_pid_net(5)). */
@@ -86,9 +86,10 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     reply.header('x-request-id', request.id);
     return admit(request, reply);
   });
-  app.addHook('onRoute', ({ method, url }) => {
-    for (const one of [method].flat()) {
-      if (accessOf(one, url) === undefined) throw new Error(`${one} ${url} has no row in the access table`);
+  app.addHook('onRoute', (route) => {
+    for (const method of [route.method].flat()) {
+      if (operationOf(method, route.url) === undefined)
+        throw new Error(`${method} ${route.url} has no row in schemas/operations.ts`);
     }
   });
   app.addHook('onResponse', async (request, reply) => {
@@ -113,22 +114,22 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   app.register(swagger, openApiOptions(options.version));
   app.register(async (scope) => {
     const routes = scope.withTypeProvider<TypeBoxTypeProvider>();
-    metricRoutes(routes, context);
-    healthRoutes(routes, context);
-    bootstrapRoutes(routes, context);
-    oauthRoutes(routes, context);
-    peerRoutes(routes, context);
-    serviceRoutes(routes, context);
-    routeRoutes(routes, context);
-    changeRoutes(routes, context);
-    credentialRoutes(routes, context);
-    clusterRoutes(routes, context);
-    eventRoutes(routes, context, rows, streams);
-    replayRoutes(routes, context);
-    driftRoutes(routes, context);
-    trafficRoutes(routes, context);
-    auditRoutes(routes, context);
-    peerSideRoutes(routes, context);
+    metricEndpoints(routes, context);
+    healthEndpoints(routes, context);
+    bootstrapEndpoints(routes, context);
+    oauthEndpoints(routes, context);
+    peerEndpoints(routes, context);
+    serviceEndpoints(routes, context);
+    routeEndpoints(routes, context);
+    changeEndpoints(routes, context);
+    credentialEndpoints(routes, context);
+    clusterEndpoints(routes, context);
+    eventEndpoints(routes, context, rows, streams);
+    replayEndpoints(routes, context);
+    driftEndpoints(routes, context);
+    trafficEndpoints(routes, context);
+    auditEndpoints(routes, context);
+    peerSideEndpoints(routes, context);
     // Anybody may ask for it, and to write it takes 20 ms.
     let document: string | undefined;
     routes.get('/v1/openapi.json', { schema: { hide: true } }, (_request, reply) => {

@@ -9,17 +9,10 @@ import {
   requireService,
   type ServiceSettings,
 } from '../commands/services.ts';
-import { type ApiContext, type App, commandOf, documented, etag } from './context.ts';
+import { type ApiContext, type App, commandOf, etag } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { serviceResource } from './resources.ts';
-import { listOf } from './schemas/fields.ts';
-import {
-  CreateServiceBody,
-  FlowEffectQuery,
-  Service,
-  ServiceParams,
-  UpdateServiceBody,
-} from './schemas/services.ts';
+import { CreateServiceBody, FlowEffectQuery, ServiceParams, UpdateServiceBody } from './schemas/services.ts';
 
 const ListQuery = Type.Object(
   {
@@ -31,66 +24,51 @@ const ListQuery = Type.Object(
   { additionalProperties: false },
 );
 
-export function serviceRoutes(app: App, context: ApiContext): void {
+export function serviceEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
 
-  app.get(
-    '/v1/services',
-    { schema: documented({ querystring: ListQuery }, { 200: listOf('services', Service) }) },
-    (request) => {
-      const { source_peer_id, target_peer_id, requires_interface } = request.query;
-      const wanted = views.services
-        .list()
-        .filter(
-          (service) =>
-            (source_peer_id ?? service.source_peer_id) === service.source_peer_id &&
-            (target_peer_id ?? service.target_peer_id) === service.target_peer_id &&
-            (requires_interface ?? service.requires_interface) === service.requires_interface,
-        );
-      const { items, next_cursor } = pageOf(wanted, request.query, (one) => ({
-        hlc: one.created_hlc,
-        id: one.id,
-      }));
-      const tunnels = context.tunnels.stats().peers;
-      return { services: items.map((service) => serviceResource(context, service, tunnels)), next_cursor };
-    },
-  );
-
-  app.post(
-    '/v1/services',
-    { schema: documented({ body: CreateServiceBody }, { 201: Service }) },
-    (request, reply) => {
-      const { events, result } = executor.execute(commandOf(request), (now, at) =>
-        decideCreateService(
-          now,
-          { ...settingsOf(request.body), target_peer_id: request.body.target_peer_id as PeerId },
-          at,
-        ),
+  app.get('/v1/services', { schema: { querystring: ListQuery } }, (request) => {
+    const { source_peer_id, target_peer_id, requires_interface } = request.query;
+    const wanted = views.services
+      .list()
+      .filter(
+        (service) =>
+          (source_peer_id ?? service.source_peer_id) === service.source_peer_id &&
+          (target_peer_id ?? service.target_peer_id) === service.target_peer_id &&
+          (requires_interface ?? service.requires_interface) === service.requires_interface,
       );
-      const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
-      return reply
-        .code(201)
-        .headers({ etag: etag(service.version), location: `/v1/services/${service.id}` })
-        .send(serviceResource(context, service));
-    },
-  );
+    const { items, next_cursor } = pageOf(wanted, request.query, (one) => ({
+      hlc: one.created_hlc,
+      id: one.id,
+    }));
+    const tunnels = context.tunnels.stats().peers;
+    return { services: items.map((service) => serviceResource(context, service, tunnels)), next_cursor };
+  });
 
-  app.get(
-    '/v1/services/:id',
-    { schema: documented({ params: ServiceParams }, { 200: Service }) },
-    (request, reply) => {
-      const service = requireService(views, request.params.id as ServiceId);
-      return reply.header('etag', etag(service.version)).send(serviceResource(context, service));
-    },
-  );
+  app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
+    const { events, result } = executor.execute(commandOf(request), (now, at) =>
+      decideCreateService(
+        now,
+        { ...settingsOf(request.body), target_peer_id: request.body.target_peer_id as PeerId },
+        at,
+      ),
+    );
+    const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
+    return reply
+      .code(201)
+      .headers({ etag: etag(service.version), location: `/v1/services/${service.id}` })
+      .send(serviceResource(context, service));
+  });
+
+  app.get('/v1/services/:id', { schema: { params: ServiceParams } }, (request, reply) => {
+    const service = requireService(views, request.params.id as ServiceId);
+    return reply.header('etag', etag(service.version)).send(serviceResource(context, service));
+  });
 
   app.put(
     '/v1/services/:id',
     {
-      schema: documented(
-        { params: ServiceParams, querystring: FlowEffectQuery, body: UpdateServiceBody },
-        { 200: Service },
-      ),
+      schema: { params: ServiceParams, querystring: FlowEffectQuery, body: UpdateServiceBody },
     },
     (request, reply) => {
       const id = request.params.id as ServiceId;
@@ -104,7 +82,7 @@ export function serviceRoutes(app: App, context: ApiContext): void {
 
   app.delete(
     '/v1/services/:id',
-    { schema: documented({ params: ServiceParams, querystring: FlowEffectQuery }, { 204: Type.Null() }) },
+    { schema: { params: ServiceParams, querystring: FlowEffectQuery } },
     (request, reply) => {
       const id = request.params.id as ServiceId;
       executor.execute(commandOf(request, id), (now, at) =>

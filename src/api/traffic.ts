@@ -2,23 +2,16 @@ import type { Static } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { isoTime } from '../../events/hlc.ts';
 import { requireService } from '../commands/services.ts';
-import { type ApiContext, type App, documented } from './context.ts';
+import type { ApiContext, App } from './context.ts';
 import type { TrafficSide, TunnelSide } from './ports.ts';
 import { ServiceParams } from './schemas/services.ts';
-import {
-  type FlowNow,
-  Flows,
-  type LinksTraffic,
-  type SidesTraffic,
-  Traffic,
-  type TunnelNow,
-} from './schemas/traffic.ts';
+import type { FlowNow, LinksTraffic, SidesTraffic, TunnelNow } from './schemas/traffic.ts';
 
 /** What goes through the engines of this agent, now. Each end of a service sees its own side. */
-export function trafficRoutes(app: App, context: ApiContext): void {
+export function trafficEndpoints(app: App, context: ApiContext): void {
   const { traffic, tunnels, views, clock } = context;
 
-  app.get('/v1/traffic', { schema: documented({}, { 200: Traffic }) }, () => {
+  app.get('/v1/traffic', () => {
     const { services, carriers, kcp } = traffic.stats();
     return {
       at: isoTime(clock.now()),
@@ -36,15 +29,11 @@ export function trafficRoutes(app: App, context: ApiContext): void {
     };
   });
 
-  app.get(
-    '/v1/services/:id/flows',
-    { schema: documented({ params: ServiceParams }, { 200: Flows }) },
-    async (request) => {
-      const service = requireService(views, request.params.id as ServiceId);
-      const flows = await traffic.flows(service.id);
-      return { service_id: service.id, flows: flows.map(flowOf) };
-    },
-  );
+  app.get('/v1/services/:id/flows', { schema: { params: ServiceParams } }, async (request) => {
+    const service = requireService(views, request.params.id as ServiceId);
+    const flows = await traffic.flows(service.id);
+    return { service_id: service.id, flows: flows.map(flowOf) };
+  });
 }
 
 function isOurSide({ views, identity }: ApiContext, id: string, side: 'entry' | 'exit'): boolean {

@@ -1,5 +1,5 @@
 import type { ClusterId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
+import { ArcticError, clusterLocked } from '../../events/errors.ts';
 import { LONGEST_LEASE_MS } from '../../projections/cluster.ts';
 import type { LockView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -50,11 +50,7 @@ export function decideAcquireLock(
   if (cluster_id === undefined) throw notBootstrapped();
   const live = liveLock(views, context.now);
   if (live !== undefined && live.fence !== context.fence) {
-    throw new ArcticError(
-      'CLUSTER_LOCKED',
-      `the cluster is locked by ${live.holder} (${live.purpose}) until ${new Date(live.expires_at_ms).toISOString()}; ` +
-        'try again then, or free it with: arctic cluster unlock',
-    );
+    throw clusterLocked(live, new Date(live.expires_at_ms).toISOString());
   }
   const fence = last_fence + 1;
   const ttlMs = Math.min(LONGEST_LEASE_MS, Math.max(LOCK_MIN_MS, command.ttlMs));

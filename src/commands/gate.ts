@@ -1,5 +1,5 @@
 import type { ClientId, PeerId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
+import { ArcticError, clusterLocked } from '../../events/errors.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import type { DecisionContext } from './decision.ts';
 import { licenseStateAt } from './license-state.ts';
@@ -55,11 +55,7 @@ function requireUnlocked(views: Views, context: DecisionContext): void {
   const live = lock !== undefined && lock.expires_at_ms > context.now ? lock : undefined;
   if (context.fence === live?.fence) return;
   if (live !== undefined) {
-    throw new ArcticError(
-      'CLUSTER_LOCKED',
-      `the cluster is locked by ${live.holder} (${live.purpose}) until ${new Date(live.expires_at_ms).toISOString()}; ` +
-        'try again then, or free it with: arctic cluster unlock',
-    );
+    throw clusterLocked(live, new Date(live.expires_at_ms).toISOString());
   }
   throw new ArcticError(
     'CLUSTER_LOCKED',

@@ -43,6 +43,7 @@ const Outcomes = (description: string) =>
 export const EventWithOutcome = Type.Object(
   {
     ...EventEnvelope.properties,
+    position: Summary.properties.position,
     time: Happened,
     text: Text,
     actor_name: ActorName,
@@ -54,6 +55,7 @@ export const EventWithOutcome = Type.Object(
 export const ListedEvent = Type.Object(
   {
     ...EventEnvelope.properties,
+    position: Summary.properties.position,
     time: Happened,
     text: Text,
     actor_name: ActorName,

@@ -1,4 +1,4 @@
-import { type TSchema, Type } from 'typebox';
+import { type TArray, type TSchema, Type } from 'typebox';
 
 export const strict = { additionalProperties: false } as const;
 export const Nullable = <S extends TSchema>(schema: S, options: { readonly description?: string } = {}) =>
@@ -11,8 +11,13 @@ const Cursor = Nullable(
 );
 export const Priority = Type.Integer({ minimum: 0, maximum: 65_535, description: 'Higher wins.' });
 export const RouteNumber = Type.Integer({ minimum: 1 });
-export const listOf = (name: string, item: TSchema) =>
-  Type.Object({ [name]: Type.Array(item), next_cursor: Cursor }, strict);
+export const listOf = <Name extends string, Item extends TSchema>(name: Name, item: Item) =>
+  Type.Object(
+    { [name]: Type.Array(item), next_cursor: Cursor } as Record<Name, TArray<Item>> & {
+      next_cursor: typeof Cursor;
+    },
+    strict,
+  );
 export const ErrorAnswer = Type.Object(
   {
     error: Type.String({ description: 'For a person.' }),

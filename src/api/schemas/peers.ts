@@ -32,9 +32,13 @@ export const Peer = Type.Object(
     is_local: Type.Boolean(),
     address: AddressField,
     endpoints: Type.Array(EndpointField),
-    state: Type.Union(
-      (['pending', 'active', 'unreachable', 'left', 'removed'] as const).map((one) => Type.Literal(one)),
-    ),
+    state: Type.Union([
+      Type.Literal('pending'),
+      Type.Literal('active'),
+      Type.Literal('unreachable'),
+      Type.Literal('left'),
+      Type.Literal('removed'),
+    ]),
     reason: Nullable(Type.String()),
     forked_at: Nullable(
       Type.Integer({

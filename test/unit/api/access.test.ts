@@ -1,5 +1,6 @@
 import t from 'tap';
-import { ACCESS } from '../../../src/api/access.ts';
+import type { Operation } from '../../../src/api/schemas/operation.ts';
+import { OPERATIONS } from '../../../src/api/schemas/operations.ts';
 import { covers, SCOPES } from '../../../src/commands/scopes.ts';
 import { createHarness } from './harness.ts';
 
@@ -20,7 +21,7 @@ t.test('every route asks for its scope and no other', async (t) => {
   for (const scope of SCOPES)
     tokens.set(scope, await harness.token(first.client_id, first.client_secret, scope));
 
-  for (const [row, access] of Object.entries(ACCESS)) {
+  for (const [row, access] of Object.entries<Operation>(OPERATIONS)) {
     const [method = '', url = ''] = row.split(' ');
     const path = pathOf(url);
     // What would change this agent for the next row is only tried where it is refused.
@@ -56,7 +57,7 @@ t.test('the table and the OpenAPI document name the same routes', async (t) => {
   const hidden = ['GET /v1/openapi.json', 'GET /v1/peer/*', 'POST /v1/peer/*'];
   t.same(
     documented.toSorted(),
-    Object.keys(ACCESS)
+    Object.keys(OPERATIONS)
       .filter((row) => !hidden.includes(row))
       .toSorted(),
   );

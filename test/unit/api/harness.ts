@@ -3,13 +3,11 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import type { Test } from 'tap';
-import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { Agent, request } from 'undici';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Actor } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import type { MediaAnswer } from '../../../src/api/context.ts';
 import type {
   ApiDeps,
   ApiOptions,
@@ -19,6 +17,8 @@ import type {
   TunnelSide,
 } from '../../../src/api/ports.ts';
 import { ErrorAnswer } from '../../../src/api/schemas/fields.ts';
+import type { Operation } from '../../../src/api/schemas/operation.ts';
+import { operationOf } from '../../../src/api/schemas/operations.ts';
 import { type Api, createApi } from '../../../src/api/server.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
@@ -142,6 +142,7 @@ export function createHarness(
       last_seen_at: new Date(START).toISOString(),
       reason: null,
       closed_ports: [],
+      certificate: null,
       lag: 0,
       log_head: 7,
       projection_digest: null,
@@ -230,18 +231,11 @@ export function createHarness(
     },
   );
   // Every answer is held against what the OpenAPI document says of it.
-  const documented = new Map<string, Readonly<Record<string, TSchema | MediaAnswer>>>();
   let route = '';
-  api.app.addHook('onRoute', ({ method, url, schema }) => {
-    for (const one of [method].flat()) {
-      documented.set(
-        `${one} ${url}`,
-        (schema?.response ?? {}) as Readonly<Record<string, TSchema | MediaAnswer>>,
-      );
-    }
-  });
+  let answers: Operation['answers'] | undefined;
   api.app.addHook('onSend', async (request, _reply, payload) => {
     route = `${request.method} ${request.routeOptions.url}`;
+    answers = operationOf(request.method, request.routeOptions.url ?? '')?.answers;
     return payload;
   });
   t.teardown(async () => {
@@ -308,8 +302,8 @@ export function createHarness(
       if (/ {4}at |node_modules/.test(text)) throw new Error(`a stack in an answer: ${text}`);
     }
     const forwarded = headers?.['x-arctic-peer'] !== undefined;
-    if (answer.statusCode < 300 && json !== undefined && !forwarded && route !== 'GET /v1/openapi.json') {
-      const told = documented.get(route)?.[answer.statusCode];
+    if (answer.statusCode < 300 && json !== undefined && !forwarded) {
+      const told = answers?.[answer.statusCode];
       const schema = told && 'content' in told ? told.content['application/json']?.schema : told;
       if (schema === undefined) throw new Error(`${route} does not document ${answer.statusCode}`);
       const check = Compile(schema);

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { readKcpStats } from '../../../src/engines/kcp/stats.ts';
 import { createHarness } from './harness.ts';
 
 const counters = { connections: 3, active: 1, bytesIn: 700, bytesOut: 9_000, refused: 1, failed: 0 };
@@ -34,7 +35,7 @@ const tunnel = {
   handshakeAgeMs: 12_000,
   heardAgoMs: null,
   endpoint: '192.0.2.7:51840',
-  aead: 'AEGIS-128L',
+  aead: 'AEGIS-128L' as const,
   mtu: 1_436,
   sent: { packets: 5, bytes: 600, datagrams: 4 },
   received: { packets: 7, bytes: 900, datagrams: 6 },
@@ -43,8 +44,16 @@ const tunnel = {
   refused: { replayed: 1, forged: 2, malformed: 3, source: 4, congested: 5, undelivered: 6 },
 };
 
+const measured = {
+  ...tunnel,
+  epoch: 1,
+  sent: { ...tunnel.sent, wireBytes: 700 },
+  received: { ...tunnel.received, wireBytes: 1_000 },
+};
+const links = { dialed: 9, accepted: 0, reused: 2, failed: 0 };
+
 t.test('traffic tells how each tunnel stands', async (t) => {
-  const { admin, send } = createHarness(t, { tunnels: { stats: () => ({ peers: [tunnel] }) } });
+  const { admin, send } = createHarness(t, { tunnels: { stats: () => ({ peers: [measured] }) } });
   const { peerId, handshakeAgeMs, heardAgoMs, ...same } = tunnel;
   t.match((await send('GET', '/v1/traffic', { token: await admin() })).body, {
     tunnels: [{ peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, ...same }],
@@ -54,7 +63,7 @@ t.test('traffic tells how each tunnel stands', async (t) => {
 t.test('a service tells how the tunnel to its other end stands', async (t) => {
   let far = '';
   const { admin, admit, send } = createHarness(t, {
-    tunnels: { stats: () => ({ peers: [{ ...tunnel, peerId: far }] }) },
+    tunnels: { stats: () => ({ peers: [{ ...measured, peerId: far }] }) },
   });
   const token = await admin();
   far = admit('exit');
@@ -98,11 +107,17 @@ t.test('traffic names services and sides; what the fallback does not measure is 
           },
         },
         carriers: {
-          peer_x: { idle: 8, leased: 1, path: { rttMs: 100, bytesSent: 5_000, bytesRetransmitted: 50 } },
-          peer_y: { idle: 0, leased: 0 },
+          peer_x: {
+            ...links,
+            idle: 8,
+            leased: 1,
+            path: { rttMs: 100, leastRttMs: 99, bytesSent: 5_000, bytesRetransmitted: 50 },
+          },
+          peer_y: { ...links, idle: 0, leased: 0 },
         },
         kcp: {
           peer_x: {
+            ...readKcpStats([]),
             state: 'up',
             flows: 3,
             roundTripMs: 101,
@@ -111,6 +126,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
             repeatedBytes: 90,
           },
           peer_y: {
+            ...readKcpStats([]),
             state: 'unreachable',
             flows: 0,
             roundTripMs: 0,

@@ -23,7 +23,7 @@ t.test('a run whose renewal was never answered still gives its lock back', async
   };
   const bodyOf =
     (method: 'GET' | 'POST' | 'DELETE') =>
-    async (...how: [string, Parameters<typeof call>[2]?]): Promise<unknown> =>
+    async (...how: [string, Parameters<typeof call>[2]?]) =>
       (await call(method, ...how)).body;
   const lease = await takeLease(
     { runId: 'cor_1', purpose: 'compose apply', members: [] },

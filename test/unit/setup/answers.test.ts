@@ -72,24 +72,34 @@ t.test('the same by hand, and as a file', async (t) => {
     'arctic services create --name entry-exit --target-peer exit',
     'arctic routes add --service entry-exit --priority 100 --dest-cidr 10.9.0.0/16',
   ]);
-  const rows = [
-    { name: 'entry', address: '10.0.0.1:8080', is_local: true, state: 'active' },
-    {
-      name: 'exit',
-      address: '10.0.0.2:8080',
-      is_local: false,
-      state: 'active',
-      api_access: 'internal',
-    },
-    { name: 'gone', address: '10.0.0.3:8080', is_local: false, state: 'removed' },
-    { name: 'exit-before', address: '10.0.0.2:8080', is_local: false, state: 'unreachable' },
-  ].map((row, at) => ({ id: `peer_${at}`, ...row }));
+  const rows = (
+    [
+      { name: 'entry', address: '10.0.0.1:8080', is_local: true, state: 'active' },
+      {
+        name: 'exit',
+        address: '10.0.0.2:8080',
+        is_local: false,
+        state: 'active',
+        api_access: 'internal',
+      },
+      { name: 'gone', address: '10.0.0.3:8080', is_local: false, state: 'removed' },
+      { name: 'exit-before', address: '10.0.0.2:8080', is_local: false, state: 'unreachable' },
+    ] as const
+  ).map((row, at) => ({ id: `peer_${at}`, endpoints: [], api_access: 'open' as const, ...row }));
   const service = {
     name: 'entry-exit',
     source_peer_id: 'peer_0',
     target_peer_id: 'peer_1',
-    routes: [{ id: 1, priority: 100, dest_cidr: '10.9.0.0/16' }],
-  };
+    id: 'svc_1',
+    transport_type: 'tcp',
+    requires_interface: false,
+    desired_ipv4_cidr: null,
+    desired_ipv6_cidr: null,
+    fully_transparent: false,
+    bandwidth_limit_mbps: 0,
+    on_failure: 'direct',
+    routes: [{ id: 1, priority: 100, source_cidr: null, dest_cidr: '10.9.0.0/16' }],
+  } as const;
   const written = parse(clusterYaml(rows, [service, { ...service, routes: [] }], '/etc/arctic/license.json'));
   t.same(written, {
     version: 'v1',

@@ -2,23 +2,22 @@ import { Type } from 'typebox';
 import type { RouteKey, ServiceId } from '../../events/brand.ts';
 import { decideAddRoutes, decideDeleteRoute, decideUpdateRoute, requireRoute } from '../commands/routes.ts';
 import { requireService } from '../commands/services.ts';
-import { type ApiContext, type App, commandOf, documented, etag } from './context.ts';
+import { type ApiContext, type App, commandOf, etag } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { routeResource } from './resources.ts';
-import { listOf } from './schemas/fields.ts';
-import { AddRoutesBody, Route, RouteParams, RoutesAdded, UpdateRouteBody } from './schemas/routes.ts';
+import { AddRoutesBody, RouteParams, UpdateRouteBody } from './schemas/routes.ts';
 import { FlowEffectQuery, ServiceParams } from './schemas/services.ts';
 import { effectOf } from './services.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
-export function routeRoutes(app: App, context: ApiContext): void {
+export function routeEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
 
   app.get(
     '/v1/services/:id/routes',
     {
-      schema: documented({ params: ServiceParams, querystring: ListQuery }, { 200: listOf('routes', Route) }),
+      schema: { params: ServiceParams, querystring: ListQuery },
     },
     (request) => {
       const service = requireService(views, request.params.id as ServiceId);
@@ -32,7 +31,7 @@ export function routeRoutes(app: App, context: ApiContext): void {
 
   app.post(
     '/v1/services/:id/routes',
-    { schema: documented({ params: ServiceParams, body: AddRoutesBody }, { 201: RoutesAdded }) },
+    { schema: { params: ServiceParams, body: AddRoutesBody } },
     (request, reply) => {
       const id = request.params.id as ServiceId;
       const { events } = executor.execute(commandOf(request), (now, at) =>
@@ -50,10 +49,7 @@ export function routeRoutes(app: App, context: ApiContext): void {
   app.put(
     '/v1/services/:id/routes/:route_id',
     {
-      schema: documented(
-        { params: RouteParams, querystring: FlowEffectQuery, body: UpdateRouteBody },
-        { 200: Route },
-      ),
+      schema: { params: RouteParams, querystring: FlowEffectQuery, body: UpdateRouteBody },
     },
     (request, reply) => {
       const id = request.params.id as ServiceId;
@@ -69,7 +65,7 @@ export function routeRoutes(app: App, context: ApiContext): void {
 
   app.delete(
     '/v1/services/:id/routes/:route_id',
-    { schema: documented({ params: RouteParams, querystring: FlowEffectQuery }, { 204: Type.Null() }) },
+    { schema: { params: RouteParams, querystring: FlowEffectQuery } },
     (request, reply) => {
       const id = request.params.id as ServiceId;
       const { route_id } = request.params;

@@ -1,0 +1,31 @@
+import type { TSchema } from 'typebox';
+import type { Scope } from '../../commands/scopes.ts';
+
+/** The conditions that an operation puts on its caller. */
+export interface Access {
+  /** `none`: no token; `any`: a token of any scope; `peer`: another agent, which gossip authenticates. */
+  readonly scope: Scope | 'none' | 'any' | 'peer';
+  /** Answers before bootstrap. */
+  readonly bare?: true;
+  /** Answers while the license is suspended. */
+  readonly suspended?: true;
+  /** Answers ordinary clients on a peer with `api_access: internal`. */
+  readonly internal?: true;
+  /** Needs no token when the request comes from this host. */
+  readonly loopbackOpen?: true;
+}
+
+/** An answer that is not, or not only, JSON. */
+export interface MediaAnswer {
+  readonly content: Readonly<Record<string, { readonly schema: TSchema }>>;
+}
+
+export interface Operation extends Access {
+  /** The method's name in generated clients. It never changes once released. */
+  readonly id: string;
+  readonly summary: string;
+  /** A POST or PUT that changes no configuration, and so takes neither an Idempotency-Key nor a fence. */
+  readonly transient?: true;
+  /** By status. Tests check every answer against these; the server does not filter. */
+  readonly answers: Readonly<Record<number, TSchema | MediaAnswer>>;
+}

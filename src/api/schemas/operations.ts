@@ -1,0 +1,360 @@
+import { Type } from 'typebox';
+import { ChangesAnswer } from './changes.ts';
+import { ClusterIdentity, ClusterStatus, InitAnswer, LockAnswer, Triggered } from './cluster.ts';
+import { Credential, NewCredential, RotatedCredential, SharedCredential } from './credentials.ts';
+import { Drift, DriftThen } from './drift.ts';
+import { EventList, EventWithOutcome } from './events.ts';
+import { listOf } from './fields.ts';
+import { Health, LogLevelAnswer, Readiness } from './health.ts';
+import { BootstrapAnswer, License } from './license.ts';
+import { KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
+import type { Operation } from './operation.ts';
+import { Peer, RemovedPeer } from './peers.ts';
+import { Reconcilers } from './reconcilers.ts';
+import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
+import { Route, RoutesAdded } from './routes.ts';
+import { Service } from './services.ts';
+import { Flows, Traffic } from './traffic.ts';
+
+const health = { scope: 'none', bare: true, suspended: true, internal: true } as const;
+const peerOnly = { scope: 'peer', suspended: true, internal: true } as const;
+const text = (description: string) => ({ schema: Type.String({ description }) });
+
+/** Every operation of the API. Authorisation, the OpenAPI document, api.md and the CLI's types all come from here. */
+export const OPERATIONS = {
+  'GET /livez': {
+    id: 'getLiveness',
+    summary: 'Check that the agent runs',
+    ...health,
+    answers: { 200: Health },
+  },
+  'GET /readyz': {
+    id: 'getReadiness',
+    summary: 'Check that the agent is ready',
+    ...health,
+    answers: { 200: Readiness, 503: Readiness },
+  },
+  'GET /metrics': {
+    id: 'getMetrics',
+    summary: 'Read the Prometheus metrics',
+    scope: 'any',
+    bare: true,
+    suspended: true,
+    internal: true,
+    loopbackOpen: true,
+    answers: { 200: { content: { 'text/plain': text('Prometheus text format.') } } },
+  },
+  'GET /v1/openapi.json': {
+    id: 'getOpenApi',
+    summary: 'Read this document',
+    scope: 'none',
+    bare: true,
+    suspended: true,
+    answers: { 200: Type.Record(Type.String(), Type.Unknown()) },
+  },
+  'GET /.well-known/openid-configuration': {
+    id: 'getOpenIdConfiguration',
+    summary: 'Discover the token endpoint (OpenID Connect)',
+    scope: 'none',
+    suspended: true,
+    answers: { 200: ServerMetadata },
+  },
+  'GET /.well-known/jwks.json': {
+    id: 'getKeySet',
+    summary: 'List the keys that sign access tokens',
+    scope: 'none',
+    suspended: true,
+    answers: { 200: KeySet },
+  },
+  'GET /v1/cluster/identity': {
+    id: 'getClusterIdentity',
+    summary: 'Identify this peer and its cluster',
+    scope: 'none',
+    suspended: true,
+    answers: { 200: ClusterIdentity },
+  },
+  'POST /v1/bootstrap': {
+    id: 'bootstrap',
+    summary: 'Create a cluster on this agent',
+    scope: 'none',
+    bare: true,
+    suspended: true,
+    answers: { 201: BootstrapAnswer },
+  },
+  'POST /v1/oauth/token': {
+    id: 'createToken',
+    summary: 'Exchange client credentials for an access token',
+    scope: 'none',
+    suspended: true,
+    transient: true,
+    answers: { 200: TokenAnswer },
+  },
+  'GET /v1/license': {
+    id: 'getLicense',
+    summary: 'Show the license',
+    scope: 'any',
+    suspended: true,
+    answers: { 200: License },
+  },
+  'PUT /v1/license': {
+    id: 'replaceLicense',
+    summary: 'Install a license',
+    scope: 'admin',
+    suspended: true,
+    answers: { 200: License },
+  },
+  'GET /v1/peers': {
+    id: 'listPeers',
+    summary: 'List peers',
+    scope: 'peers.read',
+    answers: { 200: listOf('peers', Peer) },
+  },
+  'POST /v1/peers': { id: 'addPeer', summary: 'Add a peer', scope: 'peers.write', answers: { 201: Peer } },
+  'GET /v1/peers/:id': { id: 'getPeer', summary: 'Show a peer', scope: 'peers.read', answers: { 200: Peer } },
+  'PUT /v1/peers/:id': {
+    id: 'updatePeer',
+    summary: 'Change a peer',
+    scope: 'peers.write',
+    answers: { 200: Peer },
+  },
+  'DELETE /v1/peers/:id': {
+    id: 'removePeer',
+    summary: 'Remove a peer',
+    scope: 'peers.write',
+    answers: { 200: RemovedPeer },
+  },
+  'DELETE /v1/peers/self': {
+    id: 'leaveCluster',
+    summary: 'Take this peer out of the cluster',
+    scope: 'peers.write',
+    answers: { 204: Type.Null() },
+  },
+  'GET /v1/services': {
+    id: 'listServices',
+    summary: 'List services',
+    scope: 'services.read',
+    answers: { 200: listOf('services', Service) },
+  },
+  'POST /v1/services': {
+    id: 'createService',
+    summary: 'Create a service',
+    scope: 'services.write',
+    answers: { 201: Service },
+  },
+  'GET /v1/services/:id': {
+    id: 'getService',
+    summary: 'Show a service',
+    scope: 'services.read',
+    answers: { 200: Service },
+  },
+  'PUT /v1/services/:id': {
+    id: 'updateService',
+    summary: 'Change a service',
+    scope: 'services.write',
+    answers: { 200: Service },
+  },
+  'DELETE /v1/services/:id': {
+    id: 'deleteService',
+    summary: 'Delete a service and its routes',
+    scope: 'services.write',
+    answers: { 204: Type.Null() },
+  },
+  'GET /v1/services/:id/routes': {
+    id: 'listRoutes',
+    summary: 'List the routes of a service',
+    scope: 'services.read',
+    answers: { 200: listOf('routes', Route) },
+  },
+  'POST /v1/services/:id/routes': {
+    id: 'addRoutes',
+    summary: 'Add routes to a service',
+    scope: 'services.write',
+    answers: { 201: RoutesAdded },
+  },
+  'PUT /v1/services/:id/routes/:route_id': {
+    id: 'updateRoute',
+    summary: 'Change a route',
+    scope: 'services.write',
+    answers: { 200: Route },
+  },
+  'DELETE /v1/services/:id/routes/:route_id': {
+    id: 'deleteRoute',
+    summary: 'Delete a route',
+    scope: 'services.write',
+    answers: { 204: Type.Null() },
+  },
+  'POST /v1/changes': {
+    id: 'applyChanges',
+    summary: 'Apply several changes in one transaction',
+    scope: 'admin',
+    answers: { 200: ChangesAnswer },
+  },
+  'GET /v1/credentials': {
+    id: 'listCredentials',
+    summary: 'List credentials',
+    scope: 'credentials.read',
+    answers: { 200: listOf('credentials', Credential) },
+  },
+  'POST /v1/credentials': {
+    id: 'createCredential',
+    summary: 'Create a credential',
+    scope: 'credentials.write',
+    answers: { 201: NewCredential },
+  },
+  'PUT /v1/credentials/:client_id': {
+    id: 'renameCredential',
+    summary: 'Rename a credential',
+    scope: 'credentials.write',
+    answers: { 200: Credential },
+  },
+  'DELETE /v1/credentials/:client_id': {
+    id: 'revokeCredential',
+    summary: 'Revoke a credential',
+    scope: 'credentials.write',
+    answers: { 204: Type.Null() },
+  },
+  'POST /v1/cluster/sync': {
+    id: 'syncCluster',
+    summary: 'Run a gossip round and every reconciler now',
+    scope: 'admin',
+    transient: true,
+    answers: { 200: Triggered },
+  },
+  'GET /v1/cluster/status': {
+    id: 'getClusterStatus',
+    summary: 'Show the peers and health conditions',
+    scope: 'peers.read',
+    suspended: true,
+    answers: { 200: ClusterStatus },
+  },
+  'GET /v1/cluster/lock': {
+    id: 'getLock',
+    summary: 'Show the cluster lock',
+    scope: 'admin',
+    answers: { 200: LockAnswer },
+  },
+  'POST /v1/cluster/lock': {
+    id: 'acquireLock',
+    summary: 'Acquire or renew the cluster lock',
+    scope: 'admin',
+    answers: { 201: LockAnswer },
+  },
+  'DELETE /v1/cluster/lock': {
+    id: 'releaseLock',
+    summary: 'Release or break the cluster lock',
+    scope: 'admin',
+    answers: { 204: Type.Null() },
+  },
+  'GET /v1/cluster/credentials': {
+    id: 'getSharedCredential',
+    summary: 'Show the shared credential',
+    scope: 'admin',
+    answers: { 200: SharedCredential },
+  },
+  'POST /v1/cluster/credentials/rotate': {
+    id: 'rotateCredential',
+    summary: 'Replace the secret of the shared credential',
+    scope: 'credentials.write',
+    answers: { 200: RotatedCredential },
+  },
+  'POST /v1/cluster/init': {
+    id: 'initCluster',
+    summary: 'Initialise the cluster record',
+    scope: 'admin',
+    answers: { 200: InitAnswer },
+  },
+  'PUT /v1/log-level': {
+    id: 'setLogLevel',
+    summary: 'Raise the log level for a while',
+    scope: 'admin',
+    suspended: true,
+    transient: true,
+    answers: { 200: LogLevelAnswer },
+  },
+  'GET /v1/events': {
+    id: 'listEvents',
+    summary: 'List or follow events',
+    scope: 'admin',
+    answers: {
+      200: {
+        content: {
+          'application/json': { schema: EventList },
+          'text/event-stream': text('An endless stream of server-sent events.'),
+        },
+      },
+    },
+  },
+  'GET /v1/events/:id': {
+    id: 'getEvent',
+    summary: 'Show an event and its outcome',
+    scope: 'admin',
+    answers: { 200: EventWithOutcome },
+  },
+  'GET /v1/replay': {
+    id: 'replay',
+    summary: 'Show a past state, or compare two',
+    scope: 'admin',
+    answers: { 200: Type.Union([Replayed, StateCompared]) },
+  },
+  'GET /v1/replay/verify': {
+    id: 'verifyReplay',
+    summary: 'Compare the live state with a full replay',
+    scope: 'admin',
+    answers: { 200: ReplayVerified },
+  },
+  'POST /v1/replay/rebuild': {
+    id: 'rebuildState',
+    summary: 'Replace the live state with a full replay',
+    scope: 'admin',
+    transient: true,
+    answers: { 200: ReplayVerified },
+  },
+  'GET /v1/drift': {
+    id: 'getDrift',
+    summary: 'Compare the kernel with the desired state',
+    scope: 'admin',
+    suspended: true,
+    answers: { 200: Type.Union([Drift, DriftThen]) },
+  },
+  'GET /v1/traffic': {
+    id: 'getTraffic',
+    summary: 'Show traffic counters',
+    scope: 'services.read',
+    suspended: true,
+    answers: { 200: Traffic },
+  },
+  'GET /v1/services/:id/flows': {
+    id: 'listFlows',
+    summary: 'List the connections of a service',
+    scope: 'services.read',
+    answers: { 200: Flows },
+  },
+  'GET /v1/audit': {
+    id: 'exportAudit',
+    summary: 'Export the history with its proof',
+    scope: 'admin',
+    answers: {
+      200: {
+        content: {
+          'application/x-ndjson': text('`arctic audit verify` reads it.'),
+          'text/csv': text('RFC 4180, in UTF-8.'),
+        },
+      },
+    },
+  },
+  'GET /v1/reconcilers': {
+    id: 'listReconcilers',
+    summary: 'Show the state of each reconciler',
+    scope: 'services.read',
+    suspended: true,
+    answers: { 200: Reconcilers },
+  },
+  'GET /v1/peer/*': { id: 'readAsPeer', summary: 'The protocol between agents', ...peerOnly, answers: {} },
+  'POST /v1/peer/*': { id: 'writeAsPeer', summary: 'The protocol between agents', ...peerOnly, answers: {} },
+} as const satisfies Readonly<Record<string, Operation>>;
+
+const byName: ReadonlyMap<string, Operation> = new Map(Object.entries(OPERATIONS));
+
+/** HEAD is GET without a body, so it asks the same. */
+export const operationOf = (method: string, url: string): Operation | undefined =>
+  byName.get(`${method === 'HEAD' ? 'GET' : method} ${url}`);
