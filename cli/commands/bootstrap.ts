@@ -7,10 +7,12 @@ import type { Answer } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Config, ConfigCluster } from '../config.ts';
+import { proveWritable } from '../config-file.ts';
 import type { Context } from '../context.ts';
 import { Unreachable } from '../exchange.ts';
-import { configurationFailure, Failure, systemReason, toFailure, usageFailure } from '../failure.ts';
+import { Failure, systemReason, toFailure, usageFailure } from '../failure.ts';
 import { isRow, type Row, show, showTime, textOf } from '../fields.ts';
+import { saveOrPrint } from '../new-secret.ts';
 import { isThisHost } from '../this-host.ts';
 
 /** The license document in a file, or on stdin for `-`. @throws Failure (usage) naming the file */
@@ -95,9 +97,8 @@ export async function bootstrapAgent(
   },
 ): Promise<Bootstrapped> {
   const { url, license, name, description } = options;
-  // Before anything is changed: credentials that cannot be saved would be lost.
   const config = await context.config();
-  await context.changeConfig((current) => current);
+  await proveWritable(context.configPath);
   const client = await context.clientFor(url);
   if (isThisHost(url)) await untilItListens(context, client);
   const answer = await client.post('/v1/bootstrap', {
@@ -126,14 +127,7 @@ export async function bootstrapAgent(
       current_cluster: clusterId,
       clusters: { ...current.clusters, [clusterId]: cluster },
     }));
-  try {
-    await save(fresh);
-  } catch (error) {
-    throw configurationFailure(
-      `the agent was bootstrapped (cluster ${clusterId}), but its credentials could not be saved: ` +
-        `${error instanceof Error ? error.message : String(error)} Use the recovery token to create new ones.`,
-    );
-  }
+  await saveOrPrint(context, fresh, () => save(fresh));
   const described = await describePeer(context, url, fresh, config);
   if (described !== fresh) await save(described);
   const { client_secret: _secret, ...shown } = answer;

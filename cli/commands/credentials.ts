@@ -2,10 +2,14 @@ import { EXIT } from '../../events/errors.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
+import type { Credentials } from '../compose/credentials-file.ts';
+import type { Config } from '../config.ts';
+import { proveWritable } from '../config-file.ts';
 import type { Context } from '../context.ts';
 import { ago } from '../duration.ts';
 import { configurationFailure } from '../failure.ts';
 import { show, showTime, textOf } from '../fields.ts';
+import { saveOrPrint } from '../new-secret.ts';
 import type { Column } from '../output.ts';
 
 const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credentials'>['credentials']>>[] => [
@@ -22,17 +26,12 @@ export const list: Run = async (context) => {
   return EXIT.success;
 };
 
-async function useFromNowOn(
-  context: Context,
-  client: Client,
-  row: Answer<'POST /v1/credentials'>,
-): Promise<void> {
+async function useFromNowOn(context: Context, client: Client, credentials: Credentials): Promise<void> {
   const [{ readState }, { rememberCluster }] = await Promise.all([
     import('../compose/cluster-state.ts'),
     import('../compose/save.ts'),
   ]);
   const { members } = readState(await client.list('/v1/peers', 'peers'), []);
-  const credentials = { client_id: show(row, 'client_id'), client_secret: show(row, 'client_secret') };
   await rememberCluster(context, client, members, { credentials, save: true, base: client.endpoint().base });
 }
 
@@ -40,11 +39,11 @@ export const create: Run = async (context, input) => {
   const client = await context.client();
   const scopes = input.list('scopes');
   const update = input.flag('update-config');
-  // Before anything is made: a secret that cannot be saved would be lost.
-  if (update) await context.changeConfig((config) => config);
+  if (update) await proveWritable(context.configPath);
   const row = await client.post('/v1/credentials', { body: scopes === undefined ? {} : { scopes } });
   if (update) {
-    await useFromNowOn(context, client, row);
+    const made = { client_id: show(row, 'client_id'), client_secret: show(row, 'client_secret') };
+    await saveOrPrint(context, made, () => useFromNowOn(context, client, made));
     const { client_secret: _secret, ...shown } = row;
     await context.output.fields(shown, [
       ['Client ID', show(row, 'client_id')],
@@ -71,31 +70,38 @@ export const revoke: Run = async (context, input) => {
   return EXIT.success;
 };
 
+/** @param known the entries of this client as they were before the rotation */
+function withRotated(config: Config, rotated: Credentials, known: readonly Credentials[]): Config {
+  const entries = Object.entries(config.clusters).filter(
+    ([, one]) =>
+      one.client_id === rotated.client_id && known.some((was) => was.client_secret === one.client_secret),
+  );
+  // The other command's secret may be the newer one.
+  if (entries.length === 0) throw configurationFailure('another command saved a different secret meanwhile.');
+  const updated = entries.map(([id, cluster]) => [id, { ...cluster, ...rotated }] as const);
+  return { ...config, clusters: { ...config.clusters, ...Object.fromEntries(updated) } };
+}
+
 export const rotate: Run = async (context, input) => {
   const client = await context.client();
   const update = input.flag('update-config');
   if (update) {
-    // Before anything is changed: a secret that cannot be saved would be lost.
     if (Object.keys((await context.config()).clusters).length === 0)
       throw configurationFailure(`${context.configPath} has no cluster whose secret could be updated.`);
-    await context.changeConfig((config) => config);
+    await proveWritable(context.configPath);
   }
   const row = await client.post('/v1/cluster/credentials/rotate', { body: {} });
   const clientId = show(row, 'client_id');
   const secret = textOf(row, 'client_secret');
   if (update && secret !== undefined) {
-    let updated = 0;
-    await context.changeConfig((config) => ({
-      ...config,
-      clusters: Object.fromEntries(
-        Object.entries(config.clusters).map(([id, cluster]) => {
-          if (cluster.client_id !== clientId) return [id, cluster];
-          updated += 1;
-          return [id, { ...cluster, client_secret: secret }];
-        }),
-      ),
-    }));
-    if (updated > 0) {
+    const known = Object.values((await context.config()).clusters).filter(
+      (one) => one.client_id === clientId,
+    );
+    if (known.length > 0) {
+      const rotated = { client_id: clientId, client_secret: secret };
+      await saveOrPrint(context, rotated, () =>
+        context.changeConfig((config) => withRotated(config, rotated, known)),
+      );
       const { client_secret: _secret, ...shown } = row;
       await context.output.fields(shown, [
         ['Client ID', clientId],

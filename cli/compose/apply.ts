@@ -4,11 +4,13 @@ import { createIds, newCorrelationId } from '../../events/ids.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
+import { proveWritable } from '../config-file.ts';
 import type { Context } from '../context.ts';
-import { configurationFailure, Failure } from '../failure.ts';
+import { Failure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
+import { saveOrPrint } from '../new-secret.ts';
 import { type Coordinator, clientOf } from './coordinator.ts';
 import { type Credentials, writeCredentials } from './credentials-file.ts';
 import { freeOwnLock } from './lease.ts';
@@ -133,8 +135,9 @@ async function startCluster(
   const { base, peer } = coordinator;
   const license = await prepared.license();
   const file = input.text('credentials-file');
-  // Before anything is changed: credentials that cannot be kept would be lost.
-  if (file === undefined) await context.changeConfig((current) => current);
+  const inConfig = file === undefined || input.flag('save-config');
+  if (file !== undefined) await proveWritable(file);
+  if (inConfig) await proveWritable(context.configPath);
   const answer = await prepared.contacts.bootstrap(base, license, peer.name, runId);
   if (answer === undefined)
     throw new Failure(
@@ -148,15 +151,11 @@ async function startCluster(
     [{ peerId: facts.peerId, name: peer.name, endpoints: [base] }],
     facts.peerId,
   );
-  try {
-    if (file !== undefined) writeCredentials(file, { cluster_id: facts.clusterId, ...facts.credentials });
-    if (file === undefined || input.flag('save-config')) await saveCluster(context, entry, true);
-  } catch (error) {
-    throw configurationFailure(
-      `'${peer.name}' was bootstrapped (cluster ${facts.clusterId}), but its credentials could not be saved: ` +
-        `${error instanceof Error ? error.message : String(error)} Create new ones with its recovery token: arctic credentials create --url ${base} --recovery-token-file /etc/arctic/recovery.token`,
-    );
-  }
+  await saveOrPrint(context, facts.credentials, async () => {
+    if (file !== undefined)
+      await writeCredentials(file, { cluster_id: facts.clusterId, ...facts.credentials });
+    if (inConfig) await saveCluster(context, entry);
+  });
   const kept = file ?? context.configPath;
   context.terminal.note(`  done  bootstrap ${peer.name} (${peer.address}); its credentials are in ${kept}`);
   const client = await clientOf(context, base, facts.peerId, facts.clusterId, facts.credentials);

@@ -1,7 +1,5 @@
-import { mkdirSync, readFileSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
-import { writePrivateFile } from '../../src/identity/private-file.ts';
-import { exposure } from '../config-file.ts';
+import { readFileSync } from 'node:fs';
+import { exposure, replaceSecrets } from '../config-file.ts';
 import { configurationFailure, errorCode, systemReason } from '../failure.ts';
 import { isRow, textOf } from '../fields.ts';
 
@@ -37,12 +35,10 @@ export function readCredentials(path: string, warn: (text: string) => void): Cre
   return { client_id: id, client_secret: secret };
 }
 
-/** Writes the credentials of a new cluster, readable by their owner only. @throws ArcticError naming the file */
+/** Writes the credentials of a new cluster, readable by their owner only. @throws Failure naming the file */
 export function writeCredentials(
   path: string,
   credentials: Credentials & { readonly cluster_id: string },
-): void {
-  const target = resolve(path);
-  mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
-  writePrivateFile(target, `${JSON.stringify(credentials, null, 2)}\n`, { replace: true });
+): Promise<void> {
+  return replaceSecrets(path, `${JSON.stringify(credentials, null, 2)}\n`);
 }

@@ -1,5 +1,5 @@
 import type { Client } from '../client.ts';
-import type { ConfigCluster } from '../config.ts';
+import type { Config, ConfigCluster } from '../config.ts';
 import type { Context } from '../context.ts';
 import { show } from '../fields.ts';
 import { mergeEndpoints } from '../known-peers.ts';
@@ -24,28 +24,26 @@ export function clusterEntry(
   };
 }
 
-/** Puts a cluster into the configuration and makes it the current one; what is known of it by its old id goes. */
-export async function saveCluster(
-  context: Context,
-  entry: ConfigCluster,
-  makeCurrent: boolean,
-): Promise<void> {
-  await context.changeConfig((config) => {
-    const mine = (one: ConfigCluster) =>
-      one.cluster_id === entry.cluster_id ||
-      (one.client_id === entry.client_id && one.peers.some(({ peer_id }) => peer_id === entry.default_peer));
-    const others = Object.entries(config.clusters).filter(([, one]) => !mine(one));
-    const old = Object.entries(config.clusters).find(([, one]) => mine(one));
-    const wasCurrent = old !== undefined && config.current_cluster === old[0];
-    return {
-      ...config,
-      ...(makeCurrent || wasCurrent ? { current_cluster: entry.cluster_id } : {}),
-      clusters: {
-        ...Object.fromEntries(others),
-        [entry.cluster_id]: { ...entry, name: old?.[1].name ?? entry.name },
-      },
-    };
-  });
+/** Saves a cluster and makes it the current one. */
+export const saveCluster = (context: Context, entry: ConfigCluster): Promise<Config> =>
+  context.changeConfig((config) => withCluster(config, entry, true));
+
+/** Replaces the cluster's entry, also one under the id that it had before a merge. */
+function withCluster(config: Config, entry: ConfigCluster, makeCurrent: boolean): Config {
+  const mine = (one: ConfigCluster) =>
+    one.cluster_id === entry.cluster_id ||
+    (one.client_id === entry.client_id && one.peers.some(({ peer_id }) => peer_id === entry.default_peer));
+  const others = Object.entries(config.clusters).filter(([, one]) => !mine(one));
+  const old = Object.entries(config.clusters).find(([, one]) => mine(one));
+  const wasCurrent = old !== undefined && config.current_cluster === old[0];
+  return {
+    ...config,
+    ...(makeCurrent || wasCurrent ? { current_cluster: entry.cluster_id } : {}),
+    clusters: {
+      ...Object.fromEntries(others),
+      [entry.cluster_id]: { ...entry, name: old?.[1].name ?? entry.name },
+    },
+  };
 }
 
 /** The cluster as it stands after a run: its id may be another after a merge, and it may have more peers. */
@@ -57,29 +55,33 @@ export async function rememberCluster(
 ): Promise<void> {
   const status = await client.get('/v1/cluster/status');
   const local = members.find(({ is_local }) => is_local);
-  const config = await context.config();
   const clusterId = show(status, 'cluster_id');
-  const known = Object.values(config.clusters).find(
-    (one) => one.cluster_id === clusterId || one.peers.some(({ peer_id }) => peer_id === local?.id),
-  );
-  const credentials = options.save ? (options.credentials ?? known) : known;
-  if (credentials === undefined || local === undefined) return;
-  const endpointsOf = (member: MemberState): readonly string[] => {
-    const before = known?.peers.find(({ peer_id }) => peer_id === member.id)?.endpoints ?? [];
-    const own = member.is_local ? [options.base] : [];
-    const usable = member.endpoints.filter((one) => URL.canParse(one));
-    const listed = usable.length > 0 ? usable : [`http://${member.address}`];
-    return mergeEndpoints([...before, ...own], listed);
+  // Read under the lock: another command may have rotated the secret since this one started.
+  const remembered = (config: Config): Config => {
+    const known = Object.values(config.clusters).find(
+      (one) => one.cluster_id === clusterId || one.peers.some(({ peer_id }) => peer_id === local?.id),
+    );
+    const credentials = options.save ? (options.credentials ?? known) : known;
+    if (credentials === undefined || local === undefined) return config;
+    const endpointsOf = (member: MemberState): readonly string[] => {
+      const before = known?.peers.find(({ peer_id }) => peer_id === member.id)?.endpoints ?? [];
+      const own = member.is_local ? [options.base] : [];
+      const usable = member.endpoints.filter((one) => URL.canParse(one));
+      const listed = usable.length > 0 ? usable : [`http://${member.address}`];
+      return mergeEndpoints([...before, ...own], listed);
+    };
+    const entry = clusterEntry(
+      {
+        clusterId,
+        customerId: show(status, 'customer_id'),
+        name: known?.name ?? local.name,
+      },
+      credentials,
+      members.map((member) => ({ peerId: member.id, name: member.name, endpoints: endpointsOf(member) })),
+      known?.default_peer ?? local.id,
+    );
+    return withCluster(config, entry, options.save);
   };
-  const entry = clusterEntry(
-    {
-      clusterId,
-      customerId: show(status, 'customer_id'),
-      name: known?.name ?? local.name,
-    },
-    credentials,
-    members.map((member) => ({ peerId: member.id, name: member.name, endpoints: endpointsOf(member) })),
-    known?.default_peer ?? local.id,
-  );
-  await saveCluster(context, entry, options.save);
+  const config = await context.config();
+  if (remembered(config) !== config) await context.changeConfig(remembered);
 }

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { closeSync, fsyncSync, linkSync, openSync, renameSync, unlinkSync, writeSync } from 'node:fs';
+import { closeSync, fsyncSync, linkSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { ArcticError } from '../../events/errors.ts';
 
@@ -13,7 +13,8 @@ export function writePrivateFile(path: string, text: string, options: { readonly
   try {
     const file = openSync(temporary, 'wx', 0o600);
     try {
-      writeSync(file, text);
+      // Unlike writeSync, this fails when a full disk takes only a part.
+      writeFileSync(file, text);
       fsyncSync(file);
     } finally {
       closeSync(file);
