@@ -1,47 +1,86 @@
-import type { Server } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../events/clock.ts';
 import { networkOf } from '../identity/network.ts';
 
-/** All connections at once; the kernel keeps further ones waiting no longer than its backlog. */
-const MAX_CONNECTIONS = 4_096;
-/** Connections from one network: a whole site behind one NAT, and still no single host can take them all. */
-const MAX_PER_NETWORK = 512;
+const LIMITS = {
+  total: 4_096,
+  /** A whole site behind one NAT fits, and still no single host can take every connection. */
+  perNetwork: 512,
+};
 /** A flood is one line in the log a minute, not one a connection. */
 const REPORT_EVERY_MS = 60_000;
 
+interface Connection {
+  readonly socket: Socket;
+  /** The request that is being answered. */
+  request?: IncomingMessage | undefined;
+}
+
+/** The same for a TCP socket and the TLS socket on top of it. */
+const keyOf = (socket: Socket): string =>
+  `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
+const networkBehind = (socket: Socket): string => networkOf(socket.remoteAddress ?? 'unknown');
+
 /**
- * Keeps one network from holding every connection of the agent. How long a connection may take over a request is the server's own
- * affair (`headersTimeout`, `requestTimeout`).
+ * Bounds the connections, in total and from one network. At a limit the longest idle connection makes room, so idle clients lock
+ * nobody out. A connection whose request is still incomplete counts as idle.
  */
 export function limitConnections(
   server: Server,
   deps: { readonly clock: Clock; readonly warn: (fields: object, text: string) => void },
-  perNetwork = MAX_PER_NETWORK,
+  limits = LIMITS,
 ): void {
-  const open = new Map<string, number>();
+  /** By network; within a network, the least recently used comes first. */
+  const networks = new Map<string, Map<string, Connection>>();
+  let total = 0;
   let reportedAt = Number.NEGATIVE_INFINITY;
-  server.maxConnections = MAX_CONNECTIONS;
-  server.on('connection', (socket: Socket) => {
-    const network = networkOf(socket.remoteAddress ?? 'unknown');
-    const held = open.get(network) ?? 0;
-    if (held >= perNetwork) {
-      socket.destroy();
-      const now = deps.clock.monotonic();
-      if (now - reportedAt >= REPORT_EVERY_MS) {
-        reportedAt = now;
-        deps.warn(
-          { network, connections: held },
-          'too many connections from one network; further ones are closed',
-        );
-      }
-      return;
+
+  const forget = (network: string, key: string, socket: Socket): void => {
+    const held = networks.get(network);
+    if (held?.get(key)?.socket !== socket) return;
+    held.delete(key);
+    total -= 1;
+    if (held.size === 0) networks.delete(network);
+  };
+  const closeIdle = ([network, held]: readonly [string, Map<string, Connection>]): boolean => {
+    const idle = [...held].find(([, { request }]) => request?.complete !== true);
+    if (idle === undefined) return false;
+    const [key, { socket }] = idle;
+    forget(network, key, socket);
+    socket.destroy();
+    if (deps.clock.monotonic() - reportedAt >= REPORT_EVERY_MS) {
+      reportedAt = deps.clock.monotonic();
+      deps.warn(
+        { network, connections: held.size },
+        'too many connections from one network; idle ones are closed',
+      );
     }
-    open.set(network, held + 1);
-    socket.once('close', () => {
-      const left = (open.get(network) ?? 1) - 1;
-      if (left > 0) open.set(network, left);
-      else open.delete(network);
+    return true;
+  };
+
+  server.on('connection', (socket: Socket) => {
+    const network = networkBehind(socket);
+    const key = keyOf(socket);
+    const held = networks.get(network) ?? new Map<string, Connection>();
+    // A client may reuse its port before the end of its last connection is reported.
+    if (!held.delete(key)) total += 1;
+    networks.set(network, held.set(key, { socket }));
+    socket.once('close', () => forget(network, key, socket));
+    // The new connection is idle too: it is the one to go when all others are busy.
+    if (held.size > limits.perNetwork) closeIdle([network, held]);
+    else if (total > limits.total) [...networks].sort(([, a], [, b]) => b.size - a.size).some(closeIdle);
+  });
+  server.prependListener('request', (request, response) => {
+    const key = keyOf(request.socket);
+    const held = networks.get(networkBehind(request.socket));
+    const connection = held?.get(key);
+    if (held === undefined || connection === undefined) return;
+    held.delete(key);
+    held.set(key, connection);
+    connection.request = request;
+    response.once('close', () => {
+      if (connection.request === request) connection.request = undefined;
     });
   });
 }

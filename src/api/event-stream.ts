@@ -10,8 +10,10 @@ import type { EventRows, ListedEvent } from './event-rows.ts';
 
 /** Comments that keep proxies from closing a silent stream. */
 const KEEPALIVE_MS = 15_000;
-/** Events read at once: what one slow reader can hold in memory. */
-const PAGE = 500;
+/** Events read in one turn (some 20 ms), and the most that a slow reader holds in memory. */
+const PAGE = 100;
+/** Read while the request is answered, and many requests can arrive in one turn. */
+const FIRST_PAGE = 5;
 /** Each stream holds a socket and a subscription. */
 const MAX_STREAMS = 100;
 
@@ -42,17 +44,29 @@ export function createEventStreams(deps: {
 }): EventStreams {
   const { log, rows, clock, logger } = deps;
   const open = new Set<() => void>();
-  const partAfter = (filter: ReadFilter, position: Position): Part => {
+  // All streams together read one page a turn, so their number does not lengthen a turn.
+  const waiting: (() => void)[] = [];
+  const serveNext = () => {
+    waiting[0]?.();
+    waiting.shift();
+    if (waiting.length > 0) setImmediate(serveNext);
+  };
+  const inTurn = (read: () => void) => {
+    if (waiting.push(read) === 1) setImmediate(serveNext);
+  };
+  const partAfter = (filter: ReadFilter, position: Position, limit = PAGE): Part => {
     const head = log.head;
-    const end = Math.max(position, Math.min(head, position + SPAN)) as Position;
+    const end = Math.max(position, Math.min(head, position + (SPAN * limit) / PAGE)) as Position;
     const until = Math.min(end, filter.until ?? end) as Position;
-    const page = log.read({ ...filter, after: position, until, limit: PAGE });
+    const page = log.read({ ...filter, after: position, until, limit });
     const last = page.at(-1);
-    const reached = page.length === PAGE && last !== undefined ? last.position : end;
+    const reached = page.length === limit && last !== undefined ? last.position : end;
     return { events: rows.listed(page), reached, more: reached < head };
   };
   return {
     open(reply, filter, position, mayGoOn) {
+      // The client left while its token was checked: no 'close' would ever free the slot.
+      if (reply.request.socket.destroyed) return reply.hijack();
       if (open.size >= MAX_STREAMS) {
         throw new ArcticError(
           'UNAVAILABLE',
@@ -60,7 +74,7 @@ export function createEventStreams(deps: {
         );
       }
       // A log that was restored may end before what its reader has seen of it. What it writes from now on is new all the same.
-      const first = partAfter(filter, Math.min(position, log.head) as Position);
+      const first = partAfter(filter, Math.min(position, log.head) as Position, FIRST_PAGE);
       const requestId = reply.request.id;
       reply.hijack();
       reply.raw.writeHead(200, {
@@ -71,13 +85,19 @@ export function createEventStreams(deps: {
         // The socket ends with the stream, so that a stopping agent has nobody to wait for.
         connection: 'close',
       });
-      const source = { log, clock, mayGoOn, after: (reached: Position) => partAfter(filter, reached) };
+      const source = {
+        log,
+        clock,
+        mayGoOn,
+        inTurn,
+        after: (reached: Position) => partAfter(filter, reached),
+      };
       const end = follow(reply.raw, first, source, (error) => {
         open.delete(end);
         if (error !== undefined)
           logger.error(
             { err: error, request_id: requestId },
-            'an event stream ended: what comes next cannot be read',
+            'an event stream ended: the next event cannot be read',
           );
       });
       open.add(end);
@@ -97,6 +117,7 @@ function follow(
     readonly log: Pick<Log, 'subscribe'>;
     readonly clock: Clock;
     readonly mayGoOn: () => boolean;
+    readonly inTurn: (read: () => void) => void;
     readonly after: (position: Position) => Part;
   },
   onEnd: (error?: unknown) => void,
@@ -140,7 +161,7 @@ function follow(
   const wake = () => {
     if (scheduled || full) return;
     scheduled = true;
-    setImmediate(pump);
+    source.inTurn(pump);
   };
   const keepalive = () => {
     if (!mayGoOn()) return end();
@@ -153,6 +174,8 @@ function follow(
     wake();
   });
   socket.on('close', () => end());
+  // The response to a pipelined request has no socket yet, and does not report its end.
+  socket.req.socket.on('close', () => end());
   socket.on('error', () => end());
   // Sends the head at once, so that the reader knows it is connected.
   socket.write(': arctic event stream\nretry: 1000\n\n');

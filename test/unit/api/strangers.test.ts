@@ -14,41 +14,61 @@ import { createHarness } from './harness.ts';
 
 const MIB = 1_048_576;
 
-t.test('one network does not take every connection', async (t) => {
-  const server = createServer((_request, response) => response.end('ok'));
+t.test('idle connections make room, and busy ones stay', async (t) => {
+  const server = createServer((_request, response) => response.write('ok'));
   const warnings: string[] = [];
-  limitConnections(server, { clock: systemClock, warn: (_fields, text) => warnings.push(text) }, 3);
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  const warn = (_fields: object, text: string) => warnings.push(text);
+  limitConnections(server, { clock: systemClock, warn }, { perNetwork: 3, total: 5 });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const sockets: Socket[] = [];
-  const open = async (): Promise<Socket> => {
-    const socket = connect(port, '127.0.0.1').on('error', () => {});
-    sockets.push(socket);
-    await once(socket, 'connect');
-    return socket;
+  t.teardown(() => server.close().closeAllConnections());
+  const open = async (localAddress: string, request?: string) => {
+    const socket = connect({ port, host: '127.0.0.1', localAddress }).on('error', () => {});
+    const closed = new Promise((resolve) => socket.resume().once('close', resolve));
+    const [accepted] = await once(server, 'connection');
+    if (request !== undefined) {
+      socket.write(request);
+      await once(socket, 'data');
+    }
+    return { socket, closed, accepted: accepted as Socket };
   };
-  t.teardown(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  const ended = (socket: Socket) => new Promise<void>((resolve) => socket.once('close', () => resolve()));
-  const first = await open();
-  await open();
-  await open();
-  await ended(await open());
-  await ended(await open());
+  const GET = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n';
+  const busy = await open('127.0.0.1', GET);
+  const silent = await open('127.0.0.1');
+  const unfinished = await open('127.0.0.1', 'POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n');
+  await open('127.0.0.1', GET);
+  await t.resolves(silent.closed, 'the oldest idle connection goes first');
+  await open('127.0.0.1', GET);
+  await t.resolves(unfinished.closed, 'an unfinished request protects no connection');
+  await t.resolves((await open('127.0.0.1')).closed, 'a busy network gets no more');
+  const other = await open('127.0.0.2');
+  await open('127.0.0.2');
+  await open('127.0.0.3', GET);
+  await t.resolves(other.closed, 'at the total limit another network makes room');
+  t.notOk(busy.accepted.destroyed);
+  t.match(warnings, [/too many connections from one network/]);
   t.equal(warnings.length, 1, 'said once');
-  t.match(warnings[0], /too many connections from one network/);
-  first.destroy();
-  await ended(first);
-  // The server hears of the end a little later.
-  for (let i = 0; i < 200; i += 1) {
-    const answer = await fetch(`http://127.0.0.1:${port}/`).catch(() => undefined);
-    if (answer?.status === 200) return;
-    await new Promise((resolve) => setTimeout(resolve, 10));
+  busy.socket.destroy();
+  await once(busy.accepted, 'close');
+  await t.resolves(open('127.0.0.1', GET), 'a closed connection frees its place');
+});
+
+t.test('clients that reset an event stream free their slot', async (t) => {
+  const harness = createHarness(t);
+  const headers = { authorization: `Bearer ${await harness.admin()}`, accept: 'text/event-stream' };
+  const { port } = await harness.listening();
+  const request = `GET /v1/events HTTP/1.1\r\nhost: x\r\nauthorization: ${headers.authorization}\r\naccept: ${headers.accept}\r\n\r\n`;
+  for (let n = 0; n < 150; n += 1) {
+    const socket = connect(port, '127.0.0.1').on('error', () => {});
+    socket.write(request.repeat(2));
+    const [{ socket: accepted }] = await once(harness.api.app.server, 'request');
+    const closed = new Promise((resolve) => accepted.once('close', resolve));
+    socket.resetAndDestroy();
+    await closed;
   }
-  t.fail('a place that was given back is free');
+  const answer = await fetch(`http://127.0.0.1:${port}/v1/events`, { headers });
+  t.equal(answer.status, 200);
+  await answer.body?.cancel();
 });
 
 t.test('a network is an IPv4 address or the half of an IPv6 address that a site is given', async (t) => {
