@@ -1,20 +1,13 @@
 import type { Hlc, PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { type EventMark, markOf } from './event-mark.ts';
-import { Fold } from './fold.ts';
+import type { Fold } from './fold.ts';
 import { type ComparedItem, itemsOf } from './items.ts';
 import type { Trusts } from './license.ts';
+import { type EventSource, eachBetween, foldAt, type Moment, type Past } from './past.ts';
 import { PROJECTION_NAMES } from './projection-names.ts';
-import {
-  type EventSource,
-  type Moment,
-  type ProjectionName,
-  pagesAfter,
-  settled,
-  stateOf,
-  turn,
-} from './replay.ts';
-import { compareStamps, later, type Stamp } from './stamp.ts';
+import { type ProjectionName, stateOf } from './replay.ts';
+import { compareStamps, type Stamp } from './stamp.ts';
 
 export interface FieldChange {
   readonly field: string;
@@ -58,7 +51,7 @@ export interface StateDifference {
 
 /**
  * What differs between two moments of one log, thing by thing and field by field, each with the event that made it. Either
- * moment may be the later one: the answer reads from the first to the second. One pass, and memory for two states.
+ * moment may be the later one: the answer reads from the first to the second. Needs memory for two states.
  */
 export async function compareMoments(
   log: EventSource,
@@ -66,28 +59,27 @@ export async function compareMoments(
   moments: { readonly from: Moment; readonly to: Moment; readonly projection?: ProjectionName | undefined },
   trusts?: Trusts,
 ): Promise<StateDifference> {
-  const from = new At(moments.from, trusts);
-  const to = new At(moments.to, trusts);
+  const from = await foldAt(log, moments.from, trusts);
+  const to = await foldAt(log, moments.to, trusts);
   const between = new Authors();
   let ahead = 0;
-  for (const page of pagesAfter(log, 0 as Position)) {
-    for (const event of page) {
-      const before = from.take(event);
-      const after = to.take(event);
-      if (before === after || event.stream !== 'config') continue;
-      between.note(event);
-      ahead += after ? 1 : -1;
-    }
-    await turn();
-  }
-  for (const at of [from, to]) at.settle(log);
+  const note = (direction: number) => (event: AnyEvent) => {
+    if (event.stream !== 'config') return;
+    between.note(event);
+    ahead += direction;
+  };
+  // The head moves while this runs.
+  const first = moments.from ?? { position: from.position };
+  const second = moments.to ?? { position: to.position };
+  await eachBetween(log, first, second, note(1));
+  await eachBetween(log, second, first, note(-1));
   const { projection } = moments;
   const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
   const held = itemsOf(stateOf(from.fold, local, projection), nameOf);
   const wanted = itemsOf(stateOf(to.fold, local, projection), nameOf);
   return {
-    from: from.summary(),
-    to: to.summary(),
+    from: summaryOf(from),
+    to: summaryOf(to),
     changes: changesOf(held, wanted, between, ahead < 0 ? 'removed' : 'added'),
   };
 }
@@ -95,46 +87,12 @@ export async function compareMoments(
 const nameIn = (fold: Fold, id: string): string | undefined =>
   fold.services.get(id as ServiceId)?.name ?? fold.peers.get(id as PeerId)?.name;
 
-/** The fold of everything up to one moment. */
-class At {
-  fold: Fold;
-  readonly #moment: Moment;
-  #position = 0 as Position;
-  #newest: Stamp | undefined;
-  #last: AnyEvent | undefined;
-
-  constructor(moment: Moment, trusts: Trusts | undefined) {
-    this.#moment = moment;
-    this.fold = new Fold(undefined, trusts);
-  }
-
-  take(event: AnyEvent): boolean {
-    const moment = this.#moment;
-    const fits =
-      moment === undefined ||
-      ('position' in moment ? event.position <= moment.position : event.hlc <= moment.hlc);
-    if (!fits) return false;
-    this.#position = event.position;
-    if (this.fold.apply(event)) {
-      this.#newest = later(this.#newest, event);
-      this.#last = event;
-    }
-    return true;
-  }
-
-  settle(log: EventSource): void {
-    this.fold = settled(this.fold, () => pagesAfter(log, 0 as Position, this.#moment));
-  }
-
-  summary(): MomentSummary {
-    return {
-      position: this.#position,
-      hlc: this.#newest?.hlc ?? null,
-      last_change: this.#last === undefined ? null : markOf(this.#last),
-      digest: this.fold.digest(),
-    };
-  }
-}
+const summaryOf = ({ position, hlc, last_change, fold }: Past): MomentSummary => ({
+  position,
+  hlc,
+  last_change,
+  digest: fold.digest(),
+});
 
 interface Author {
   readonly stamp: Stamp;

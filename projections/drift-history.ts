@@ -7,9 +7,8 @@ import { isoTime } from '../events/hlc.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import type { DesiredName } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
-import { Fold } from './fold.ts';
 import { namesIn } from './names.ts';
-import { type EventSource, pagesAfter, settled, turn } from './replay.ts';
+import { type EventSource, foldAt } from './past.ts';
 import { timeOf } from './stamp.ts';
 import type { Views } from './views.ts';
 
@@ -115,7 +114,7 @@ export function undoings(
   const wanted = new Set(items);
   let findings = 0;
   let laterMs = Number.POSITIVE_INFINITY;
-  for (const event of transitions(log, reconciler, { reverse: true })) {
+  for (const event of transitions(log, reconciler, { reverse: true, types: ['drift.found'] })) {
     if (event.type !== 'drift.found') continue;
     const ms = happenedAt(log, event);
     findings += 1;
@@ -211,6 +210,7 @@ export async function driftAt(
   log: History,
   local: PeerId,
   moment: { readonly position: Position } | { readonly ms: number },
+  source: EventSource = log,
 ): Promise<DriftThen> {
   const position =
     'position' in moment ? (Math.min(moment.position, log.head) as Position) : log.positionAt(moment.ms);
@@ -221,7 +221,7 @@ export async function driftAt(
     .next().value ?? [undefined];
   const names = Object.keys(FOLLOWS) as FollowerName[];
   const last = new Map(names.map((name) => [name, newest(log, name, position)]));
-  const desired = await digestsAt(log, local, [
+  const desired = await digestsAt(source, local, [
     position,
     ...[...last.values()].flatMap((event) =>
       event?.type === 'reconcile.applied' ? [event.data.position as Position] : [],
@@ -245,32 +245,18 @@ export async function driftAt(
 const newest = (log: History, reconciler: string, until: Position): Transition | undefined =>
   transitions(log, reconciler, { until, reverse: true }).next().value as Transition | undefined;
 
-/** Digest of each part of the desired state at several positions, from one pass over the log. */
+/** Digest of each part of the desired state at several positions. */
 async function digestsAt(
   log: EventSource,
   local: PeerId,
   positions: readonly Position[],
 ): Promise<ReadonlyMap<Position, Readonly<Record<DesiredName, string>>>> {
-  let fold = new Fold();
   const found = new Map<Position, Record<DesiredName, string>>();
-  const due = [...new Set(positions)].sort((a, b) => a - b);
-  const reach = (next: number): void => {
-    while (due[0] !== undefined && due[0] < next) {
-      const at = due.shift() as Position;
-      const parts = DESIRED_NAMES.map((name) => [name, desiredDigest(name, deriveOne(name, fold, local))]);
-      found.set(at, Object.fromEntries(parts) as Record<DesiredName, string>);
-    }
-  };
-  const last = due.at(-1) ?? (0 as Position);
-  for (const page of pagesAfter(log, 0 as Position, { position: last })) {
-    for (const event of page) {
-      reach(event.position);
-      fold.apply(event);
-      fold = settled(fold, () => pagesAfter(log, 0 as Position, { position: event.position }));
-    }
-    await turn();
+  for (const position of new Set(positions)) {
+    const { fold } = await foldAt(log, { position });
+    const parts = DESIRED_NAMES.map((name) => [name, desiredDigest(name, deriveOne(name, fold, local))]);
+    found.set(position, Object.fromEntries(parts) as Record<DesiredName, string>);
   }
-  reach(Number.POSITIVE_INFINITY);
   return found;
 }
 
@@ -298,16 +284,11 @@ function stateThen(
     const text = 'no pass is recorded by then';
     return { reconciler, state: 'unknown', text, ...digests, event_id: null, ...nothing };
   }
-  const next = (wanted: (event: Transition) => boolean) => {
-    for (const event of transitions(log, reconciler, { after: position })) {
-      if (wanted(event)) return event;
-    }
-    return undefined;
-  };
+  const next = (types: readonly Transition['type'][]) =>
+    transitions(log, reconciler, { after: position, types }).next().value;
   const ended = (event: Transition | undefined): StateThen['until'] =>
     event === undefined ? null : { time: whenOf(event), event_id: event.id };
-  const passed = (event: Transition): boolean =>
-    event.type === 'reconcile.applied' || event.type === 'drift.repaired';
+  const passed: readonly Passed[] = ['reconcile.applied', 'drift.repaired'];
   const told = { reconciler, desired_digest: desired, event_id: last.id, by: culpritOf(last) };
   const at = whenOf(last);
   switch (last.type) {
@@ -339,7 +320,7 @@ function stateThen(
       // A pass puts in place what was desired at its position; its digest also covers what the log alone does not say.
       const applied = last.type === 'reconcile.applied' ? desiredAt(last.data.position as Position) : desired;
       if (applied === desired) {
-        const broken = next((event) => !passed(event));
+        const broken = next(['reconcile.failed', 'drift.found']);
         const by = broken === undefined ? null : culpritOf(broken);
         const text = `applied at ${at}${broken === undefined ? '' : `; ${describeEvent(broken)} at ${whenOf(broken)}`}`;
         return {
@@ -352,7 +333,7 @@ function stateThen(
           differences: [],
         };
       }
-      const later = next((event) => event.type === 'reconcile.applied');
+      const later = next(['reconcile.applied']);
       const text = `what was desired was not applied yet: the last pass was at ${at}${later === undefined ? '' : `, the next at ${whenOf(later)}`}`;
       return {
         ...told,
@@ -370,7 +351,12 @@ function stateThen(
 function* transitions(
   log: Pick<LogReader, 'pages'>,
   reconciler: string,
-  range: { readonly after?: Position; readonly until?: Position; readonly reverse?: boolean },
+  range: {
+    readonly after?: Position;
+    readonly until?: Position;
+    readonly reverse?: boolean;
+    readonly types?: readonly Transition['type'][];
+  },
 ): Generator<Transition, undefined, void> {
   const { reverse = false, ...between } = range;
   const filter = { entity: `reconciler:${reconciler}`, types: TRANSITIONS, limit: 20, ...between };

@@ -10,17 +10,11 @@ import { compareMoments, type StateDifference } from './difference.ts';
 import { contestedFields, explainConflict, type FieldOutcome } from './explain.ts';
 import { Fold, type Touched, VIEW_NAMES, type ViewName } from './fold.ts';
 import { TRUSTS_ALL, type Trusts } from './license.ts';
-import {
-  foldAll,
-  type Moment,
-  type ProjectionName,
-  pagesAfter,
-  type Replayed,
-  replay,
-  settled,
-} from './replay.ts';
+import { type EventSource, type Moment, pagesAfter } from './past.ts';
+import { foldAll, type ProjectionName, type Replayed, replay, settled } from './replay.ts';
 import { loadSnapshot, storeSnapshot, storeSnapshotInTurns } from './snapshot.ts';
 import type { Views } from './views.ts';
+import { createWaypoints, type Waypoints } from './waypoints.ts';
 
 export interface ProjectionsOptions {
   /** Whose desired state is derived. */
@@ -30,7 +24,7 @@ export interface ProjectionsOptions {
 }
 
 export interface ProjectionsDeps {
-  readonly log: Pick<Log, 'pages' | 'subscribe' | 'head' | 'snapshots'>;
+  readonly log: Pick<Log, 'pages' | 'subscribe' | 'head' | 'snapshots' | 'waypoints'>;
   readonly clock: Pick<Clock, 'after'>;
   /** Which licenses may be in force on this host; default: all. */
   readonly trusts?: Trusts;
@@ -75,6 +69,8 @@ export interface Projections {
   explainConflict(event: AnyEvent): readonly FieldOutcome[];
   /** Of that, only what lost to another host, a concurrent delete or a fork. */
   contestedFields(event: AnyEvent): readonly FieldOutcome[];
+  /** The log with its waypoints, for `foldAt`. */
+  readonly history: EventSource;
   replay(options?: { readonly until?: Moment; readonly projection?: ProjectionName }): Promise<Replayed>;
   /** What differs between two moments, with the event that made each difference. */
   compare(moments: {
@@ -96,6 +92,7 @@ export function createProjections(options: ProjectionsOptions, deps: Projections
 class Runner implements Projections {
   readonly bus = new EventEmitter<{ changed: [name: ProjectionName] }>();
   readonly views: Views;
+  readonly history: Waypoints;
   readonly #local: PeerId;
   readonly #every: number;
   readonly #deps: ProjectionsDeps;
@@ -121,6 +118,11 @@ class Runner implements Projections {
     this.#deps = deps;
     this.#trusts = deps.trusts ?? TRUSTS_ALL;
     this.#fold = new Fold(undefined, this.#trusts);
+    this.history = createWaypoints({
+      log: deps.log,
+      isRunning: () => this.#caughtUp,
+      onProblem: (reason) => this.#problem(reason),
+    });
     const fold = (): Fold => this.#fold;
     // Delegates, so that what holds the views keeps seeing the current fold after a rebuild.
     this.views = {
@@ -169,6 +171,7 @@ class Runner implements Projections {
     this.#unsubscribe = log.subscribe((events) => this.#follow(events));
     this.#adopt();
     this.#caughtUp = true;
+    this.history.keepUp();
     if (this.#sinceSnapshot >= this.#every) this.#scheduleSnapshot();
   }
 
@@ -219,11 +222,11 @@ class Runner implements Projections {
   }
 
   replay(options: { readonly until?: Moment; readonly projection?: ProjectionName } = {}): Promise<Replayed> {
-    return replay(this.#deps.log, this.#local, options.until, options.projection, this.#trusts);
+    return replay(this.history, this.#local, options.until, options.projection, this.#trusts);
   }
 
   compare(moments: Parameters<Projections['compare']>[0]): Promise<StateDifference> {
-    return compareMoments(this.#deps.log, this.#local, moments, this.#trusts);
+    return compareMoments(this.history, this.#local, moments, this.#trusts);
   }
 
   verify(): Promise<Verification> {
@@ -233,6 +236,7 @@ class Runner implements Projections {
   rebuild(): Promise<Verification> {
     const adopt = (fold: Fold, position: Position, events: number): Verification => {
       const result = this.#compare(fold, position, events);
+      this.history.clear();
       this.#fold = fold;
       this.#adopt();
       this.#storeSnapshot();
@@ -281,6 +285,7 @@ class Runner implements Projections {
       if (this.#fold.apply(event)) this.#sinceSnapshot += 1;
       this.#position = event.position;
     }
+    this.history.keepUp();
     if (this.#settle()) {
       this.#adopt();
       this.#scheduleSnapshot();

@@ -17,7 +17,7 @@ const PIECE_BYTES = 1024 * 1024;
 /** Writes the fold as it is now, at once. */
 export function storeSnapshot(snapshots: Log['snapshots'], fold: Fold, position: Position): void {
   const digest = fold.digest();
-  put(snapshots, position, digest, deflateRawSync(fold.encode(), LEVEL));
+  put(snapshots, position, digest, withChecksum(deflateRawSync(fold.encode(), LEVEL)));
 }
 
 /**
@@ -31,6 +31,16 @@ export async function storeSnapshotInTurns(
   isWanted: () => boolean,
 ): Promise<boolean> {
   const digest = fold.digest();
+  const state = await packInTurns(fold.encodeInTurns(), isWanted);
+  if (state !== undefined) put(snapshots, position, digest, state);
+  return state !== undefined;
+}
+
+/** Compresses text a piece at a time, behind a checksum. Undefined once `isWanted` says no. */
+export async function packInTurns(
+  pieces: Iterable<string>,
+  isWanted: () => boolean,
+): Promise<Buffer | undefined> {
   const deflate = createDeflateRaw(LEVEL);
   const compressed: Buffer[] = [];
   deflate.on('data', (chunk: Buffer) => compressed.push(chunk));
@@ -40,7 +50,7 @@ export async function storeSnapshotInTurns(
   try {
     // One for all pieces: 100,000 routes are 20 MB of text, which nobody would give back before the next collection.
     let room = Buffer.allocUnsafeSlow(PIECE_BYTES);
-    for (const piece of fold.encodeInTurns()) {
+    for (const piece of pieces) {
       const length = Buffer.byteLength(piece);
       if (length > room.length) room = Buffer.allocUnsafeSlow(length);
       room.write(piece);
@@ -48,21 +58,27 @@ export async function storeSnapshotInTurns(
         deflate.write(room.subarray(0, length), (error) => (error ? reject(error) : resolve()));
       });
       await new Promise((resolve) => setImmediate(resolve));
-      if (!isWanted()) return false;
+      if (!isWanted()) return undefined;
     }
     deflate.end();
     await done;
   } finally {
     deflate.destroy();
   }
-  if (!isWanted()) return false;
-  put(snapshots, position, digest, Buffer.concat(compressed));
-  return true;
+  return isWanted() ? withChecksum(Buffer.concat(compressed)) : undefined;
+}
+
+const withChecksum = (state: Buffer): Buffer => Buffer.concat([hash('sha256', state, 'buffer'), state]);
+
+/** The inverse of `packInTurns`; undefined when the checksum is wrong. */
+export function unpack(packed: Uint8Array): Buffer | undefined {
+  const state = packed.subarray(CHECK_LENGTH);
+  const intact = hash('sha256', state, 'buffer').equals(packed.subarray(0, CHECK_LENGTH));
+  return intact ? inflateRawSync(state) : undefined;
 }
 
 function put(snapshots: Log['snapshots'], position: Position, digest: string, state: Buffer): void {
-  const check = hash('sha256', state, 'buffer');
-  snapshots.put(NAME, { position, digest, foldVersion: FOLD_VERSION, state: Buffer.concat([check, state]) });
+  snapshots.put(NAME, { position, digest, foldVersion: FOLD_VERSION, state });
 }
 
 /** The newest usable snapshot, or undefined: one of another fold, of a longer log or damaged is not used. */
@@ -80,14 +96,11 @@ export function loadSnapshot(
     );
     return undefined;
   }
-  const state = row.state.subarray(CHECK_LENGTH);
-  const check = row.state.subarray(0, CHECK_LENGTH);
-  if (Buffer.compare(hash('sha256', state, 'buffer'), check) !== 0) {
+  try {
+    const state = unpack(row.state);
+    if (state !== undefined) return { fold: Fold.decode(state, trusts), position: row.position };
     onProblem(`snapshot of position ${row.position} is damaged; folding the log instead`);
     return undefined;
-  }
-  try {
-    return { fold: Fold.decode(inflateRawSync(state), trusts), position: row.position };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     onProblem(`snapshot of position ${row.position} cannot be read (${reason}); folding the log instead`);

@@ -1,7 +1,8 @@
 import type { Position } from '../events/brand.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import { Fold, VIEW_NAMES } from './fold.ts';
-import { foldAll, pagesAfter, settled } from './replay.ts';
+import { pagesAfter } from './past.ts';
+import { foldAll, settled } from './replay.ts';
 import type { Verification } from './runner.ts';
 import { loadSnapshot } from './snapshot.ts';
 

@@ -77,6 +77,24 @@ export interface Snapshot {
   readonly state: Uint8Array;
 }
 
+/** A stored state from which past states are folded (projections/waypoints.ts). */
+export interface Waypoint {
+  readonly position: Position;
+  /** Lowest clock reading among the events since the previous waypoint. */
+  readonly oldest: Hlc;
+  /** Highest clock reading among all events up to here. */
+  readonly newest: Hlc;
+  readonly bytes: number;
+}
+
+export interface WaypointStore {
+  list(foldVersion: number): readonly Waypoint[];
+  state(position: Position): Uint8Array | undefined;
+  /** Also drops the waypoints of other fold versions. */
+  put(foldVersion: number, waypoint: Waypoint, state: Uint8Array): void;
+  clear(): void;
+}
+
 /** A checkpoint that was made or witnessed here (checkpoint.ts). */
 export interface StoredCheckpoint {
   readonly origin: PeerId;
@@ -157,6 +175,7 @@ export interface Log extends LogReader {
     latest(name: string): Snapshot | undefined;
   };
   readonly checkpoints: CheckpointStore;
+  readonly waypoints: WaypointStore;
 }
 
 /** The part of the log that witnessing needs. */

@@ -24,6 +24,10 @@ CREATE INDEX event_keys_entity ON event_keys (entity, stream);
 CREATE INDEX event_keys_type ON event_keys (type);
 `;
 
+/** Without it, a search for a rare type reads every event of the entity. */
+export const TYPE_OF_ENTITY_INDEX =
+  'CREATE INDEX IF NOT EXISTS event_keys_type_entity ON event_keys (type, entity)';
+
 /** Length of the tail without entries: a lookup reads through 64 rows in 0.1 ms, and a batch costs 6 us an event. */
 const KEYS_BATCH = 64;
 /** Events read at once when the entries have to catch up; held in memory meanwhile. */
@@ -135,8 +139,9 @@ const BY_POSITION: readonly KeyColumn[] = ['id', 'entity', 'type'];
  */
 function namesOf({ terms, order = 'position' }: Lookup): (column: KeyColumn) => string {
   const leading = BY_POSITION.find((column) => terms.some(([one]) => one === column));
+  const second = terms.some(([one]) => one === 'type') ? 'type' : 'stream';
   const isSearched = (column: KeyColumn): boolean =>
-    order === 'seq' || column === leading || (column === 'stream' && leading === 'entity');
+    order === 'seq' || column === leading || (column === second && leading === 'entity');
   return (column) => (isSearched(column) ? `k.${column}` : `+k.${column}`);
 }
 

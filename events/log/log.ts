@@ -26,6 +26,7 @@ import { eventAsWritten, eventOf, rowOf } from './rows.ts';
 import { openDatabase, openDatabaseReadOnly } from './schema.ts';
 import { createStore } from './store.ts';
 import { createSubscribers } from './subscribers.ts';
+import { createWaypointStore } from './waypoints.ts';
 
 export interface LogOptions {
   /** `$DATA_DIR/arctic.db`; created, with mode 0600, when it is not there. */
@@ -339,6 +340,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
           pruneSnapshots.run(name, name);
         }),
     },
+    waypoints: createWaypointStore(db, queries, durably),
     checkpoints: {
       ...checkpointReads,
       put: ({ origin: of, size, note, frontier }) =>

@@ -188,8 +188,13 @@ function conditions(filter: ReadFilter) {
   const shared: KeyTerm[] = [];
   if (origin !== undefined) shared.push(['origin', '= ?', origin]);
   if (entity !== undefined) shared.push(['entity', '= ?', entity]);
-  // The index by entity has its streams apart.
-  const streams = stream !== undefined ? [stream] : entity !== undefined ? STREAMS : [undefined];
+  // The index by entity has its streams apart; the one by type and entity has not.
+  const streams =
+    stream !== undefined
+      ? [stream]
+      : entity !== undefined && filter.types === undefined
+        ? STREAMS
+        : [undefined];
   const types = filter.types === undefined ? [undefined] : [...new Set(filter.types)];
   const choices = types.flatMap((type) =>
     streams.map((one): readonly KeyTerm[] => [

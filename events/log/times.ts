@@ -11,12 +11,38 @@ const LAST_UNTIL = `${BETWEEN} AND recorded_at_ms <= ? ORDER BY position DESC LI
 const EARLIER_THAN_BEFORE =
   'events.recorded_at_ms < (SELECT b.recorded_at_ms FROM events AS b WHERE b.position = events.position - 1)';
 
+/** Events that share one row of `event_times`; a search reads the events of one block at most, in 0.5 ms. */
+export const TIME_BLOCK = 1_024;
+
+/** Brings the index of times up to date: the earliest time of each full block, by the block's last position. */
+export const INDEX_TIMES = `
+CREATE TABLE IF NOT EXISTS event_times (last INTEGER PRIMARY KEY, earliest_ms INTEGER NOT NULL) STRICT;
+WITH RECURSIVE blocks (last) AS (
+  SELECT coalesce(max(last), 0) + ${TIME_BLOCK} FROM event_times
+  UNION ALL SELECT last + ${TIME_BLOCK} FROM blocks WHERE last < (SELECT max(position) FROM events)
+)
+INSERT INTO event_times
+SELECT last, (SELECT min(recorded_at_ms) FROM events WHERE position > last - ${TIME_BLOCK} AND position <= last)
+FROM blocks WHERE last <= (SELECT max(position) FROM events);
+`;
+const LAST_BLOCK =
+  'SELECT last FROM event_times WHERE last > ? AND last <= ? AND earliest_ms <= ? ORDER BY last DESC LIMIT 1';
+
 /** Positions by this host's wall clock, which is sometimes wrong. */
 export function createTimes(queries: RowQueries): Pick<LogReader, 'recordedAt' | 'positionAt'> {
   const recordedAt = (position: Position): number | undefined =>
     queries.get<[number]>('SELECT recorded_at_ms FROM events WHERE position = ?', position)?.[0];
   const find = (sql: string, after: number, until: number, timeMs: number): number | undefined =>
     queries.get<[number]>(sql, after, until, timeMs)?.[0];
+
+  /** The newest position up to `until` that was recorded by a time; 0 when there is none. */
+  const lastBy = (until: number, timeMs: number): number => {
+    const isIndexed = queries.get("SELECT 1 FROM sqlite_schema WHERE name = 'event_times'") !== undefined;
+    const indexed = isIndexed ? (find(LAST_BLOCK, 0, until, ALL) ?? 0) : 0;
+    const recent = find(LAST_UNTIL, indexed, until, timeMs);
+    if (recent !== undefined || indexed === 0) return recent ?? 0;
+    return find(LAST_UNTIL, 0, find(LAST_BLOCK, 0, indexed, timeMs) ?? 0, timeMs) ?? 0;
+  };
 
   /**
    * What was recorded while the clock was behind, as positions from one up to another. A clock gets wrong while its host is off
@@ -38,9 +64,9 @@ export function createTimes(queries: RowQueries): Pick<LogReader, 'recordedAt' |
   return {
     recordedAt,
     positionAt(timeMs) {
-      let found = find(LAST_UNTIL, 0, ALL, timeMs) ?? 0;
+      let found = lastBy(ALL, timeMs);
       for (const [first, next] of behind().reverse())
-        if (first <= found && found < next) found = find(LAST_UNTIL, 0, first - 1, timeMs) ?? 0;
+        if (first <= found && found < next) found = lastBy(first - 1, timeMs);
       return found as Position;
     },
   };

@@ -25,7 +25,7 @@ export function driftEndpoints(app: App, context: ApiContext): void {
       const moment = momentIn(at, 'at', clock.now());
       // Of a day that is not over, the time until now: what comes after it nobody knows.
       const then = 'position' in moment ? moment : { ms: Math.min(moment.last, clock.now()) };
-      return driftAt(log, identity.peerId, then);
+      return driftAt(log, identity.peerId, then, context.projections.history);
     }
     const lastPass = new Map(reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
     const reports = await reconcilers.drift();

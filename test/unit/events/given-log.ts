@@ -99,7 +99,7 @@ export const operator: AppendContext = {
   correlationId: 'cor_01JD0000000000000000000000',
 };
 
-const SERVICE = 'svc_01JD0000000000000000000000';
+export const SERVICE = 'svc_01JD0000000000000000000000';
 
 export const routeAdded = (number: number): AnyNewEvent => ({
   type: 'route.added',

@@ -33,6 +33,9 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
     return () => this.#listeners.delete(listener);
   }
 
+  /** Not kept: the tests of waypoints use the real log. */
+  readonly waypoints: Log['waypoints'] = { list: () => [], state: () => undefined, put() {}, clear() {} };
+
   readonly snapshots: Log['snapshots'] = {
     put: (name, row) => void this.stored.set(name, row),
     latest: (name) => this.stored.get(name),
