@@ -313,7 +313,7 @@ t.test('an event that cannot be read ends the stream that comes to it, and nothi
   const update = { token, body: { bandwidth_limit_mbps: 5 } };
   t.equal((await harness.send('PUT', `/v1/services/${id}`, update)).status, 200);
   t.notMatch(await stream.text(), /^data:/m, 'it ends before what it cannot show');
-  t.match(harness.lines.join(''), /an event stream ended: what comes next cannot be read/);
+  t.match(harness.lines.join(''), /an event stream ended: the next event cannot be read/);
   t.equal((await harness.send('GET', '/livez')).status, 200);
   const again = await follow(before);
   t.match(await again.json(), { code: 'UNAVAILABLE', error: /does not verify at position/ });
