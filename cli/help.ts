@@ -80,6 +80,12 @@ export function groupHelp(group: Group, style: Style, width: number): string {
     return [`${command.name}${args === '' ? '' : ` ${args}`}`, command.summary] as const;
   });
   const first = group.commands[0]?.examples[0];
+  // A noun that is also a command (`arctic agent`) has no other help page.
+  const own = group.commands.find(({ name }) => name === group.name);
+  if (own !== undefined) {
+    const more = `'arctic ${group.name} SUBCOMMAND --help' shows the flags of a subcommand.`;
+    return `${commandHelp(own, style, width)}\n${style.bold('Commands')}\n${pairs(rows, width)}\n\n${more}\n`;
+  }
   return [
     fold(group.summary, width),
     '',
