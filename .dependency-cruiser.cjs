@@ -14,7 +14,7 @@ const ROOMS = {
   'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines'],
   'src/kernel': ['src/native'],
   'src/engines': ['src/kernel', 'src/native'],
-  'src/native': [],
+  'src/native': ['src/installation.ts'],
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
   'src/host': [
@@ -27,9 +27,18 @@ const ROOMS = {
     'src/settings.ts',
   ],
   'src/settings.ts': ['events'],
-  'src/version.ts': [],
+  'src/installation.ts': [],
+  'src/version.ts': ['src/installation.ts'],
   'src/agent': ['events', 'projections', 'src'],
-  cli: ['events', 'projections', 'src/identity', 'src/health', 'src/settings.ts', 'src/version.ts'],
+  cli: [
+    'events',
+    'projections',
+    'src/identity',
+    'src/health',
+    'src/settings.ts',
+    'src/version.ts',
+    'src/installation.ts',
+  ],
 };
 
 /** Composition roots: the agent with its process, and the two short jobs done in its place while it does not run. */

@@ -1,4 +1,5 @@
 import { type ArcticError, ERRORS, type ErrorCode, type ErrorDetail, EXIT } from '../events/errors.ts';
+import { brokenInstallation, loadFault } from '../src/installation.ts';
 
 /** A refusal with its exit code (SPEC section 6). The message is one clear line without the `Error: ` before it. */
 export class Failure extends Error {
@@ -79,6 +80,8 @@ export const isRefusal = (error: unknown): boolean =>
 
 /** Anything thrown, as a refusal. A fault of our own gets one line too; `--debug` shows its stack. */
 export function toFailure(error: unknown): Failure {
+  const fault = loadFault(error);
+  if (fault !== undefined) return configurationFailure(brokenInstallation(fault));
   if (error instanceof Failure) return error;
   if (error instanceof Error && isArcticError(error))
     return new Failure(error.exit, error.message, error.details, { cause: error });

@@ -1,7 +1,10 @@
 #!/usr/bin/env -S node --
 // The -- keeps Node 20 from taking our own --env-file for its own.
+// This file is bundled alone and for old Node versions, so that it can say why the rest does not load.
+import { EXIT } from '../events/errors.ts';
+import manifest from '../package.json' with { type: 'json' };
+import { brokenInstallation, damagedFile, loadFault } from '../src/installation.ts';
 import { systemReason } from './failure.ts';
-import { main } from './program.ts';
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   // A reader that closes its end (`arctic events list | head`) ends the command; it is no fault.
@@ -12,4 +15,27 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 // Notes and logs that nobody reads any more are no reason to stop, least of all for an agent.
 process.stderr.on('error', () => {});
 
-process.exitCode = await main(process.argv.slice(2), process.env);
+function refuse(message: string): number {
+  process.stderr.write(`Error: ${message}\n`);
+  return EXIT.configuration;
+}
+
+const ordinal = (version: string): number =>
+  version.split('.').reduce((sum, part) => sum * 1_000 + Number.parseInt(part, 10), 0);
+
+async function start(): Promise<number> {
+  const oldest = manifest.engines.node.replace('>=', '');
+  if (ordinal(process.versions.node) < ordinal(oldest))
+    return refuse(
+      `Arctic needs Node.js ${oldest} or newer, but ${process.execPath} is ${process.version}: install a newer one, or ` +
+        "Arctic's .deb or release archive, which bring their own.",
+    );
+  return import('./program.ts').then(
+    ({ main }) => main(process.argv.slice(2), process.env),
+    (error: unknown) => refuse(brokenInstallation(loadFault(error) ?? damagedFile() ?? String(error))),
+  );
+}
+
+void start().then((code) => {
+  process.exitCode = code;
+});

@@ -1,6 +1,7 @@
 import sade from 'sade';
 import { systemClock } from '../events/clock.ts';
 import { type ErrorDetail, EXIT } from '../events/errors.ts';
+import { readBuild, readVersion } from '../src/version.ts';
 import { flagsOf, namesOf, parseArguments } from './arguments.ts';
 import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
@@ -10,10 +11,6 @@ import { createInput } from './input.ts';
 import { createStyle } from './style.ts';
 import { GROUPS } from './table.ts';
 import { printable, processTerminal, type Terminal } from './terminal.ts';
-import { cliVersion } from './version.ts';
-
-/** In the footer of the manual page: when its commands last changed. Not today's date, or no two pages were alike. */
-const PAGE_DATE = '2026-11-22';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -72,7 +69,7 @@ function showHelp(topic: Group | Command | undefined, terminal: Terminal, env: E
 
 async function runLine(argv: readonly string[], env: Environment, terminal: Terminal): Promise<number> {
   const parsed = parseArguments(argv, GROUPS);
-  const version = cliVersion();
+  const version = readVersion();
   if (parsed.kind === 'version') {
     terminal.data(`arctic ${version}\n`);
     return EXIT.success;
@@ -97,7 +94,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
     standalone: command.standalone === true,
     completionScript: async (shell) =>
       (await import('./completion-script.ts')).completionScript(shell, GROUPS),
-    manPage: async () => (await import('./man-page.ts')).manPage(GROUPS, version, PAGE_DATE),
+    manPage: async () => (await import('./man-page.ts')).manPage(GROUPS, version, readBuild().date),
   });
   try {
     return await run(context, input);

@@ -1,25 +1,26 @@
-import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { readFileSync, statSync } from 'node:fs';
+import { installedPath } from './installation.ts';
 
-/** The version of this program, `v1.4.0`, from the package it was installed as. */
-export function readVersion(): string {
-  let directory = dirname(fileURLToPath(import.meta.url));
-  for (let depth = 0; depth < 6; depth += 1) {
-    try {
-      const manifest: unknown = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'));
-      if (
-        typeof manifest === 'object' &&
-        manifest !== null &&
-        'name' in manifest &&
-        manifest.name === 'arctic'
-      ) {
-        return `v${'version' in manifest ? String(manifest.version) : '0.0.0'}`;
-      }
-    } catch {
-      // No manifest here: the next directory up.
-    }
-    directory = dirname(directory);
-  }
-  return 'v0.0.0';
+interface Build {
+  /** From package.json, the only place that states it. */
+  readonly version: string;
+  /** Ends in `-dirty` if files differed from that commit. Null if it is unknown. */
+  readonly commit: string | null;
+  /** A digest of the sources. Null if the sources run directly. */
+  readonly id: string | null;
+  /** The day of the commit, so that equal sources give equal bytes. */
+  readonly date: string;
 }
+
+/** Set by ops/setup/bundle.mjs. */
+declare const ARCTIC_BUILD: Build | undefined;
+
+export function readBuild(): Build {
+  if (typeof ARCTIC_BUILD !== 'undefined') return ARCTIC_BUILD;
+  const manifest = installedPath('package.json');
+  const { version } = JSON.parse(readFileSync(manifest, 'utf8'));
+  return { version, commit: null, id: null, date: statSync(manifest).mtime.toISOString().slice(0, 10) };
+}
+
+/** The version with its `v`. */
+export const readVersion = (): string => `v${readBuild().version}`;

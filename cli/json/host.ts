@@ -7,6 +7,8 @@ export const VERSION = Type.Object(
     version: Type.String(),
     node: Type.String(),
     platform: Type.String({ description: 'Operating system and processor.' }),
+    commit: Nullable(Type.String({ description: 'Ends in -dirty if files differed from the commit.' })),
+    build: Nullable(Type.String({ description: 'A digest of the sources.' })),
   },
   strict,
 );

@@ -1,6 +1,6 @@
 import { existsSync, lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { brokenInstallation, installedPath } from '../../src/installation.ts';
 import { configurationFailure } from '../failure.ts';
 
 export const UNIT_NAME = 'arctic.service';
@@ -13,8 +13,7 @@ const loaderArguments = (): readonly string[] =>
 
 /** The command that is `arctic` here: node, and this program's main file. */
 function arcticProgram(): readonly string[] {
-  const built = fileURLToPath(new URL('../main.js', import.meta.url));
-  const main = existsSync(built) ? built : fileURLToPath(new URL('../main.ts', import.meta.url));
+  const main = installedPath(import.meta.url.endsWith('.ts') ? 'cli/main.ts' : 'dist/cli/main.js');
   return [process.execPath, ...loaderArguments(), main];
 }
 
@@ -23,14 +22,9 @@ export const agentProgram = (): readonly string[] => [...arcticProgram(), 'agent
 
 /** The unit as the package carries it. */
 function unitTemplate(): string {
-  for (const place of ['../../ops/systemd/arctic.service', '../../../ops/systemd/arctic.service']) {
-    try {
-      return readFileSync(new URL(place, import.meta.url), 'utf8');
-    } catch {
-      // Sources and dist lie at different depths.
-    }
-  }
-  throw configurationFailure('this installation is incomplete: ops/systemd/arctic.service is missing.');
+  const path = installedPath('ops/systemd/arctic.service');
+  if (!existsSync(path)) throw configurationFailure(brokenInstallation(`${path} is missing`));
+  return readFileSync(path, 'utf8');
 }
 
 /** `%` begins a specifier everywhere in a unit (systemd.unit(5), Specifiers). */

@@ -24,7 +24,7 @@ const IMPOSED: Readonly<Record<string, string>> = {
 
 /** Lines that forbid nothing, or what a lab cannot do without: the sources may lie under /root, the lab itself under /tmp. */
 const LEFT_OUT =
-  /^(Type|ExecStart|EnvironmentFile|SyslogIdentifier|Restart\w*|Timeout\w*|Limit\w*|UMask|ProtectHome|PrivateTmp|ProtectKernelModules)$/;
+  /^(Type|ExecStart|EnvironmentFile|SyslogIdentifier|Restart\w*|Timeout\w*|Watchdog\w*|Limit\w*|UMask|ProtectHome|PrivateTmp|ProtectKernelModules)$/;
 
 /**
  * The start of a command line that puts the unit's limits on the rest of it. `writable` stands for ReadWritePaths. Throws on a

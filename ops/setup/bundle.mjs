@@ -1,15 +1,17 @@
-// Makes the program that is installed: `bundle.mjs DIRECTORY` writes cli/main.js and its chunks below it. An agent loads
+// Makes the program that is installed: `bundle.mjs DIRECTORY BUILD` writes cli/main.js and its chunks below it. An agent loads
 // some 1,700 modules; looking each up and reading it took most of a start, and a start is how long a host whose agent
 // was restarted goes without its transport. Commands stay chunks of their own, so that one loads no other's code.
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const [directory] = process.argv.slice(2);
-if (directory === undefined) throw new Error('usage: node ops/setup/bundle.mjs DIRECTORY');
+const [directory, described] = process.argv.slice(2);
+if (described === undefined) throw new Error('usage: node ops/setup/bundle.mjs DIRECTORY BUILD_AS_JSON');
+const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const BUILD = { version, ...JSON.parse(described) };
 
 /** A lazily imported CommonJS package has only a default export in a bundle, which no type check sees. */
 const lazyCommonJs = {
@@ -41,11 +43,31 @@ function isCommonJs(file) {
   return true;
 }
 
+// The entry shares no chunk with the program, and Debian 11's Node can parse it.
 await build({
   absWorkingDir: ROOT,
-  entryPoints: { main: join(ROOT, 'cli', 'main.ts') },
+  entryPoints: ['cli/main.ts'],
   outdir: join(directory, 'cli'),
-  // Two levels below the package, as the sources' own directories are one: places are looked for upwards from there.
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  target: 'node12.22',
+  plugins: [
+    {
+      name: 'program-stays-outside',
+      setup: ({ onResolve }) =>
+        onResolve({ filter: /^\.\/program\.ts$/ }, () => ({ path: './program.js', external: true })),
+    },
+  ],
+  logLevel: 'warning',
+});
+
+const { metafile } = await build({
+  absWorkingDir: ROOT,
+  entryPoints: ['cli/program.ts'],
+  define: { ARCTIC_BUILD: JSON.stringify(BUILD) },
+  metafile: true,
+  outdir: join(directory, 'cli'),
   chunkNames: 'chunks/[name]-[hash]',
   bundle: true,
   splitting: true,
@@ -67,3 +89,21 @@ await build({
   legalComments: 'linked',
   logLevel: 'warning',
 });
+
+// For the list of components in a package.
+const packages = Object.keys(metafile.inputs).flatMap(
+  (path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
+);
+writeFileSync(
+  join(directory, 'build.json'),
+  JSON.stringify({ ...BUILD, packages: [...new Set(packages)].sort() }),
+);
+
+// Written last: `doctor` and `agent upgrade` find missing and truncated files by this list.
+const sizes = readdirSync(directory, { recursive: true })
+  .sort()
+  .flatMap((name) => {
+    const found = statSync(join(directory, name));
+    return found.isFile() && !name.endsWith('.map') ? [[`dist/${name}`, found.size]] : [];
+  });
+writeFileSync(join(directory, 'files.json'), JSON.stringify(Object.fromEntries(sizes)));

@@ -1,4 +1,5 @@
 // Takes a clean clone to where it can check, build, test or show itself: `prepare.mjs check|build|test|demo`.
+// npm runs two more modes: `bundle` before it packs, and `binaries` on the host that installs the packed result.
 // Plain JavaScript on Node built-ins only, because node_modules may not exist yet. Each step first looks whether it is
 // needed, so a second run does nothing and takes a fraction of a second. Nothing depends on install scripts.
 import { spawnSync } from 'node:child_process';
@@ -6,7 +7,6 @@ import { createHash } from 'node:crypto';
 import {
   chmodSync,
   closeSync,
-  copyFileSync,
   existsSync,
   mkdirSync,
   openSync,
@@ -14,10 +14,14 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
+import { createRequire } from 'node:module';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { describeCommit } from './commit.mjs';
+import { gypEnvironment } from './node-headers.mjs';
 import { findProgram, installPrograms, missingPrograms, PROGRAMS_OF_MODE, systemPath } from './programs.mjs';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -30,9 +34,12 @@ const ADDONS = ['arctic_native.node', 'arctic_relay.node'].map((name) =>
 );
 const DIST = join(ROOT, 'dist');
 const BUNDLER = join(ROOT, 'ops', 'setup', 'bundle.mjs');
-const OLDEST_NODE = [20, 18, 1];
+const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const OLDEST_NODE = engines.node.replace('>=', '').split('.').map(Number);
+const NETWORK_TIMEOUT_MS = 20_000;
 
 const MODES = Object.keys(PROGRAMS_OF_MODE);
+const WHOLE_BUILD = ['build', 'test', 'demo'];
 
 function say(text) {
   process.stderr.write(`prepare: ${text}\n`);
@@ -64,7 +71,9 @@ function filesBelow(directories, pattern) {
     if (!existsSync(join(ROOT, directory))) continue;
     for (const entry of readdirSync(join(ROOT, directory), { recursive: true, withFileTypes: true })) {
       const path = join(entry.parentPath ?? entry.path, entry.name);
-      const generated = path.split(sep).some((part) => part === 'build' || part === 'node_modules');
+      const generated = relative(ROOT, path)
+        .split(sep)
+        .some((part) => part === 'build' || part === 'node_modules');
       if (entry.isFile() && pattern.test(entry.name) && !generated) found.push(path);
     }
   }
@@ -89,16 +98,20 @@ const RUNTIME = [process.version, process.versions.modules, process.platform, pr
 const nativeDigest = () => digestOf(filesBelow(['src'], /\.(cc|cpp|c|h|hpp|S|gyp|gypi)$/), RUNTIME);
 const lockDigest = () => digestOf([join(ROOT, 'package-lock.json')]);
 const tapDigest = () => digestOf([join(ROOT, '.taprc'), join(ROOT, 'package-lock.json')]);
-const distDigest = () =>
-  digestOf(
-    [
-      ...filesBelow(['events', 'projections', 'src', 'cli'], /\.ts$/),
-      ...['tsconfig.json', 'package-lock.json', 'package.json'].map((name) => join(ROOT, name)),
-      BUNDLER,
-      fileURLToPath(import.meta.url),
-    ],
-    nativeDigest(),
-  );
+const sourcesDigest = () =>
+  digestOf([
+    ...filesBelow(['events', 'projections', 'src', 'cli', 'ops/setup', 'ops/systemd'], /^[^.]/),
+    ...['tsconfig.json', 'package-lock.json', 'package.json'].map((name) => join(ROOT, name)),
+  ]);
+/** Shown by `arctic version`. It is also the stamp of dist. */
+const describeBuild = () => JSON.stringify({ ...describeCommit(ROOT), id: sourcesDigest().slice(0, 12) });
+
+function distIsComplete() {
+  const list = join(DIST, 'files.json');
+  if (!existsSync(list)) return false;
+  const files = Object.entries(JSON.parse(readFileSync(list, 'utf8')));
+  return files.every(([name, size]) => statSync(join(ROOT, name), { throwIfNoEntry: false })?.size === size);
+}
 
 /**
  * True when npm's own record of the tree holds every package of the lock file at its version, so that a developer's
@@ -120,8 +133,31 @@ function onlyForeignPackagesMissing() {
   return complaints.length > 0 && complaints.every((line) => /Missing: \S+@ from lock file$/.test(line));
 }
 
+/** npm itself would retry every package for minutes. A mirror without the ping endpoint answers 4xx. */
+function registryAnswers() {
+  const argv = ['ping', '--loglevel=error', '--fetch-retries=0'];
+  const options = { cwd: ROOT, encoding: 'utf8', timeout: NETWORK_TIMEOUT_MS, killSignal: 'SIGKILL' };
+  const { status, stderr } = spawnSync('npm', argv, options);
+  return status === 0 || /code E4\d\d/.test(stderr);
+}
+
 function installModules() {
-  const options = ['--ignore-scripts', '--no-audit', '--no-fund'];
+  if (registryAnswers()) return npmInstall('--fetch-retries=1', `--fetch-timeout=${NETWORK_TIMEOUT_MS}`);
+  say("the npm registry does not answer; trying npm's cache");
+  try {
+    npmInstall('--offline');
+  } catch {
+    throw new Error(
+      "cannot install node_modules: the npm registry is out of reach, and npm's cache lacks packages. " +
+        "Check the network and 'npm config get registry', then run this again.",
+    );
+  }
+}
+
+function npmInstall(...more) {
+  // An outer npm passes its own flags on in the environment.
+  const own = ['--global=false', '--dry-run=false', '--include=dev', '--include=optional', '--loglevel=warn'];
+  const options = ['--ignore-scripts', '--no-audit', '--no-fund', ...own, ...more];
   try {
     run('npm', ['ci', ...options]);
   } catch (error) {
@@ -138,12 +174,21 @@ const NATIVE_STAMP = join(NATIVE, 'build', '.arctic-sources');
 const DIST_STAMP = join(DIST, '.arctic-sources');
 
 function nodeGyp(directory) {
-  // Headers beside the node binary save the download that node-gyp does otherwise.
-  const prefix = dirname(dirname(process.execPath));
-  const local = existsSync(join(prefix, 'include', 'node', 'node.h')) ? [`--nodedir=${prefix}`] : [];
-  const program = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
-  run(process.execPath, [program, 'rebuild', '--release', '--jobs=max', '-C', directory, ...local]);
+  const own = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
+  // A package that npm installed has no development dependencies, and uses npm's copy.
+  const program = existsSync(own) ? own : process.env.npm_config_node_gyp;
+  const env = gypEnvironment({ ...process.env, PATH: systemPath() });
+  if (env.npm_config_nodedir === undefined)
+    say(`this host has no headers for Node ${process.version} (Debian: libnode-dev); downloading them`);
+  run(process.execPath, [program, 'rebuild', '--release', '--jobs=max', '-C', directory], { env });
 }
+
+/** Undefined if npm left the optional dependency out. */
+const sqliteDirectory = () =>
+  createRequire(import.meta.url)
+    .resolve.paths('better-sqlite3')
+    .map((modules) => join(modules, 'better-sqlite3'))
+    .find((directory) => existsSync(directory));
 
 /** Loaded in a process of its own: a broken binary must not take this one down, nor stay mapped while it is rebuilt. */
 function sqliteLoads() {
@@ -151,93 +196,69 @@ function sqliteLoads() {
   return spawnSync(process.execPath, ['-e', script], { cwd: ROOT, stdio: 'ignore' }).status === 0;
 }
 
-// Trying costs a process start; the stamp remembers the answer for this runtime.
-const SQLITE_STAMP = join(MODULES, '.arctic-sqlite-loads');
-const sqliteDigest = () => digestOf([join(MODULES, 'better-sqlite3', 'package.json')], RUNTIME);
-const SQLITE_BINARY = join(MODULES, 'better-sqlite3', 'build', 'Release', 'better_sqlite3.node');
+const lacksSqlite = (mode) => WHOLE_BUILD.includes(mode) && sqliteDirectory() === undefined;
 
 const STEPS = [
   {
-    name: 'install programs',
+    doing: 'installing missing programs',
     modes: MODES,
     needed: (mode) => missingPrograms(mode).length > 0,
+    act: (mode) => installPrograms(missingPrograms(mode), run),
+  },
+  {
+    doing: 'installing node_modules',
+    modes: MODES.filter((mode) => mode !== 'binaries'),
+    needed: (mode) => readStamp(MODULES_STAMP) !== lockDigest() || lacksSqlite(mode),
     act(mode) {
-      const missing = missingPrograms(mode);
-      installPrograms(missing, run);
-      return `installed ${missing.join(', ')}`;
-    },
-  },
-  {
-    name: 'install node_modules',
-    modes: MODES,
-    needed: () => readStamp(MODULES_STAMP) !== lockDigest(),
-    act() {
-      const present = modulesMatchLock();
-      if (!present) installModules();
+      if (!modulesMatchLock() || lacksSqlite(mode)) installModules();
       writeFileSync(MODULES_STAMP, `${lockDigest()}\n`);
-      return present
-        ? 'node_modules already match package-lock.json'
-        : 'installed node_modules from package-lock.json';
     },
   },
   {
-    name: 'build better-sqlite3',
-    modes: ['build', 'test', 'demo'],
-    needed: () => readStamp(SQLITE_STAMP) !== sqliteDigest() || !existsSync(SQLITE_BINARY),
+    doing: 'compiling SQLite, about two minutes',
+    modes: [...WHOLE_BUILD, 'binaries'],
+    needed: () => !sqliteLoads(),
     act() {
-      const present = sqliteLoads();
-      if (!present) {
-        say('building better-sqlite3 from source, about two minutes');
-        nodeGyp(join(MODULES, 'better-sqlite3'));
-        if (!sqliteLoads())
-          throw new Error('better-sqlite3 was built but does not load; remove node_modules and run again');
-      }
-      writeFileSync(SQLITE_STAMP, `${sqliteDigest()}\n`);
-      return present ? 'better-sqlite3 loads' : 'built better-sqlite3';
+      const directory = sqliteDirectory();
+      if (directory === undefined) throw new Error('npm could not install better-sqlite3');
+      nodeGyp(directory);
+      if (!sqliteLoads())
+        throw new Error('better-sqlite3 was built but does not load; remove node_modules and run again');
     },
   },
   {
-    name: 'build the native add-on',
-    modes: ['build', 'test', 'demo'],
+    doing: 'compiling the native add-ons, about a minute',
+    modes: [...WHOLE_BUILD, 'binaries'],
     needed: () => !ADDONS.every(existsSync) || readStamp(NATIVE_STAMP) !== nativeDigest(),
     act() {
       const digest = nativeDigest();
       nodeGyp(NATIVE);
       writeFileSync(NATIVE_STAMP, `${digest}\n`);
-      return 'built the native add-on';
     },
   },
   {
-    name: 'build dist',
-    modes: ['build', 'test', 'demo'],
-    needed: () => readStamp(DIST_STAMP) !== distDigest(),
+    doing: 'bundling dist',
+    modes: [...WHOLE_BUILD, 'bundle'],
+    needed: () => readStamp(DIST_STAMP) !== describeBuild() || !distIsComplete(),
     act() {
-      const digest = distDigest();
+      const build = describeBuild();
       const next = join(SCRATCH, 'dist-next');
       rmSync(next, { recursive: true, force: true });
-      run(process.execPath, [BUNDLER, next]);
-      // Looked for upwards from the module that loads them.
-      for (const addon of ADDONS) {
-        const copy = join(next, relative(ROOT, addon));
-        mkdirSync(dirname(copy), { recursive: true });
-        copyFileSync(addon, copy);
-      }
+      run(process.execPath, [BUNDLER, next, build]);
       chmodSync(join(next, 'cli', 'main.js'), 0o755);
-      writeFileSync(join(next, '.arctic-sources'), `${digest}\n`);
+      writeFileSync(join(next, '.arctic-sources'), `${build}\n`);
       rmSync(DIST, { recursive: true, force: true });
       renameSync(next, DIST);
-      return 'built dist';
     },
   },
   {
-    name: 'build the test runner',
+    doing: 'building the test runner',
     modes: ['test'],
     needed: () => readStamp(TAP_STAMP) !== tapDigest(),
     act() {
       // tap composes its test class from the plugins .taprc names; until then it loads TypeScript 7 and fails.
       run(process.execPath, [join(MODULES, 'tap', 'dist', 'esm', 'run.mjs'), 'build']);
       writeFileSync(TAP_STAMP, `${tapDigest()}\n`);
-      return 'built the test runner';
     },
   },
 ];
@@ -246,7 +267,9 @@ function checkNode() {
   const version = process.versions.node.split('.').map(Number);
   const at = OLDEST_NODE.findIndex((wanted, index) => version[index] !== wanted);
   if (at !== -1 && version[at] < OLDEST_NODE[at]) {
-    throw new Error(`Node ${OLDEST_NODE.join('.')} or newer is needed, this is ${process.version}`);
+    throw new Error(
+      `Arctic needs Node.js ${OLDEST_NODE.join('.')} or newer, but ${process.execPath} is ${process.version}: install a newer one from nodejs.org.`,
+    );
   }
 }
 
@@ -256,8 +279,9 @@ function act(mode) {
   for (const step of stepsOf(mode)) {
     if (!step.needed(mode)) continue;
     const begun = Date.now();
-    const done = step.act(mode);
-    say(`${done} (${((Date.now() - begun) / 1000).toFixed(1)} s)`);
+    say(`${step.doing} ...`);
+    step.act(mode);
+    say(`done (${((Date.now() - begun) / 1000).toFixed(1)} s)`);
   }
 }
 
@@ -297,6 +321,15 @@ export function prepareOrExplain(mode) {
   }
 }
 
+/** The command line works without the binaries, so their absence does not fail npm's installation. */
+function prepareBinaries() {
+  const possible = process.platform === 'linux' && missingPrograms('build').length === 0;
+  if (!possible || prepareOrExplain('binaries') !== 0)
+    say('installed the command line only; the agent needs Linux, g++, make and python3');
+  return 0;
+}
+
 if (process.argv[1] !== undefined && fileURLToPath(import.meta.url) === process.argv[1]) {
-  process.exitCode = prepareOrExplain(process.argv[2] ?? '');
+  const mode = process.argv[2] ?? '';
+  process.exitCode = mode === 'binaries' ? prepareBinaries() : prepareOrExplain(mode);
 }

@@ -57,6 +57,8 @@ const LAB = ['ip', 'nft', 'curl', 'unshare', 'nsenter'];
 /** Programs each mode needs. `check` reads sources only. */
 export const PROGRAMS_OF_MODE = {
   check: [],
+  bundle: [],
+  binaries: [],
   build: COMPILER,
   test: [...COMPILER, ...LAB],
   demo: [...COMPILER, ...LAB],
@@ -98,7 +100,9 @@ export function installPrograms(programs, run) {
   }
   const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   const packages = packagesFor(programs, 'apt').split(' ');
-  run('apt-get', ['update'], { env: environment });
+  run('apt-get', ['update', '-o', 'Acquire::Retries=0', '-o', 'Acquire::http::Timeout=20'], {
+    env: environment,
+  });
   run('apt-get', ['install', '-y', '--no-install-recommends', ...packages], { env: environment });
 }
 

@@ -4,12 +4,13 @@ import closeWithGrace from 'close-with-grace';
 import type { Logger } from 'pino';
 import { ArcticError, EXIT } from '../../events/errors.ts';
 import { mayPass } from '../host/requirements.ts';
+import { loadFault } from '../installation.ts';
 import { loadAddon } from '../native/addon.ts';
 import { readSettings } from '../settings.ts';
 import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
 import { boundHeapGrowth } from './heap.ts';
 import { createLogger } from './logging.ts';
-import { notifyReady } from './systemd-notify.ts';
+import { reportToSystemd } from './systemd-notify.ts';
 
 /** Between two starts where the first was refused for what may pass. The unit gives up after five ends in ten seconds. */
 const PAUSE_MS = 10_000;
@@ -32,6 +33,8 @@ export async function runAgent(
     logger = createLogger({ level: settings.logLevel, format: settings.logFormat, stream: process.stderr });
     agent = await startAgent(settings, logger, options);
   } catch (error) {
+    // The command line explains a broken installation.
+    if (loadFault(error) !== undefined) throw error;
     if (error instanceof ArcticError) {
       process.stderr.write(`Error: ${error.message}\n`);
       if (!mayPass(error)) return EXIT.configuration;
@@ -42,7 +45,7 @@ export async function runAgent(
     process.stderr.write(`Error: the agent could not start: ${text}\n`);
     return EXIT.general;
   }
-  if (env['NOTIFY_SOCKET']) notifyReady(loadAddon(), env['NOTIFY_SOCKET']);
+  reportToSystemd(loadAddon(), env);
   return new Promise((resolve) => {
     const handler = closeWithGrace({ delay: 20_000, logger: false }, async ({ signal, err }) => {
       if (err !== undefined) logger.fatal({ err }, 'unhandled error');

@@ -2,11 +2,9 @@
  * The typed loader of the native add-on (`build/Release/arctic_native.node`). Calls are bare system calls: they
  * answer n >= 0 or -errno and never throw for a refusal of the kernel; `systemCall` turns that into an Error.
  */
-import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { getSystemErrorName } from 'node:util';
+import { installedPath } from '../installation.ts';
 
 export const READABLE = 1;
 
@@ -75,37 +73,16 @@ export interface NativeAddon {
   tunnelHasAegis(): number;
 }
 
-const BUILT_IN = join('src', 'native', 'build', 'Release');
+const findBinary = (file: string): string => installedPath(`src/native/build/Release/${file}`);
 
-/** The path of a built binary, looked for upwards from this module, so that `src/` and `dist/` both find it. */
-function findBinary(file: string): string | undefined {
-  let directory = dirname(fileURLToPath(import.meta.url));
-  for (;;) {
-    const candidate = join(directory, BUILT_IN, file);
-    if (existsSync(candidate)) return candidate;
-    const parent = dirname(directory);
-    if (parent === directory) return undefined;
-    directory = parent;
-  }
-}
-
-/** Loads a binary of our build; throws a plain Error when it is not built or was built for another Node. */
-export function loadBinary(file: string, path = findBinary(file)): unknown {
-  if (path === undefined) throw new Error(`the native add-on ${file} is not built: run \`npm run build\``);
-  try {
-    return createRequire(import.meta.url)(path);
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new Error(`the native add-on ${path} does not load: ${reason}; rebuild it with \`npm run build\``, {
-      cause,
-    });
-  }
-}
+/** Loads a binary of our build. `loadFault` of src/installation.ts explains the errors. */
+export const loadBinary = (file: string, path = findBinary(file)): unknown =>
+  createRequire(import.meta.url)(path);
 
 const ADDON = 'arctic_native.node';
 
 /** The path of the built add-on. */
-export const findAddon = (): string | undefined => findBinary(ADDON);
+export const findAddon = (): string => findBinary(ADDON);
 
 /** Loads the add-on; throws as `loadBinary`. */
 export const loadAddon = (): NativeAddon => loadBinary(ADDON) as NativeAddon;
