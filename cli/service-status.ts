@@ -25,17 +25,15 @@ export function overallStatus(status: readonly ReconcilerStatus[]): string {
   return ['failed', 'pending', 'applied'].find((state) => states.includes(state)) ?? states[0] ?? '-';
 }
 
-/**
- * In one word for a list. `direct` and `refused`: all is in place here, but the target is out of reach, and that is what becomes
- * of new connections.
- */
+/** The agent's answer in one word. `direct` and `refused`: no exit is reachable. `tcp-only`: no tunnel is. */
 export function statusWord(service: Service): string {
   const status = overallStatus(readStatus(service.status));
-  if (status === 'failed' || !service.unreachable) return status;
-  return service.on_failure === 'reject' ? 'refused' : 'direct';
+  if (status === 'failed') return status;
+  if (service.unreachable) return service.on_failure === 'reject' ? 'refused' : 'direct';
+  return service.tunnel?.unreachable ? 'tcp-only' : status;
 }
 
 export const paintStatus = (state: string, style: Style): string => {
   if (state === 'applied') return style.green(state);
-  return state === 'pending' || state === 'direct' ? style.yellow(state) : style.red(state);
+  return state === 'failed' || state === 'refused' ? style.red(state) : style.yellow(state);
 };

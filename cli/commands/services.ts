@@ -103,9 +103,14 @@ function tunnelTo(row: Service): readonly (readonly [string, string])[] {
     `${show(tunnel, 'bytes_received')} B received`,
     `${show(tunnel, 'datagrams_lost')} datagrams lost`,
   ];
+  const { unreachable } = tunnel;
+  const instead = row.on_failure === 'reject' ? 'are blocked' : 'go directly, not encrypted';
+  const down =
+    unreachable &&
+    `down since ${showTime(unreachable, 'since')}: ${show(unreachable, 'reason')}; other protocols ${instead}`;
   return [
     ['Tunnel', `${show(tunnel, 'device')} to ${show(tunnel, 'endpoint')}, MTU ${show(tunnel, 'mtu')}`],
-    ['Tunnel State', parts.join(', ')],
+    ['Tunnel State', down ?? parts.join(', ')],
   ];
 }
 

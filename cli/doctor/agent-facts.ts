@@ -158,7 +158,6 @@ export async function askAgent(
                   },
                 }
               : {}),
-            ...tunnelFacts(row.tunnel),
           })),
         }),
     ...(reconcilers === undefined
@@ -186,14 +185,6 @@ export async function askAgent(
 /** Without what a closed tunnel port would say where nothing has to be open. */
 export const triedOf = (one: Tried | undefined, served: boolean): Pick<PeerFacts, 'tried'> =>
   one === undefined ? {} : { tried: served ? one.tried : { ...one.tried, tunnel: undefined } };
-
-const tunnelFacts = (tunnel: Service['tunnel']): Pick<ServiceFacts, 'tunnel'> => {
-  if (!tunnel) return {};
-  const { heard_ago_ms: ago } = tunnel;
-  return {
-    tunnel: { bytesSent: tunnel.bytes_sent, heardAgoMs: typeof ago === 'number' ? ago : null },
-  };
-};
 
 const asFinding = (row: ItemOf<ClusterStatus['conditions']>): Finding => ({
   code: show(row, 'code'),

@@ -55,8 +55,8 @@ export interface DesiredFirewall {
     /** What becomes of its new connections while no engine takes them. */
     readonly on_failure: 'direct' | 'reject';
     /**
-     * Its new connections go directly now: its peer is out of reach. Never derived from the views; laid over them by what this
-     * host alone can see (src/desired-state/bypass.ts).
+     * The capture skips it, so its traffic goes directly or meets the guard. Set for a stopped service with `reject`, and by
+     * src/desired-state while the exit of one with `direct` is unreachable.
      */
     readonly rests?: true;
   }[];
@@ -64,6 +64,10 @@ export interface DesiredFirewall {
   readonly classes: readonly RouteClass[];
   /** Whether this host serves as an exit with transparent services (it then needs the divert path for replies). */
   readonly transparent_exit: boolean;
+  /** This host is an exit of a service with `reject`, so the guard holds back the answers of its servers. */
+  readonly guarded_exit?: true;
+  /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */
+  readonly guard_only?: true;
 }
 
 /** One pair of prefixes leads elsewhere now; `route` is null when it leads nowhere any more. */
@@ -136,6 +140,8 @@ export const MARK = {
   tunnel: 0x4120_0000,
   /** Of a connection, never of a packet: it went directly, past a service that rested. */
   passed: 0x4180_0000,
+  /** Of a connection, never of a packet: a transparent exit dialed it with a client's address. */
+  dialed: 0x4190_0000,
   /** Of a connection, never of a packet: a route led it into a tunnel, as who it is. */
   entered: 0x4160_0000,
 } as const;

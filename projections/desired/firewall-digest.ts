@@ -47,7 +47,12 @@ function sumOf(routeClass: RouteClass): ClassSum {
 }
 
 /** SHA-256 of what the firewall should hold: equal when, and only when, the same routes, services and order are desired. */
-export const firewallDigest = ({ services, classes, transparent_exit }: DesiredFirewall): string =>
+export const firewallDigest = ({
+  services,
+  classes,
+  transparent_exit,
+  ...optional
+}: DesiredFirewall): string =>
   sha256(
     JSON.stringify([
       services,
@@ -56,5 +61,6 @@ export const firewallDigest = ({ services, classes, transparent_exit }: DesiredF
         return [one.family, one.source_length, one.dest_length, count, sum.toString(16)];
       }),
       transparent_exit,
+      ...Object.entries(optional),
     ]),
   );

@@ -47,9 +47,8 @@ export class FirewallIndex {
 
   /** Services or members changed: which services count here is looked up anew, and only routes of those that came or went. */
   servicesChanged(): void {
-    const relevant = relevantServices(this.#views, this.#local);
-    this.#heads = firewallServices(relevant);
-    const included = new Set(relevant.entries.map((service) => service.id));
+    this.#heads = firewallServices(relevantServices(this.#views, this.#local));
+    const included = new Set(this.#heads.services.map(({ service_id }) => service_id));
     const gone = new Set([...this.#included].filter((id) => !included.has(id)));
     const come = [...included].filter((id) => !this.#included.has(id));
     this.#included = included;
@@ -74,8 +73,8 @@ export class FirewallIndex {
   /** The state as it is now. Its routes are listed when first read, which has to be before the next change. */
   desired(): DesiredFirewall {
     this.#order ??= [...this.#classes.values()].sort((a, b) => compareRouteClasses(a.head, b.head));
-    const { services, transparent_exit } = this.#heads;
-    return { services, classes: this.#order.map(show), transparent_exit };
+    const { services, ...flags } = this.#heads;
+    return { services, classes: this.#order.map(show), ...flags };
   }
 
   changesSince(revision: number): RouteChanges {

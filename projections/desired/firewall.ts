@@ -14,9 +14,9 @@ interface OpenClass extends ClassHead {
 
 /** What the kernel has to classify on this host, from nothing; `FirewallIndex` keeps the same current. */
 export const deriveFirewall = (views: Views, relevant: Relevant): DesiredFirewall => {
-  const { services, transparent_exit } = firewallServices(relevant);
-  const classes = deriveClasses(relevant.entries.map((service) => views.routes.ofService(service.id)));
-  return { services, classes, transparent_exit };
+  const { services, ...flags } = firewallServices(relevant);
+  const classes = deriveClasses(services.map(({ service_id }) => views.routes.ofService(service_id)));
+  return { services, classes, ...flags };
 };
 
 /** All but the routes. */
@@ -24,7 +24,7 @@ export function firewallServices(relevant: Relevant): Omit<DesiredFirewall, 'cla
   const marks = serviceMarks(relevant);
   const named = new Set<string>();
   return {
-    services: relevant.entries.map((service) => {
+    services: [...relevant.entries, ...relevant.refusing].map((service) => {
       // Of two services whose ids are cut to one name the older has the interface.
       const name = service.requires_interface ? interfaceName(service.id) : null;
       const first = name !== null && !named.has(name);
@@ -34,9 +34,11 @@ export function firewallServices(relevant: Relevant): Omit<DesiredFirewall, 'cla
         mark: marks.get(service.id) ?? 0,
         interface_name: first ? name : null,
         on_failure: service.on_failure,
+        ...(relevant.refusing.includes(service) ? { rests: true } : {}),
       };
     }),
     transparent_exit: relevant.exits.some((service) => service.fully_transparent),
+    ...(relevant.exits.some((service) => service.on_failure === 'reject') ? { guarded_exit: true } : {}),
   };
 }
 

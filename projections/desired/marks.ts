@@ -26,7 +26,7 @@ export function assignNumbers<Id extends string>(ids: Iterable<Id>): ReadonlyMap
 export const markOf = (kind: number, number: number): number => (kind | number) >>> 0;
 
 /** The mark of each service this host takes part in. */
-export const serviceMarks = ({ entries, exits }: Relevant): ReadonlyMap<ServiceId, number> => {
-  const numbers = assignNumbers([...entries, ...exits].map((service) => service.id));
+export const serviceMarks = ({ entries, exits, refusing }: Relevant): ReadonlyMap<ServiceId, number> => {
+  const numbers = assignNumbers([...entries, ...exits, ...refusing].map((service) => service.id));
   return new Map([...numbers].map(([id, number]) => [id, markOf(MARK.service, number)]));
 };

@@ -1,33 +1,36 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { ServiceView, Views } from '../views.ts';
 
-/** The services that concern a host: it is one end, and both ends are members. Oldest first. */
+/** The services that concern a host, oldest first. */
 export interface Relevant {
-  /** This host is the source. */
+  /** Running, and this host is the source. */
   readonly entries: readonly ServiceView[];
-  /** This host is the target. */
+  /** Running, and this host is an exit. */
   readonly exits: readonly ServiceView[];
+  /** Stopped with `on_failure: reject`, and this host is the source. */
+  readonly refusing: readonly ServiceView[];
 }
 
-/** A service whose source or target is not a member (any more, or set aside by the node cap) is not carried. */
-export function isCarried(views: Pick<Views, 'peers'>, service: ServiceView): boolean {
-  const isMember = (peer: PeerId): boolean => views.peers.get(peer)?.membership === 'member';
-  return (
-    service.source_peer_id !== service.target_peer_id &&
-    isMember(service.source_peer_id) &&
-    isMember(service.target_peer_id)
-  );
-}
+const isMember = (views: Pick<Views, 'peers'>, peer: PeerId): boolean =>
+  views.peers.get(peer)?.membership === 'member';
+
+/** The exits of a service that are members, in order of preference. */
+export const exitsOf = (views: Pick<Views, 'peers'>, service: ServiceView): readonly PeerId[] =>
+  [service.target_peer_id].filter((peer) => peer !== service.source_peer_id && isMember(views, peer));
+
+/** Whether a service runs: its source and an exit are members, and not set aside by the node cap. */
+export const isCarried = (views: Pick<Views, 'peers'>, service: ServiceView): boolean =>
+  isMember(views, service.source_peer_id) && exitsOf(views, service).length > 0;
 
 export function relevantServices(views: Views, local: PeerId): Relevant {
-  const concerned = views.services
-    .list()
-    .filter(
-      (service) =>
-        (service.source_peer_id === local || service.target_peer_id === local) && isCarried(views, service),
-    );
+  const runs = (service: ServiceView): boolean => isCarried(views, service);
+  // A host that is out of the cluster refuses nothing: nobody could change or delete the service there.
+  const inCluster = isMember(views, local) || views.peers.get(local)?.membership === 'set_aside';
+  const services = views.services.list();
+  const own = services.filter((service) => service.source_peer_id === local);
   return {
-    entries: concerned.filter((service) => service.source_peer_id === local),
-    exits: concerned.filter((service) => service.target_peer_id === local),
+    entries: own.filter(runs),
+    exits: services.filter((service) => exitsOf(views, service).includes(local) && runs(service)),
+    refusing: own.filter((service) => inCluster && service.on_failure === 'reject' && !runs(service)),
   };
 }

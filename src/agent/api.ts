@@ -16,7 +16,7 @@ export function wireApi(
   core: Core,
   { gossip, advertise, sockets }: Peering,
   { engine, tunnel }: Engines,
-  { reconcilers, failover }: Enforcement,
+  { reconcilers, serviceState }: Enforcement,
   { executor }: Decisions,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
@@ -58,7 +58,7 @@ export function wireApi(
       advertise,
       peerSide: gossip,
       reconcilers,
-      unreachable: failover.unreachable,
+      serviceState,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),

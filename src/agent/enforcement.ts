@@ -1,9 +1,13 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
 import type { PeerId } from '../../events/brand.ts';
-import { createFailover } from '../desired-state/bypass.ts';
-import { createLicensedDesire } from '../desired-state/license-gate.ts';
+import type { ServiceView } from '../../projections/views.ts';
+import { createDesired } from '../desired-state/desired.ts';
+import { createFailover } from '../desired-state/failover.ts';
+import { serviceState } from '../desired-state/service-state.ts';
+import { createTunnelWatch } from '../desired-state/tunnel-watch.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
+import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Peering } from './peering.ts';
@@ -12,32 +16,35 @@ import { createReconciliation } from './reconciliation.ts';
 export type Enforcement = ReturnType<typeof wireEnforcement>;
 
 export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunnel }: Engines) {
-  const { settings, logger, undo, clock, random, identity, log, projections, record, kernel } = core;
-  const desire = createLicensedDesire({ clock, log, localPeer: identity.peerId, projections });
+  const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
+  const { record, stop } = createBacklog({ clock, append: core.record, logger });
+  undo.add('backlog', stop);
   const failover = createFailover({
     clock,
-    log,
+    projections,
     outages: createOutages({
       clock,
       engine,
       sessionFault: (peer) =>
         gossip.keys.current(peer) === undefined
-          ? (gossip.observed(peer as PeerId).reason ?? 'the agent there has not shaken hands with this host')
+          ? (gossip.observed(peer as PeerId).reason ??
+            'the exit has not completed a handshake with this host')
           : undefined,
     }),
-    tunnels: tunnel,
-    desire,
+    tunnels: createTunnelWatch({
+      engine: tunnel,
+    }),
     record,
-    logger,
   });
+  const { detours } = failover;
+  const desired = createDesired({ clock, log, projections, detours });
   const reconcilers = createReconciliation(settings, {
     clock,
     random,
     logger,
     log,
     projections,
-    desire,
-    failover,
+    desired,
     kernel,
     engine,
     tunnel,
@@ -49,12 +56,16 @@ export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunne
     clock,
     // The engine is not told of the change before this tick ends.
     markOf: (service) => engine.configured().entries.find((one) => one.serviceId === service)?.mark,
-    appliedPosition: () =>
-      reconcilers.status().find((one) => one.name === 'firewall')?.applied_position ?? null,
-    passNow: () => void reconcilers.sync(),
+    firewallApplied: () => reconcilers.applied('firewall'),
     logger,
   });
-  const unfollow = log.subscribe((events) => flowReset.follow(events));
+  const unfollow = log.subscribe((events) => {
+    flowReset.follow(events);
+    if (events.some((event) => event.type === 'license.state_changed' && event.data.to === 'suspended'))
+      logger.warn(
+        'the license is suspended: traffic goes directly and unencrypted, unless on_failure is reject',
+      );
+  });
   undo.add('flow reset', () => {
     unfollow();
     flowReset.stop();
@@ -63,6 +74,8 @@ export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunne
   return {
     reconcilers,
     failover,
+    serviceState: (service: ServiceView) =>
+      serviceState({ clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
     async start(): Promise<void> {
       await reconcilers.start();
       undo.add('reconcilers', async () => {

@@ -4,8 +4,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
-import type { Failover } from '../desired-state/bypass.ts';
-import type { LicensedDesire } from '../desired-state/license-gate.ts';
+import type { Desired } from '../desired-state/contract.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Kernel } from '../kernel/contract.ts';
@@ -25,22 +24,21 @@ export interface ReconciliationDeps {
   readonly logger: ReconcilersDeps['logger'];
   readonly log: Pick<Log, 'meta'>;
   readonly projections: Projections;
-  readonly desire: LicensedDesire;
-  readonly failover: Failover;
+  readonly desired: Desired;
   readonly kernel: Kernel;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
-/** The four reconcilers with what each desires, what wakes it and what it watches; the second half of the composition root. */
+/** Wires the four reconcilers: each one's part of the desired state, and the changes that wake it. */
 export function createReconciliation(settings: Settings, deps: ReconciliationDeps): Reconcilers {
-  const { clock, random, logger, log, projections, desire, failover, kernel, engine, tunnel, record } = deps;
+  const { clock, random, logger, log, projections, desired, kernel, engine, tunnel, record } = deps;
   const { views } = projections;
   const pause = (ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve));
   const tproxy = createTproxyReconciler({
     engine,
-    desired: () => desire.desired('tproxy'),
+    desired: () => desired.part('tproxy'),
     endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tproxyPort),
   });
   return createReconcilers(
@@ -53,22 +51,17 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       bootstrapped: () => views.cluster().cluster_id !== undefined,
       position: () => projections.position,
       record,
-      onProjectionChanged(listener) {
-        const ends = [desire.onChanged(listener), failover.onChanged(listener)];
-        return () => {
-          for (const end of ends) end();
-        };
-      },
+      onProjectionChanged: desired.onChanged,
       watchKernel: (listener) => kernel.watch(listener),
       reconcilers: [
         {
           passable: passable(
             createNetworkReconciler(
               { parentInterface: settings.parentInterface },
-              { kernel, desired: () => desire.desired('interfaces') },
+              { kernel, desired: () => desired.part('interfaces') },
             ),
           ),
-          digest: () => desire.digest('interfaces'),
+          digest: () => desired.digest('interfaces'),
           wakesOn: ['interfaces'],
           watches: ['link', 'address', 'rule', 'route', 'nftables', 'sysctl'],
         },
@@ -84,15 +77,15 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               { listenPort: () => engine.listenPort, firewallOwner: settings.firewallOwner },
               {
                 kernel,
-                desired: () => failover.desired('firewall'),
-                changes: (since) => desire.firewallChanges(since),
+                desired: () => desired.part('firewall'),
+                changes: desired.firewallChanges,
                 serviceName: (id) => nameOfService(views, id),
                 memory: log.meta,
                 pause,
               },
             ),
           ),
-          digest: () => failover.digest('firewall'),
+          digest: () => desired.digest('firewall'),
           wakesOn: ['firewall'],
           watches: ['nftables', 'rule', 'route', 'bridge', 'sysctl'],
         },
@@ -103,11 +96,11 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               engine: tunnel,
               firewallOwner: settings.firewallOwner,
               desired: () => ({
-                iptun: failover.desired('iptun'),
-                firewall: desire.desired('firewall'),
-                tproxy: desire.desired('tproxy'),
+                iptun: desired.part('iptun'),
+                firewall: desired.part('firewall'),
+                tproxy: desired.part('tproxy'),
               }),
-              changes: (since) => desire.firewallChanges(since),
+              changes: desired.firewallChanges,
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
               endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tunnelPort),
               memory: log.meta,
@@ -115,7 +108,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
             }),
           ),
           digest: () =>
-            tunnelDigest([failover.digest('iptun'), desire.digest('firewall'), desire.digest('tproxy')]),
+            tunnelDigest([desired.digest('iptun'), desired.digest('firewall'), desired.digest('tproxy')]),
           wakesOn: ['iptun', 'firewall', 'tproxy', 'peers'],
           watches: ['nftables', 'rule', 'route', 'link', 'sysctl'],
         },

@@ -4,7 +4,7 @@ import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { isoTime } from '../../events/hlc.ts';
 import { prefixLength } from '../../projections/desired/precedence.ts';
-import type { ServiceView, Views } from '../../projections/views.ts';
+import type { Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isMember, setAsideReason } from '../commands/peers.ts';
 import { certificateFacts } from '../health/certificate.ts';
@@ -78,13 +78,7 @@ export function factsOf(context: ApiContext): Facts {
   };
   if (!readiness.license) return common;
 
-  const tunnels = new Map(context.tunnels.stats().peers.map((tunnel) => [tunnel.peerId, tunnel]));
-  const tunnelFacts = ({ target_peer_id }: ServiceView): Pick<ServiceFacts, 'tunnel'> => {
-    const tunnel = tunnels.get(target_peer_id);
-    return tunnel === undefined
-      ? {}
-      : { tunnel: { bytesSent: tunnel.sent.bytes, heardAgoMs: tunnel.heardAgoMs } };
-  };
+  const tunnelPort = context.tunnels.stats().port;
   const ledAway = findLedAway(context, common.host?.networks ?? []);
   const silent = new Map(context.traffic.silentOverKcp().map(({ peerId, port }) => [peerId, port]));
   const rewrites = new Map(
@@ -142,8 +136,8 @@ export function factsOf(context: ApiContext): Facts {
         };
       }),
     services: views.services.list().map((service) => {
-      const status = context.reconcilers.serviceStatus(service.id);
-      const unreachable = context.unreachable(service.id);
+      const { status, paths } = context.serviceState(service);
+      const unreachable = paths?.tcp.fault ?? undefined;
       return {
         id: service.id,
         name: service.name,
@@ -167,7 +161,9 @@ export function factsOf(context: ApiContext): Facts {
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
         full: traffic.services[service.id]?.full ?? null,
         ...(service.source_peer_id === identity.peerId ? { neighbours: ledAway(service.id) } : {}),
-        ...tunnelFacts(service),
+        tunnelFault: paths?.tunnel.fault
+          ? { reason: paths.tunnel.fault.reason, port: tunnelPort, onFailure: service.on_failure }
+          : null,
       };
     }),
   };

@@ -3,8 +3,9 @@ import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
 import { licenseStateAt, nextLicenseChange } from '../commands/license-state.ts';
-import { absenceOf, forkedReason, isMember, setAsideReason } from '../commands/peers.ts';
+import { forkedReason, isMember, setAsideReason } from '../commands/peers.ts';
 import { interfaceNameOf } from '../commands/services.ts';
+import type { Path } from '../desired-state/contract.ts';
 import type { Finding } from '../health/contract.ts';
 import type { ApiContext } from './context.ts';
 import type { TunnelSide } from './ports.ts';
@@ -82,7 +83,7 @@ export function serviceResource(
   tunnels: TunnelsNow = context.tunnels.stats().peers,
 ) {
   const routes = context.views.routes.ofService(service.id);
-  const status = statusOf(context, service);
+  const { status, paths } = context.serviceState(service);
   const hasInterface = service.requires_interface;
   const isUp =
     hasInterface && service.source_peer_id === context.identity.peerId && status.network.state === 'applied';
@@ -108,20 +109,10 @@ export function serviceResource(
     updated_at: service.updated_at,
     version: service.version,
     carried_by: carriedBy(context, service.id),
-    tunnel: tunnelTo(context, service, tunnels),
-    unreachable: context.unreachable(service.id) ?? null,
+    tunnel: tunnelTo(context, service, paths?.tunnel, tunnels),
+    unreachable: paths?.tcp.fault ?? null,
     status,
   };
-}
-
-/** The reconcilers know nothing of a service that rests, and would call it applied. */
-function statusOf({ views, reconcilers }: ApiContext, service: ServiceView) {
-  const absent = [service.source_peer_id, service.target_peer_id]
-    .map((id) => views.peers.get(id))
-    .find((peer) => !isMember(peer));
-  if (absent === undefined) return reconcilers.serviceStatus(service.id);
-  const rests = { state: 'pending', reason: `${absent.name} ${absenceOf(views, absent)}` } as const;
-  return { network: rests, firewall: rests, tproxy: rests, iptun: rests };
 }
 
 function carriedBy(context: ApiContext, id: ServiceView['id']) {
@@ -137,7 +128,12 @@ function carriedBy(context: ApiContext, id: ServiceView['id']) {
 }
 
 /** Null on hosts that are neither end, and where no tunnel stands. */
-function tunnelTo({ identity }: ApiContext, service: ServiceView, tunnels: TunnelsNow) {
+function tunnelTo(
+  { identity }: ApiContext,
+  service: ServiceView,
+  path: Path | undefined,
+  tunnels: TunnelsNow,
+) {
   const { source_peer_id: source, target_peer_id: target } = service;
   if (identity.peerId !== source && identity.peerId !== target) return null;
   const far = identity.peerId === source ? target : source;
@@ -155,6 +151,7 @@ function tunnelTo({ identity }: ApiContext, service: ServiceView, tunnels: Tunne
     bytes_received: tunnel.received.bytes,
     datagrams_received: tunnel.received.datagrams,
     datagrams_lost: tunnel.lost,
+    ...(path?.fault ? { unreachable: path.fault } : {}),
   };
 }
 

@@ -136,7 +136,7 @@ function refuseDuplicate(other: string | undefined, rule: Rule, at: string): voi
   if (other === undefined) return;
   throw new ArcticError(
     'ALREADY_EXISTS',
-    `${other} says the same already (source ${rule.source_cidr ?? 'any'}, destination ${rule.dest_cidr ?? 'any'}, priority ${rule.priority}).`,
+    `${other} is identical (source ${rule.source_cidr ?? 'any'}, destination ${rule.dest_cidr ?? 'any'}, priority ${rule.priority}).`,
     [{ pointer: at, message: `is the same as ${other}` }],
   );
 }

@@ -228,12 +228,12 @@ export interface ServiceFacts {
    * was. Only the agent can tell.
    */
   readonly full?: { readonly limit: string; readonly agoMs: number } | null;
-  /** The IP tunnel to its other end; absent where none stands. */
-  readonly tunnel?: {
-    readonly bytesSent: number;
-    /** Since the other end was last heard, if only by a sign of life; null for never. */
-    readonly heardAgoMs: number | null;
-  };
+  /** Null while the IP tunnel to its exit works. Only the agent can tell. */
+  readonly tunnelFault?: {
+    readonly reason: string;
+    readonly port: number;
+    readonly onFailure: 'direct' | 'reject';
+  } | null;
 }
 
 export interface DatabaseFacts {

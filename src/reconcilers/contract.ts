@@ -8,6 +8,8 @@ export interface Difference {
   readonly desired: string | null;
   readonly observed: string | null;
   readonly service_id?: ServiceId;
+  /** A policy rule that only changes its priority. Nobody undid a repair, so it never counts as a fight. */
+  readonly moves?: true;
 }
 
 export interface Plan {
@@ -68,6 +70,8 @@ export interface Reconcilers {
   stop(): Promise<void>;
   /** A full pass of all, now; resolves when each has run once. */
   sync(): Promise<void>;
+  /** Resolves once a reconciler has applied the log up to its present end; never after `stop`. */
+  applied(name: ReconcilerName): Promise<void>;
   status(): readonly ReconcilerStatus[];
   serviceStatus(service: ServiceId): Readonly<Record<ReconcilerName, ServiceReconcileStatus>>;
   /** Observes without applying. */

@@ -80,6 +80,8 @@ export interface FirewallPlan extends Plan {
 }
 
 const TABLES = [TABLE, GUARD_TABLE] as const;
+/** The guard alone needs no policy routing and no kernel parameters. */
+const captures = (frames: readonly TableFrame[]): boolean => frames.some(({ name }) => name === TABLE.name);
 type Ownership = Pick<RulesetOptions, 'owned' | 'persists'>;
 
 /** Our nftables tables, the policy routing that delivers what they mark, and the kernel parameters both need. */
@@ -109,7 +111,7 @@ export function createFirewallReconciler(
       ...host,
     };
     const heads = desired.classes.map((one) => [one.family, one.source_length, one.dest_length]);
-    const key = JSON.stringify([rulesetOptions, desired.services, desired.transparent_exit, heads]);
+    const key = JSON.stringify([rulesetOptions, { ...desired, classes: heads }]);
     if (compiled?.key !== key)
       compiled = { key, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };
     return compiled.frames;
@@ -242,9 +244,9 @@ export function createFirewallReconciler(
   /** Routing before rules when they come, rules before routing when they go: a mark never leads nowhere. */
   async function applyAll(plan: FirewallPlan): Promise<void> {
     await applySysctls(kernel, plan.differences, memory);
-    if (plan.frames.length > 0 && plan.routing) await applyRouting(kernel, plan.routing);
+    if (captures(plan.frames) && plan.routing) await applyRouting(kernel, plan.routing);
     await applyTables(plan);
-    if (plan.frames.length === 0 && plan.routing) await applyRouting(kernel, plan.routing);
+    if (!captures(plan.frames) && plan.routing) await applyRouting(kernel, plan.routing);
     await giveBackRetired(kernel, memory);
   }
 
@@ -255,7 +257,7 @@ export function createFirewallReconciler(
 
     plan(desired, observed) {
       const frames = compile(desired);
-      const wanted = frames.length > 0;
+      const wanted = captures(frames);
       const before = applied?.frames ?? [];
       const { steps, differences } = planTables(desired, frames, (name, since) => {
         const seen = observed.tables.get(name);
@@ -274,7 +276,8 @@ export function createFirewallReconciler(
       const before = applied;
       const frames = compile(desired);
       // Routing and kernel parameters come and go with the tables.
-      if (frames.length !== before.frames.length) return undefined;
+      if (frames.length !== before.frames.length || captures(frames) !== captures(before.frames))
+        return undefined;
       const { steps, differences } = planTables(desired, frames, (name, since) =>
         asApplied(before.frames, name, since),
       );

@@ -1,4 +1,4 @@
-import type { Position, ServiceId } from '../../events/brand.ts';
+import type { ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { MARK } from '../../projections/desired/contract.ts';
@@ -6,13 +6,11 @@ import type { FlowFilter, Kernel } from '../kernel/contract.ts';
 
 export interface FlowResetDeps {
   readonly kernel: Pick<Kernel, 'flows'>;
-  readonly clock: Pick<Clock, 'after' | 'monotonic'>;
+  readonly clock: Pick<Clock, 'after'>;
   /** The mark of a service that this host is the source of, as the engine has it at the time of the event. */
   readonly markOf: (service: ServiceId) => number | undefined;
-  /** Position of the log that the firewall stands at, once the kernel is as desired there. */
-  readonly appliedPosition: () => Position | null;
-  /** Has the firewall look again: nothing else does when a reset comes without a change. */
-  readonly passNow: () => void;
+  /** Resolves once the firewall has applied the log up to its present end. */
+  readonly firewallApplied: () => Promise<void>;
   readonly logger: {
     info(fields: object, text: string): void;
     warn(fields: object, text: string): void;
@@ -27,11 +25,8 @@ export interface FlowReset {
 
 /** The accepted sockets of a service, whichever way their clients came in: own kind, and the service's number. */
 const SOCKET_MASK = (MARK.ownMask | MARK.numberMask) >>> 0;
-/** How often the firewall is asked: a client that is reset connects again at once. */
-const ASK_MS = 5;
-/** After so long it is said, and asked less often. */
+/** A firewall that takes longer gets a warning. */
 const LATE_MS = 5_000;
-const ASK_LATE_MS = 250;
 
 /**
  * Ends connections that somebody asked to be ended, on the host that took them: the engine sees its sockets go and tells the
@@ -48,36 +43,25 @@ export function createFlowReset(deps: FlowResetDeps): FlowReset {
       logger.info({ service_id: service, connections: count }, 'connections reset');
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      logger.warn({ service_id: service, reason }, 'could not reset connections; they go on until they end');
+      logger.warn({ service_id: service, reason }, 'could not reset connections; they stay open');
     }
   }
 
-  function whenApplied(position: Position, service: ServiceId, run: () => void): void {
-    const since = clock.monotonic();
-    let late = false;
-    const ask = (): void => {
-      const applied = deps.appliedPosition();
-      if (applied !== null && applied >= position) {
-        run();
-        return;
-      }
-      if (!late && clock.monotonic() - since > LATE_MS) {
-        late = true;
-        const text = 'the firewall has not followed yet; connections are reset once it has';
-        logger.warn({ service_id: service, position, firewall_position: applied }, text);
-      }
-      const cancel = clock.after(late ? ASK_LATE_MS : ASK_MS, () => {
-        waiting.delete(cancel);
-        ask();
-      });
-      waiting.add(cancel);
-    };
-    ask();
+  async function resetWhenApplied(service: ServiceId, filter: FlowFilter): Promise<void> {
+    const cancel = clock.after(LATE_MS, () =>
+      logger.warn(
+        { service_id: service },
+        'the firewall has not applied the change yet; connections are reset once it has',
+      ),
+    );
+    waiting.add(cancel);
+    await deps.firewallApplied();
+    cancel();
+    if (waiting.delete(cancel)) await reset(service, filter);
   }
 
   return {
     follow(events) {
-      if (events.every(({ type }) => type === 'service.flows_reset')) deps.passNow();
       for (const event of events) {
         if (event.type !== 'service.flows_reset') continue;
         const service = event.entity as ServiceId;
@@ -91,8 +75,7 @@ export function createFlowReset(deps: FlowResetDeps): FlowReset {
             destination: dest_cidr,
           })),
         };
-        const last = events.at(-1)?.position ?? event.position;
-        whenApplied(last, service, () => void reset(service, filter));
+        void resetWhenApplied(service, filter);
       }
     },
     stop() {

@@ -76,6 +76,7 @@ export class ReconcileLoop {
   readonly #fights = new Fights();
   /** What was last reported without being repaired. */
   #reported = '';
+  readonly #awaited = new Set<{ readonly position: Position; readonly resolve: () => void }>();
 
   constructor(passable: Passable, options: LoopOptions, deps: LoopDeps) {
     this.name = passable.name;
@@ -121,11 +122,21 @@ export class ReconcileLoop {
     return this.#inTurn(() => this.#pass());
   }
 
+  /** Resolves once a pass has applied the log up to its present end. */
+  applied(): Promise<void> {
+    this.wake(0);
+    return new Promise((resolve) => this.#awaited.add({ position: this.#deps.position(), resolve }));
+  }
+
   /** What differs, without touching it. */
   async drift(): Promise<DriftReport> {
     const { differences } = await this.#inTurn(() => this.#passable.prepare(() => undefined));
     const fought = this.#fights.item(this.#deps.clock.monotonic()) !== undefined;
-    return { reconciler: this.name, differences, repair_at: fought ? this.#nextRun() : null };
+    return {
+      reconciler: this.name,
+      differences: differences.map(({ moves: _, ...shown }) => shown),
+      repair_at: fought ? this.#nextRun() : null,
+    };
   }
 
   async cleanup(scope: 'shutdown' | 'all'): Promise<void> {
@@ -287,6 +298,7 @@ export class ReconcileLoop {
     const news = this.#applied?.digest !== digest;
     const recovered = this.#state === 'failed' && problems.length === 0;
     this.#applied = { digest, position };
+    for (const one of this.#awaited) if (one.position <= position && this.#awaited.delete(one)) one.resolve();
     if (differences.length > 0 || news || recovered)
       this.#journal.applied(differences.length, digest, position);
     if (problems.length > 0) {
@@ -321,7 +333,7 @@ export class ReconcileLoop {
   #noteRepairs(differences: readonly Difference[]): void {
     const now = this.#deps.clock.monotonic();
     const began = this.#fights.repaired(
-      differences.map(({ item }) => item),
+      differences.flatMap(({ item, moves }) => (moves ? [] : [item])),
       now,
     );
     if (began !== undefined)

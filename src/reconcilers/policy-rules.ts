@@ -1,5 +1,6 @@
 import type { IpFamily, PolicyRule, RuleRequest } from '../kernel/contract.ts';
 import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
+import type { Difference } from './contract.ts';
 
 /** Priorities of our rules while nobody else's come first; both reconcilers have three in a row. */
 export const PRIORITIES = { delivery: 92, tunnel: 95 } as const;
@@ -44,6 +45,36 @@ export const isSameRule = (there: PolicyRule, asked: RuleRequest): boolean =>
   there.iif === asked.iif &&
   there.source === asked.source &&
   there.destination === undefined;
+
+/** Whether two rules differ in their position at most. */
+const isSameElsewhere = (a: RuleRequest, b: RuleRequest): boolean =>
+  a.family === b.family &&
+  a.table === b.table &&
+  (a.goto === undefined) === (b.goto === undefined) &&
+  a.fwmark === b.fwmark &&
+  a.iif === b.iif;
+
+/** The rules to add and to delete. Rules of other programs are never deleted. */
+export function planRules(wanted: readonly RuleRequest[], observed: readonly PolicyRule[]) {
+  const left = new Set(observed);
+  const addRules = wanted.filter((rule) => {
+    const found = observed.find((one) => left.has(one) && isSameRule(one, rule));
+    return found === undefined || !left.delete(found);
+  });
+  const deleteRules = [...left].filter(({ protocol }) => protocol === ARCTIC_PROTOCOL).map(toRuleRequest);
+  const named = (
+    rule: RuleRequest,
+    counterparts: readonly RuleRequest[],
+  ): Pick<Difference, 'item' | 'moves'> => ({
+    item: describeRule(rule),
+    ...(counterparts.some((other) => isSameElsewhere(rule, other)) ? { moves: true } : {}),
+  });
+  const differences: readonly Difference[] = [
+    ...addRules.map((rule) => ({ ...named(rule, deleteRules), desired: 'present', observed: null })),
+    ...deleteRules.map((rule) => ({ ...named(rule, addRules), desired: null, observed: 'present' })),
+  ];
+  return { addRules, deleteRules, differences };
+}
 
 /** Asks for what is there, to have it deleted. */
 export function toRuleRequest(rule: PolicyRule): RuleRequest {

@@ -34,7 +34,7 @@ export interface ReconcilersDeps {
   readonly caughtUp: () => boolean;
   readonly bootstrapped: () => boolean;
   readonly position: () => Position;
-  /** Appends local events; throws when the log cannot take them. */
+  /** Records local events. Must not throw: a full disk does not stop repairs. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly onProjectionChanged: (listener: (name: ProjectionName) => void) => () => void;
   readonly watchKernel: (listener: (notice: KernelNotice) => void) => () => void;
@@ -47,7 +47,7 @@ const NOTICE_COALESCE_MS = 3;
 
 /** Creates the runner of all reconcilers; nothing is observed before `start()`. */
 export function createReconcilers(options: ReconcilersOptions, deps: ReconcilersDeps): Reconcilers {
-  const { clock, random, position } = deps;
+  const { clock, random, position, record } = deps;
   const running = deps.reconcilers.map((entry) => {
     const logger = deps.logger.child({ reconciler: entry.passable.name });
     const loop = new ReconcileLoop(
@@ -60,7 +60,7 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
         logger,
         digest: entry.digest,
         waitingFor,
-        record: (events) => record(events, logger),
+        record,
       },
     );
     return { entry, loop };
@@ -71,16 +71,6 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
     if (!deps.caughtUp()) return 'waiting for the event log to be read';
     if (!deps.bootstrapped()) return 'waiting for bootstrap';
     return undefined;
-  }
-
-  /** A log that cannot be written (a full disk) must not stop the data plane from being repaired. */
-  function record(events: readonly AnyNewEvent[], logger: LoopLogger): void {
-    try {
-      deps.record(events);
-    } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      logger.error({ reason, types: events.map((event) => event.type).join(' ') }, 'could not record events');
-    }
   }
 
   function onChanged(name: ProjectionName): void {
@@ -107,6 +97,9 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
     },
     async sync() {
       await Promise.all(running.map(({ loop }) => loop.passNow()));
+    },
+    async applied(name) {
+      await running.find(({ loop }) => loop.name === name)?.loop.applied();
     },
     status: () => running.map(({ loop }) => loop.status()),
     serviceStatus(service: ServiceId) {

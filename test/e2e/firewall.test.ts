@@ -76,33 +76,6 @@ t.test('an agent with an empty PATH owns its rules, and they go with it', { time
   t.notMatch(rules.stdout, /table inet arctic \{/, 'nothing is left of it');
 });
 
-t.test('on_failure reject: nothing slips past a dead agent', { timeout: 180_000 }, async (t) => {
-  const cluster = await createCluster();
-  t.teardown(() => cluster.lab.destroy());
-  await serve(cluster);
-  const exit = cluster.lab.host('exit').interfaces.find((one) => one.name === 'lan0')?.ipv4;
-  const id = await addService(cluster, { on_failure: 'reject' });
-  await eventually('captured', async () => (await ask(cluster, 'client')) === `seen ${exit}`);
-  const entry = cluster.member(0);
-  entry.agent.kill('SIGKILL');
-  await eventually('the process is gone', async () => !entry.agent.process.running);
-  t.equal(await ask(cluster, 'client'), 'ECONNREFUSED');
-  t.equal(await ask(cluster, 'entry'), 'ECONNREFUSED');
-
-  const again = await cluster.lab.startAgent('entry');
-  await eventually('captured again', async () => (await ask(cluster, 'client')) === `seen ${exit}`);
-  const changed = await again.request('PUT', `/v1/services/${id}`, {
-    token: entry.token,
-    body: { on_failure: 'direct' },
-  });
-  t.equal(changed.status, 200, changed.text);
-  t.equal(changed.json<{ on_failure: string }>().on_failure, 'direct');
-  await eventually('the guard goes', async () => {
-    const tables = await cluster.lab.exec('entry', ['nft', 'list', 'tables']);
-    return !tables.stdout.includes('arctic_guard') && tables.stdout.includes('table inet arctic\n');
-  });
-});
-
 t.test('OBSERVE_ONLY reports and applies nothing', { timeout: 180_000 }, async (t) => {
   const cluster = await createCluster({ env: { OBSERVE_ONLY: '1' } });
   t.teardown(() => cluster.lab.destroy());

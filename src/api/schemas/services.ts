@@ -11,6 +11,8 @@ export const ReconcileState = Type.Object(
   },
   strict,
 );
+/** The peer that is asked is the source and reaches no exit: the traffic follows `on_failure`. */
+const TargetUnreachable = Type.Object({ since: Time, reason: Type.String() }, strict);
 /** Over what its flows travel now, as the peer that is asked knows when it is the source. */
 const CarriedBy = Type.Object(
   {
@@ -36,11 +38,10 @@ const TunnelTo = Type.Object(
     bytes_received: Count,
     datagrams_received: Count,
     datagrams_lost: Type.Integer({ minimum: 0, description: 'Of those the peer sent.' }),
+    unreachable: Type.Optional(TargetUnreachable),
   },
   strict,
 );
-/** The peer that is asked is the source and cannot carry new connections to the target: they do what `on_failure` says. */
-const TargetUnreachable = Type.Object({ since: Time, reason: Type.String() }, strict);
 export const Service = Type.Object(
   {
     id: ServiceIdField,

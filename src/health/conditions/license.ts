@@ -100,7 +100,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     dependsOn: [],
     holdsBackReady: true,
     detect: inState('suspended', (license) => ({
-      text: `license ${license.licenseId} is suspended: services are stopped.`,
+      text: `license ${license.licenseId} is suspended: services are stopped. Their traffic goes directly, not encrypted, unless on_failure is reject.`,
       remedy: RENEW,
     })),
   },

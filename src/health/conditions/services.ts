@@ -1,10 +1,7 @@
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 
-/** The ends of a tunnel give a sign of life every 25 s (KEEPALIVE_MS of the engine); two may get lost. */
-const TUNNEL_SILENT_MS = 80_000;
-
-/** Who turns clients away does so again when as many come. */
+/** The warning outlasts the peak, because the next peak will hit the limit again. */
 const FULL_NOTICE_MS = 10 * 60_000;
 
 const ofServices =
@@ -14,6 +11,17 @@ const ofServices =
       const instance = select(service);
       return instance === undefined ? [] : [{ subject: service.name, ...instance }];
     });
+
+/** For a fact that only the agent has. Without it the condition is not judged, and doctor shows the agent's own finding. */
+const ofServicesWith =
+  <K extends keyof ServiceFacts>(
+    key: K,
+    select: (fact: Exclude<ServiceFacts[K], undefined>, service: ServiceFacts) => Instance | undefined,
+  ) =>
+  (facts: Facts) =>
+    facts.services?.every((service) => service[key] !== undefined)
+      ? ofServices((service) => select(service[key] as Exclude<ServiceFacts[K], undefined>, service))(facts)
+      : undefined;
 
 /** Services, and the reconcilers that put them in place. */
 export const SERVICE_CONDITIONS: readonly Condition[] = [
@@ -38,15 +46,14 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         .map(({ name, error }) => ({
           subject: name,
           text: `the ${name} reconciler fails: ${error ?? 'no reason given'}.`,
-          remedy: `'journalctl -u arctic | grep reconciler=${name}' has the whole story; 'systemctl restart arctic' forces a full pass.`,
+          remedy: `'journalctl -u arctic | grep reconciler=${name}' shows the details; 'systemctl restart arctic' forces a full pass.`,
         })),
   },
   {
     code: 'reconciler-restrained',
     severity: 'warning',
     area: 'reconcilers',
-    summary:
-      'A reconciler holds back: another program undoes its work again and again, or it may only observe.',
+    summary: 'A reconciler delays repairs: another program keeps undoing them, or OBSERVE_ONLY is set.',
     symptoms: ['Firewall rules missing', 'Applied state does not match the database'],
     dependsOn: ['reconciler-failed', 'agent-silent'],
     detect: ({ reconcilers }) =>
@@ -56,9 +63,9 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
           : [
               {
                 subject: name,
-                text: `the ${name} reconciler holds back: ${condition}.`,
+                text: `the ${name} reconciler delays repairs: ${condition}.`,
                 remedy:
-                  "'arctic drift' says until when repair waits and who undid it; 'arctic events list --type drift.found' shows what differed each time; without OBSERVE_ONLY=1 the agent applies again.",
+                  "'arctic drift' shows the time of the next repair and the program that undid the last; 'arctic events list --type drift.found' lists the differences. If OBSERVE_ONLY=1 is set, remove it.",
               },
             ],
       ),
@@ -76,7 +83,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `service ${name} is not applied by ${first.reconciler}: ${first.reason}.`,
-            remedy: `'arctic services get ${id}' and 'journalctl -u arctic | grep reconciler=${first.reconciler}' say more.`,
+            remedy: `'arctic services get ${id}' and 'journalctl -u arctic | grep reconciler=${first.reconciler}' show the details.`,
           };
     }),
   },
@@ -84,16 +91,16 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-direct',
     severity: 'critical',
     area: 'services',
-    summary: 'The target of a service is out of reach; its new connections go directly, not encrypted.',
+    summary: 'The target of a service is unreachable; its new connections go directly, not encrypted.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed', 'High latency'],
     dependsOn: [],
     detect: ofServices(({ id, name, unreachable }) =>
       unreachable?.onFailure !== 'direct'
         ? undefined
         : {
-            text: `service ${name} rests, and its new connections go directly, not encrypted: ${unreachable.reason}.`,
+            text: `service ${name} is bypassed: its new connections go directly, not encrypted: ${unreachable.reason}.`,
             remedy:
-              'It carries them again by itself once the agent there answers. If nothing may go past it, refuse them: ' +
+              'The service resumes when the exit answers. To refuse the connections instead: ' +
               `'arctic services update ${id} --on-failure reject'.`,
           },
     ),
@@ -102,16 +109,16 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-cut-off',
     severity: 'critical',
     area: 'services',
-    summary: 'The target of a service is out of reach; its new connections are refused.',
+    summary: 'The target of a service is unreachable; its new connections are refused.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: [],
     detect: ofServices(({ id, name, unreachable }) =>
       unreachable?.onFailure !== 'reject'
         ? undefined
         : {
-            text: `service ${name} carries no new connection, and as on_failure is reject they are reset: ${unreachable.reason}.`,
+            text: `service ${name} refuses new connections, because on_failure is reject: ${unreachable.reason}.`,
             remedy:
-              'Start the agent there, or open the port between the hosts. To let them go directly meanwhile, not encrypted: ' +
+              'Start the agent on the exit, or open the port between the hosts. To let them go directly meanwhile, not encrypted: ' +
               `'arctic services update ${id} --on-failure direct'.`,
           },
     ),
@@ -141,51 +148,43 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-full',
     severity: 'warning',
     area: 'services',
-    summary: 'A service turns connections away: as many are open as this host allows.',
+    summary: 'A service refuses connections: this host has reached a connection limit.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: [],
-    detect: (facts) =>
-      facts.services?.every(({ full }) => full !== undefined) === true
-        ? ofServices(({ id, name, full }) =>
-            full == null || full.agoMs > FULL_NOTICE_MS
-              ? undefined
-              : {
-                  text: `service ${name} turned a connection away ${Math.round(full.agoMs / 1_000)} s ago: the limit of ${full.limit} is reached on this host.`,
-                  remedy:
-                    `'arctic services flows ${id}' shows what is open. If that is as it should be, raise TPROXY_CONNECTIONS or ` +
-                    'TPROXY_SERVICE_CONNECTIONS here (for file descriptors LimitNOFILE of the unit), and restart the agent.',
-                },
-          )(facts)
-        : undefined,
+    detect: ofServicesWith('full', (full, { id, name }) =>
+      full === null || full.agoMs > FULL_NOTICE_MS
+        ? undefined
+        : {
+            text: `service ${name} refused a connection ${Math.round(full.agoMs / 1_000)} s ago: the limit of ${full.limit} is reached on this host.`,
+            remedy:
+              `'arctic services flows ${id}' lists the open connections. If the load is expected, raise TPROXY_CONNECTIONS or ` +
+              'TPROXY_SERVICE_CONNECTIONS here (for file descriptors LimitNOFILE of the unit), and restart the agent.',
+          },
+    ),
   },
   {
     code: 'tunnel-one-way',
     severity: 'warning',
     area: 'services',
-    summary: 'Packets go into the IP tunnel of a service, and nothing is heard of its other end.',
+    summary: 'The IP tunnel of a service does not answer; protocols other than TCP follow on_failure.',
     symptoms: ['IP tunnel not applying config', 'Peers cannot communicate'],
-    dependsOn: ['reconciler-failed', 'peer-unreachable', 'peer-pending', 'peer-tunnel-closed'],
-    detect: ofServices(({ name, fromHere, tunnel, unreachable }) => {
-      // What passes may want no answer (syslog, flow records); the ends give signs of life all the same.
-      const heardAgoMs = tunnel?.heardAgoMs ?? Number.POSITIVE_INFINITY;
-      const isCause = fromHere && unreachable === undefined && (tunnel?.bytesSent ?? 0) > 0;
-      return !isCause || heardAgoMs <= TUNNEL_SILENT_MS
+    dependsOn: ['reconciler-failed', 'peer-unreachable', 'peer-pending'],
+    detect: ofServicesWith('tunnelFault', (fault, { name, unreachable }) =>
+      fault === null || unreachable !== undefined
         ? undefined
         : {
             text:
-              `${tunnel?.bytesSent} bytes went into the IP tunnel of service ${name}, and nothing ` +
-              `${heardAgoMs === Number.POSITIVE_INFINITY ? 'was ever' : `was for ${Math.round(heardAgoMs / 1_000)} s`} heard of its ` +
-              'other end; what is not TCP may not pass.',
-            remedy:
-              'Open UDP 51840 (TUNNEL_PORT) between the hosts, in both directions: a firewall that drops it leaves no other trace.',
-          };
-    }),
+              `service ${name} carries only TCP: ${fault.reason}. Other protocols ` +
+              `${fault.onFailure === 'reject' ? 'are blocked' : 'go directly, not encrypted'}.`,
+            remedy: `Open UDP ${fault.port} (TUNNEL_PORT) between the hosts, in both directions. A firewall that drops it leaves no other trace.`,
+          },
+    ),
   },
   {
     code: 'service-without-peer',
     severity: 'warning',
     area: 'services',
-    summary: 'A service carries nothing: a peer of it is no member any more.',
+    summary: 'A service carries nothing: one of its peers is no longer a member.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['left-cluster'],
     detect: ofServices(({ id, name, gone: [peer] }) =>
@@ -193,7 +192,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `service ${name} carries nothing: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster.`,
-            remedy: `'arctic peers add HOST:PORT' brings ${peer.name} back; 'arctic services delete ${id}' ends the service.`,
+            remedy: `'arctic peers add HOST:PORT' brings ${peer.name} back; 'arctic services delete ${id}' deletes the service.`,
           },
     ),
   },
@@ -208,7 +207,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       routes > 0 || requiresInterface
         ? undefined
         : {
-            text: `service ${name} has no route and no interface, so nothing goes through it.`,
+            text: `service ${name} has no route and no interface, so it carries nothing.`,
             remedy: `'arctic routes add --service ${id} --priority 100 --dest-cidr CIDR'.`,
           },
     ),
@@ -263,7 +262,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ?.filter(({ items }) => items.length > 0)
         .map(({ reconciler, items }) => ({
           subject: reconciler,
-          text: `${items.length} thing${items.length === 1 ? '' : 's'} differ${items.length === 1 ? 's' : ''} for ${reconciler}: ${items.slice(0, 3).join('; ')}${items.length > 3 ? '; ...' : ''}.`,
+          text: `${items.length} item${items.length === 1 ? '' : 's'} differ${items.length === 1 ? 's' : ''} for ${reconciler}: ${items.slice(0, 3).join('; ')}${items.length > 3 ? '; ...' : ''}.`,
           remedy: "'arctic drift' shows them; 'arctic cluster sync' runs a full pass now.",
         })),
   },

@@ -190,6 +190,17 @@ export function rejectWithReset(): NftExpression {
   return expression('reject', { type: NFT_REJECT_TCP_RST });
 }
 
+const NFT_REJECT_ICMPX_UNREACH = 2;
+const NFT_REJECT_ICMPX_ADMIN_PROHIBITED = 3;
+
+/** Answers with "administratively prohibited", in ICMP or ICMPv6. */
+export function rejectAsProhibited(): NftExpression {
+  return expression('reject', {
+    type: NFT_REJECT_ICMPX_UNREACH,
+    icmpCode: NFT_REJECT_ICMPX_ADMIN_PROHIBITED,
+  });
+}
+
 /** Hands the packet to the transparent listener on the port in the register; the rule ends here when there is none. */
 export function tproxy(slot = 0): NftExpression {
   return expression('tproxy', { family: 0, regPort: register(slot) });

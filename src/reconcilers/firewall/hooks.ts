@@ -22,6 +22,6 @@ export const FIRST = -(2 ** 31);
 /** A chain that leaves to others what it does not decide. */
 export const base = (
   type: NftBaseChain['type'],
-  hook: 'prerouting' | 'input' | 'output' | 'postrouting',
+  hook: 'prerouting' | 'input' | 'forward' | 'output' | 'postrouting',
   priority = PRIORITY,
 ): NftBaseChain => ({ type, hook, priority, policy: 'accept' });

@@ -5,15 +5,20 @@ import {
   compare,
   hostWord,
   interfaceNameBytes,
+  loadAddressType,
   loadCt,
+  loadImmediate,
   loadMeta,
   loadPayload,
   lookupMap,
   lookupSet,
   maskRegister,
   matchCtState,
+  matchFamily,
+  matchL4Protocol,
   matchLocalDestination,
   matchMark,
+  storeCtMark,
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
@@ -115,3 +120,52 @@ export const matchResting: readonly NftExpression[] = [loadMeta('mark'), lookupS
 export const restingGoesDirectly: readonly NftExpression[] = [...matchResting, ...unmark, accept];
 
 export const taken: NftRule = { comment: 'taken by the engine', expressions: [...matchClaimed, accept] };
+
+export const isOriginal: readonly NftExpression[] = [loadCt('direction'), compare('==', '00')];
+export const isReply: readonly NftExpression[] = [loadCt('direction'), compare('==', '01')];
+
+/** For a packet that did not come out of a tunnel: its entry bypasses the tunnel now, so the answers must do the same. */
+export const cameDirectly: NftRule = {
+  comment: 'a connection leaves its tunnel',
+  expressions: [
+    ...matchCtKind(MARK.tunnel),
+    ...isOriginal,
+    ...matchLoopback('!='),
+    loadImmediate(hostWord(0)),
+    storeCtMark(),
+  ],
+};
+
+const RTN = { local: 2, broadcast: 3, anycast: 4, multicast: 5 } as const;
+const IPPROTO_ICMPV6 = 58;
+/** Router and neighbour solicitation and advertisement, redirect (RFC 4861): 133 to 137. */
+const FIRST_NEIGHBOUR = '85';
+const LAST_NEIGHBOUR = '89';
+
+/** Accepts packets that stay on this host or its links. */
+export const staysOnLink: readonly NftRule[] = [
+  ...Object.entries(RTN).map(([name, type]) => ({
+    comment: `to a ${name} address`,
+    expressions: [loadAddressType('destination'), compare('==', hostWord(type)), accept],
+  })),
+  {
+    comment: 'neighbour discovery',
+    expressions: [
+      ...matchL4Protocol(IPPROTO_ICMPV6),
+      loadPayload('transport', 0, 1),
+      compare('>=', FIRST_NEIGHBOUR),
+      compare('<=', LAST_NEIGHBOUR),
+      accept,
+    ],
+  },
+  {
+    comment: 'to a link-local address',
+    expressions: [
+      ...matchFamily('ipv6'),
+      loadPayload('network', 24, 2),
+      maskRegister('ffc0'),
+      compare('==', 'fe80'),
+      accept,
+    ],
+  },
+];

@@ -10,14 +10,7 @@ import type {
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import type { Difference } from '../contract.ts';
 import { ANYWHERE, toRouteRequest } from '../policy-routes.ts';
-import {
-  advanceOf,
-  describeRule,
-  isSameRule,
-  PRIORITIES,
-  passSourceChecks,
-  toRuleRequest,
-} from '../policy-rules.ts';
+import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
 
 /** What delivers marked packets, whatever their destination, to this host's own stack. */
 export interface ObservedRouting {
@@ -70,10 +63,7 @@ export async function observeRouting(
 export function planRouting(families: readonly IpFamily[], observed: ObservedRouting): RoutingPlan {
   const differences: Difference[] = [];
   const addRoutes: RouteRequest[] = [];
-  const addRules: RuleRequest[] = [];
-  const deleteRules: RuleRequest[] = [];
   const deleteRoutes: RouteRequest[] = [];
-  const rules = [...observed.rules];
   const routes = [...observed.routes];
   for (const family of families) {
     const route: RouteRequest = {
@@ -89,27 +79,19 @@ export function planRouting(families: readonly IpFamily[], observed: ObservedRou
       addRoutes.push(route);
       differences.push({ item: describeRoute(route), desired: 'dev lo', observed: null });
     }
-    for (const rule of rulesOf(family, observed.advance.get(family))) {
-      const found = rules.findIndex((one) => isSameRule(one, rule));
-      if (found >= 0) rules.splice(found, 1);
-      else {
-        addRules.push(rule);
-        differences.push({ item: describeRule(rule), desired: 'present', observed: null });
-      }
-    }
   }
-  for (const rule of rules.filter(isOurs)) {
-    const request = toRuleRequest(rule);
-    deleteRules.push(request);
-    differences.push({ item: describeRule(request), desired: null, observed: 'present' });
-  }
+  const rules = planRules(
+    families.flatMap((family) => rulesOf(family, observed.advance.get(family))),
+    observed.rules,
+  );
+  differences.push(...rules.differences);
   for (const route of routes.filter(isOurs)) {
     if (route.type !== 'local' && route.type !== 'unicast') continue;
     const request = toRouteRequest(route, route.type);
     deleteRoutes.push(request);
     differences.push({ item: describeRoute(request), desired: null, observed: `${route.type} route` });
   }
-  return { differences, addRoutes, addRules, deleteRules, deleteRoutes };
+  return { ...rules, differences, addRoutes, deleteRoutes };
 }
 
 /** A rule goes after the one that takes its place is there: connections that are open go on. */

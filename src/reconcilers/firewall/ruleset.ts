@@ -98,7 +98,6 @@ export function compileRuleset(
   desired: Omit<DesiredFirewall, 'classes'> & { readonly classes: readonly ClassHead[] },
   options: RulesetOptions,
 ): readonly TableFrame[] {
-  if (desired.services.length === 0 && !desired.transparent_exit) return [];
   const { classes } = desired;
   const interfaces = desired.services.filter((service) => service.interface_name !== null);
   const refused = desired.services.filter((service) => service.on_failure === 'reject');
@@ -121,14 +120,15 @@ export function compileRuleset(
       ...(interfaces.length > 0 ? [arrivedChain] : []),
     ],
   };
-  if (refused.length === 0) return [main];
   const guard: TableFrame = {
     ...GUARD_TABLE,
     ...(options.owned && options.persists === true ? { owned: true, persist: true } : {}),
     sets: [...arrivalMaps, marksSet(REFUSED, marksOf(refused))],
     chains: guardChains(classes, interfaces.length > 0),
   };
-  return [main, guard];
+  const captures = desired.guard_only !== true && (desired.services.length > 0 || desired.transparent_exit);
+  const guards = refused.length > 0 || desired.guarded_exit === true;
+  return [...(captures ? [main] : []), ...(guards ? [guard] : [])];
 }
 
 const marksOf = (services: DesiredFirewall['services']): readonly number[] =>

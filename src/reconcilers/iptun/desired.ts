@@ -47,16 +47,14 @@ export const carriesIpv6 = ({ firewall, tproxy }: DesiredTunnels): boolean =>
     }),
   );
 
-/** The mark of the peer that each service of this host leads to. */
-export function marksOfServices(desired: DesiredTunnels): ReadonlyMap<ServiceId, number> {
-  const entries = new Set(desired.firewall.services.map((service) => service.service_id));
-  return new Map(
-    desired.iptun.peers.flatMap((peer) =>
-      peer.services
-        .filter((service) => entries.has(service.service_id))
-        .map((service) => [service.service_id, peer.mark] as const),
+/** The mark of the tunnel that each service enters here; 0 for a stopped service, which has none. */
+export function marksOfServices({ firewall, iptun }: DesiredTunnels): ReadonlyMap<ServiceId, number> {
+  const tunnels = new Map(
+    iptun.peers.flatMap(({ mark, services }) =>
+      services.map(({ service_id }) => [service_id, mark] as const),
     ),
   );
+  return new Map(firewall.services.map(({ service_id }) => [service_id, tunnels.get(service_id) ?? 0]));
 }
 
 /** Of the tunnels whose peers are out of reach, and passed by. */

@@ -10,14 +10,7 @@ import type {
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import type { Difference } from '../contract.ts';
 import { ANYWHERE, toRouteRequest } from '../policy-routes.ts';
-import {
-  advanceOf,
-  describeRule,
-  isSameRule,
-  PRIORITIES,
-  passSourceChecks,
-  toRuleRequest,
-} from '../policy-rules.ts';
+import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
 import { deviceName } from './desired.ts';
 
 /** Leads marked packets to the table of their peer; the table's number is the mark. */
@@ -95,9 +88,7 @@ export function planTunnelRouting(
 ): TunnelRoutingPlan {
   const differences: Difference[] = [];
   const addRoutes: RouteRequest[] = [];
-  const addRules: RuleRequest[] = [];
   const routes = new Set(observed.routes);
-  const rules = new Set(observed.rules);
   for (const family of families)
     for (const { mark, index } of tunnels) {
       const table = mark;
@@ -116,26 +107,17 @@ export function planTunnelRouting(
           addRoutes.push({ family, table, type: 'unicast', destination: ANYWHERE[family], oif: index });
       }
     }
-  for (const family of tunnels.length > 0 ? families : []) {
+  const wanted = (tunnels.length > 0 ? families : []).flatMap((family) => {
     const priority = PRIORITIES.tunnel - (observed.advance.get(family) ?? 0);
     const checked = observed.checksMarks && family === 'ipv4' ? tunnels : [];
-    const wanted = [
+    return [
       ...passSourceChecks(family, priority, { fwmark: MARK.tunnel, fwmask: MARK.kindMask }),
       ...checked.map(({ mark }) => passChecksOf(priority, mark)),
       ...tunnels.map(({ mark }) => ruleOf(family, priority, mark)),
     ];
-    for (const rule of wanted) {
-      const found = [...rules].find((one) => isSameRule(one, rule));
-      if (found !== undefined) rules.delete(found);
-      else {
-        addRules.push(rule);
-        differences.push({ item: describeRule(rule), desired: 'present', observed: null });
-      }
-    }
-  }
-  const deleteRules = Array.from(rules, toRuleRequest);
-  for (const rule of deleteRules)
-    differences.push({ item: describeRule(rule), desired: null, observed: 'present' });
+  });
+  const rules = planRules(wanted, observed.rules);
+  differences.push(...rules.differences);
   for (const route of routes)
     differences.push({
       item: describeRoute(route.family, route.table),
@@ -143,10 +125,9 @@ export function planTunnelRouting(
       observed: 'present',
     });
   return {
+    ...rules,
     differences,
     addRoutes,
-    addRules,
-    deleteRules,
     deleteRoutes: Array.from(routes, (route) => toRouteRequest(route)),
   };
 }

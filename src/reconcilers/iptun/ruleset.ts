@@ -2,18 +2,14 @@ import { MARK } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   bitwise,
-  compare,
   goTo,
   hostWord,
   IPPROTO_TCP,
   interfaceNameBytes,
-  loadAddressType,
   loadCt,
   loadImmediate,
   loadMeta,
-  loadPayload,
   lookupMap,
-  maskRegister,
   masquerade,
   matchCtState,
   matchCtStatus,
@@ -30,13 +26,17 @@ import {
 import { BEHIND_FILTERS, BEHIND_NAT, base, PRIORITY } from '../firewall/hooks.ts';
 import {
   accept,
+  cameDirectly,
   INTERFACES,
   interfacesMap,
+  isOriginal,
+  isReply,
   markSent,
   matchCtKind,
   matchKind,
   restingGoesDirectly,
   restingSet,
+  staysOnLink,
   unmark,
 } from '../firewall/packets.ts';
 import { byFamily, loadSource, selectChains } from '../firewall/select.ts';
@@ -109,52 +109,15 @@ export function compileTunnelRuleset(desired: DesiredTunnels, owned: boolean): T
   };
 }
 
-const ORIGINAL = '00';
-const REPLY = '01';
-const RTN = { local: 2, broadcast: 3, anycast: 4, multicast: 5 } as const;
-const IPPROTO_ICMPV6 = 58;
-/** Router and neighbour solicitation and advertisement, redirect (RFC 4861): 133 to 137. */
-const FIRST_NEIGHBOUR = '85';
-const LAST_NEIGHBOUR = '89';
-
 const notTcp: NftRule = {
   comment: "TCP is the TCP engine's",
   expressions: [...matchL4Protocol(IPPROTO_TCP), accept],
 };
 
-/** What stays on this host or its links. */
-const notOurs: readonly NftRule[] = [
-  ...Object.entries(RTN).map(([name, type]) => ({
-    comment: `to a ${name} address`,
-    expressions: [loadAddressType('destination'), compare('==', hostWord(type)), accept],
-  })),
-  {
-    comment: 'neighbour discovery',
-    expressions: [
-      ...matchL4Protocol(IPPROTO_ICMPV6),
-      loadPayload('transport', 0, 1),
-      compare('>=', FIRST_NEIGHBOUR),
-      compare('<=', LAST_NEIGHBOUR),
-      accept,
-    ],
-  },
-  {
-    comment: 'to a link-local address',
-    expressions: [
-      ...matchFamily('ipv6'),
-      loadPayload('network', 24, 2),
-      maskRegister('ffc0'),
-      compare('==', 'fe80'),
-      accept,
-    ],
-  },
-];
-
 /** Of a connection that came out of a tunnel. */
 const cameByTunnel = matchCtKind(MARK.tunnel);
 /** Sent by this host or not. */
 const matchIntoTunnel = matchMark(MARK.tunnel, (MARK.kindMask & ~MARK.sent) >>> 0);
-const isReply: NftExpression[] = [loadCt('direction'), compare('==', REPLY)];
 
 const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   {
@@ -177,7 +140,8 @@ const preroutingChain = (hasInterfaces: boolean, hasResting: boolean): NftChain 
     { comment: 'loopback', expressions: [...matchInputInterface('lo'), accept] },
     // Before the rest: until the masquerade is undone, after this chain, an answer is addressed to this host.
     ...answers(),
-    ...notOurs,
+    cameDirectly,
+    ...staysOnLink,
     ...(hasInterfaces
       ? [
           {
@@ -206,13 +170,7 @@ const arrivedChain: NftChain = {
     {
       // Not only a new one: the number of a peer may change under it.
       comment: 'a connection remembers its tunnel',
-      expressions: [
-        loadCt('direction'),
-        compare('==', ORIGINAL),
-        loadMeta('iifname'),
-        lookupMap(TUNNELS),
-        storeCtMark(),
-      ],
+      expressions: [...isOriginal, loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()],
     },
     {
       comment: 'not back into it, by a mark that others took from conntrack',
@@ -235,13 +193,7 @@ const arrivedChain: NftChain = {
 /** Only known once destination NAT has had its turn. What this host answers keeps the mark of its connection. */
 const translated: NftRule = {
   comment: 'sent elsewhere by this host',
-  expressions: [
-    ...matchIntoTunnel,
-    loadCt('direction'),
-    compare('==', ORIGINAL),
-    ...matchCtStatus({ dnat: true }),
-    ...unmark,
-  ],
+  expressions: [...matchIntoTunnel, ...isOriginal, ...matchCtStatus({ dnat: true }), ...unmark],
 };
 
 const onwardChain: NftChain = {
@@ -266,7 +218,7 @@ const outputChain = (hasResting: boolean): NftChain => ({
     { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
     ...answers(markSent),
-    ...notOurs,
+    ...staysOnLink,
     ...byFamily,
     ...pastResting(hasResting),
     { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent] },

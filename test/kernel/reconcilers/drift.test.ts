@@ -207,3 +207,26 @@ t.test('a kernel parameter that others change is put right, and told', async (t)
   await until(() => seen.includes('sysctl'));
   t.ok(seen.includes('sysctl'));
 });
+
+t.test('moving ahead of the rules of a restarting VPN is never slowed down', async (t) => {
+  const lab = await makeLab(t);
+  const { history, append, reconcilers } = await running(t, lab);
+  history.member(1);
+  history.member(2);
+  history.route(peer(1), 1, history.service(peer(1), 1, peer(1), peer(2)), null, '172.16.0.0/16');
+  append();
+  await reconcilers.applied('firewall');
+  const rules = () => lab.router.exec('ip', 'rule');
+  const alone = await rules();
+  for (let restart = 1; restart <= 8; restart += 1) {
+    await lab.router.exec('ip', 'rule', 'add', 'not', 'fwmark', '51820', 'table', '51820');
+    await until(async () => /lookup 4100.*lookup 51820/s.test(await rules()));
+    t.match(await rules(), /lookup 4100.*lookup 51820/s, `restart ${restart}`);
+    await lab.router.exec('ip', 'rule', 'del', 'table', '51820');
+    await until(async () => (await rules()) === alone);
+  }
+  t.strictSame(
+    reconcilers.status().map(({ condition }) => condition),
+    [null, null],
+  );
+});

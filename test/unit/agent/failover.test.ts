@@ -1,91 +1,117 @@
+/** From the engines' measurements to the desired state and the state of a service, under virtual time. */
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
-import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { createFailover } from '../../../src/desired-state/bypass.ts';
-import { hlcAt, id } from '../projections/history.ts';
+import { createProjections } from '../../../projections/runner.ts';
+import { createDesired } from '../../../src/desired-state/desired.ts';
+import { createFailover } from '../../../src/desired-state/failover.ts';
+import { serviceState } from '../../../src/desired-state/service-state.ts';
+import { createTunnelWatch } from '../../../src/desired-state/tunnel-watch.ts';
+import { History, peer } from '../projections/history.ts';
+import { MemoryLog } from '../projections/memory-log.ts';
+import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
-const web = id('svc', 1) as ServiceId;
-const mail = id('svc', 2) as ServiceId;
-const paris = id('peer', 1) as PeerId;
+const [here, paris, rome] = [peer(1), peer(2), peer(3)];
+const APPLIED = { state: 'applied', reason: null } as const;
 
+/** `web` says direct and `mail` says reject; both lead to paris. */
 function createWorld() {
-  const found = new Map<string, string | null>();
-  let look = () => {};
-  let follow = (_: readonly AnyEvent[]) => {};
-  const tunnel = { peerId: paris, heardAgoMs: 0 };
-  const desired = {
-    firewall: {
-      services: [
-        { service_id: web, on_failure: 'direct' },
-        { service_id: mail, on_failure: 'direct' },
-      ],
-      classes: [],
-      transparent_exit: false,
-    },
-    iptun: { peers: [{ peer_id: paris, mark: 1, services: [{ service_id: web }, { service_id: mail }] }] },
+  const clock = new VirtualClock();
+  const log = new MemoryLog();
+  const history = new History();
+  const append = (): void => log.append(history.events.slice(log.events.length));
+  for (const n of [1, 2, 3]) history.member(n);
+  const web = history.service(here, 1, here, paris) as ServiceId;
+  const mail = history.service(here, 2, here, paris, { on_failure: 'reject' }) as ServiceId;
+  append();
+  const projections = createProjections({ localPeer: here }, { log, clock });
+  projections.start();
+
+  const down = { tcp: new Set<string>(), udp: new Set<string>() };
+  const heardAt = new Map<PeerId, number>();
+  const tunnelTo = (peerId: PeerId) => {
+    if (!down.udp.has(peerId)) heardAt.set(peerId, clock.monotonic());
+    const at = heardAt.get(peerId) ?? 0;
+    return {
+      peerId,
+      endpoint: '192.0.2.2:4500',
+      heardAgoMs: clock.monotonic() - at,
+      received: { datagrams: at },
+    };
   };
-  const failover = createFailover({
-    clock: {
-      after: (_, run) => {
-        look = run;
-        return () => {};
-      },
-    },
-    log: {
-      subscribe: (listener) => {
-        follow = listener;
-        return () => {};
-      },
-    },
-    outages: { review: () => found },
-    tunnels: { stats: () => ({ peers: [tunnel] }) as never },
-    desire: { desired: (name: keyof typeof desired) => desired[name], digest: () => '' } as never,
-    record: (events: readonly AnyNewEvent[]) =>
-      follow(events.map((event) => ({ ...event, hlc: hlcAt(1_800_000_000_000) }) as AnyEvent)),
-    logger: { error: () => {} },
+  const tcpFault = (exit: string) => (down.tcp.has(exit) ? 'TCP port 61000 cannot be reached' : null);
+  const events: string[] = [];
+  const { detours, start } = createFailover({
+    clock,
+    projections,
+    outages: { review: () => new Map([web, mail].map((id) => [id, tcpFault(paris)])) },
+    tunnels: createTunnelWatch({
+      engine: { stats: () => ({ port: 4500, peers: [paris, rome].map(tunnelTo) }) as never },
+    }),
+    record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });
-  failover.start();
-  return { found, tunnel, failover, look: () => look() };
+  start();
+  const desired = createDesired({ clock, log, projections, detours });
+  const { views } = projections;
+  const reconcilers = {
+    serviceStatus: () => ({ network: APPLIED, firewall: APPLIED, tproxy: APPLIED, iptun: APPLIED }),
+  };
+  const stateOf = (id: ServiceId) => {
+    const service = views.services.get(id);
+    return service && serviceState({ clock, views, localPeer: here, reconcilers, detours }, service);
+  };
+  const bypassed = () => ({
+    tcp: desired.part('firewall').services.flatMap(({ rests, service_id }) => (rests ? [service_id] : [])),
+    udp: desired.part('iptun').peers.flatMap(({ rests, peer_id }) => (rests ? [peer_id] : [])),
+  });
+  return { clock, history, append, web, mail, down, events, desired, stateOf, bypassed };
 }
 
-t.test('a service rests while its target is out of reach', async (t) => {
-  const { found, failover, look } = createWorld();
-  found.set(web, 'TCP port 61000 of 192.0.2.2 cannot be reached');
-  look();
-  t.match(failover.unreachable(web), { reason: /61000/ });
-  t.match(failover.desired('firewall'), { services: [{ rests: true }] });
-  found.set(web, null);
-  look();
-  t.equal(failover.unreachable(web), undefined);
-  t.notMatch(failover.desired('firewall'), { services: [{ rests: true }] });
+t.test('an unreachable exit is bypassed, its tunnel only once that is silent too', async (t) => {
+  const { clock, web, mail, down, events, desired, stateOf, bypassed } = createWorld();
+  const digest = desired.digest('firewall');
+  down.tcp.add(paris);
+  await clock.advance(40_000);
+  t.strictSame(bypassed(), { tcp: [web], udp: [] });
+  t.match(stateOf(mail)?.paths?.tcp.fault, { reason: /61000/, since: '2027-01-15T08:00:01' });
+  down.udp.add(paris);
+  await clock.advance(30_000);
+  t.strictSame(bypassed(), { tcp: [web], udp: [paris] });
+  const part = desired.part('iptun');
+  await clock.advance(5_000);
+  t.equal(desired.part('iptun'), part, 'one object while nothing changes');
+  t.strictSame(events.splice(0), ['service.unreachable', 'service.unreachable', 'tunnel.passed_by']);
+  down.tcp.clear();
+  down.udp.clear();
+  await clock.advance(5_000);
+  t.strictSame(bypassed(), { tcp: [], udp: [] });
+  t.equal(desired.digest('firewall'), digest);
+  t.strictSame(events, ['service.reachable', 'service.reachable', 'tunnel.resumed']);
 });
 
-t.test('one that does not enter here any more is not out of reach', async (t) => {
-  const { found, failover, look } = createWorld();
-  found.set(web, 'gone');
-  look();
-  t.ok(failover.unreachable(web));
-  found.clear();
-  look();
-  t.equal(failover.unreachable(web), undefined, 'its target was removed, or another host is its source');
+t.test('the tunnel to an exit that answers no probes may lose two keepalives', async (t) => {
+  const { clock, web, down, stateOf, bypassed } = createWorld();
+  down.udp.add(paris);
+  await clock.advance(76_000);
+  t.strictSame(bypassed(), { tcp: [], udp: [] });
+  await clock.advance(6_000);
+  t.strictSame(bypassed(), { tcp: [], udp: [paris] });
+  t.match(stateOf(web)?.status, {
+    tproxy: APPLIED,
+    iptun: { state: 'pending', reason: /UDP port 4500 of 192/ },
+  });
 });
 
-t.test('a tunnel rests when it is silent and all services that enter it do', async (t) => {
-  const { found, tunnel, failover, look } = createWorld();
-  const rests = (): boolean => failover.desired('iptun').peers[0]?.rests === true;
-  const whole = failover.desired('iptun');
-  found.set(web, 'gone').set(mail, 'gone');
-  look();
-  t.notOk(rests(), 'what it carries is carried');
-  tunnel.heardAgoMs = 30_000;
-  found.set(mail, null);
-  look();
-  t.notOk(rests(), 'one of them goes over KCP, say');
-  found.set(mail, 'gone');
-  look();
-  t.ok(rests());
-  t.equal(failover.desired('iptun'), failover.desired('iptun'), 'one object while nothing changes');
-  tunnel.heardAgoMs = 10;
-  look();
-  t.equal(failover.desired('iptun'), whole, 'heard again');
+t.test('without its exit a service stops, and one with reject stays guarded', async (t) => {
+  const { clock, history, append, web, mail, down, desired, stateOf } = createWorld();
+  down.tcp.add(paris);
+  await clock.advance(1_000);
+  history.add(here, 'peer.removed', paris, { peer_id: paris, last_seq: 1 });
+  append();
+  await clock.advance(1_000);
+  t.equal(stateOf(web)?.paths, undefined);
+  t.match(stateOf(web)?.status.firewall, { state: 'pending', reason: /was removed/ });
+  t.strictSame(
+    desired.part('firewall').services.map(({ service_id, rests }) => [service_id, rests]),
+    [[mail, true]],
+  );
 });

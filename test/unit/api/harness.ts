@@ -21,6 +21,8 @@ import type { Operation } from '../../../src/api/schemas/operation.ts';
 import { operationOf } from '../../../src/api/schemas/operations.ts';
 import { type Api, createApi } from '../../../src/api/server.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
+import type { ServicePaths } from '../../../src/desired-state/contract.ts';
+import { type ServiceStateDeps, serviceState } from '../../../src/desired-state/service-state.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
 import {
   createLicenseRoot,
@@ -95,7 +97,8 @@ export function createHarness(
     readonly tunnels?: TunnelSide;
     /** Until when a fight holds the firewall's repair back. */
     readonly repairAt?: string;
-    readonly unreachable?: ApiDeps['unreachable'];
+    /** Of every service that enters here. */
+    readonly paths?: ServicePaths;
     /** Of the other members; `active` unless given. */
     readonly peerState?: () => 'active' | 'unreachable';
     readonly hostFacts?: NonNullable<ApiDeps['hostFacts']>;
@@ -160,7 +163,7 @@ export function createHarness(
     },
   };
   const applied = { state: 'applied', reason: null } as const;
-  const reconcilers: ReconcilerSide = {
+  const reconcilers: ReconcilerSide & ServiceStateDeps['reconcilers'] = {
     sync: async () => void messages.push('reconcilers'),
     status: () => [
       {
@@ -221,10 +224,16 @@ export function createHarness(
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
       peerSide,
       reconcilers,
-      unreachable: listen.unreachable ?? (() => undefined),
+      serviceState(service) {
+        const detours = { current: () => new Map(listen.paths && [[service.id, listen.paths]]) };
+        return serviceState(
+          { clock, views: projections.views, localPeer: identity.peerId, reconcilers, detours },
+          service,
+        );
+      },
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
       traffic,
-      tunnels: listen.tunnels ?? { stats: () => ({ peers: [] }) },
+      tunnels: listen.tunnels ?? { stats: () => ({ port: 51_840, peers: [] }) },
       setLogLevel: (_level, ms) => clock.now() + ms,
       dispatcher,
       registry: new Registry(),

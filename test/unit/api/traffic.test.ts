@@ -53,7 +53,9 @@ const measured = {
 const links = { dialed: 9, accepted: 0, reused: 2, failed: 0 };
 
 t.test('traffic tells how each tunnel stands', async (t) => {
-  const { admin, send } = createHarness(t, { tunnels: { stats: () => ({ peers: [measured] }) } });
+  const { admin, send } = createHarness(t, {
+    tunnels: { stats: () => ({ port: 51_840, peers: [measured] }) },
+  });
   const { peerId, handshakeAgeMs, heardAgoMs, ...same } = tunnel;
   t.match((await send('GET', '/v1/traffic', { token: await admin() })).body, {
     tunnels: [{ peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, ...same }],
@@ -63,7 +65,7 @@ t.test('traffic tells how each tunnel stands', async (t) => {
 t.test('a service tells how the tunnel to its other end stands', async (t) => {
   let far = '';
   const { admin, admit, send } = createHarness(t, {
-    tunnels: { stats: () => ({ peers: [{ ...measured, peerId: far }] }) },
+    tunnels: { stats: () => ({ port: 51_840, peers: [{ ...measured, peerId: far }] }) },
   });
   const token = await admin();
   far = admit('exit');

@@ -1,11 +1,17 @@
 import t from 'tap';
 import { configOf } from '../../../cli/compose/await-applied.ts';
 import { createHarness } from '../api/harness.ts';
+import { peer } from '../projections/history.ts';
 
 t.test('a service is the same on a host that carries it and on one that cannot', async (t) => {
   const since = '2026-03-01T12:00:00Z';
+  const path = {
+    exit: peer(2),
+    skipped: [],
+    fault: { since, reason: 'TCP port 61000 of 192.0.2.2 cannot be reached' },
+  };
   const here = createHarness(t, {
-    unreachable: () => ({ since, reason: 'TCP port 61000 of 192.0.2.2 cannot be reached' }),
+    paths: { tcp: path, tunnel: path },
     traffic: { carriage: () => ({ transport: 'tcp', reason: 'asked for', roundTripMs: 1, loss: 0 }) },
   });
   const token = await here.admin();

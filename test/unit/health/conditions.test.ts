@@ -109,7 +109,7 @@ const WELL = {
       full: null,
       neighbours: [],
       // One-way traffic: nothing but signs of life comes back.
-      tunnel: { bytesSent: 2_100, heardAgoMs: 24_000 },
+      tunnelFault: null,
     },
   ],
   database: {
@@ -270,7 +270,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'service-cut-off': service({
     unreachable: { reason: 'TCP port 61000 of 192.0.2.2 cannot be reached', onFailure: 'reject' },
   }),
-  'tunnel-one-way': service({ tunnel: { bytesSent: 840, heardAgoMs: null } }),
+  'tunnel-one-way': service({
+    tunnelFault: { reason: 'UDP port 4500 of 192.0.2.2 does not answer', port: 4500, onFailure: 'direct' },
+  }),
   'service-without-peer': service({ gone: [{ name: 'london', state: 'removed' }] }),
   'service-without-route': service({ routes: 0 }),
   'service-elsewhere': service({ fromHere: false }),

@@ -1,6 +1,5 @@
 /** Connections that were asked to be ended are, once the firewall has followed. */
 import t from 'tap';
-import type { Position } from '../../../events/brand.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { KernelError } from '../../../src/kernel/contract.ts';
 import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
@@ -16,15 +15,15 @@ async function make(marks: Readonly<Record<string, number>>) {
   await kernel.start();
   const clock = new VirtualClock();
   const lines: string[] = [];
-  const state = { applied: 0, passes: 0 };
+  const state = { apply: () => {} };
   const reset = createFlowReset({
     kernel,
     clock,
     markOf: (service) => marks[service],
-    appliedPosition: () => state.applied as Position,
-    passNow: () => {
-      state.passes += 1;
-    },
+    firewallApplied: () =>
+      new Promise((resolve) => {
+        state.apply = resolve;
+      }),
     logger: {
       info: (_, text) => void lines.push(text),
       warn: (_, text) => void lines.push(text),
@@ -42,7 +41,7 @@ t.test('waits for the firewall, and tells the service by its mark', async (t) =>
   reset.follow(history.events);
   await clock.advance(100);
   t.strictSame(kernel.resets, [], 'the rules are as they were');
-  state.applied = history.events.length;
+  state.apply();
   await clock.advance(100);
   t.strictSame(
     kernel.resets,
@@ -59,18 +58,6 @@ t.test('waits for the firewall, and tells the service by its mark', async (t) =>
   t.strictSame(lines, ['connections reset']);
 });
 
-t.test('a reset without a change has the firewall look again', async (t) => {
-  const { state, reset } = await make({ [id('svc', 1)]: MARK.service | 7 });
-  const history = new History();
-  history.add(peer(1), 'service.flows_reset', id('svc', 1), { between: BETWEEN });
-  reset.follow(history.events);
-  t.equal(state.passes, 1);
-  history.add(peer(1), 'route.deleted', id('rte', 1), { service_id: id('svc', 1) });
-  reset.follow(history.events);
-  t.equal(state.passes, 1, 'a change does by itself');
-  reset.stop();
-});
-
 t.test('a firewall that is late is waited for, which is said once', async (t) => {
   const { kernel, clock, state, reset, lines } = await make({ [id('svc', 1)]: MARK.service | 7 });
   const history = new History();
@@ -78,8 +65,8 @@ t.test('a firewall that is late is waited for, which is said once', async (t) =>
   reset.follow(history.events);
   await clock.advance(60_000);
   t.strictSame(kernel.resets, [], 'the client would come back the old way');
-  t.strictSame(lines, ['the firewall has not followed yet; connections are reset once it has']);
-  state.applied = history.events.length;
+  t.strictSame(lines, ['the firewall has not applied the change yet; connections are reset once it has']);
+  state.apply();
   await clock.advance(1_000);
   await settle();
   t.equal(kernel.resets.length, 1);
@@ -92,14 +79,13 @@ t.test('a refusal is not fatal, and nothing is reset after the stop', async (t) 
   kernel.failNext('flows.reset', refusal);
   const history = new History();
   history.add(peer(1), 'service.flows_reset', id('svc', 1), { between: BETWEEN });
-  state.applied = history.events.length;
   reset.follow(history.events);
+  state.apply();
   await settle();
-  t.strictSame(lines, ['could not reset connections; they go on until they end']);
-  state.applied = 0;
+  t.strictSame(lines, ['could not reset connections; they stay open']);
   reset.follow(history.events);
   reset.stop();
-  state.applied = history.events.length;
+  state.apply();
   await clock.advance(60_000);
   t.strictSame(kernel.resets, []);
 });

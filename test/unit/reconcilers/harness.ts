@@ -26,7 +26,6 @@ export function makeRunner(
     caughtUp: options.ready ?? true,
     bootstrapped: options.ready ?? true,
     position: 7,
-    logFails: false,
   };
   let changed: ((name: ProjectionName) => void) | undefined;
   let noticed: ((notice: KernelNotice) => void) | undefined;
@@ -46,7 +45,6 @@ export function makeRunner(
       bootstrapped: () => state.bootstrapped,
       position: () => state.position as Position,
       record: (events) => {
-        if (state.logFails) throw new Error('disk full');
         recorded.push(...events);
       },
       onProjectionChanged: (listener) => {

@@ -238,7 +238,24 @@ t.test('somebody who fights back is answered more slowly', async (t) => {
   t.match(await run.reconcilers.drift(), [{ differences: { length: 0 }, repair_at: null }], 'in peace');
 });
 
-t.test('drift is reported without being touched; a full log stops no repair', async (t) => {
+t.test('the runner reports when the log is applied, with or without a change', async (t) => {
+  const { shelf, entry } = makeShelf();
+  shelf.failWith = new Error('EPERM');
+  const run = makeRunner([entry]);
+  await run.reconcilers.start();
+  const seen: string[] = [];
+  const ask = () => void run.reconcilers.applied('firewall').then(() => seen.push(shelf.there));
+  ask();
+  await run.clock.advance(1_000);
+  t.strictSame(seen, []);
+  shelf.failWith = undefined;
+  await run.clock.advance(5_000);
+  ask();
+  await run.clock.advance(0);
+  t.strictSame(seen, ['a', 'a']);
+});
+
+t.test('drift is reported without being touched', async (t) => {
   const { shelf, entry } = makeShelf();
   const run = makeRunner([entry]);
   await run.reconcilers.start();
@@ -252,10 +269,8 @@ t.test('drift is reported without being touched; a full log stops no repair', as
     },
   ]);
   t.equal(shelf.there, 'z');
-  run.state.logFails = true;
   await run.reconcilers.sync();
   t.equal(shelf.there, 'a');
-  t.ok(run.lines.some((line) => line.text === 'could not record events'));
 });
 
 t.test(

@@ -8,7 +8,8 @@ import { openLog } from '../../../events/log/log.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { createExecutor } from '../../../src/commands/execute.ts';
 import { createLicenseWatch } from '../../../src/commands/license-watch.ts';
-import { createLicensedDesire } from '../../../src/desired-state/license-gate.ts';
+import { createDesired } from '../../../src/desired-state/desired.ts';
+import { observed } from '../../../src/desired-state/observed.ts';
 import { seededRandom, VirtualTime } from '../../simulation/virtual-clock.ts';
 import { SYSTEM_CONTEXT, testLicense, World } from '../../simulation/world.ts';
 
@@ -112,11 +113,11 @@ t.test(
       ],
       SYSTEM_CONTEXT,
     );
-    const desire = createLicensedDesire({ clock, log, localPeer: node.peerId, projections });
+    const desire = createDesired({ clock, log, projections, detours: observed(new Map()) });
     const woken: string[] = [];
     const end = desire.onChanged((name) => woken.push(name));
     watch.start();
-    const empty = (): boolean => JSON.stringify(desire.desired('tproxy').entries) === '[]';
+    const empty = (): boolean => JSON.stringify(desire.part('tproxy').entries) === '[]';
     t.notOk(empty(), 'valid');
     const working = desire.digest('tproxy');
     for (const [days, state] of [
@@ -132,15 +133,15 @@ t.test(
     woken.length = 0;
     skew += 30 * DAY;
     t.equal(watch.check(), 'suspended');
-    t.ok(woken.includes('cluster'), 'every reconciler is woken');
+    t.strictSame(woken, ['interfaces', 'firewall', 'tproxy', 'iptun'], 'every reconciler is woken');
     t.ok(empty(), 'suspended: nothing is desired');
     t.not(desire.digest('tproxy'), working);
-    t.equal(desire.desired('firewall'), desire.desired('firewall'), 'one object while nothing changes');
-    t.equal(desire.firewallChanges(1).changes, undefined);
+    t.equal(desire.part('firewall'), desire.part('firewall'), 'one object while nothing changes');
+    t.equal(desire.part('firewall').guard_only, true);
     woken.length = 0;
     install('lic_new', 400);
     time.advance(1_000);
-    t.ok(woken.includes('cluster'));
+    t.ok(woken.includes('tproxy'));
     t.notOk(empty(), 'back');
     t.equal(desire.digest('tproxy'), working);
     end();

@@ -1,0 +1,56 @@
+/** Adjusts the configured state to the circumstances of this host. Pure. */
+import type { PeerId } from '../../events/brand.ts';
+import type { DesiredName, DesiredState } from '../../projections/desired/contract.ts';
+import type { Detours } from './contract.ts';
+
+export interface Circumstances {
+  /** A suspended license stops every service and keeps its configuration. */
+  readonly suspended: boolean;
+  readonly detours: Detours;
+}
+
+type Configured = <N extends DesiredName>(name: N) => DesiredState[N];
+
+/**
+ * The silent tunnels that a service with `on_failure: direct` uses. All services of an exit share its tunnel, so they all bypass
+ * it; the guard then refuses the packets of those with `reject`.
+ */
+export const bypassedTunnels = (configured: Configured, detours: Detours): ReadonlySet<PeerId> =>
+  new Set(
+    configured('firewall').services.flatMap(({ service_id, on_failure }) => {
+      const path = detours.get(service_id)?.tunnel;
+      return on_failure === 'direct' && path?.fault ? [path.exit] : [];
+    }),
+  );
+
+export const ADJUST: {
+  readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredState[N];
+} = {
+  interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
+
+  firewall(configured, { suspended, detours }) {
+    const firewall = configured('firewall');
+    if (suspended) return { ...firewall, guard_only: true };
+    return {
+      ...firewall,
+      services: firewall.services.map((service) =>
+        service.on_failure === 'direct' && detours.get(service.service_id)?.tcp.fault
+          ? { ...service, rests: true }
+          : service,
+      ),
+    };
+  },
+
+  tproxy: (configured, { suspended }) => (suspended ? { entries: [], exits: [] } : configured('tproxy')),
+
+  iptun(configured, { suspended, detours }) {
+    if (suspended) return { peers: [] };
+    const bypassed = bypassedTunnels(configured, detours);
+    return {
+      peers: configured('iptun').peers.map((peer) => ({
+        ...peer,
+        ...(bypassed.has(peer.peer_id) ? { rests: true } : {}),
+      })),
+    };
+  },
+};

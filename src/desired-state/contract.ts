@@ -1,0 +1,52 @@
+import type { PeerId, ServiceId } from '../../events/brand.ts';
+import type { DesiredName, DesiredState, RouteChanges } from '../../projections/desired/contract.ts';
+import type { ProjectionName } from '../../projections/replay.ts';
+import type { ReconcilerName, ServiceReconcileStatus } from '../reconcilers/contract.ts';
+
+/** The state that kernel and engines must hold now. Reconcilers ask nothing else. */
+export interface Desired {
+  /** The same object until the part changes. */
+  part<N extends DesiredName>(name: N): DesiredState[N];
+  digest(name: DesiredName): string;
+  firewallChanges(since: number): RouteChanges;
+  /** Reports changed parts and views. Returns the function that unsubscribes. */
+  onChanged(listener: (name: ProjectionName) => void): () => void;
+}
+
+/** A value that this host observes and that the replicated log does not hold. */
+export interface Observed<T> {
+  /** The same object until it changes. */
+  current(): T;
+  /** Returns the function that unsubscribes. */
+  onChanged(listener: () => void): () => void;
+}
+
+export interface Fault {
+  readonly since: string;
+  readonly reason: string;
+}
+
+/** The exit that one data plane uses for a service. */
+export interface Path {
+  /** The first exit that works; the first of all if none does. */
+  readonly exit: PeerId;
+  /** The exits before it, each with its fault. */
+  readonly skipped: readonly (Fault & { readonly peer_id: PeerId })[];
+  /** Set if no exit works: the traffic then follows `on_failure`. */
+  readonly fault: Fault | null;
+}
+
+export interface ServicePaths {
+  readonly tcp: Path;
+  readonly tunnel: Path;
+}
+
+/** Holds only services with a fault. All others use their first exit. */
+export type Detours = ReadonlyMap<ServiceId, ServicePaths>;
+
+/** How a service is on this host. API answers, conditions and metrics all start from it. */
+export interface ServiceState {
+  readonly status: Readonly<Record<ReconcilerName, ServiceReconcileStatus>>;
+  /** Undefined unless this host is the entry and the service runs. */
+  readonly paths: ServicePaths | undefined;
+}
