@@ -209,12 +209,13 @@ const service: Step = {
 
 const accelerated: Step = {
   title: 'The connection, accelerated',
-  does: 'Fetches 20 MiB with the same plain curl over the same path; client and server know nothing of Arctic.',
+  does: 'Fetches the same 1 MiB with the same curl over the same path, then 20 MiB; client and server know nothing of Arctic.',
   proves: 'the bytes went through both engines, the server sees the exit, and not one bit changed.',
   async run(state) {
     const { lab, link } = state;
     const hosts = ['entry', 'exit'];
     const before = await Promise.all(hosts.map((host) => engineBytes(lab, host)));
+    const sample = await fetchFile(lab, 'sample.bin');
     const fetched = await fetchFile(lab);
     expect(fetched.sha256 === state.sha256, `sha256 is ${fetched.sha256}, not ${state.sha256}`);
     expect(
@@ -227,10 +228,11 @@ const accelerated: Step = {
       carried = after.map((bytes, index) => bytes - (before[index] ?? 0));
       return carried.every((bytes) => bytes >= FILE_BYTES);
     });
-    const times = rateOf(fetched) / state.directRate;
+    const times = rateOf(sample) / state.directRate;
     return [
+      describe(sample),
+      ...(link === undefined ? [] : [`${times.toFixed(1)} times the rate of the same 1 MiB without Arctic`]),
       describe(fetched),
-      ...(link === undefined ? [] : [`${times.toFixed(1)} times the rate without Arctic`]),
       `bytes counted by the engines: ${hosts.map((host, index) => `${host} ${carried[index]}`).join(', ')}`,
       `sha256 ${fetched.sha256}, as served`,
     ];
