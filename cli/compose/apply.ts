@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import { systemRandom } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import { createIds, newCorrelationId } from '../../events/ids.ts';
@@ -11,13 +12,13 @@ import { show, textOf } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
 import { saveOrPrint } from '../new-secret.ts';
+import { agree, runConfirmed, showPlan } from './confirmed-run.ts';
 import { type Coordinator, clientOf } from './coordinator.ts';
 import { type Credentials, writeCredentials } from './credentials-file.ts';
 import { freeOwnLock } from './lease.ts';
-import { reportPlan, reportRun, runSurroundings } from './outcome.ts';
-import { renderPlan } from './plan-text.ts';
+import { reportPlan, reportRun } from './outcome.ts';
 import { checkFeasible, type Prepared, prepare } from './prepare.ts';
-import { carryOut, type RunOutcome, readCluster } from './run.ts';
+import { type RunOutcome, readCluster } from './run.ts';
 import { clusterEntry, rememberCluster, saveCluster } from './save.ts';
 import { showWarnings } from './warnings.ts';
 
@@ -26,12 +27,6 @@ export const newRunId = (context: Context): string =>
 
 export const clusterIdOf = async (client: Client): Promise<string> =>
   show(await client.get('/v1/cluster/identity', { open: true }), 'cluster_id');
-
-/** Asks before anything is changed; the plan has been shown. */
-export async function agree(context: Context, prepared: Pick<Prepared, 'plan'>): Promise<void> {
-  const count = prepared.plan.changes.length;
-  await context.confirm(count === 1 ? 'Make this change?' : `Make these ${count} changes?`);
-}
 
 export const apply: Run = async (context, input) => {
   const prepared = await prepare(context, input, input.text('license-file'));
@@ -56,40 +51,28 @@ async function applyPrepared(context: Context, input: Input, prepared: Prepared)
       await remember(context, input, coordinator.client, coordinator.base, prepared.credentials);
     return EXIT.success;
   }
-  if (context.output.format === 'table') context.terminal.data(renderPlan(plan, context.output.style));
+  showPlan(context, plan);
   showWarnings(context, input, plan.warnings);
   await checkFeasible(prepared);
-  await agree(context, prepared);
+  await agree(context, plan);
 
   const began = context.clock.monotonic();
   const runId = newRunId(context);
   const started = await startCluster(context, input, prepared, runId);
-  const surroundings = runSurroundings(context);
-  let outcome: RunOutcome;
-  try {
-    outcome = await carryOut(
-      {
-        runId,
-        purpose: `compose apply ${path}`,
-        plan,
-        replan: prepared.replan,
-        host: started.host,
-        bases: new Map([...prepared.asked].map(([name, { base }]) => [name, base])),
-        license: prepared.license,
-      },
-      {
-        client: started.client,
-        contacts: prepared.contacts,
-        clock: context.clock,
-        configPath: context.configPath,
-        ...surroundings,
-      },
-    );
-  } finally {
-    surroundings.release();
-    context.terminal.status('');
-  }
-  outcome = { ...outcome, steps: [...started.steps, ...outcome.steps] };
+  const run = await runConfirmed(
+    context,
+    {
+      runId,
+      // The log is replicated and exported, so the operator's directories stay out of it.
+      purpose: `compose apply ${basename(path)}`,
+      plan,
+      replan: prepared.replan,
+      host: started.host,
+      bases: new Map([...prepared.asked].map(([name, { base }]) => [name, base])),
+      license: prepared.license,
+    },
+    { client: started.client, contacts: prepared.contacts },
+  );
   // Whatever became of it: the members there are now can be asked from now on.
   await remember(context, input, started.client, started.base, started.credentials).catch(
     (error: unknown) => {
@@ -99,8 +82,8 @@ async function applyPrepared(context: Context, input: Input, prepared: Prepared)
   return reportRun(context, {
     clusterId: await clusterIdOf(started.client).catch(() => ''),
     runId,
-    plan,
-    outcome,
+    plan: run.plan,
+    outcome: { ...run.outcome, steps: [...started.steps, ...run.outcome.steps] },
     again: `arctic compose apply ${path}`,
     seconds: (context.clock.monotonic() - began) / 1_000,
   });

@@ -1,5 +1,5 @@
 import { readFileSync, rmSync } from 'node:fs';
-import { hostname, userInfo } from 'node:os';
+import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
@@ -47,15 +47,6 @@ type Lock = NonNullable<ClusterStatus['lock']>;
 
 const leaseOf = (answer: Answer<'GET /v1/cluster/lock'>): Lock | undefined => answer.lock ?? undefined;
 
-const operator = (): string => {
-  try {
-    return userInfo().username;
-  } catch {
-    // No entry in the password database, as in some containers.
-    return `uid ${process.getuid?.() ?? '?'}`;
-  }
-};
-
 /**
  * Takes the cluster lock, for this run alone: two operators who ask different agents at the same moment may both be granted
  * one, so it counts only when every member that can be asked shows this run as its holder.
@@ -66,8 +57,8 @@ export async function takeLease(request: LeaseRequest, deps: LeaseDeps): Promise
   const { runId } = request;
   const record = recordOf(deps.configPath);
   const body = {
-    holder: `${operator()}@${hostname()}`,
-    purpose: `${request.purpose}, run ${runId}`.slice(0, 200),
+    // The agent names the credential as the holder. The run's id must survive a long file name: it identifies the lock.
+    purpose: `${request.purpose.slice(0, 150)}, run ${runId}`,
     ttl_seconds: LEASE_SECONDS,
   };
   const headers = { 'x-request-id': runId };

@@ -1,12 +1,13 @@
 import { EXIT } from '../../events/errors.ts';
 import type { ListedEvent, Route } from '../answers.ts';
+import type { Client } from '../client.ts';
 import { Failure } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 
 /** Events that a rollback undoes. */
-export const UNDONE_TYPES = [
+const UNDONE_TYPES = [
   'service.created',
   'service.updated',
   'service.deleted',
@@ -17,7 +18,7 @@ export const UNDONE_TYPES = [
 ] as const;
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
-export const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
+const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
 
 /** The projections in the `state` of `GET /v1/replay`. */
 export interface PastState {
@@ -43,8 +44,40 @@ export interface Group {
   readonly kept: Change | undefined;
 }
 
-/** What an agent wrote of its own accord, such as a new address of its host, is no change that anybody made. */
-const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' && actor.kind !== 'peer';
+/** False for events that an agent wrote by itself, such as a new address of its host. */
+export const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' && actor.kind !== 'peer';
+
+const PAGE = 1_000;
+
+export const changesNewestFirst = (client: Client): AsyncIterable<ListedEvent> =>
+  client.pages('/v1/events', 'events', {
+    type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','),
+    order: 'desc',
+    limit: PAGE,
+  });
+
+/** Every event of the newest command or run, newest first. */
+export async function readNewestRun(client: Client): Promise<readonly ListedEvent[]> {
+  const locks = await client.get('/v1/events', {
+    query: { type: 'cluster.lock_acquired', order: 'desc', limit: PAGE },
+  });
+  const run: ListedEvent[] = [];
+  for await (const event of changesNewestFirst(client)) {
+    const [newest] = run;
+    if (newest === undefined ? isMade(event) : event.correlation_id === newest.correlation_id)
+      run.push(event);
+    else if (newest !== undefined) {
+      // A run of several transactions begins with its lock; events of other peers can lie between them.
+      const start = locks.events.findLast(({ correlation_id }) => correlation_id === newest.correlation_id);
+      if (event.position < (start?.position ?? (run.at(-1) ?? newest).position - PAGE)) break;
+    }
+  }
+  return run;
+}
+
+/** The events of a run that a rollback leaves in force: membership, and the addresses of peers. */
+export const staysInForce = ({ type, data }: Change): boolean =>
+  KEPT_TYPES.some((kept) => kept === type) || (type === 'peer.updated' && isRow(data) && 'address' in data);
 
 /** Rows of `GET /v1/events`, newest first; undefined where there is no change to undo. */
 export function newestGroup(rows: readonly Change[]): Group | undefined {

@@ -1,13 +1,15 @@
+import { utcText } from '../../events/moment.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
-import type { AddPeer, Change, ChangeService, FieldChange, Plan, Value } from './plan.ts';
+import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
 import { type RouteSpec, SERVICE_FIELDS, type ServiceSpec } from './spec.ts';
 
 type Sign = '+' | '~' | '-';
 const SIGNS = { add: '+', change: '~', remove: '-' } as const;
 
-/** Long lists of routes are cut in the middle of nowhere by no one: a plan shows this many a service and counts the rest. */
+/** A plan shows this many routes of a service and counts the rest. */
 const MOST_ROUTES = 50;
+const MOST_UNDONE = 5;
 
 export interface Counts {
   readonly add: number;
@@ -44,9 +46,24 @@ export function renderPlan(plan: Plan, style: Style): string {
   const blocks = plan.changes.map((change) => {
     const sign = SIGNS[change.action];
     const head = line(2, sign, `${change.kind} ${style.bold(showName(change.name))}${remark(change)}`);
-    return [head, ...bodyOf(change).map(([inner, text]) => line(6, inner, text))].join('\n');
+    const undone = undoneLines(plan.undoes?.get(change) ?? []).map(
+      (text) => `      ${style.yellow('!')} ${text}`,
+    );
+    return [head, ...bodyOf(change).map(([inner, text]) => line(6, inner, text)), ...undone].join('\n');
   });
   return `${[...blocks, summaryLine(plan)].join('\n\n')}\n`;
+}
+
+function undoneLines(undone: readonly Undone[]): readonly string[] {
+  const lines = undone
+    .slice(0, MOST_UNDONE)
+    .map(
+      ({ actor, time, text, events }) =>
+        `undoes a change by ${actor} at ${utcText(time)}: ${text}${events > 1 ? ` (and ${events - 1} more)` : ''}`,
+    );
+  const earlier = new Set(undone.slice(MOST_UNDONE).map(({ actor }) => actor));
+  if (earlier.size > 0) lines.push(`undoes earlier changes by ${[...earlier].join(', ')}`);
+  return lines.map(printable);
 }
 
 const showName = (name: string): string => (/^[\w.-]+$/.test(name) ? name : `'${printable(name)}'`);
@@ -128,10 +145,32 @@ function cutRoutes(lines: readonly Line[]): readonly Line[] {
 
 /** The plan for a machine. */
 export const planData = (plan: Plan) => ({
-  changes: plan.changes.map(changeData),
+  changes: plan.changes.map((change) => ({ ...changeData(change), undoes: plan.undoes?.get(change) ?? [] })),
   summary: countsOf(plan),
   warnings: plan.warnings,
 });
+
+/** Whether two plans do the same. Peers that the confirmed plan adds may have joined meanwhile. */
+export function isSamePlan(confirmed: Plan, fresh: Plan): boolean {
+  const added = new Set(
+    confirmed.changes.flatMap((one) => (one.kind === 'peer' && one.action === 'add' ? [one.name] : [])),
+  );
+  const isArrival = (change: Change): boolean =>
+    change.kind === 'peer' &&
+    added.has(
+      String(
+        (change.action === 'change' && change.fields.find(({ field }) => field === 'name')?.after) ||
+          change.name,
+      ),
+    );
+  const effects = ({ changes }: Plan): string =>
+    JSON.stringify(
+      changes
+        .filter((change) => !isArrival(change))
+        .map((change) => (change.action === 'remove' ? change : changeData(change))),
+    );
+  return effects(confirmed) === effects(fresh);
+}
 
 interface RouteData {
   readonly action: 'add' | 'change' | 'remove';

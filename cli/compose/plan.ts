@@ -77,7 +77,17 @@ export interface RemoveService {
 
 export type Change = AddPeer | ChangePeer | AddService | ChangeService | RemoveService;
 
+/** An earlier command or run whose effect a change would undo; `text` describes the first of its `events`. */
+export interface Undone {
+  readonly actor: string;
+  readonly time: string;
+  readonly position: number;
+  readonly text: string;
+  readonly events: number;
+}
+
 export interface Plan {
+  readonly undoes?: ReadonlyMap<Change, readonly Undone[]>;
   readonly changes: readonly Change[];
   /** What a person should know before saying yes; errors with --strict. */
   readonly warnings: readonly string[];

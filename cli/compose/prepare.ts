@@ -8,6 +8,7 @@ import { createExchange } from '../exchange.ts';
 import { configurationFailure, connectionFailure, Failure, usageFailure } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
 import type { Input } from '../input.ts';
+import { withAuthors } from './authors.ts';
 import { type ClusterState, EMPTY_STATE } from './cluster-state.ts';
 import { type Asked, askAll, type Contacts, createContacts } from './contact.ts';
 import { type Coordinator, findCoordinator, reasons } from './coordinator.ts';
@@ -120,7 +121,7 @@ export async function prepare(
       path,
       spec: reduced,
       plan: {
-        ...plan,
+        ...(coordinator.kind === 'member' ? await withAuthors(coordinator.client, plan) : plan),
         warnings: [
           ...(missing.size > 0 && ignore
             ? [

@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { isPosition } from '../../events/moment.ts';
 import type { Replayed } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
@@ -8,20 +9,18 @@ import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import { shellWord } from '../shell-word.ts';
-import { agree, clusterIdOf, newRunId } from './apply.ts';
+import { clusterIdOf, newRunId } from './apply.ts';
+import { withAuthors } from './authors.ts';
 import type { ClusterState } from './cluster-state.ts';
+import { agree, runConfirmed, showPlan } from './confirmed-run.ts';
 import { clientOf } from './coordinator.ts';
-import { reportPlan, reportRun, runSurroundings } from './outcome.ts';
+import { reportPlan, reportRun } from './outcome.ts';
 import type { PastState } from './past.ts';
-import { type Group, KEPT_TYPES, newestGroup, UNDONE_TYPES, wantedPast } from './past.ts';
+import { type Group, newestGroup, readNewestRun, staysInForce, wantedPast } from './past.ts';
 import { type Plan, planChanges } from './plan.ts';
-import { renderPlan } from './plan-text.ts';
 import { credentialsOf, openContacts, refuseForwarding } from './prepare.ts';
-import { carryOut, type RunOutcome, readCluster } from './run.ts';
+import { readCluster } from './run.ts';
 import { showWarnings } from './warnings.ts';
-
-/** Enough for the largest group a run makes; older events are of no interest. */
-const MOST_EVENTS = 1_000;
 
 /** One agent and no other: positions are those of its log. */
 async function pinned(context: Context, input: Input): Promise<Client> {
@@ -37,16 +36,18 @@ async function pinned(context: Context, input: Input): Promise<Client> {
 
 /** Which moment is to stand again, and what it is about; undefined where there is nothing to take back. */
 async function target(
+  context: Context,
   client: Client,
   to: string | undefined,
 ): Promise<{ readonly until: string; readonly group: Group | undefined } | undefined> {
   if (to !== undefined) return { until: to, group: undefined };
-  const answer = await client.get('/v1/events', {
-    query: { type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','), order: 'desc', limit: MOST_EVENTS },
-  });
-  const rows = answer['events'];
+  const rows = await readNewestRun(client);
   const group = newestGroup(rows);
   if (group?.kept !== undefined) throw await membershipStays(client, group.kept);
+  for (const { text } of rows.filter(staysInForce))
+    context.terminal.note(
+      `Note: a rollback keeps members and their addresses, so it does not undo this: ${text}.`,
+    );
   return group === undefined ? undefined : { until: String(group.before), group };
 }
 
@@ -83,7 +84,7 @@ export const rollback: Run = async (context, input) => {
   const given = input.text('to');
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
-  const moment = await target(client, to);
+  const moment = await target(context, client, to);
   const state = await readCluster(client);
   if (moment === undefined) {
     const nothing: Plan = { changes: [], warnings: [] };
@@ -101,10 +102,10 @@ export const rollback: Run = async (context, input) => {
   const past = await stateAt(context, client, moment.until);
   const planFor = (now: ClusterState): Plan =>
     planChanges({ ...wantedPast(past, now, moment.group?.touched), state: now, contacts: new Map() });
-  const plan = planFor(state);
+  const plan = await withAuthors(client, planFor(state));
   const what =
     moment.group === undefined
-      ? `position ${moment.until}`
+      ? `${isPosition(moment.until) ? 'position ' : ''}${moment.until}`
       : `before the last change (${moment.group.correlationId}, ${moment.group.count} event${moment.group.count === 1 ? '' : 's'})`;
   context.terminal.note(`Back to ${what}.`);
   const dryRun = input.flag('dry-run');
@@ -115,14 +116,14 @@ export const rollback: Run = async (context, input) => {
     });
     return EXIT.success;
   }
-  if (context.output.format === 'table') context.terminal.data(renderPlan(plan, context.output.style));
+  showPlan(context, plan);
   showWarnings(context, input, plan.warnings);
   const silent = state.members.filter(({ unreachable }) => unreachable).map(({ name }) => `'${name}'`);
   if (silent.length > 0 && !input.flag('ignore-unreachable'))
     throw connectionFailure(
       `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. --ignore-unreachable goes on without.`,
     );
-  await agree(context, { plan });
+  await agree(context, plan);
   return run(context, input, client, plan, planFor, moment.until);
 };
 
@@ -136,35 +137,27 @@ async function run(
 ): Promise<number> {
   const began = context.clock.monotonic();
   const runId = newRunId(context);
-  const surroundings = runSurroundings(context);
   const { contacts, close } = openContacts(context, input);
   const local = (await readCluster(client)).members.find(({ is_local }) => is_local)?.name ?? '';
-  let outcome: RunOutcome;
-  try {
-    outcome = await carryOut(
-      {
-        runId,
-        purpose: 'compose rollback',
-        plan,
-        replan,
-        host: local,
-        bases: new Map(),
-        license: async () => {
-          throw new Failure(EXIT.general, 'a rollback bootstraps no peers.');
-        },
+  const done = await runConfirmed(
+    context,
+    {
+      runId,
+      purpose: 'compose rollback',
+      plan,
+      replan,
+      host: local,
+      bases: new Map(),
+      license: async () => {
+        throw new Failure(EXIT.general, 'a rollback bootstraps no peers.');
       },
-      { client, contacts, clock: context.clock, configPath: context.configPath, ...surroundings },
-    );
-  } finally {
-    surroundings.release();
-    context.terminal.status('');
-    await close();
-  }
+    },
+    { client, contacts },
+  ).finally(close);
   return reportRun(context, {
     clusterId: await clusterIdOf(client).catch(() => ''),
     runId,
-    plan,
-    outcome,
+    ...done,
     again: `arctic compose rollback --to ${until}`,
     seconds: (context.clock.monotonic() - began) / 1_000,
   });

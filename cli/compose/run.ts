@@ -9,6 +9,7 @@ import { takeLease } from './lease.ts';
 import { patiently } from './patience.ts';
 import { createPerformer, type Performer, stepAtFault } from './perform.ts';
 import type { Plan } from './plan.ts';
+import { isSamePlan } from './plan-text.ts';
 import { type ChangeStep, describeStep, type Step, stepsOf, transactionsOf } from './steps.ts';
 
 /** What became of each step of a run. */
@@ -19,7 +20,9 @@ export interface StepOutcome {
 
 export interface RunOutcome {
   readonly steps: readonly StepOutcome[];
-  /** Why it ended before its end. */
+  /** The run stopped because the cluster now needs this plan instead of the confirmed one. */
+  readonly newPlan?: Plan;
+  /** Why the run stopped early. */
   readonly failure: Failure | undefined;
   readonly peers: readonly PeerProgress[];
 }
@@ -29,7 +32,7 @@ export interface RunRequest {
   readonly purpose: string;
   /** As it was shown and agreed to. */
   readonly plan: Plan;
-  /** Plans again on what is there once all peers have joined; it may remove nothing that `plan` does not. */
+  /** Plans again: under the lock, and once all peers have joined. */
   readonly replan: (state: ClusterState) => Plan;
   /** Name in the file of the peer that is asked. */
   readonly host: string;
@@ -69,7 +72,7 @@ const isArrival = (step: Step): boolean => step.kind === 'bootstrap' || step.kin
  */
 export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunOutcome> {
   const { client, clock, note } = deps;
-  const before = await readCluster(client);
+  const before = readState(await client.list('/v1/peers', 'peers'), []);
   const lease = await takeLease(
     { runId: request.runId, purpose: request.purpose, members: before.members },
     { client, clock, configPath: deps.configPath, note },
@@ -79,10 +82,16 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
   let peers: readonly PeerProgress[] = [];
   let failure: Failure | undefined;
   try {
-    failure = await performAll(stepsOf(request.plan, request.host).filter(isArrival), before, outcomes);
+    const locked = await readPatiently();
+    const current = request.replan(locked);
+    if (!isSamePlan(request.plan, current)) return { steps: outcomes, failure, peers, newPlan: current };
+    const arrivals = stepsOf(request.plan, request.host).filter(isArrival);
+    failure = await performAll(arrivals, locked, outcomes);
     if (failure === undefined) {
-      const arrived = await readPatiently();
+      // A peer that joins can bring the services of its own cluster along.
+      const arrived = arrivals.length === 0 ? locked : await readPatiently();
       const plan = request.replan(arrived);
+      if (!isSamePlan(request.plan, plan)) return { steps: outcomes, failure, peers, newPlan: plan };
       const steps = stepsOf(plan, request.host).filter((step) => !isArrival(step));
       const closing = steps.filter((step) => step.kind === 'close api');
       failure = await performAll(

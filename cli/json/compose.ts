@@ -26,8 +26,21 @@ export const PLAN = Type.Object(
           kind: oneOf('peer', 'service'),
           action: Action,
           name: Type.String(),
-          id: Nullable(Type.String({ description: 'Null for what is to be made.' })),
+          id: Nullable(Type.String({ description: 'Null for a new peer or service.' })),
           fields: Type.Array(Type.Object({ field: Type.String(), before: Value, after: Value }, strict)),
+          undoes: Type.Array(
+            Type.Object(
+              {
+                actor: Type.String(),
+                time: Type.String({ format: 'date-time' }),
+                position: Count,
+                text: Type.String(),
+                events: Count,
+              },
+              strict,
+            ),
+            { description: 'The earlier commands and runs that this change would undo, newest first.' },
+          ),
           routes: Type.Array(Type.Object({ action: Action, before: Rule, after: Rule }, strict)),
         },
         strict,
@@ -69,7 +82,7 @@ export const RUN = Type.Object(
         strict,
       ),
     ),
-    error: Nullable(Type.String({ description: 'Why it ended before its end.' })),
+    error: Nullable(Type.String({ description: 'Why the run stopped early.' })),
   },
   strict,
 );

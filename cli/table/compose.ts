@@ -136,6 +136,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose apply',
+      aliases: ['compose up'],
       summary: 'Make the cluster match a compose file.',
       description:
         'Shows the plan, asks for confirmation, takes the cluster lock, bootstraps and joins new peers, ' +

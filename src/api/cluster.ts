@@ -1,3 +1,5 @@
+import { actorName } from '../../events/describe.ts';
+import { namesIn } from '../../projections/names.ts';
 import {
   decideAcquireLock,
   decideInitCluster,
@@ -8,7 +10,7 @@ import {
 import { notBootstrapped } from '../commands/gate.ts';
 import { evaluate } from '../health/evaluate.ts';
 import { factsOf } from './conditions.ts';
-import { type ApiContext, type App, commandOf, emptyBody } from './context.ts';
+import { type ApiContext, type App, actorOf, commandOf, emptyBody } from './context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from './resources.ts';
 import { AcquireLockBody, InitBody } from './schemas/cluster.ts';
 
@@ -86,7 +88,7 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
         decideAcquireLock(
           now,
           {
-            holder: holder ?? request.caller.clientId ?? 'recovery',
+            holder: holder ?? actorName(actorOf(request.caller), namesIn(now)),
             purpose: purpose ?? 'cluster lock',
             ttlMs: ttl_seconds === undefined ? LOCK_DEFAULT_MS : ttl_seconds * 1_000,
           },

@@ -31,8 +31,8 @@ export interface Home {
 export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly stdin?: string;
-  /** There is a person at a terminal, who gives these answers. */
-  readonly answers?: readonly string[];
+  /** There is a person at a terminal, who gives these answers. A function runs while the question waits. */
+  readonly answers?: readonly (string | (() => Promise<string>))[];
 }
 
 export interface SpawnOptions {
@@ -77,7 +77,8 @@ async function runHere(args: readonly string[], home: string, options: RunOption
     status: () => {},
     ask: async (question) => {
       stderr += question;
-      return answers.shift();
+      const answer = answers.shift();
+      return typeof answer === 'function' ? answer() : answer;
     },
     readAll: async () => options.stdin ?? '',
   };

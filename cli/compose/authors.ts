@@ -1,0 +1,109 @@
+/** Finds the earlier changes that a plan would undo. */
+import type { ListedEvent } from '../answers.ts';
+import type { Client } from '../client.ts';
+import { Refusal } from '../failure.ts';
+import { isRow, type Row } from '../fields.ts';
+import { changesNewestFirst, isMade } from './past.ts';
+import type { Change, Plan, Undone } from './plan.ts';
+import { type RouteSpec, SERVICE_FIELDS } from './spec.ts';
+
+/** The agent lists 5,000 events in about a second. */
+const MOST_EVENTS = 5_000;
+/** Routes and deleted services that were created before those events take one request each. */
+const MOST_LOOKUPS = 50;
+
+/** The events of one peer, service or route, newest first. */
+type Life = readonly ListedEvent[];
+
+const isBirth = ({ type }: ListedEvent): boolean => type === 'service.created' || type === 'route.added';
+const isDeleted = (events: readonly ListedEvent[]): boolean => events[0]?.type.endsWith('.deleted') === true;
+const routeName = (service: unknown, route: Row | RouteSpec): string =>
+  `${service} ${route.source_cidr} ${route.dest_cidr} ${route.priority}`;
+
+/** Lives by id; routes by their content, and deleted services by their name. */
+async function readLives(client: Client): Promise<ReadonlyMap<string, Life>> {
+  const byEntity = new Map<string, ListedEvent[]>();
+  let read = 0;
+  for await (const event of changesNewestFirst(client)) {
+    const events = byEntity.get(event.entity) ?? [];
+    byEntity.set(event.entity, events);
+    events.push(event);
+    if (++read === MOST_EVENTS) break;
+  }
+  const lives = new Map<string, Life>();
+  let lookups = 0;
+  for (const [entity, events] of byEntity) {
+    const isRoute = entity.startsWith('rte_');
+    const unknown = (isRoute || isDeleted(events)) && !events.some(isBirth) && ++lookups <= MOST_LOOKUPS;
+    const earlier = unknown ? (await client.get('/v1/events', { query: { entity } })).events : [];
+    const fields: Row = Object.assign({}, ...[...earlier, ...events.toReversed()].map(({ data }) => data));
+    const key = isRoute
+      ? routeName(fields.service_id, fields)
+      : isDeleted(events)
+        ? `deleted ${fields.name}`
+        : entity;
+    if (!lives.has(key)) lives.set(key, events);
+  }
+  return lives;
+}
+
+function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (ListedEvent | undefined)[] {
+  const eventsOf = (key: string) => lives.get(key) ?? [];
+  // A new value for a setting does not undo the creation of its service or route.
+  const update = (key: string, field: string) =>
+    eventsOf(key).find(
+      (event) =>
+        !isBirth(event) && event.type !== 'peer.admitted' && isRow(event.data) && field in event.data,
+    );
+  const deletion = (key: string) => (isDeleted(eventsOf(key)) ? eventsOf(key)[0] : undefined);
+  if (change.kind === 'peer')
+    return change.action === 'add' ? [] : change.fields.map(({ field }) => update(change.member.id, field));
+  if (change.action === 'add') return [deletion(`deleted ${change.name}`)];
+  const { id } = change.action === 'remove' ? change.service : change.before;
+  const lastOf = (route: RouteSpec) => eventsOf(routeName(id, route))[0];
+  if (change.action === 'remove') return [...eventsOf(id), ...change.service.routes.map(lastOf)];
+  const { added, changed, removed } = change.routes;
+  return [
+    ...SERVICE_FIELDS.filter(({ field }) => change.fields.some((one) => one.field === field)).map(({ api }) =>
+      update(id, api),
+    ),
+    ...added.map((route) => deletion(routeName(id, route))),
+    ...changed.map(({ before }) => update(routeName(id, before), 'priority')),
+    ...removed.map(lastOf),
+  ];
+}
+
+/** One entry for each command or run, newest first. */
+function summarise(found: readonly (ListedEvent | undefined)[]): readonly Undone[] {
+  const events = [...new Set(found)].filter((event) => event !== undefined).filter(isMade);
+  const runs = new Map<string, Undone>();
+  for (const { correlation_id, actor, actor_name, time, position, text } of events.sort(
+    (a, b) => a.position - b.position,
+  )) {
+    // An agent before 1.5.0 knows no names.
+    const first = runs.get(correlation_id) ?? {
+      actor: actor_name ?? actor.id ?? actor.kind,
+      time,
+      position,
+      text,
+      events: 0,
+    };
+    runs.set(correlation_id, { ...first, events: first.events + 1 });
+  }
+  return [...runs.values()].reverse();
+}
+
+/** The plan, with the changes that it would undo. A credential that may not read the log gets the plan as it is. */
+export async function withAuthors(client: Client, plan: Plan): Promise<Plan> {
+  if (plan.changes.length === 0) return plan;
+  try {
+    const lives = await readLives(client);
+    return {
+      ...plan,
+      undoes: new Map(plan.changes.map((change) => [change, summarise(undoneBy(change, lives))])),
+    };
+  } catch (error) {
+    if (error instanceof Refusal && error.status === 403) return plan;
+    throw error;
+  }
+}
