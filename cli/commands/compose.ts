@@ -89,12 +89,12 @@ export const fmt: Run = async (context, input) => {
     const source = createSource(path === '-' ? '(stdin)' : path, text);
     const parsed = parseFile(source, {});
     if ('faults' in parsed) throw new InvalidFile(source, parsed.faults);
-    throw new Failure(EXIT.general, `${path} cannot be laid out anew without changing what it says.`);
+    throw new Failure(EXIT.general, `${path} cannot be reformatted without changing its meaning.`);
   }
   const changed = formatted !== text;
   if (input.flag('check')) {
     await context.output.either({ file: path, formatted: !changed }, () =>
-      changed ? `${path} is not in the common layout.\n` : '',
+      changed ? `${path} needs reformatting.\n` : '',
     );
     return changed ? EXIT.different : EXIT.success;
   }

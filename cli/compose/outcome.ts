@@ -115,14 +115,14 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
     throw new Failure(
       EXIT.partial,
       `done in part: ${done} of ${outcome.steps.length} steps were made, then it failed: ${failure.message.replace(/\.$/, '')}.${rest} ` +
-        `Nothing has to be undone: '${report.again}' goes on from here.`,
+        `Nothing has to be undone: '${report.again}' continues from here.`,
     );
   }
   const faults = bad.map(({ peer, note }) => `'${peer}': ${note.replace(/\.$/, '')}`).join('; ');
   throw new Failure(
     EXIT.partial,
-    `every change was made, but not every peer has applied it: ${faults}. Its agent tries again by itself; ` +
-      "'arctic services get NAME' shows where it stands.",
+    `every change was made, but not every peer has applied it: ${faults}. Its agent keeps retrying; ` +
+      "'arctic services get NAME' shows its state.",
   );
 }
 

@@ -65,7 +65,7 @@ async function membershipStays(client: Client, event: NonNullable<Group['kept']>
   return new Failure(
     EXIT.general,
     `the last change is that peer ${what} (position ${show(event, 'position')}), and a rollback changes no membership. ` +
-      `Nothing was changed. --to POSITION takes back what was before it; to undo it: ${undo}`,
+      `Nothing was changed. --to POSITION rolls back earlier changes; to undo it: ${undo}`,
   );
 }
 
@@ -91,7 +91,7 @@ export const rollback: Run = async (context, input) => {
     await reportPlan(
       context,
       nothing,
-      'No change to take back: the log has none of peers, services or routes.\n',
+      'Nothing to roll back: the log has no change of peers, services or routes.\n',
       {
         clusterId: await clusterIdOf(client),
         dryRun: input.flag('dry-run'),
@@ -121,7 +121,7 @@ export const rollback: Run = async (context, input) => {
   const silent = state.members.filter(({ unreachable }) => unreachable).map(({ name }) => `'${name}'`);
   if (silent.length > 0 && !input.flag('ignore-unreachable'))
     throw connectionFailure(
-      `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. --ignore-unreachable goes on without.`,
+      `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. --ignore-unreachable continues without those peers.`,
     );
   await agree(context, plan);
   return run(context, input, client, plan, planFor, moment.until);

@@ -372,7 +372,7 @@ function ownOrigin(queries: RowQueries, path: string): PeerId {
   throw new LogError(
     'damaged',
     path,
-    `the event log ${path} does not say whose it is; restore a backup with 'arctic restore FILE'`,
+    `the event log ${path} does not name its peer; restore a backup with 'arctic restore FILE'`,
   );
 }
 

@@ -112,7 +112,7 @@ function findFork(
     return {
       kind: 'refused',
       seq: offered.seq,
-      reason: 'it contradicts what is held and no signature of the origin covers it',
+      reason: 'it contradicts the stored event and no signature of the origin covers it',
     };
   }
   return undefined;
