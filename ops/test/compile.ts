@@ -2,8 +2,9 @@
  * Compiles test files into one directory, where they share what they import. A test loads up to 1,700 modules; looking
  * each up and transforming it took more of a run than most tests themselves.
  */
-import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
+import { dirname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
@@ -13,6 +14,26 @@ export const COMPILED_VARIABLE = 'ARCTIC_TEST_COMPILED';
 /** `source`: a path from the root. */
 export function compiledPath(directory: string, source: string): string {
   return join(directory, source.replace(/\.ts$/, '.js'));
+}
+
+/**
+ * Rewrites the positions in a failure's text to those in the sources, and drops the frames of packages. Node's own
+ * `--enable-source-maps` would load every map in every test, failing or not.
+ */
+export function withSourcePositions(root: string, text: string): string {
+  const maps = new Map<string, SourceMap>();
+  return text
+    .replaceAll(/fileName: (\S+)\s+lineNumber: (\d+)\s+columnNumber: (\d+)/g, '$1:$2:$3')
+    .replaceAll(/([^\s(]+\.js):(\d+):(\d+)/g, (whole, file: string, line: string, column: string) => {
+      const path = resolve(root, `${file}.map`);
+      if (!existsSync(path)) return whole;
+      const map = maps.get(path) ?? new SourceMap(JSON.parse(readFileSync(path, 'utf8')));
+      maps.set(path, map);
+      const origin = map.findOrigin(Number(line), Number(column));
+      if (!('fileName' in origin)) return whole;
+      return `${relative(root, resolve(dirname(path), origin.fileName))}:${origin.lineNumber}:${origin.columnNumber}`;
+    })
+    .replaceAll(/^.*node_modules\/.*:\d+:\d+\)?\n+/gm, '');
 }
 
 /** A module finds fixtures and programs by its own place, which stays that of the source. */
@@ -40,15 +61,13 @@ export async function compile(root: string, sources: readonly string[], director
     format: 'esm',
     platform: 'node',
     target: `node${process.versions.node}`,
-    // One tap counts for a process; the others hold binaries of their own, which they find beside themselves.
-    external: ['tap', 'better-sqlite3', 'esbuild'],
+    // These hold binaries of their own, which they find beside themselves.
+    external: ['better-sqlite3', 'esbuild'],
     // CommonJS packages in the bundle ask for Node's own modules by require().
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url); var MODULE_URL = import.meta.url, MODULE_DIRECTORY = import.meta.dirname;",
     },
     define: { 'import.meta.url': 'MODULE_URL', 'import.meta.dirname': 'MODULE_DIRECTORY' },
-    // Errors are known by their names.
-    keepNames: true,
     plugins: [places],
     sourcemap: true,
     sourcesContent: false,

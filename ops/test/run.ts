@@ -16,7 +16,7 @@ import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
-import { COMPILED_VARIABLE, compile, compiledPath } from './compile.ts';
+import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from './compile.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 
@@ -95,7 +95,7 @@ function reportFile(report: FileReport): void {
   // A property that fails says so for every case it tried.
   for (const failure of report.failures.slice(0, SHOWN_FAILURES)) {
     say(`   -> ${failure.path.join(' > ')}`);
-    if (failure.diagnostic.length > 0) say(indent(failure.diagnostic.join('\n')));
+    if (failure.diagnostic.length > 0) say(indent(withSourcePositions(ROOT, failure.diagnostic.join('\n'))));
   }
   const more = report.failures.length - SHOWN_FAILURES;
   if (more > 0) say(`   -> and ${more} more in this file`);
@@ -172,7 +172,7 @@ async function runFile(file: string, compiled: string, environment: NodeJS.Proce
   const take = (line: string): void => reader.line(`    ${line}`);
   // tap itself ends a test that takes too long, and says which; this is for one that does not even let it.
   const limit = LIMIT_S + 30;
-  const end = await runNode(['--enable-source-maps', compiled], environment, take, limit);
+  const end = await runNode([compiled], environment, take, limit);
   reader.line(`${end === 0 ? 'ok' : 'not ok'} 1 - ${file} # time=${Date.now() - at}ms`);
   for (const line of ['---', `ended with: ${end}`, '...']) reader.line(`  ${line}`);
   reader.end();
