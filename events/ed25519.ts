@@ -43,24 +43,10 @@ export const privateKeyOfSeed = (seed: Uint8Array): KeyObject =>
     type: 'pkcs8',
   });
 
-/** The raw seed of an Ed25519 private key; throws for any other kind of key. */
-export function seedOfPrivateKey(key: KeyObject): Uint8Array {
-  if (key.type !== 'private' || key.asymmetricKeyType !== 'ed25519')
-    throw new TypeError('not an Ed25519 private key');
-  return new Uint8Array(key.export({ format: 'der', type: 'pkcs8' }).subarray(PKCS8_PREFIX.length));
-}
-
 /** Throws for a key that is no acceptable point; see `isPublicKey`. */
 export function publicKeyObject(raw: Uint8Array): KeyObject {
   if (!isPublicKey(raw)) throw new TypeError('not an acceptable Ed25519 public key');
   return createPublicKey({ key: Buffer.concat([SPKI_PREFIX, raw]), format: 'der', type: 'spki' });
-}
-
-/** The raw 32 bytes of an Ed25519 key (of a private key: of its public half). */
-export function rawPublicKey(key: KeyObject): Uint8Array {
-  if (key.asymmetricKeyType !== 'ed25519') throw new TypeError('not an Ed25519 key');
-  const publicKey = key.type === 'private' ? createPublicKey(key) : key;
-  return new Uint8Array(publicKey.export({ format: 'der', type: 'spki' }).subarray(SPKI_PREFIX.length));
 }
 
 export function createSigner(seed: Uint8Array): Signer {

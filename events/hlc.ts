@@ -27,12 +27,9 @@ export const MAX_SKEW_MS = 60_000;
 export const ZERO_HLC = '000000000000.0000' as Hlc;
 
 const COUNTER_LIMIT = 0xffff;
-const PATTERN = /^[0-9a-f]{12}\.[0-9a-f]{4}$/;
 
 export const formatHlc = (ms: number, counter: number): Hlc =>
   `${ms.toString(16).padStart(12, '0')}.${counter.toString(16).padStart(4, '0')}` as Hlc;
-
-export const isHlc = (text: unknown): text is Hlc => typeof text === 'string' && PATTERN.test(text);
 
 export const parseHlc = (hlc: Hlc): { readonly ms: number; readonly counter: number } => ({
   ms: timeOf(hlc),

@@ -1,5 +1,5 @@
 import { monotonicFactory } from 'ulid';
-import type { ClientId, ClusterId, EventId, LicenseId, PeerId, RouteKey, ServiceId } from './brand.ts';
+import type { ClientId, ClusterId, EventId, LicenseId, PeerId, RouteKey } from './brand.ts';
 import type { Clock, Random } from './clock.ts';
 
 /** A source of ULIDs: sortable by time, strictly increasing within one source even when the clock steps back. */
@@ -25,7 +25,6 @@ export function createIds(deps: { readonly clock: Clock; readonly random: Random
 }
 
 export const newClusterId = (ids: Ids) => `clu_${ids.ulid()}` as ClusterId;
-export const newServiceId = (ids: Ids) => `svc_${ids.ulid()}` as ServiceId;
 export const newClientId = (ids: Ids) => `cli_${ids.ulid()}` as ClientId;
 export const newLicenseId = (ids: Ids) => `lic_${ids.ulid()}` as LicenseId;
 export const newEventId = (ids: Ids) => `evt_${ids.ulid()}` as EventId;
@@ -41,9 +40,7 @@ const guard = <T extends string>(prefix: string) => {
 };
 
 export const isPeerId = guard<PeerId>('peer');
-export const isServiceId = guard<ServiceId>('svc');
 const isClientId = guard<ClientId>('cli');
-export const isEventId = guard<EventId>('evt');
 
 const parser =
   <T extends string>(is: (text: unknown) => text is T) =>

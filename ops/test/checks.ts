@@ -1,8 +1,9 @@
-/** What is checked without running the product: types, lint and format, and who imports whom. */
+/** The checks that do not run the product: types, lint and format, the import rule, dead exports. */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { deadExports } from './dead-exports.ts';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
@@ -97,7 +98,7 @@ function sourcesOf(root: string, directories: readonly string[]): string[] {
   return directories
     .filter((directory) => existsSync(join(root, directory)))
     .flatMap((directory) => readdirSync(join(root, directory), { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
+    .filter((entry) => entry.isFile() && /\.tsx?$/.test(entry.name))
     .map((entry) => relative(root, join(entry.parentPath, entry.name)))
     .filter((path) => !path.includes('node_modules'))
     .sort();
@@ -202,5 +203,14 @@ const dependencies: Check = {
   },
 };
 
-export const CHECKS: readonly Check[] = [types, style, dependencies];
+const exported: Check = {
+  name: 'dead exports',
+  async run(root) {
+    const paths = sourcesOf(root, SOURCES);
+    const dead = deadExports(new Map(paths.map((path) => [path, readFileSync(join(root, path), 'utf8')])));
+    return { passed: dead.length === 0, report: dead.join('\n') || `none in ${paths.length} modules` };
+  },
+};
+
+export const CHECKS: readonly Check[] = [types, style, dependencies, exported];
 export { dependencies as checkDependencies, style as checkStyle, types as checkTypes };

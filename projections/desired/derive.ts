@@ -23,13 +23,6 @@ const DERIVE: { readonly [N in DesiredName]: (views: Views, local: PeerId) => De
 export const deriveOne = <N extends DesiredName>(name: N, views: Views, local: PeerId): DesiredState[N] =>
   DERIVE[name](views, local);
 
-export const deriveDesired = (views: Views, local: PeerId): DesiredState => ({
-  interfaces: deriveOne('interfaces', views, local),
-  firewall: deriveOne('firewall', views, local),
-  tproxy: deriveOne('tproxy', views, local),
-  iptun: deriveOne('iptun', views, local),
-});
-
 /** SHA-256 of a part of the desired state: equal when, and only when, the same things are desired. */
 export const desiredDigest = <N extends DesiredName>(name: N, desired: DesiredState[N]): string =>
   name === 'firewall' ? firewallDigest(desired as DesiredFirewall) : sha256(JSON.stringify(desired));

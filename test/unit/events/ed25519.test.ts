@@ -3,11 +3,8 @@ import t from 'tap';
 import {
   createSigner,
   isPublicKey,
-  privateKeyOfSeed,
   publicKeyObject,
   publicKeyOfSeed,
-  rawPublicKey,
-  seedOfPrivateKey,
   signPortable,
   verify,
   verifyPortable,
@@ -48,9 +45,6 @@ for (const [index, vector] of VECTORS.entries()) {
     const signer = createSigner(seed);
     const key = publicKeyObject(signer.publicKey);
     t.equal(toHex(publicKeyOfSeed(seed)), vector.publicKey);
-    t.equal(toHex(rawPublicKey(privateKeyOfSeed(seed))), vector.publicKey);
-    t.equal(toHex(rawPublicKey(key)), vector.publicKey);
-    t.equal(toHex(seedOfPrivateKey(privateKeyOfSeed(seed))), vector.seed);
     t.equal(toHex(signer.sign(message)), vector.signature);
     t.equal(toHex(signPortable(seed, message)), vector.signature);
     t.ok(verify(key, message, hex(vector.signature)));

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { parse } from 'yaml';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
-import { deriveDesired } from '../../../projections/desired/derive.ts';
+import { deriveOne } from '../../../projections/desired/derive.ts';
 import type { Fold } from '../../../projections/fold.ts';
 import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { describeClass } from '../../../src/reconcilers/firewall/select.ts';
@@ -89,7 +89,12 @@ async function play(
   const local = peer(scenario.local);
   const history = new History();
   let fold: Fold = foldOf([]);
-  const desired = () => deriveDesired(fold, local);
+  const desired = () => ({
+    interfaces: deriveOne('interfaces', fold, local),
+    firewall: deriveOne('firewall', fold, local),
+    tproxy: deriveOne('tproxy', fold, local),
+    iptun: deriveOne('iptun', fold, local),
+  });
   const memory = new Map<string, string>();
   const firewall = createFirewallReconciler(
     { listenPort: () => 17_000 },
