@@ -1,11 +1,11 @@
 import type { EventId } from '../events/brand.ts';
 import { isKnownType } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { SERVICE_FIELDS } from '../events/service-settings.ts';
 import type { Fold } from './fold.ts';
 import { PEER_FIELDS } from './peers.ts';
 import { readable } from './readable.ts';
 import { ROUTE_FIELDS } from './routes.ts';
-import { SERVICE_FIELDS } from './services.ts';
 import { compareStamps, type Stamp } from './stamp.ts';
 
 /** Whether what an event wrote to a field still stands, and if not, which event stands in its place and why. */

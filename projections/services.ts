@@ -1,6 +1,12 @@
 import type { ServiceId } from '../events/brand.ts';
-import type { EventData } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import {
+  addedValues,
+  fieldsWrittenBy,
+  RELEASED_FIELDS,
+  SERVICE_FIELDS,
+  type ServiceSettings,
+} from '../events/service-settings.ts';
 import { listDigest, rowDigest } from './digest.ts';
 import { OldestFirst } from './oldest-first.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';
@@ -8,19 +14,7 @@ import { dumpRegisters, loadRegisters, type StampReader, type StampWriter } from
 import { earlier, later, type Stamp, timeOf } from './stamp.ts';
 import type { Collection, ServiceView } from './views.ts';
 
-type Fields = EventData['service.created'];
-export const SERVICE_FIELDS = [
-  'name',
-  'source_peer_id',
-  'target_peer_id',
-  'transport_type',
-  'requires_interface',
-  'desired_ipv4_cidr',
-  'desired_ipv6_cidr',
-  'fully_transparent',
-  'bandwidth_limit_mbps',
-  'on_failure',
-] as const satisfies readonly (keyof Fields)[];
+type Fields = ServiceSettings;
 
 interface Entry {
   readonly id: ServiceId;
@@ -69,12 +63,10 @@ export class Services implements Collection<ServiceId, ServiceView> {
     entry.latest = later(entry.latest, stamp);
     entry.row = undefined;
     entry.digest = undefined;
-    if (event.type === 'service.created') {
-      entry.created = earlier(entry.created, stamp);
-      if (entry.deleted === undefined) write(entry.registers, SERVICE_FIELDS, event.data, stamp);
-    } else if (event.type === 'service.updated') {
-      if (entry.deleted === undefined) write(entry.registers, SERVICE_FIELDS, event.data, stamp);
-    } else if (event.type === 'service.deleted') {
+    if (event.type === 'service.created') entry.created = earlier(entry.created, stamp);
+    if (entry.deleted === undefined)
+      write(entry.registers, fieldsWrittenBy(event.type), event.data as Partial<Fields>, stamp);
+    if (event.type === 'service.deleted') {
       if (wasLive) this.#live.remove(entry);
       entry.deleted = earlier(entry.deleted, stamp);
       // What a dead service looked like stays in the log; here it would only take room.
@@ -91,7 +83,7 @@ export class Services implements Collection<ServiceId, ServiceView> {
         const r = row(entry);
         entry.digest ??= rowDigest([
           r.id,
-          ...SERVICE_FIELDS.map((field) => r[field]),
+          ...RELEASED_FIELDS.map((field) => r[field]),
           r.created_hlc,
           r.updated_at,
           r.version,
@@ -152,11 +144,7 @@ const isLive = (entry: Entry): boolean => entry.created !== undefined && entry.d
 function row(entry: Entry): ServiceView {
   if (entry.row) return entry.row;
   const created = entry.created as Stamp;
-  const values = entry.registers.values as Omit<
-    ServiceView,
-    'id' | 'on_failure' | 'created_at' | 'updated_at' | 'created_hlc' | 'version'
-  > &
-    Pick<Fields, 'on_failure'>;
+  const values = entry.registers.values as Fields;
   entry.row = {
     id: entry.id,
     name: values.name,
@@ -169,6 +157,7 @@ function row(entry: Entry): ServiceView {
     fully_transparent: values.fully_transparent,
     bandwidth_limit_mbps: values.bandwidth_limit_mbps,
     on_failure: values.on_failure ?? 'direct',
+    ...addedValues(values),
     created_at: timeOf(created.hlc),
     updated_at: timeOf((entry.latest ?? created).hlc),
     created_hlc: created.hlc,

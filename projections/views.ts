@@ -10,6 +10,7 @@ import type {
   RouteKey,
   ServiceId,
 } from '../events/brand.ts';
+import type { ServiceSettings } from '../events/service-settings.ts';
 
 /**
  * The read side: what the cluster is believed to be, as folded from the log. Rows are immutable; a change makes a new row.
@@ -41,19 +42,8 @@ export interface PeerView {
   readonly version: number;
 }
 
-export interface ServiceView {
+export interface ServiceView extends ServiceSettings {
   readonly id: ServiceId;
-  readonly name: string;
-  readonly source_peer_id: PeerId;
-  readonly target_peer_id: PeerId;
-  readonly transport_type: 'tcp' | 'kcp' | 'auto';
-  readonly requires_interface: boolean;
-  readonly desired_ipv4_cidr: Cidr | null;
-  readonly desired_ipv6_cidr: Cidr | null;
-  readonly fully_transparent: boolean;
-  readonly bandwidth_limit_mbps: number;
-  /** While nothing carries its connections: sent on directly, or refused. */
-  readonly on_failure: 'direct' | 'reject';
   readonly created_at: string;
   readonly updated_at: string;
   readonly created_hlc: Hlc;

@@ -1,26 +1,15 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Service } from '../answers.ts';
-import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { show, showTime, yesNo } from '../fields.ts';
+import { show, showTime } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
-import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
 import { type Column, fold, type Output } from '../output.ts';
 import { peerId, peerNames, serviceId } from '../resolve.ts';
+import { flagLetters, givenSettings, settingLines } from '../service-settings.ts';
 import { paintStatus, readStatus, statusWord } from '../service-status.ts';
 import { flowEffect, routeColumns } from './routes.ts';
-
-/** I own interface, T fully transparent, Q bandwidth limit. */
-function flagLetters(row: Service): string {
-  const letters = [
-    row.requires_interface ? 'I' : '',
-    row.fully_transparent ? 'T' : '',
-    row.bandwidth_limit_mbps > 0 ? 'Q' : '',
-  ].join('');
-  return letters === '' ? '-' : letters;
-}
 
 type Names = ReadonlyMap<string, string>;
 
@@ -116,29 +105,15 @@ function tunnelTo(row: Service): readonly (readonly [string, string])[] {
 
 /** Settings, what the agent made of them, one line a reconciler, and the routes. */
 function describe(row: Service, names: Names, output: Output): string {
-  const withName = (field: keyof Service) => {
-    const name = names.get(show(row, field));
-    return name === undefined ? show(row, field) : `${name} (${show(row, field)})`;
-  };
-  const limit = row.bandwidth_limit_mbps;
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
-    ['Name', show(row, 'name')],
-    ['Source', withName('source_peer_id')],
-    ['Target', withName('target_peer_id')],
-    ['Transport', show(row, 'transport_type')],
+    ...settingLines(row, names),
     ...carriedBy(row),
     ...tunnelTo(row),
-    ['Transparent', yesNo(row, 'fully_transparent')],
-    ['Bandwidth', limit > 0 ? `${limit} Mbit/s (bandwidth_limit_mbps)` : 'unlimited'],
-    ['On Failure', show(row, 'on_failure')],
-    ['Requires Interface', yesNo(row, 'requires_interface')],
   ];
   if (row.requires_interface)
     fields.push(
       ['Interface', show(row, 'interface_name')],
-      ['Desired IPv4', show(row, 'desired_ipv4_cidr')],
-      ['Desired IPv6', show(row, 'desired_ipv6_cidr')],
       ['Interface IPv4', show(row, 'interface_ipv4_cidr')],
       ['Interface IPv6', show(row, 'interface_ipv6_cidr')],
     );
@@ -166,34 +141,10 @@ export const get: Run = async (context, input) => {
   return EXIT.success;
 };
 
-/** An empty value takes an address away. */
-const orNull = (text: string): string | null => (text === '' ? null : text);
-
-/** The body of a create or an update: what was given and nothing else. */
-async function settings(input: Input, client: Client): Promise<Record<string, unknown>> {
-  const source = input.text('source-peer');
-  const target = input.text('target-peer');
-  const ipv4 = input.text('desired-ipv4');
-  const ipv6 = input.text('desired-ipv6');
-  const body = {
-    name: input.text('name'),
-    source_peer_id: source === undefined ? undefined : await peerId(source, client),
-    target_peer_id: target === undefined ? undefined : await peerId(target, client),
-    transport_type: input.text('transport'),
-    requires_interface: input.toggle('requires-interface'),
-    desired_ipv4_cidr: ipv4 === undefined ? undefined : orNull(ipv4),
-    desired_ipv6_cidr: ipv6 === undefined ? undefined : orNull(ipv6),
-    fully_transparent: input.toggle('fully-transparent'),
-    bandwidth_limit_mbps: input.number('bandwidth-limit'),
-    on_failure: input.text('on-failure'),
-  };
-  return Object.fromEntries(Object.entries(body).filter(([, value]) => value !== undefined));
-}
-
 export const create: Run = async (context, input) => {
   // Without a source it starts at the default peer, not at whoever answers in its place.
   const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
-  const body = await settings(input, client);
+  const body = await givenSettings(input, client);
   const row = await client.post('/v1/services', { body });
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
   await context.output.either(row, () => describe(row, names, context.output));
@@ -202,7 +153,7 @@ export const create: Run = async (context, input) => {
 
 export const update: Run = async (context, input) => {
   const client = await context.client();
-  const body = await settings(input, client);
+  const body = await givenSettings(input, client);
   if (Object.keys(body).length === 0)
     throw usageFailure("nothing to change: 'arctic services update --help' lists the settings.");
   const id = await serviceId(input.arg(0), client);

@@ -64,8 +64,8 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
   if (change.action === 'remove') return [...eventsOf(id), ...change.service.routes.map(lastOf)];
   const { added, changed, removed } = change.routes;
   return [
-    ...SERVICE_FIELDS.filter(({ field }) => change.fields.some((one) => one.field === field)).map(({ api }) =>
-      update(id, api),
+    ...SERVICE_FIELDS.filter(({ field }) => change.fields.some((one) => one.field === field)).map(
+      ({ setting }) => update(id, setting.field),
     ),
     ...added.map((route) => deletion(routeName(id, route))),
     ...changed.map(({ before }) => update(routeName(id, before), 'priority')),

@@ -1,8 +1,9 @@
 import type { Cidr } from '../../events/brand.ts';
-import type { EventData } from '../../events/catalogue.ts';
+import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { ApiAccess, RouteSpec, ServiceSettings } from './spec.ts';
+import { settingsFrom } from './spec.ts';
 
 /** The cluster as one agent knows it, in the terms of a compose file. */
 export interface ClusterState {
@@ -79,29 +80,17 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
 }
 
 /** A service as both the API and a replayed projection have it. */
-export type ServiceRow = Pick<Service, 'id' | keyof EventData['service.created']> & {
+export type ServiceRow = Pick<Service, 'id' | SettingField> & {
   readonly routes: readonly Pick<Route, keyof RouteState>[];
 };
 
 export function readService(row: ServiceRow, names: ReadonlyMap<string, string>): ServiceState {
-  const source = show(row, 'source_peer_id');
-  const target = show(row, 'target_peer_id');
-  const routes = row.routes;
   return {
-    id: show(row, 'id'),
-    name: show(row, 'name'),
-    source_peer_id: source,
-    target_peer_id: target,
-    source_peer: names.get(source) ?? source,
-    target_peer: names.get(target) ?? target,
-    transport_type: row.transport_type,
-    fully_transparent: row.fully_transparent,
-    interface_enabled: row.requires_interface,
-    interface_ipv4: cidrOf(row, 'desired_ipv4_cidr'),
-    interface_ipv6: cidrOf(row, 'desired_ipv6_cidr'),
-    bandwidth_limit_mbps: row.bandwidth_limit_mbps,
-    on_failure: row.on_failure === 'reject' ? 'reject' : 'direct',
-    routes: routes.map((route) => ({
+    id: row.id,
+    source_peer_id: row.source_peer_id,
+    target_peer_id: row.target_peer_id,
+    ...settingsFrom(({ setting }) => mapPeers(setting, row[setting.field], (id) => names.get(id) ?? id)),
+    routes: row.routes.map((route) => ({
       id: route.id,
       priority: route.priority,
       source_cidr: cidrOf(route, 'source_cidr'),

@@ -2,7 +2,7 @@ import { parseDocument } from 'yaml';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { MOST_FAULTS, type Placed, Reader } from './reader.ts';
-import type { ApiAccess, OnFailure } from './spec.ts';
+import { type ApiAccess, type FileField, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
 
 /** A compose file as it is written: every value with its place, nothing filled in. */
 export interface ParsedFile {
@@ -18,20 +18,11 @@ export interface ParsedPeer {
   readonly api_access: ApiAccess;
 }
 
-export interface ParsedService {
+/** A setting that the file omits has its default, placed at the service. Addresses are not checked yet. */
+export type ParsedService = { readonly [Field in keyof ServiceSettings]: Placed<ServiceSettings[Field]> } & {
   readonly at: Range;
-  readonly name: Placed<string>;
-  readonly source_peer: Placed<string>;
-  readonly target_peer: Placed<string>;
-  readonly transport_type: Placed<'tcp' | 'kcp' | 'auto'>;
-  readonly fully_transparent: Placed<boolean>;
-  readonly interface_enabled: boolean;
-  readonly interface_ipv4: Placed<string> | undefined;
-  readonly interface_ipv6: Placed<string> | undefined;
-  readonly bandwidth_limit_mbps: number;
-  readonly on_failure: OnFailure;
   readonly routes: readonly ParsedRoute[];
-}
+};
 
 export interface ParsedRoute {
   readonly at: Range;
@@ -42,23 +33,10 @@ export interface ParsedRoute {
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
 const PEER_KEYS = ['name', 'address', 'api_access'] as const;
-const SERVICE_KEYS = [
-  'name',
-  'source_peer',
-  'target_peer',
-  'transport_type',
-  'fully_transparent',
-  'interface',
-  'qos',
-  'on_failure',
-  'routes',
-] as const;
-const INTERFACE_KEYS = ['enabled', 'ipv4', 'ipv6'] as const;
-const QOS_KEYS = ['bandwidth_limit_mbps'] as const;
+const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
 const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr'] as const;
 
 /** The bounds the API has (src/api/schemas/); a file beyond them is refused before anything is asked. */
-export const MOST_MBPS = 1_000_000;
 export const MOST_PRIORITY = 65_535;
 const NAME_LENGTH = 63;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
@@ -207,31 +185,15 @@ function readAddress(
 function readService(reader: Reader, node: YamlNode, at: Range, what: string): ParsedService | undefined {
   const mapping = reader.mapping(node, what, at, SERVICE_KEYS);
   if (mapping === undefined) return undefined;
-  missing(reader, mapping, what, ['name', 'source_peer', 'target_peer']);
-  const textOf = (key: string) => needed(reader, mapping, key, what, () => reader.text(mapping, key, what));
-  const name = readName(reader, textOf('name'), `${what}.name`);
-  const source = textOf('source_peer');
-  const target = textOf('target_peer');
-  const transport = reader.choice(mapping, 'transport_type', what, ['tcp', 'kcp', 'auto']);
-  const transparent = reader.boolean(mapping, 'fully_transparent', what);
-  const own = readInterface(reader, mapping, what);
-  const onFailure = reader.choice(mapping, 'on_failure', what, ['direct', 'reject']);
-  const limit = readLimit(reader, mapping, what);
+  const sections = [...new Set(SERVICE_FIELDS.map(({ section }) => section))];
+  const settings = sections.flatMap((section) => readSection(reader, mapping, section, what));
   const routes = reader
     .list(mapping.entries.get('routes'), `${what}.routes`)
     .flatMap((item, index) => readRoute(reader, item.node, item.at, `${what}.routes[${index}]`) ?? []);
-  if (name === undefined || source === undefined || target === undefined) return undefined;
-  const otherwise = mapping.at;
+  if (settings.some(([, { value }]) => value === undefined)) return undefined;
   return {
+    ...(Object.fromEntries(settings) as Pick<ParsedService, keyof ServiceSettings>),
     at: mapping.at,
-    name,
-    source_peer: source,
-    target_peer: target,
-    transport_type: transport ?? { value: 'tcp', at: otherwise },
-    fully_transparent: transparent ?? { value: false, at: otherwise },
-    ...own,
-    bandwidth_limit_mbps: limit,
-    on_failure: onFailure?.value ?? 'direct',
     routes,
   };
 }
@@ -247,25 +209,47 @@ function nested(reader: Reader, from: MappingOf, key: string, what: string, keys
 
 const isEmpty = (node: NonNullable<YamlNode>): boolean => 'value' in node && node.value === null;
 
-function readInterface(reader: Reader, service: MappingOf, what: string) {
-  const mapping = nested(reader, service, 'interface', what, INTERFACE_KEYS);
-  const none = { interface_enabled: false, interface_ipv4: undefined, interface_ipv6: undefined };
-  if (mapping === undefined) return none;
-  const inner = `${what}.interface`;
-  missing(reader, mapping, inner, ['enabled']);
-  const enabled = needed(reader, mapping, 'enabled', inner, () => reader.boolean(mapping, 'enabled', inner));
-  return {
-    interface_enabled: enabled?.value ?? false,
-    interface_ipv4: reader.text(mapping, 'ipv4', inner),
-    interface_ipv6: reader.text(mapping, 'ipv6', inner),
+function readSection(reader: Reader, service: MappingOf, section: string | undefined, outer: string) {
+  const fields = SERVICE_FIELDS.filter((one) => one.section === section);
+  const keys = fields.map(({ key }) => key);
+  const mapping = section === undefined ? service : nested(reader, service, section, outer, keys);
+  const what = section === undefined ? outer : `${outer}.${section}`;
+  const placedIn = (from: MappingOf, one: FileField) => {
+    const read = () => readValue(reader, from, one, what);
+    if (!one.required) return read();
+    missing(reader, from, what, [one.key]);
+    return needed(reader, from, one.key, what, read);
   };
+  return fields.map(
+    (one) =>
+      [
+        one.field,
+        (mapping && placedIn(mapping, one)) ?? { value: one.setting.default, at: service.at },
+      ] as const,
+  );
 }
 
-function readLimit(reader: Reader, service: MappingOf, what: string): number {
-  const mapping = nested(reader, service, 'qos', what, QOS_KEYS);
-  if (mapping === undefined) return 0;
-  const bounds = { min: 0, max: MOST_MBPS, whole: false };
-  return reader.number(mapping, 'bandwidth_limit_mbps', `${what}.qos`, bounds)?.value ?? 0;
+function readValue(
+  reader: Reader,
+  from: MappingOf,
+  { setting, key }: FileField,
+  what: string,
+): Placed<unknown> | undefined {
+  switch (setting.kind) {
+    case 'name':
+      return readName(reader, reader.text(from, key, what), `${what}.${key}`);
+    case 'peer':
+    case 'cidr':
+      return reader.text(from, key, what);
+    case 'peers':
+      return reader.texts(from, key, what, setting.max);
+    case 'boolean':
+      return reader.boolean(from, key, what);
+    case 'number':
+      return reader.number(from, key, what, { min: 0, max: setting.max, whole: false });
+    case 'choice':
+      return reader.choice(from, key, what, setting.choices);
+  }
 }
 
 function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): ParsedRoute | undefined {

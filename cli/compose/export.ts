@@ -1,9 +1,11 @@
 import { Document, isCollection, isMap, isScalar, parseDocument } from 'yaml';
 import { EXIT } from '../../events/errors.ts';
+import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
 import { type ClusterState, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
+import { nestFields, SERVICE_FIELDS } from './spec.ts';
 
 /** What a file can say of a cluster, and what it cannot. */
 export interface Exported {
@@ -77,24 +79,14 @@ const peerData = (peer: PeerSpec) => ({
 });
 
 const serviceData = (service: ServiceSpec) => ({
-  name: literal(service.name),
-  source_peer: literal(service.source_peer),
-  target_peer: literal(service.target_peer),
-  transport_type: service.transport_type,
-  ...(service.fully_transparent ? { fully_transparent: true } : {}),
-  ...(service.interface_enabled
-    ? {
-        interface: {
-          enabled: true,
-          ...(service.interface_ipv4 === null ? {} : { ipv4: service.interface_ipv4 }),
-          ...(service.interface_ipv6 === null ? {} : { ipv6: service.interface_ipv6 }),
-        },
-      }
-    : {}),
-  ...(service.bandwidth_limit_mbps > 0
-    ? { qos: { bandwidth_limit_mbps: service.bandwidth_limit_mbps } }
-    : {}),
-  ...(service.on_failure === 'reject' ? { on_failure: service.on_failure } : {}),
+  ...nestFields<unknown>(
+    SERVICE_FIELDS.filter(
+      ({ setting, field }) => field === 'transport_type' || !isDefault(setting, service[field]),
+    ),
+    ({ setting, field }) =>
+      field === 'name' ? literal(service.name) : mapPeers(setting, service[field], literal),
+    (section) => section,
+  ),
   ...(service.routes.length > 0 ? { routes: service.routes.map(routeData) } : {}),
 });
 

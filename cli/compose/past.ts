@@ -1,15 +1,18 @@
 import { EXIT } from '../../events/errors.ts';
+import { ADDED_SETTINGS } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { Failure } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
+import { withPeersRenamed } from './spec.ts';
 
 /** Events that a rollback undoes. */
 const UNDONE_TYPES = [
   'service.created',
   'service.updated',
+  ...ADDED_SETTINGS.map(({ added }) => added.event),
   'service.deleted',
   'route.added',
   'route.updated',
@@ -126,6 +129,7 @@ export function wantedPast(
     };
   });
   const finalNames = new Map(peers.map((peer) => [peer.id ?? '', peer.name]));
+  const renamed = new Map(state.members.map(({ id, name }) => [name, finalNames.get(id) ?? name]));
   const routes = past.routes;
   const pastServices = past.services
     .filter((row) => isTouched(show(row, 'id')))
@@ -146,6 +150,7 @@ export function wantedPast(
     .map(
       (service): WantedService => ({
         ...service,
+        ...withPeersRenamed(service, renamed),
         source_peer: finalNames.get(service.source_peer_id) ?? service.source_peer,
         target_peer: finalNames.get(service.target_peer_id) ?? service.target_peer,
       }),

@@ -1,5 +1,6 @@
 import type { Clock } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
+import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
@@ -79,13 +80,13 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   };
 
   /** Settings as the API names them; peers by id. */
-  const serviceBody = (settings: Partial<ServiceSettings>): Row =>
+  const serviceBody = (settings: Partial<ServiceSettings>, isNew = false): Row =>
     Object.fromEntries(
-      SERVICE_FIELDS.flatMap(({ field, api }) => {
+      SERVICE_FIELDS.flatMap(({ field, setting }) => {
         const value = settings[field];
-        if (value === undefined) return [];
-        const isPeer = field === 'source_peer' || field === 'target_peer';
-        return [[api, isPeer ? peerId(String(value)) : value] as const];
+        // An older agent refuses a setting that it does not know, even at its default.
+        if (value === undefined || (isNew && setting.added && isDefault(setting, value))) return [];
+        return [[setting.field, mapPeers(setting, value, peerId)] as const];
       }),
     );
 
@@ -133,7 +134,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       case 'create service':
         return {
           kind: 'create_service',
-          ...serviceBody(step.service),
+          ...serviceBody(step.service, true),
           ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeBody) }),
         };
       case 'add routes': {

@@ -1,4 +1,5 @@
 import { utcText } from '../../events/moment.ts';
+import { isDefault } from '../../events/service-settings.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
@@ -31,6 +32,7 @@ export const summaryLine = (plan: Plan): string => {
 /** A value as the file would have it; text that YAML would take for something else stands in quotes. */
 function showValue(value: Value): string {
   if (value === null) return 'none';
+  if (typeof value === 'object') return `[${value.map(showValue).join(', ')}]`;
   const text = printable(String(value));
   return typeof value === 'string' && /^$|^\s|\s$|^(none|true|false|\d+)$/.test(text) ? `'${text}'` : text;
 }
@@ -110,9 +112,9 @@ const changedField = ({ label, before, after }: FieldChange): Line => [
 
 /** Of a new service the fields that say something; what is off or unlimited goes without saying. */
 function newService(service: ServiceSpec): readonly Line[] {
-  const rows = SERVICE_FIELDS.flatMap(({ field, label }): readonly (readonly [string, Value])[] => {
+  const rows = SERVICE_FIELDS.flatMap(({ field, label, setting }): readonly (readonly [string, Value])[] => {
     const value = service[field];
-    const silent = field === 'name' || value === false || value === null || value === 0 || value === 'direct';
+    const silent = field === 'name' || (field !== 'transport_type' && isDefault(setting, value));
     return silent ? [] : [[label, value]];
   });
   return [...aligned('+', rows), ...cutRoutes(service.routes.map((route) => ['+', addedRoute(route)]))];

@@ -8,6 +8,7 @@ import {
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSpec,
+  withPeersRenamed,
 } from './spec.ts';
 
 /** What the agent at a peer's address said when it was asked who it is. */
@@ -16,7 +17,7 @@ export type Contact =
   | { readonly kind: 'bootstrapped'; readonly peerId: string; readonly clusterId: string }
   | { readonly kind: 'unreachable'; readonly reason: string };
 
-export type Value = string | number | boolean | null;
+export type Value = string | number | boolean | null | readonly string[];
 
 export interface FieldChange<Field extends string = string> {
   readonly field: Field;
@@ -130,8 +131,7 @@ export function planChanges(request: PlanRequest): Plan {
   );
   const current = state.services.map((service) => ({
     ...service,
-    source_peer: renamed.get(service.source_peer) ?? service.source_peer,
-    target_peer: renamed.get(service.target_peer) ?? service.target_peer,
+    ...withPeersRenamed(service, renamed),
   }));
   const matched = matchServices(services, current, request.removable);
   const kept = new Set([...matched.values()].map(({ id }) => id));
@@ -262,7 +262,9 @@ const placeOf = (service: ServiceSpec): string =>
 function planService(service: WantedService, before: ServiceState | undefined): readonly Change[] {
   if (before === undefined) return [{ kind: 'service', action: 'add', name: service.name, service }];
   const fields = SERVICE_FIELDS.flatMap(({ field, label }): readonly FieldChange<ServiceField>[] =>
-    before[field] === service[field] ? [] : [{ field, label, before: before[field], after: service[field] }],
+    JSON.stringify(before[field]) === JSON.stringify(service[field])
+      ? []
+      : [{ field, label, before: before[field], after: service[field] }],
   );
   const routes = planRoutes(service.routes, before.routes);
   const same = routes.added.length + routes.changed.length + routes.removed.length === 0;

@@ -17,6 +17,7 @@ import { loadSpec } from './load.ts';
 import { type Contact, type Plan, planChanges } from './plan.ts';
 import { readCluster } from './run.ts';
 import type { ClusterSpec } from './spec.ts';
+import { peersOf } from './spec.ts';
 
 /** A file held against its cluster. */
 export interface Prepared {
@@ -177,9 +178,7 @@ export async function prepare(
 const without = (spec: ClusterSpec, names: ReadonlySet<string>): ClusterSpec => ({
   ...spec,
   peers: spec.peers.filter(({ name }) => !names.has(name)),
-  services: spec.services.filter(
-    ({ source_peer, target_peer }) => !names.has(source_peer) && !names.has(target_peer),
-  ),
+  services: spec.services.filter((service) => !peersOf(service).some((name) => names.has(name))),
 });
 
 /** @param approved a plan a person has agreed to; nothing else may be removed than what it removes or renames */

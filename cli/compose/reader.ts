@@ -94,6 +94,18 @@ export class Reader {
     return this.refuse(found.at, `${what}.${key} must be text; put it in quotes`);
   }
 
+  /** A list of at most `max` different texts. */
+  texts(from: Mapping, key: string, what: string, max: number): Placed<readonly string[]> | undefined {
+    const entry = from.entries.get(key);
+    if (entry === undefined) return undefined;
+    const value = this.list(entry, `${what}.${key}`).flatMap(({ node, at }) => {
+      const item = { ...from, entries: new Map([[key, { key: at, value: node }]]) };
+      return this.text(item, key, what)?.value ?? [];
+    });
+    if (value.length <= max && new Set(value).size === value.length) return { value, at: entry.key };
+    return this.refuse(entry.key, `${what}.${key} takes at most ${max} entries, each once`);
+  }
+
   number(
     from: Mapping,
     key: string,

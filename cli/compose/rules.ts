@@ -1,11 +1,12 @@
 import type { Cidr } from '../../events/brand.ts';
 import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/cidr.ts';
+import { peersIn } from '../../events/service-settings.ts';
 import { didYouMean } from '../../events/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
-import { routeKey } from './spec.ts';
+import { routeKey, SERVICE_FIELDS, settingsFrom } from './spec.ts';
 
 /** Collects faults; answers undefined, so that a check can refuse and end in one line. */
 type Refuse = (at: Range, message: string) => undefined;
@@ -89,7 +90,7 @@ function checkServices(
       [checked.interface_ipv4, service.interface_ipv4],
       [checked.interface_ipv6, service.interface_ipv6],
     ] as const) {
-      if (cidr === null || placed === undefined) continue;
+      if (cidr === null) continue;
       const address = cidr.slice(0, cidr.indexOf('/'));
       refuseTwice(
         addresses,
@@ -105,10 +106,10 @@ function checkServices(
 }
 
 function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: Refuse): void {
-  for (const end of ['source_peer', 'target_peer'] as const) {
-    const { value, at } = service[end];
-    if (!peers.has(value))
-      refuse(at, `${end} names '${value}', which is not one of the peers.${didYouMean(value, peers)}`);
+  for (const { setting, field, label } of SERVICE_FIELDS) {
+    const { value, at } = service[field];
+    for (const name of peersIn(setting, value).filter((one) => !peers.has(one)))
+      refuse(at, `${label} names '${name}', which is not one of the peers.${didYouMean(name, peers)}`);
   }
   const { source_peer, target_peer } = service;
   if (source_peer.value === target_peer.value && peers.has(source_peer.value))
@@ -117,33 +118,26 @@ function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: R
 
 function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
   const { name, transport_type, fully_transparent, interface_enabled } = service;
-  const address = (placed: Placed<string> | undefined, family: 'ipv4' | 'ipv6'): Cidr | null => {
-    if (placed === undefined) return null;
-    if (!interface_enabled) {
-      refuse(placed.at, `interface.${family} is the address of the interface, so it needs 'enabled: true'`);
+  const address = ({ value, at }: Placed<string | null>, family: 'ipv4' | 'ipv6'): Cidr | null => {
+    if (value === null) return null;
+    if (!interface_enabled.value) {
+      refuse(at, `interface.${family} is the address of the interface, so it needs 'enabled: true'`);
       return null;
     }
-    return canonical(placed, (text) => checkInterface(text, family), refuse);
+    return canonical({ value, at }, (text) => checkInterface(text, family), refuse);
   };
   const ipv4 = address(service.interface_ipv4, 'ipv4');
   const ipv6 = address(service.interface_ipv6, 'ipv6');
   if (fully_transparent.value && transport_type.value !== 'tcp')
     refuse(fully_transparent.at, 'fully_transparent needs transport_type: tcp');
-  if (fully_transparent.value && !interface_enabled)
+  if (fully_transparent.value && !interface_enabled.value)
     refuse(fully_transparent.at, 'fully_transparent needs an enabled interface');
-  if (!interface_enabled && service.routes.length === 0)
+  if (!interface_enabled.value && service.routes.length === 0)
     refuse(name.at, `service '${name.value}' carries nothing: it needs an enabled interface or a route`);
   return {
-    name: name.value,
-    source_peer: service.source_peer.value,
-    target_peer: service.target_peer.value,
-    transport_type: transport_type.value,
-    fully_transparent: fully_transparent.value,
-    interface_enabled,
+    ...settingsFrom(({ field }) => service[field].value),
     interface_ipv4: ipv4,
     interface_ipv6: ipv6,
-    bandwidth_limit_mbps: service.bandwidth_limit_mbps,
-    on_failure: service.on_failure,
     routes: checkRoutes(service.routes, refuse),
   };
 }

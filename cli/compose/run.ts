@@ -10,6 +10,7 @@ import { patiently } from './patience.ts';
 import { createPerformer, type Performer, stepAtFault } from './perform.ts';
 import type { Plan } from './plan.ts';
 import { isSamePlan } from './plan-text.ts';
+import { peersOf, type ServiceSettings } from './spec.ts';
 import { type ChangeStep, describeStep, type Step, stepsOf, transactionsOf } from './steps.ts';
 
 /** What became of each step of a run. */
@@ -184,9 +185,8 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
 function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterState) {
   const peers = new Set<string>();
   const services = new Set<string>();
-  const endsOf = (service: { readonly source_peer: string; readonly target_peer: string }) => {
-    peers.add(service.source_peer);
-    peers.add(service.target_peer);
+  const endsOf = (service: ServiceSettings) => {
+    for (const name of peersOf(service)) peers.add(name);
   };
   const idOf = (name: string) => now.services.find((service) => service.name === name)?.id;
   for (const change of plans.flatMap((plan) => plan.changes)) {

@@ -1,11 +1,14 @@
-import { Type } from 'typebox';
+import { type TSchema, Type } from 'typebox';
 import { AddressField, NameField } from '../../events/catalogue/fields.ts';
-import { MOST_MBPS, MOST_PRIORITY } from './document.ts';
+import { schemaOf } from '../../events/catalogue/service.ts';
+import type { Setting } from '../../events/service-settings.ts';
+import { MOST_PRIORITY } from './document.ts';
+import { nestFields, SERVICE_FIELDS } from './spec.ts';
 
 const strict = { additionalProperties: false } as const;
 /** A `${NAME}` may stand where a number or a boolean is wanted. */
 const variable = Type.String({ pattern: '\\$\\{[^}]+\\}' });
-const orVariable = <S extends import('typebox').TSchema>(schema: S, description: string) =>
+const orVariable = <S extends TSchema>(schema: S, description: string) =>
   Type.Union([schema, variable], { description });
 const name = (description: string) => Type.String({ ...NameField, maxLength: 200, description });
 const cidr = (description: string, examples: readonly string[]) =>
@@ -20,50 +23,30 @@ const Route = Type.Object(
   { ...strict, description: 'Which traffic takes the service; at least one of the two networks.' },
 );
 
+function valueSchema(setting: Setting): TSchema {
+  const { help } = setting;
+  switch (setting.kind) {
+    case 'name':
+      return name(
+        `${help} Another name means another service, unless --prune finds the old one in its place.`,
+      );
+    case 'peer':
+      return name(`${help} Give its name.`);
+    case 'peers':
+      return Type.Array(name('Name of a peer.'), { maxItems: setting.max, description: help });
+    case 'cidr':
+      return cidr(help, [setting.family === 'ipv4' ? '10.1.0.5/24' : '2001:db8:1::5/64']);
+    default:
+      return orVariable(schemaOf(setting), `${help} Default: ${setting.default}.`);
+  }
+}
+
 const Service = Type.Object(
   {
-    name: name(
-      'Unique; with another name it is another service, unless --prune finds the old one in its place.',
-    ),
-    source_peer: name('Peer where traffic enters, by name.'),
-    target_peer: name('Peer where traffic leaves, by name.'),
-    transport_type: Type.Optional(
-      orVariable(
-        Type.Union([Type.Literal('tcp'), Type.Literal('kcp'), Type.Literal('auto')]),
-        'kcp for lossy links, auto to have the path measured; default tcp.',
-      ),
-    ),
-    fully_transparent: Type.Optional(
-      orVariable(Type.Boolean(), "The destination sees the client's address; needs tcp and an interface."),
-    ),
-    interface: Type.Optional(
-      Type.Object(
-        {
-          enabled: orVariable(Type.Boolean(), 'Give the service an interface of its own on the source peer.'),
-          ipv4: Type.Optional(cidr('Its IPv4 address.', ['10.1.0.5/24'])),
-          ipv6: Type.Optional(cidr('Its IPv6 address.', ['2001:db8:1::5/64'])),
-        },
-        strict,
-      ),
-    ),
-    qos: Type.Optional(
-      Type.Object(
-        {
-          bandwidth_limit_mbps: Type.Optional(
-            orVariable(
-              Type.Number({ minimum: 0, maximum: MOST_MBPS }),
-              'Mbit/s in each direction; 0 is unlimited.',
-            ),
-          ),
-        },
-        strict,
-      ),
-    ),
-    on_failure: Type.Optional(
-      orVariable(
-        Type.Union([Type.Literal('direct'), Type.Literal('reject')]),
-        'New connections while no agent takes them or the target is out of reach: direct (the default; not encrypted) or reject.',
-      ),
+    ...nestFields<TSchema>(
+      SERVICE_FIELDS,
+      ({ setting, required }) => (required ? valueSchema(setting) : Type.Optional(valueSchema(setting))),
+      (section) => Type.Optional(Type.Object(section, strict)),
     ),
     routes: Type.Optional(Type.Array(Route)),
   },

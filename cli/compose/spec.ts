@@ -1,4 +1,12 @@
 import type { Cidr } from '../../events/brand.ts';
+import {
+  mapPeers,
+  peersIn,
+  SETTINGS,
+  type SettingField,
+  type SettingTable,
+  type SettingValue,
+} from '../../events/service-settings.ts';
 
 /** What a compose file says, in canonical form: defaults filled in, CIDRs as the agents write them. */
 export interface ClusterSpec {
@@ -15,24 +23,14 @@ export interface PeerSpec {
   readonly api_access: ApiAccess;
 }
 
-/** What becomes of new connections while no agent takes them. */
-export type OnFailure = 'direct' | 'reject';
-
 export type ApiAccess = 'open' | 'internal';
 
-export interface ServiceSettings {
-  readonly name: string;
-  /** Names of peers. */
-  readonly source_peer: string;
-  readonly target_peer: string;
-  readonly transport_type: 'tcp' | 'kcp' | 'auto';
-  readonly fully_transparent: boolean;
-  readonly interface_enabled: boolean;
-  readonly interface_ipv4: Cidr | null;
-  readonly interface_ipv6: Cidr | null;
-  readonly bandwidth_limit_mbps: number;
-  readonly on_failure: OnFailure;
-}
+type Flat<Key> = Key extends `${infer Section}.${infer Name}` ? `${Section}_${Name}` : Key;
+
+/** By their keys in the file, `interface.ipv4` as `interface_ipv4`. Peers are given by name. */
+export type ServiceSettings = {
+  readonly [Field in SettingField as Flat<SettingTable[Field]['key']>]: SettingValue<Field, string>;
+};
 
 export interface ServiceSpec extends ServiceSettings {
   readonly routes: readonly RouteSpec[];
@@ -44,26 +42,56 @@ export interface RouteSpec {
   readonly dest_cidr: Cidr | null;
 }
 
-/** The settings of a service in the order people read them: as the file has them, and as the API has them. */
-export const SERVICE_FIELDS = [
-  { field: 'name', label: 'name', api: 'name' },
-  { field: 'source_peer', label: 'source_peer', api: 'source_peer_id' },
-  { field: 'target_peer', label: 'target_peer', api: 'target_peer_id' },
-  { field: 'transport_type', label: 'transport_type', api: 'transport_type' },
-  { field: 'fully_transparent', label: 'fully_transparent', api: 'fully_transparent' },
-  { field: 'interface_enabled', label: 'interface.enabled', api: 'requires_interface' },
-  { field: 'interface_ipv4', label: 'interface.ipv4', api: 'desired_ipv4_cidr' },
-  { field: 'interface_ipv6', label: 'interface.ipv6', api: 'desired_ipv6_cidr' },
-  { field: 'bandwidth_limit_mbps', label: 'qos.bandwidth_limit_mbps', api: 'bandwidth_limit_mbps' },
-  { field: 'on_failure', label: 'on_failure', api: 'on_failure' },
-] as const satisfies readonly {
-  readonly field: keyof ServiceSettings;
-  readonly label: string;
-  readonly api: string;
-}[];
+export type ServiceField = keyof ServiceSettings;
 
-export type ServiceField = (typeof SERVICE_FIELDS)[number]['field'];
+/** Each setting with its place in the file: `key` within `section`, or within the service itself. */
+export const SERVICE_FIELDS = SETTINGS.map((setting) => {
+  const [key = '', section] = setting.key.split('.').reverse();
+  // A section that can be switched off must say whether it is.
+  const required = setting.default === undefined || key === 'enabled';
+  return {
+    setting,
+    section,
+    key,
+    required,
+    label: setting.key,
+    field: setting.key.replace('.', '_') as ServiceField,
+  };
+});
+export type FileField = (typeof SERVICE_FIELDS)[number];
+
+export const settingsFrom = (read: (one: FileField) => unknown): ServiceSettings =>
+  Object.fromEntries(
+    SERVICE_FIELDS.map((one) => [one.field, read(one) ?? one.setting.default]),
+  ) as ServiceSettings;
+
+/** Nests one value for each setting as the file does. `wrap` makes the value of a section. */
+export function nestFields<T>(
+  fields: readonly FileField[],
+  read: (one: FileField) => T,
+  wrap: (section: Record<string, T>) => T,
+): Record<string, T> {
+  const within = (section: string) =>
+    Object.fromEntries(fields.filter((one) => one.section === section).map((one) => [one.key, read(one)]));
+  return Object.fromEntries(
+    fields.map((one) =>
+      one.section === undefined ? [one.key, read(one)] : [one.section, wrap(within(one.section))],
+    ),
+  );
+}
 
 /** Two routes of a service are one when these are the same. */
 export const routeKey = (route: RouteSpec): string =>
   `${route.priority} ${route.source_cidr} ${route.dest_cidr}`;
+
+/** Names of all peers that a service refers to. */
+export const peersOf = (service: ServiceSettings): readonly string[] =>
+  SERVICE_FIELDS.flatMap(({ setting, field }) => peersIn(setting, service[field]));
+
+export const withPeersRenamed = (
+  service: ServiceSettings,
+  renamed: ReadonlyMap<string, string>,
+): ServiceSettings =>
+  settingsFrom(({ setting, field }) =>
+    mapPeers(setting, service[field], (name) => renamed.get(name) ?? name),
+  );

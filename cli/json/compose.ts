@@ -4,7 +4,13 @@ import { ClusterFile } from '../compose/schema.ts';
 import { Count, Nullable, oneOf, strict, Texts } from './strict.ts';
 
 const File = Type.String({ description: 'As it was named; - is stdin.' });
-const Value = Type.Union([Type.String(), Type.Number(), Type.Boolean(), Type.Null()]);
+const Value = Type.Union([
+  Type.String(),
+  Type.Number(),
+  Type.Boolean(),
+  Type.Null(),
+  Type.Array(Type.String()),
+]);
 const Rule = Nullable(
   Type.Object(
     {

@@ -1,3 +1,4 @@
+import { SETTINGS } from '../../events/service-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
 import { RESET_FLOWS } from './routes.ts';
 
@@ -8,47 +9,26 @@ const SERVICE: Argument = {
   completes: 'service',
 };
 
-const SETTINGS: readonly Flag[] = [
-  { name: 'name', type: 'text', value: 'NAME', summary: 'Name of the service.' },
-  {
-    name: 'transport',
-    type: 'text',
-    value: 'TYPE',
-    choices: ['tcp', 'kcp', 'auto'],
-    summary: 'Transport between the peers: kcp for lossy links, auto to have the path measured.',
-  },
-  {
-    name: 'requires-interface',
-    type: 'boolean',
-    summary: 'Give the service a network interface of its own on the source peer.',
-  },
-  {
-    name: 'desired-ipv4',
-    type: 'text',
-    value: 'CIDR',
-    summary: 'IPv4 address of that interface, e.g. 10.1.0.5/24.',
-  },
-  { name: 'desired-ipv6', type: 'text', value: 'CIDR', summary: 'IPv6 address of that interface.' },
-  {
-    name: 'fully-transparent',
-    type: 'boolean',
-    summary: "Let the destination see the client's address (needs tcp and an interface).",
-  },
-  {
-    name: 'bandwidth-limit',
-    type: 'number',
-    value: 'MBPS',
-    summary: 'Limit in Mbit/s in each direction; 0 is none.',
-  },
-  {
-    name: 'on-failure',
-    type: 'text',
-    value: 'WHAT',
-    choices: ['direct', 'reject'],
-    summary:
-      'New connections while no agent runs here or the target is out of reach: direct (not encrypted) or reject.',
-  },
-];
+const FLAG_TYPES = {
+  name: 'text',
+  peer: 'text',
+  peers: 'list',
+  boolean: 'boolean',
+  number: 'number',
+  choice: 'text',
+  cidr: 'text',
+} as const;
+
+const SETTING_FLAGS = SETTINGS.map(
+  (setting): Flag => ({
+    name: setting.flag,
+    type: FLAG_TYPES[setting.kind],
+    summary: setting.help,
+    ...(setting.placeholder === undefined ? {} : { value: setting.placeholder }),
+    ...(setting.kind === 'choice' ? { choices: setting.choices } : {}),
+    ...(setting.kind === 'peer' || setting.kind === 'peers' ? { completes: 'peer' } : {}),
+  }),
+);
 
 export const SERVICES: Group = {
   name: 'services',
@@ -105,25 +85,10 @@ export const SERVICES: Group = {
       name: 'services create',
       aliases: ['services add'],
       summary: 'Create a service.',
-      description: 'Creates a service. It carries traffic once it has a route (see arctic routes add).',
-      flags: [
-        {
-          name: 'target-peer',
-          type: 'text',
-          value: 'PEER',
-          required: true,
-          summary: 'Peer where the traffic leaves.',
-          completes: 'peer',
-        },
-        {
-          name: 'source-peer',
-          type: 'text',
-          value: 'PEER',
-          summary: 'Peer where the traffic enters (default: the peer of the agent that is asked).',
-          completes: 'peer',
-        },
-        ...SETTINGS,
-      ],
+      description:
+        'Creates a service. It carries traffic once it has a route (see arctic routes add). ' +
+        'Without --source-peer it starts at the queried agent.',
+      flags: SETTING_FLAGS.map((flag) => (flag.name === 'target-peer' ? { ...flag, required: true } : flag)),
       examples: [
         { line: 'arctic services create --target-peer paris --name web', says: 'from this peer to Paris' },
         {
@@ -146,24 +111,7 @@ export const SERVICES: Group = {
         "address (--desired-ipv4 ''). Established connections continue, unless the source or target peer " +
         'changes, transparency is switched off, or --reset-flows is given.',
       args: [SERVICE],
-      flags: [
-        ...SETTINGS,
-        {
-          name: 'source-peer',
-          type: 'text',
-          value: 'PEER',
-          summary: 'New source peer.',
-          completes: 'peer',
-        },
-        {
-          name: 'target-peer',
-          type: 'text',
-          value: 'PEER',
-          summary: 'New target peer.',
-          completes: 'peer',
-        },
-        RESET_FLOWS,
-      ],
+      flags: [...SETTING_FLAGS, RESET_FLOWS],
       examples: [
         { line: 'arctic services update web --bandwidth-limit 0', says: 'remove the bandwidth limit' },
         { line: 'arctic services update web --transport kcp', says: 'switch to KCP' },

@@ -1,30 +1,47 @@
-import { Type } from 'typebox';
+import { type TSchema, type TUnsafe, Type } from 'typebox';
+import {
+  RELEASED_FIELDS,
+  type Setting,
+  type SettingField,
+  type SettingValue,
+  settingOf,
+} from '../service-settings.ts';
 import { CidrField, NameField, PeerIdField } from './fields.ts';
 
-/** `auto`: the entry measures the path and picks one of the others, anew as it changes. */
-export const TransportType = Type.Union([Type.Literal('tcp'), Type.Literal('kcp'), Type.Literal('auto')]);
 const OptionalCidr = Type.Union([CidrField, Type.Null()]);
 
-const settings = {
-  name: NameField,
-  source_peer_id: PeerIdField,
-  target_peer_id: PeerIdField,
-  transport_type: TransportType,
-  requires_interface: Type.Boolean(),
-  desired_ipv4_cidr: OptionalCidr,
-  desired_ipv6_cidr: OptionalCidr,
-  fully_transparent: Type.Boolean(),
-  /** Megabits (10^6) a second in each direction; 0 is unlimited. */
-  bandwidth_limit_mbps: Type.Number({ minimum: 0, maximum: 1_000_000 }),
-};
-/** What becomes of captured connections while no engine takes them: sent on as if there were no service, or refused. */
-export const OnFailure = Type.Union([Type.Literal('direct'), Type.Literal('reject')]);
-/** Settings of later versions: events written before them do not carry them. */
-const laterSettings = { on_failure: Type.Optional(OnFailure) };
+export function schemaOf(setting: Setting): TSchema {
+  switch (setting.kind) {
+    case 'name':
+      return NameField;
+    case 'peer':
+      return PeerIdField;
+    case 'peers':
+      return Type.Array(PeerIdField, { maxItems: setting.max, uniqueItems: true });
+    case 'boolean':
+      return Type.Boolean();
+    case 'number':
+      return Type.Number({ minimum: 0, maximum: setting.max });
+    case 'choice':
+      return Type.Union(setting.choices.map((choice) => Type.Literal(choice)));
+    case 'cidr':
+      return OptionalCidr;
+  }
+}
 
-export const ServiceCreated = Type.Object({ ...settings, ...laterSettings }, { additionalProperties: false });
+/** The properties of an object that holds these settings. */
+export const settingSchemas = <Field extends SettingField>(fields: readonly Field[], schema = schemaOf) =>
+  Object.fromEntries(fields.map((field) => [field, schema(settingOf(field))])) as {
+    [One in Field]: TUnsafe<SettingValue<One, string, string>>;
+  };
+
+const released = settingSchemas(RELEASED_FIELDS);
+/** The oldest events have no `on_failure`. */
+const settings = { ...released, on_failure: Type.Optional(released.on_failure) };
+
+export const ServiceCreated = Type.Object(settings, { additionalProperties: false });
 /** Only the fields that changed; each is a last-writer-wins register of its own. */
-export const ServiceUpdated = Type.Partial(Type.Object({ ...settings, ...laterSettings }), {
+export const ServiceUpdated = Type.Partial(Type.Object(settings), {
   additionalProperties: false,
   minProperties: 1,
 });

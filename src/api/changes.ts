@@ -26,15 +26,11 @@ function changeOf(body: Static<typeof ChangeSchema>): Change {
     }
     case 'create_service': {
       const { kind, routes = [], ...settings } = body;
-      return { kind, settings: settings as Extract<Change, { kind: 'create_service' }>['settings'], routes };
+      return { kind, settings, routes };
     }
     case 'update_service': {
       const { kind, id, ...settings } = body;
-      return {
-        kind,
-        id: id as ServiceId,
-        settings: settings as Extract<Change, { kind: 'update_service' }>['settings'],
-      };
+      return { kind, id: id as ServiceId, settings };
     }
     case 'delete_service':
       return { kind: body.kind, id: body.id as ServiceId };

@@ -1,4 +1,5 @@
 import { isoTime } from '../../events/hlc.ts';
+import { addedValues } from '../../events/service-settings.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
@@ -103,6 +104,8 @@ export function serviceResource(
     fully_transparent: service.fully_transparent,
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
     on_failure: service.on_failure,
+    // The CLI of v1.4.0 compares this answer between hosts as text, so the fields keep their order.
+    ...addedValues(service),
     route_count: routes.length,
     routes: routes.map(routeResource),
     created_at: service.created_at,

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import type { PeerId, ServiceId } from '../../events/brand.ts';
+import type { ServiceId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
 import type { FlowEffect } from '../commands/flows.ts';
 import {
@@ -7,7 +7,6 @@ import {
   decideDeleteService,
   decideUpdateService,
   requireService,
-  type ServiceSettings,
 } from '../commands/services.ts';
 import { type ApiContext, type App, commandOf, etag } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
@@ -47,11 +46,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
 
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
     const { events, result } = executor.execute(commandOf(request), (now, at) =>
-      decideCreateService(
-        now,
-        { ...settingsOf(request.body), target_peer_id: request.body.target_peer_id as PeerId },
-        at,
-      ),
+      decideCreateService(now, request.body, at),
     );
     const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
     return reply
@@ -73,7 +68,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     (request, reply) => {
       const id = request.params.id as ServiceId;
       executor.execute(commandOf(request, id), (now, at) =>
-        decideUpdateService(now, id, settingsOf(request.body), at, effectOf(request.query)),
+        decideUpdateService(now, id, request.body, at, effectOf(request.query)),
       );
       const service = requireService(views, id);
       return reply.header('etag', etag(service.version)).send(serviceResource(context, service));
@@ -97,6 +92,3 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
 export const effectOf = (query: Type.Static<typeof FlowEffectQuery>): FlowEffect => ({
   resetFlows: query.reset_flows === true,
 });
-
-/** The schema has checked the shape of the ids. */
-const settingsOf = (body: Type.Static<typeof UpdateServiceBody>): ServiceSettings => body as ServiceSettings;

@@ -9,7 +9,7 @@ import {
   decideCreateService,
   decideDeleteService,
   decideUpdateService,
-  type ServiceSettings,
+  type ServiceChange,
 } from './services.ts';
 import { stageViews } from './staged-views.ts';
 
@@ -18,10 +18,10 @@ export type Change =
   | { readonly kind: 'update_peer'; readonly id: PeerId; readonly settings: UpdatePeerCommand }
   | {
       readonly kind: 'create_service';
-      readonly settings: ServiceSettings & { readonly target_peer_id: PeerId };
+      readonly settings: ServiceChange & { readonly target_peer_id: string };
       readonly routes: readonly RouteSettings[];
     }
-  | { readonly kind: 'update_service'; readonly id: ServiceId; readonly settings: ServiceSettings }
+  | { readonly kind: 'update_service'; readonly id: ServiceId; readonly settings: ServiceChange }
   | { readonly kind: 'delete_service'; readonly id: ServiceId }
   | { readonly kind: 'add_routes'; readonly service: ServiceId; readonly routes: readonly RouteSettings[] }
   | {

@@ -1,31 +1,30 @@
 import { ulid } from 'ulid';
-import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
-import type { EventData } from '../../events/catalogue.ts';
+import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
+import {
+  ADDED_SETTINGS,
+  addedValues,
+  fieldsWrittenBy,
+  isDefault,
+  peersIn,
+  RELEASED_FIELDS,
+  SETTINGS,
+  type ServiceSettings,
+  settingOf,
+} from '../../events/service-settings.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { interfaceCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
 import { isMember } from './peers.ts';
+import { sameValue } from './same-value.ts';
 
-/** What an operator says of a service; what is left out keeps its value, or its default on creation. */
-export interface ServiceSettings {
-  readonly name?: string;
-  readonly source_peer_id?: PeerId;
-  readonly target_peer_id?: PeerId;
-  readonly transport_type?: 'tcp' | 'kcp' | 'auto';
-  readonly requires_interface?: boolean;
-  readonly desired_ipv4_cidr?: string | null;
-  readonly desired_ipv6_cidr?: string | null;
-  readonly fully_transparent?: boolean;
-  readonly bandwidth_limit_mbps?: number;
-  readonly on_failure?: 'direct' | 'reject';
-}
-
-type Settings = EventData['service.created'];
-type Update = { -readonly [K in keyof Settings]?: Settings[K] };
+/** An omitted setting keeps its value, or gets its default on creation. */
+export type ServiceChange = Partial<Settings>;
+type Settings = ServiceSettings<string, string>;
 
 /** The kernel's limit for interface names, without the final zero (IFNAMSIZ - 1, linux/if.h). */
 const INTERFACE_NAME_LENGTH = 15;
@@ -35,7 +34,7 @@ export const interfaceNameOf = (id: ServiceId): string => id.slice(0, INTERFACE_
 
 export function decideCreateService(
   views: Views,
-  command: ServiceSettings & { readonly target_peer_id: PeerId },
+  command: ServiceChange & Pick<Settings, 'target_peer_id'>,
   context: DecisionContext,
 ): Decision<ServiceId> {
   const license = requireChangeable(views, context);
@@ -47,50 +46,41 @@ export function decideCreateService(
     );
   }
   const id = chooseId(views, context);
-  const settings: Settings = {
-    name: command.name ?? id,
-    source_peer_id: command.source_peer_id ?? context.localPeer,
-    target_peer_id: command.target_peer_id,
-    transport_type: command.transport_type ?? 'tcp',
-    requires_interface: command.requires_interface ?? false,
-    desired_ipv4_cidr: canonicalOrNull(command.desired_ipv4_cidr, 'ipv4'),
-    desired_ipv6_cidr: canonicalOrNull(command.desired_ipv6_cidr, 'ipv6'),
-    fully_transparent: command.fully_transparent ?? false,
-    bandwidth_limit_mbps: command.bandwidth_limit_mbps ?? 0,
-    // The default is left out, so that agents of before it read the event.
-    ...(command.on_failure === 'reject' ? { on_failure: command.on_failure } : {}),
-  };
-  checkRules(views, id, settings, new Set(['source_peer_id', 'target_peer_id', 'name']));
-  return { events: [{ type: 'service.created', entity: id, data: settings }], result: id };
+  const defaults = Object.fromEntries(RELEASED_FIELDS.map((field) => [field, settingOf(field).default]));
+  const settings = {
+    ...defaults,
+    name: id,
+    source_peer_id: context.localPeer,
+    ...canonical(command),
+  } as Settings;
+  checkRules(views, id, settings, new Set(Object.keys(settings)));
+  // Agents from before on_failure can read the event as long as its default is left out.
+  const fields = RELEASED_FIELDS.filter((field) => field !== 'on_failure' || settings[field] !== 'direct');
+  const added = Object.keys(addedValues(settings));
+  return { events: eventsOf('service.created', id, settings, new Set([...fields, ...added])), result: id };
 }
 
 /** Only what differs becomes part of the event; the rules hold for the result as a whole. */
 export function decideUpdateService(
   views: Views,
   id: ServiceId,
-  command: ServiceSettings,
+  command: ServiceChange,
   context: DecisionContext,
   effect: FlowEffect = {},
 ): Decision<ServiceId> {
   requireChangeable(views, context);
   const service = requireService(views, id);
-  const wanted: Update = {
-    ...definedOf(command),
-    ...(command.desired_ipv4_cidr === undefined
-      ? {}
-      : { desired_ipv4_cidr: canonicalOrNull(command.desired_ipv4_cidr, 'ipv4') }),
-    ...(command.desired_ipv6_cidr === undefined
-      ? {}
-      : { desired_ipv6_cidr: canonicalOrNull(command.desired_ipv6_cidr, 'ipv6') }),
+  const settings = { ...service, ...canonical(command) };
+  const changed = new Set(
+    SETTINGS.filter(
+      ({ field, default: unset }) => !sameValue(settings[field] ?? unset, service[field] ?? unset),
+    ).map(({ field }) => field),
+  );
+  if (changed.size > 0) checkRules(views, id, settings, changed);
+  return {
+    events: [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)],
+    result: id,
   };
-  const changed = Object.fromEntries(
-    Object.entries(wanted).filter(([field, value]) => value !== service[field as keyof Settings]),
-  ) as Update;
-  const fields = new Set(Object.keys(changed));
-  if (fields.size === 0) return { events: flowEvents(id, effect), result: id };
-  checkRules(views, id, { ...settingsOf(service), ...changed }, fields);
-  const updated: AnyNewEvent = { type: 'service.updated', entity: id, data: changed };
-  return { events: [updated, ...flowEvents(id, effect)], result: id };
 }
 
 /** Deletes a service with its routes. */
@@ -140,9 +130,10 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
       `is the source peer itself (${settings.source_peer_id}); a service leads to another peer`,
     );
   }
-  for (const field of ['source_peer_id', 'target_peer_id'] as const) {
-    if (changed.has(field) && !isMember(views.peers.get(settings[field] as PeerId))) {
-      fault(field, `names ${settings[field]}, which is not a member of the cluster; see: arctic peers list`);
+  for (const setting of SETTINGS.filter(({ field }) => changed.has(field))) {
+    for (const peer of peersIn(setting, settings[setting.field])) {
+      if (!isMember(views.peers.get(peer as PeerId)))
+        fault(setting.field, `names ${peer}, which is not a member of the cluster; see: arctic peers list`);
     }
   }
   for (const field of ['desired_ipv4_cidr', 'desired_ipv6_cidr'] as const) {
@@ -165,6 +156,7 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
   if (first !== undefined) {
     throw new ArcticError('INVALID_REQUEST', `${first.pointer.slice(1)} ${first.message}.`, faults);
   }
+  requireSupport(views, settings, changed);
   if (changed.has('name')) {
     const other = views.services.list().find((one) => one.id !== id && one.name === settings.name);
     if (other !== undefined) {
@@ -195,21 +187,37 @@ const sameAddress = (
     );
 };
 
-const canonicalOrNull = (text: string | null | undefined, family: 'ipv4' | 'ipv6'): Cidr | null =>
-  text === null || text === undefined ? null : interfaceCidr(text, family, `/desired_${family}_cidr`);
+function requireSupport(views: Views, settings: Settings, changed: ReadonlySet<string>): void {
+  for (const setting of ADDED_SETTINGS) {
+    const { field, added } = setting;
+    if (isDefault(setting, settings[field]) || ![field, ...added.actedOnBy].some((one) => changed.has(one)))
+      continue;
+    const peers = SETTINGS.filter((one) => added.actedOnBy.includes(one.field))
+      .flatMap((one) => peersIn(one, settings[one.field]))
+      .flatMap((peer) => views.peers.get(peer as PeerId) ?? []);
+    requireFeature(peers, added.feature);
+  }
+}
 
-const definedOf = (command: ServiceSettings): Update =>
-  Object.fromEntries(Object.entries(command).filter(([, value]) => value !== undefined));
+/** The settings that a command gives, with addresses in canonical form. */
+const canonical = (command: ServiceChange): ServiceChange =>
+  Object.fromEntries(
+    SETTINGS.filter(({ field }) => command[field] !== undefined).map((setting) => {
+      const value = command[setting.field];
+      const isAddress = setting.kind === 'cidr' && typeof value === 'string';
+      return [setting.field, isAddress ? interfaceCidr(value, setting.family, `/${setting.field}`) : value];
+    }),
+  );
 
-const settingsOf = (service: ServiceView): Settings => ({
-  name: service.name,
-  source_peer_id: service.source_peer_id,
-  target_peer_id: service.target_peer_id,
-  transport_type: service.transport_type,
-  requires_interface: service.requires_interface,
-  desired_ipv4_cidr: service.desired_ipv4_cidr,
-  desired_ipv6_cidr: service.desired_ipv6_cidr,
-  fully_transparent: service.fully_transparent,
-  bandwidth_limit_mbps: service.bandwidth_limit_mbps,
-  on_failure: service.on_failure,
-});
+/** Writes `fields`: the released ones in one event, and each added one in its own. */
+const eventsOf = (
+  released: 'service.created' | 'service.updated',
+  id: ServiceId,
+  settings: Settings,
+  fields: ReadonlySet<string>,
+): readonly AnyNewEvent[] =>
+  [released, ...ADDED_SETTINGS.map(({ added }) => added.event)].flatMap((type) => {
+    const written = fieldsWrittenBy(type).filter((field) => fields.has(field));
+    const data = Object.fromEntries(written.map((field) => [field, settings[field]]));
+    return written.length === 0 ? [] : [{ type, entity: id, data } as AnyNewEvent];
+  });

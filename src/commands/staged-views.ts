@@ -1,6 +1,7 @@
 import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { fieldsWrittenBy } from '../../events/service-settings.ts';
 import type { Collection, PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
 
 /** Views as they will be once events that are decided on are in the log, for the next decision of the same transaction. */
@@ -103,10 +104,10 @@ export function stageViews(base: Views): StagedViews {
     if (event.type === 'service.created') {
       const { on_failure = 'direct', ...settings } = event.data as EventData['service.created'];
       services.put(id, { ...settings, id, on_failure, updated_at: '', ...UNWRITTEN } as ServiceView);
-    } else if (event.type === 'service.updated') {
+    } else if (fieldsWrittenBy(event.type).length > 0) {
       const row = services.get(id);
       if (row !== undefined) services.put(id, { ...row, ...(event.data as Partial<ServiceView>) });
-    } else services.delete(id);
+    } else if (event.type === 'service.deleted') services.delete(id);
   }
 
   function stageRoute(key: RouteKey, event: AnyNewEvent): void {

@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
-import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { OnFailure, TransportType } from '../../../events/catalogue/service.ts';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { schemaOf, settingSchemas } from '../../../events/catalogue/service.ts';
+import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../../events/service-settings.ts';
 import { CidrText, Nullable, strict, Time, Version } from './fields.ts';
 import { Route } from './routes.ts';
 
@@ -42,22 +43,20 @@ const TunnelTo = Type.Object(
   },
   strict,
 );
+/** An address is any short text here: the decision says better what is wrong with it. */
+const described = (setting: Setting) =>
+  Type.With(setting.kind === 'cidr' ? Nullable(CidrText) : schemaOf(setting), { description: setting.help });
+const serviceSettings = Type.Partial(Type.Object(settingSchemas(SERVICE_FIELDS, described))).properties;
+const releasedSettings = settingSchemas(RELEASED_FIELDS, described);
+
 export const Service = Type.Object(
   {
     id: ServiceIdField,
-    name: NameField,
-    source_peer_id: PeerIdField,
-    target_peer_id: PeerIdField,
-    transport_type: TransportType,
-    requires_interface: Type.Boolean(),
-    desired_ipv4_cidr: Nullable(CidrText),
-    desired_ipv6_cidr: Nullable(CidrText),
+    ...serviceSettings,
+    ...releasedSettings,
     interface_name: Nullable(Type.String({ maxLength: 15 })),
     interface_ipv4_cidr: Nullable(CidrText),
     interface_ipv6_cidr: Nullable(CidrText),
-    fully_transparent: Type.Boolean(),
-    bandwidth_limit_mbps: Type.Number({ minimum: 0, description: 'Each direction; 0 is unlimited.' }),
-    on_failure: OnFailure,
     route_count: Type.Integer({ minimum: 0 }),
     routes: Type.Array(Route),
     created_at: Time,
@@ -73,19 +72,11 @@ export const Service = Type.Object(
   },
   strict,
 );
-const serviceSettings = {
-  name: Type.Optional(NameField),
-  source_peer_id: Type.Optional(PeerIdField),
-  transport_type: Type.Optional(TransportType),
-  requires_interface: Type.Optional(Type.Boolean()),
-  desired_ipv4_cidr: Type.Optional(Nullable(CidrText)),
-  desired_ipv6_cidr: Type.Optional(Nullable(CidrText)),
-  fully_transparent: Type.Optional(Type.Boolean()),
-  bandwidth_limit_mbps: Type.Optional(Type.Number({ minimum: 0, maximum: 1_000_000 })),
-  on_failure: Type.Optional(OnFailure),
-};
 export const ServiceParams = Type.Object({ id: ServiceIdField }, strict);
-export const CreateServiceBody = Type.Object({ ...serviceSettings, target_peer_id: PeerIdField }, strict);
+export const CreateServiceBody = Type.Object(
+  { ...serviceSettings, target_peer_id: releasedSettings.target_peer_id },
+  strict,
+);
 /** Of requests that change or delete what carries connections. */
 export const FlowEffectQuery = Type.Object(
   {
@@ -99,7 +90,4 @@ export const FlowEffectQuery = Type.Object(
   },
   strict,
 );
-export const UpdateServiceBody = Type.Object(
-  { ...serviceSettings, target_peer_id: Type.Optional(PeerIdField) },
-  { ...strict, minProperties: 1 },
-);
+export const UpdateServiceBody = Type.Object(serviceSettings, { ...strict, minProperties: 1 });

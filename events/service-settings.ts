@@ -1,0 +1,206 @@
+/**
+ * The settings of a service, each described once. Event and API schemas, the projection, the decisions, CLI flags, help and
+ * cluster.yaml follow from this table. It is plain data, because every CLI command loads it.
+ */
+import type { Cidr, PeerId } from './brand.ts';
+import type { Feature } from './features.ts';
+
+type Kind =
+  | { readonly kind: 'name' | 'peer'; readonly default?: undefined }
+  | { readonly kind: 'peers'; readonly default: readonly []; readonly max: number }
+  | { readonly kind: 'boolean'; readonly default: boolean }
+  | { readonly kind: 'number'; readonly default: number; readonly max: number }
+  | { readonly kind: 'choice'; readonly default: string; readonly choices: readonly string[] }
+  | { readonly kind: 'cidr'; readonly default: null; readonly family: 'ipv4' | 'ipv6' };
+
+type Description = Kind & {
+  /** CLI flag without dashes, and its placeholder in help. */
+  readonly flag: string;
+  readonly placeholder?: string;
+  /** Key in cluster.yaml; a dot nests it. */
+  readonly key: string;
+  /** Label in `services get`. */
+  readonly title: string;
+  /** Shown in the FLAGS column of `services list` unless the setting has its default. */
+  readonly letter?: string;
+  readonly help: string;
+  /**
+   * Required for every setting that v1.4.0 lacks. It gets its own event type, stays out of the digest, and is absent from
+   * views and answers while it has its default. The peers in the settings `actedOnBy` must support the feature.
+   */
+  readonly added?: {
+    readonly event: string;
+    readonly feature: Feature;
+    readonly actedOnBy: readonly string[];
+  };
+};
+
+/** By field of the events and the API, in the order of cluster.yaml. */
+const TABLE = {
+  name: {
+    kind: 'name',
+    flag: 'name',
+    placeholder: 'NAME',
+    key: 'name',
+    title: 'Name',
+    help: 'Unique name of the service.',
+  },
+  source_peer_id: {
+    kind: 'peer',
+    flag: 'source-peer',
+    placeholder: 'PEER',
+    key: 'source_peer',
+    title: 'Source',
+    help: 'Peer where the traffic enters.',
+  },
+  target_peer_id: {
+    kind: 'peer',
+    flag: 'target-peer',
+    placeholder: 'PEER',
+    key: 'target_peer',
+    title: 'Target',
+    help: 'Peer where the traffic leaves.',
+  },
+  transport_type: {
+    kind: 'choice',
+    choices: ['tcp', 'kcp', 'auto'],
+    default: 'tcp',
+    flag: 'transport',
+    placeholder: 'TYPE',
+    key: 'transport_type',
+    title: 'Transport',
+    help: 'Transport between the peers: kcp for lossy links, auto to have the path measured.',
+  },
+  fully_transparent: {
+    kind: 'boolean',
+    default: false,
+    flag: 'fully-transparent',
+    key: 'fully_transparent',
+    title: 'Transparent',
+    letter: 'T',
+    help: "Let the destination see the client's address (needs tcp and an interface).",
+  },
+  requires_interface: {
+    kind: 'boolean',
+    default: false,
+    flag: 'requires-interface',
+    key: 'interface.enabled',
+    title: 'Requires Interface',
+    letter: 'I',
+    help: 'Give the service a network interface of its own on the source peer.',
+  },
+  desired_ipv4_cidr: {
+    kind: 'cidr',
+    family: 'ipv4',
+    default: null,
+    flag: 'desired-ipv4',
+    placeholder: 'CIDR',
+    key: 'interface.ipv4',
+    title: 'Desired IPv4',
+    help: 'IPv4 address of the interface, e.g. 10.1.0.5/24.',
+  },
+  desired_ipv6_cidr: {
+    kind: 'cidr',
+    family: 'ipv6',
+    default: null,
+    flag: 'desired-ipv6',
+    placeholder: 'CIDR',
+    key: 'interface.ipv6',
+    title: 'Desired IPv6',
+    help: 'IPv6 address of the interface, e.g. 2001:db8:1::5/64.',
+  },
+  bandwidth_limit_mbps: {
+    kind: 'number',
+    max: 1_000_000,
+    default: 0,
+    flag: 'bandwidth-limit',
+    placeholder: 'MBPS',
+    key: 'qos.bandwidth_limit_mbps',
+    title: 'Bandwidth',
+    letter: 'Q',
+    help: 'Limit in Mbit/s in each direction; 0 is unlimited.',
+  },
+  on_failure: {
+    kind: 'choice',
+    choices: ['direct', 'reject'],
+    default: 'direct',
+    flag: 'on-failure',
+    placeholder: 'ACTION',
+    key: 'on_failure',
+    title: 'On Failure',
+    help: 'New connections while the source agent is stopped or the target is unreachable: direct (not encrypted) or reject.',
+  },
+} as const satisfies Record<string, Description>;
+
+/** The fields of `service.created` and `service.updated`. Peers compare a digest of them in this order: never change the list. */
+export const RELEASED_FIELDS = [
+  'name',
+  'source_peer_id',
+  'target_peer_id',
+  'transport_type',
+  'requires_interface',
+  'desired_ipv4_cidr',
+  'desired_ipv6_cidr',
+  'fully_transparent',
+  'bandwidth_limit_mbps',
+  'on_failure',
+] as const;
+
+export type SettingTable = typeof TABLE;
+export type SettingField = keyof SettingTable;
+export type Setting = Description & { readonly field: SettingField };
+type ReleasedField = (typeof RELEASED_FIELDS)[number];
+
+/** `Peer` and `Address` are branded inside the agent, and plain text in requests and files. */
+export type SettingValue<Field extends SettingField, Peer = PeerId, Address = Cidr> = {
+  name: string;
+  peer: Peer;
+  peers: readonly Peer[];
+  boolean: boolean;
+  number: number;
+  choice: SettingTable[Field] extends { readonly choices: readonly (infer Choice)[] } ? Choice : never;
+  cidr: Address | null;
+}[SettingTable[Field]['kind']];
+
+export type ServiceSettings<Peer = PeerId, Address = Cidr> = {
+  readonly [Field in ReleasedField]: SettingValue<Field, Peer, Address>;
+} & {
+  readonly [Field in Exclude<SettingField, ReleasedField>]?: SettingValue<Field, Peer, Address>;
+};
+
+export const settingOf = (field: SettingField): Setting => ({ ...TABLE[field], field });
+export const SETTINGS = (Object.keys(TABLE) as SettingField[]).map(settingOf);
+export const ADDED_SETTINGS = SETTINGS.flatMap(({ added, ...setting }) =>
+  added ? [{ ...setting, added }] : [],
+);
+export const SERVICE_FIELDS = [...RELEASED_FIELDS, ...ADDED_SETTINGS.map(({ field }) => field)];
+
+export const isDefault = (setting: Description, value: unknown): boolean =>
+  value === undefined || value === setting.default || (Array.isArray(value) && value.length === 0);
+
+/** The added settings that differ from their defaults. */
+export const addedValues = (
+  values: Partial<Record<SettingField, unknown>>,
+): Omit<ServiceSettings, ReleasedField> =>
+  Object.fromEntries(
+    ADDED_SETTINGS.filter((one) => !isDefault(one, values[one.field])).map(({ field }) => [
+      field,
+      values[field],
+    ]),
+  );
+
+/** The settings that an event of this type may write. */
+export const fieldsWrittenBy = (type: string): readonly SettingField[] =>
+  type === 'service.created' || type === 'service.updated'
+    ? RELEASED_FIELDS
+    : ADDED_SETTINGS.filter(({ added }) => added.event === type).map(({ field }) => field);
+
+/** The peers that a value names. */
+export const peersIn = ({ kind }: Description, value: unknown): readonly string[] =>
+  kind === 'peer' || kind === 'peers' ? [value ?? []].flat().map(String) : [];
+
+/** The value with each peer replaced, such as a name by its id. Values of other kinds stay. */
+export function mapPeers(setting: Description, value: unknown, replace: (peer: string) => string): unknown {
+  const peers = peersIn(setting, value).map(replace);
+  return setting.kind === 'peers' ? peers : (peers[0] ?? value);
+}
