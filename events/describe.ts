@@ -5,6 +5,9 @@ import type { Actor, AnyEvent } from './envelope.ts';
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
 
+/** Whether a text is a full id of any kind, not a name. */
+export const isId = (text: string): boolean => /^[a-z]{3,4}_[0-9A-HJKMNP-TV-Z]{26}$/.test(text);
+
 /** The default name of the credential that the bootstrap of a peer created. */
 export const bootstrapName = (peerName: string): string => `${peerName}-admin`;
 
@@ -138,5 +141,5 @@ function sentence<T extends EventType>(type: T, event: AnyEvent, name: (id: stri
 }
 
 /** C0, DEL, C1 and the bidirectional controls that can turn a line around. */
-const printable = (text: string): string =>
+export const printable = (text: string): string =>
   text.replaceAll(/[\p{Cc}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');

@@ -39,6 +39,33 @@ const HIDDEN = new Set([
   'revoked_hlc',
 ]);
 
+/** The fold of version 1.4.0 and the fields of its views. Later folds only add fields, so its exports can still be recomputed. */
+const FOLD_OF_1_4 = 231_531_901;
+const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
+  lic: 'license_id customer_id issued_at expires_at max_nodes max_services features signature',
+  clu: 'cluster_id customer_id name description created_at lock last_fence',
+  rte: 'key id service_id priority source_cidr dest_cidr created_at',
+  svc: 'id name source_peer_id target_peer_id transport_type requires_interface desired_ipv4_cidr desired_ipv6_cidr fully_transparent bandwidth_limit_mbps on_failure created_at',
+  peer: 'id name public_key stated_keys address endpoints api_access membership registered last_seq forked_at departures agent_version created_at',
+  cli: 'client_id made_by scopes license_id shared revoked created_at',
+};
+
+function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
+  const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
+  const fields = FIELDS_OF_1_4[kind]?.split(' ');
+  if (fields === undefined) return NOTHING;
+  const known = (key: string): boolean => fields.includes(key);
+  return { before: shown(before ?? undefined, known), after: shown(after ?? undefined, known) };
+}
+
+/** Folds one event and returns its effect on the thing it is about. */
+export function applyChange(fold: Fold, event: AnyEvent): Change {
+  if (event.stream !== 'config') return NOTHING;
+  const before = viewOf(fold, event);
+  fold.apply(event);
+  return differing(before, viewOf(fold, event));
+}
+
 /**
  * Folds events in the order of a log and tells of each what it changed. An event that lost a conflict changed nothing, and
  * one that brings a number or a set-aside peer into play shows that; so both sides are read from the views. Memory is that
@@ -50,6 +77,7 @@ const HIDDEN = new Set([
 export function createChanges(): Changes {
   const fold = new Fold();
   let excluded: Forks = new Map();
+  let released = false;
   return {
     get version() {
       return excluded.size === 0 ? FOLD_VERSION : FOLD_VERSION + 1;
@@ -60,22 +88,25 @@ export function createChanges(): Changes {
     exclude(forks) {
       excluded = forks;
     },
+    follow(version) {
+      released = version === FOLD_OF_1_4 + this.version - FOLD_VERSION;
+      return released || version === this.version;
+    },
     take(written) {
       if (written.stream !== 'config') return NOTHING;
-      const before = viewOf(fold, written);
       // That a peer forked counts whoever says it.
       const counts =
         written.type === 'peer.forked' ||
         written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
-      if (!counts) return differing(before, before);
+      if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
-      fold.apply({ ...written, data } as unknown as AnyEvent);
-      return differing(before, viewOf(fold, written));
+      const change = applyChange(fold, { ...written, data } as unknown as AnyEvent);
+      return released ? asIn14(change, written) : change;
     },
   };
 }
 
-function viewOf(fold: Fold, { type, entity }: WrittenEvent): Row | undefined {
+function viewOf(fold: Fold, { type, entity }: Pick<WrittenEvent, 'type' | 'entity'>): Row | undefined {
   let row: object | undefined;
   if (type.startsWith('license.')) row = fold.license();
   else if (type.startsWith('cluster.')) row = fold.cluster();

@@ -1,9 +1,10 @@
 import type { PeerId, Position } from '../brand.ts';
 import type { Signer } from '../ed25519.ts';
-import { endOfMs, formatHlc, isoTime, timeText } from '../hlc.ts';
+import { isoTime, timeText } from '../hlc.ts';
 import type { LogReader } from '../log/contract.ts';
 import { chainKey } from '../log/heads.ts';
 import type { EventRow } from '../log/rows.ts';
+import { isPosition } from '../moment.ts';
 import type { Stream } from '../stream.ts';
 import { CSV_HEAD, type CsvRows, createCsvRows, csvEventCells, csvPlainCells } from './csv.ts';
 import {
@@ -22,9 +23,11 @@ import {
   linkOf,
   sealMessage,
 } from './format.ts';
+import { exportReport } from './report.ts';
+import { fits, licensePositions, type Place, rangeOf } from './selection.ts';
 
 export interface AuditOptions {
-  readonly format: 'jsonl' | 'csv';
+  readonly format: 'jsonl' | 'csv' | 'report';
   readonly filter: AuditFilter;
   /** Wall clock, ms since the epoch. */
   readonly exportedAtMs: number;
@@ -32,7 +35,10 @@ export interface AuditOptions {
   readonly seal?: Pick<Signer, 'sign'> | undefined;
 }
 
-export type AuditSource = Pick<LogReader, 'origin' | 'head' | 'rows' | 'chains' | 'positionAt' | 'forks'>;
+export type AuditSource = Pick<
+  LogReader,
+  'origin' | 'head' | 'rows' | 'pages' | 'chains' | 'positionAt' | 'forks'
+>;
 
 /** Events of one chain between two signatures that are verified: what cannot be told apart when a forger was at work. */
 const SIGNATURE_EVERY = 128;
@@ -51,11 +57,14 @@ export function* exportAudit(
   options: AuditOptions,
 ): Generator<string, void, void> {
   const { filter } = options;
+  if (options.format === 'report') return yield* exportReport(source, changes, filter);
   const head = source.head;
+  const withheld = filter.without_license ? licensePositions(source, head) : undefined;
   const range = rangeOf(filter, source);
   const writer = new Writer(options.format);
   const sealedBy = options.seal === undefined ? null : source.origin;
-  const unfiltered = filter.since === null && filter.types === null && filter.actor === null;
+  const unfiltered =
+    filter.since === null && filter.types === null && filter.actor === null && withheld === undefined;
   const end = filter.until !== null && isPosition(filter.until) ? Math.min(Number(filter.until), head) : head;
   // No later ones: who folds a complete export anew finds in it those that were known by its end.
   const forks = source.forks(end as Position);
@@ -91,7 +100,8 @@ export function* exportAudit(
         chains.set(key, chain);
       }
       const wanted = place === 'inside' && fits(body, types, filter.actor);
-      chain.take(row, body, change, place, wanted);
+      if (withheld?.has(row[0])) chain.withhold(row, body, place);
+      else chain.take(row, body, change, place, wanted);
       if (writer.size >= CHUNK) yield writer.drain();
     }
     // Also where nothing is written for long: who pulls gets a turn for every page.
@@ -121,45 +131,6 @@ function lastStatements(source: AuditSource, head: Position): ReadonlyMap<string
     }
   return last;
 }
-
-type Place = 'before' | 'inside' | 'after';
-
-const isPosition = (text: string): boolean => /^\d+$/.test(text);
-
-/**
- * Where an event stands in the range asked for. Along one chain places never go back, so a range of a chain has no holes. That is
- * why for local events a time means the position the log had come to then: what their clocks say may be ahead (`happenedAt`).
- */
-function rangeOf(
-  { since, until }: AuditFilter,
-  log: Pick<LogReader, 'positionAt'>,
-): (position: number, body: EventBody) => Place {
-  const sinceMs = since === null || isPosition(since) ? undefined : Date.parse(since);
-  const untilMs = until === null || isPosition(until) ? undefined : Date.parse(until);
-  const first = since === null || sinceMs !== undefined ? 0 : Number(since);
-  const last = until === null || untilMs !== undefined ? Number.POSITIVE_INFINITY : Number(until);
-  const firstHlc = sinceMs === undefined ? '' : formatHlc(sinceMs, 0);
-  const lastHlc = untilMs === undefined ? '~' : endOfMs(untilMs);
-  const firstLocal = sinceMs === undefined ? first : log.positionAt(sinceMs - 1) + 1;
-  const lastLocal = untilMs === undefined ? last : log.positionAt(untilMs);
-  return (position, { stream, hlc }) => {
-    if (stream === 'local')
-      return position < firstLocal ? 'before' : position > lastLocal ? 'after' : 'inside';
-    return position < first || hlc < firstHlc
-      ? 'before'
-      : position > last || hlc > lastHlc
-        ? 'after'
-        : 'inside';
-  };
-}
-
-const fits = (
-  { type, actor }: EventBody,
-  types: ReadonlySet<string> | undefined,
-  wanted: string | null,
-): boolean =>
-  (types === undefined || types.has(type)) &&
-  (wanted === null || actor.id === wanted || (actor.id === null && actor.kind === wanted));
 
 /** Writes numbered, linked lines. */
 class Writer {
@@ -244,6 +215,11 @@ class ExportedChain {
     if (place === 'after' && !owed && row[0] > this.#lastStatement) return;
     if (wanted || owed || KEY_TYPES.has(body.type)) this.#write(row, body, wanted ? change : undefined);
     else this.#leaveOut(row, body);
+  }
+
+  /** Leaves an event out even where a proof would show it. The earlier events of its transaction must be withheld too. */
+  withhold(row: EventRow, body: EventBody, place: Place): void {
+    if (place !== 'after' || row[0] <= this.#lastStatement) this.#leaveOut(row, body);
   }
 
   /** Everything up to here is proven when this returns. */

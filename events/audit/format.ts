@@ -20,6 +20,8 @@ export interface AuditFilter {
   readonly types: readonly string[] | null;
   /** Client or peer id, or the kind of an actor without one (`system`, `recovery`). */
   readonly actor: string | null;
+  /** Events that contain a license appear as hashes only. */
+  readonly without_license?: true;
 }
 
 export interface HeaderLine {
@@ -173,6 +175,8 @@ export const KEY_TYPES: ReadonlySet<string> = new Set(['peer.registered', 'peer.
 export interface ChangeReader {
   /** Another one where something is excluded: who does not know of that must not compare. */
   readonly version: number;
+  /** Reports changes as the fold of this version did; false if it cannot. Called after `exclude`. */
+  follow(version: number): boolean;
   /** Nothing these forks exclude is to be folded; called before the first event. */
   exclude(forks: Forks): void;
   /** The forks that the events so far tell of. */

@@ -66,7 +66,7 @@ export interface AuditVerifierOptions {
   readonly changes?: ChangeReader | undefined;
 }
 
-const MOST_FAULTS = 100;
+export const MOST_FAULTS = 100;
 /** Entities whose state is folded for comparison; past it only the seal speaks for `before` and `after`. */
 const MOST_ENTITIES = 200_000;
 
@@ -256,7 +256,7 @@ class Verifier implements AuditVerifier {
       this.#rootKeys.length > 0 ? this.#rootKeys : [header.keys[header.exporter] ?? ''],
     );
     this.#changes?.exclude(forksIn(header));
-    if (!header.complete || header.fold_version !== this.#changes?.version) this.#changes = undefined;
+    if (!header.complete || !this.#changes?.follow(header.fold_version)) this.#changes = undefined;
     return header.format === AUDIT_FORMAT
       ? []
       : [`its format is ${JSON.stringify(header.format)}; this program knows ${AUDIT_FORMAT}`];
