@@ -1,5 +1,8 @@
-import { describeEvent } from '../events/describe.ts';
+import type { Hlc } from '../events/brand.ts';
+import { describeEvent, printable } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { timeOf } from '../events/hlc.ts';
+import { utcText } from '../events/moment.ts';
 import type { Answer, ItemOf, ListedEvent } from './answers.ts';
 import { show } from './fields.ts';
 import type { Style } from './style.ts';
@@ -8,21 +11,13 @@ type FullEvent = Answer<'GET /v1/events/:id'>;
 type Outcome = ItemOf<FullEvent['outcome']>;
 type Names = ReadonlyMap<string, string>;
 
-/** Wall-clock time of a hybrid logical clock reading: its first 12 hex digits are milliseconds. */
-function hlcTime(hlc: string): string {
-  const ms = Number.parseInt(hlc.slice(0, 12), 16);
-  return Number.isNaN(ms) ? '-' : new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
-}
-
-/** When it happened; an agent of before gives only the clock reading. */
 const eventTime = (row: Pick<ListedEvent, 'time' | 'hlc'>): string =>
-  typeof row.time === 'string' ? row.time.slice(0, 19).replace('T', ' ') : hlcTime(show(row, 'hlc'));
+  utcText(row.time ?? timeOf(row.hlc as Hlc));
 
-/** `client cli_...`, `recovery from 10.0.0.9`, `system`. */
-export function actorText(actor: ListedEvent['actor']): string {
-  const id = show(actor, 'id') === '-' ? '' : ` ${show(actor, 'id')}`;
-  const address = show(actor, 'address') === '-' ? '' : ` from ${show(actor, 'address')}`;
-  return `${show(actor, 'kind')}${id}${address}`;
+/** `network-team from 10.0.0.9`; without a name `client cli_... from 10.0.0.9`, `recovery from 10.0.0.9` or `system`. */
+export function actorText({ kind, id, address }: ListedEvent['actor'], name?: string): string {
+  const who = id === null ? kind : name === undefined || name === id ? `${kind} ${id}` : name;
+  return printable(address === null ? who : `${who} from ${address}`);
 }
 
 const valueText = (value: unknown): string =>
@@ -35,7 +30,7 @@ const sentence = (row: ListedEvent, names: Names): string =>
 /** One event for a person: position, time, origin and actor, what happened, and which event stands in its place where it lost or was overridden. */
 export function eventLine(row: ListedEvent, names: Names, style: Style): string {
   const origin = names.get(show(row, 'origin')) ?? show(row, 'origin');
-  const actor = row.actor.kind;
+  const actor = row.actor_name ?? row.actor.kind;
   return [
     show(row, 'position').padStart(6),
     style.dim(eventTime(row)),
@@ -90,19 +85,20 @@ function outcomeText(one: Outcome): string {
   const lost = `${show(one, 'field')} lost to ${show(one, 'winner')} (${show(one, 'reason')})`;
   const winner = one.winning_event;
   if (!winner) return lost;
-  const time = show(winner, 'time').slice(0, 19).replace('T', ' ');
-  return `${lost}: position ${show(winner, 'position')}, ${time}, ${actorText(winner.actor)}: ${show(winner, 'text')}`;
+  const time = utcText(winner.time);
+  return `${lost}: position ${show(winner, 'position')}, ${time}, ${actorText(winner.actor, winner.actor_name)}: ${show(winner, 'text')}`;
 }
 
 export function eventFields(row: FullEvent): readonly (readonly [string, string])[] {
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
     ['Position', show(row, 'position')],
-    ['Time', `${eventTime(row)} UTC (${show(row, 'hlc')})`],
+    ['Time', `${eventTime(row)} (${show(row, 'hlc')})`],
     ['Type', `${show(row, 'type')} (version ${show(row, 'version')})`],
     ['Entity', show(row, 'entity')],
     ['Origin', `${show(row, 'origin')} ${show(row, 'stream')} ${show(row, 'seq')}`],
     ['Actor', actorText(row.actor)],
+    ['Actor Name', show(row, 'actor_name')],
     ['Correlation', show(row, 'correlation_id')],
     ['Data', valueText(row.data)],
     ['Previous Hash', show(row, 'prev_hash')],

@@ -1,3 +1,5 @@
+import { utcText } from '../events/moment.ts';
+
 /** A JSON object of unknown shape, such as a file holds. The API's answers have types: see answers.ts. */
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -26,5 +28,5 @@ export function showTime<R extends object>(row: R, field: keyof R): string {
   const value: unknown = row[field];
   if (typeof value !== 'string' || value === '') return '-';
   const time = Date.parse(value);
-  return Number.isNaN(time) ? value : `${new Date(time).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+  return Number.isNaN(time) ? value : utcText(time);
 }

@@ -1,6 +1,5 @@
 import { EXIT } from '../events/errors.ts';
 import { didYouMean } from '../events/suggest.ts';
-import type { Peer, Service } from './answers.ts';
 import type { Client } from './client.ts';
 import type { Config } from './config.ts';
 import { Failure } from './failure.ts';
@@ -9,16 +8,21 @@ import { currentCluster } from './target.ts';
 const PEER_ID = /^peer_[0-9A-HJKMNP-TV-Z]{26}$/;
 const SERVICE_ID = /^svc_[0-9A-HJKMNP-TV-Z]{26}$/;
 
+interface Named {
+  readonly id: string;
+  readonly name: string;
+  readonly state?: string;
+}
+
 /** A peer that is no member any more. */
-const isGone = (row: Peer | Service): boolean =>
-  'state' in row && (row.state === 'left' || row.state === 'removed');
+const isGone = (row: Named): boolean => row.state === 'left' || row.state === 'removed';
 
 /**
  * The one row with this name, or with an id that begins so. A host that was set up anew has the name of the peer it was before.
  * @throws Failure when there is none, or more than one
  */
-function pick(kind: string, wanted: string, rows: readonly (Peer | Service)[]): string {
-  const ids = (found: readonly (Peer | Service)[]) => found.map((row) => row.id);
+function pick(kind: string, wanted: string, rows: readonly Named[]): string {
+  const ids = (found: readonly Named[]) => found.map((row) => row.id);
   const bearers = rows.filter((row) => row.name === wanted);
   const present = bearers.filter((row) => !isGone(row));
   const named = ids(present.length > 0 ? present : bearers);
@@ -62,6 +66,16 @@ export async function serviceId(wanted: string, client: Client): Promise<string>
   return pick('service', wanted, await client.list('/v1/services', 'services'));
 }
 
+export async function credentialId(wanted: string, client: Client): Promise<string> {
+  if (wanted.startsWith('cli_')) return wanted;
+  const rows = await client.list('/v1/credentials', 'credentials');
+  return pick(
+    'credential',
+    wanted,
+    rows.map(({ client_id, name }) => ({ id: client_id, name: name ?? client_id })),
+  );
+}
+
 /** Names of the peers by id, for people; a client that may not read peers sees ids. */
 export const peerNames = (client: Client): Promise<ReadonlyMap<string, string>> =>
   namesOf(client.list('/v1/peers', 'peers'));
@@ -71,7 +85,7 @@ export async function allNames(client: Client): Promise<ReadonlyMap<string, stri
   return new Map([...(await peerNames(client)), ...(await namesOf(client.list('/v1/services', 'services')))]);
 }
 
-async function namesOf(rows: Promise<readonly (Peer | Service)[]>): Promise<ReadonlyMap<string, string>> {
+async function namesOf(rows: Promise<readonly Named[]>): Promise<ReadonlyMap<string, string>> {
   try {
     return new Map((await rows).map(({ id, name }) => [id, name]));
   } catch {

@@ -8,6 +8,7 @@ import { LICENSE } from './table/license.ts';
 import { COMPLETION, CONFIG, DOCTOR, HEALTH, VERSION } from './table/local.ts';
 import { LOG } from './table/log.ts';
 import { PEERS } from './table/peers.ts';
+import { HISTORY, STATUS, WHICH } from './table/questions.ts';
 import { BACKUP, DEBUG, RESTORE } from './table/rescue.ts';
 import { ROUTES } from './table/routes.ts';
 import { SERVICES } from './table/services.ts';
@@ -17,6 +18,9 @@ import { SETUP } from './table/setup.ts';
 export const GROUPS: readonly Group[] = [
   SETUP,
   BOOTSTRAP,
+  STATUS,
+  WHICH,
+  HISTORY,
   PEERS,
   SERVICES,
   ROUTES,

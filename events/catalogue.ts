@@ -118,7 +118,7 @@ export const CATALOGUE = {
     'local',
     1,
     CredentialUsed,
-    'A client obtained a token (recorded at most once an hour).',
+    'A client used this host (recorded at most once an hour).',
   ),
   'license.state_changed': row(
     'local',

@@ -18,10 +18,12 @@ export function distance(a: string, b: string): number {
 }
 
 /** The nearest of the known words, when it is near enough to be a slip: a third of the letters, or a common start. */
-export function nearest(word: string, known: Iterable<string>): string | undefined {
+export function nearest(typed: string, known: Iterable<string>): string | undefined {
+  const word = typed.toLowerCase();
   let best: string | undefined;
   let bestDistance = Number.POSITIVE_INFINITY;
-  for (const candidate of known) {
+  for (const spelled of known) {
+    const candidate = spelled.toLowerCase();
     const start = candidate.slice(0, word.length + 1);
     const whole = distance(word, candidate);
     // A long name is often begun right and left off: `--targt` for `--target-peer`.
@@ -30,7 +32,7 @@ export function nearest(word: string, known: Iterable<string>): string | undefin
     const apart = starts ? 0.5 : begun ? Math.min(whole, 1) : whole;
     const limit = Math.max(1, Math.floor(Math.max(word.length, candidate.length) / 3));
     if (apart <= limit && apart < bestDistance) {
-      best = candidate;
+      best = spelled;
       bestDistance = apart;
     }
   }

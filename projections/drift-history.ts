@@ -123,7 +123,7 @@ export function undoings(
     for (const { item } of event.data.differences) {
       if (!wanted.has(item)) continue;
       const known = undone.get(item);
-      undone.set(item, { times: (known?.times ?? 0) + 1, by: known?.by ?? culpritOf(event) });
+      undone.set(item, { times: (known?.times ?? 0) + 1, by: known ? known.by : culpritOf(event) });
     }
   }
   return undone;

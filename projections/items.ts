@@ -41,7 +41,7 @@ export function itemsOf(
   for (const row of state.routes ?? [])
     add('routes', row.key, `route ${row.id} of ${nameOf(row.service_id)}`, row, [row.key, row.service_id]);
   for (const row of state.credentials ?? [])
-    add('credentials', row.client_id, `credential ${row.client_id}`, row, [row.client_id]);
+    add('credentials', row.client_id, `credential ${row.name ?? row.client_id}`, row, [row.client_id]);
   if (state.license) add('license', state.license.license_id, 'license', state.license, ['any license']);
   if (state.cluster) add('cluster', 'cluster', 'cluster', state.cluster, ['any cluster']);
 

@@ -94,6 +94,7 @@ export async function bootstrapAgent(
     readonly license: Row;
     readonly name: string | undefined;
     readonly description: string | undefined;
+    readonly credentialName?: string | undefined;
   },
 ): Promise<Bootstrapped> {
   const { url, license, name, description } = options;
@@ -108,6 +109,7 @@ export async function bootstrapAgent(
       license,
       ...(name === undefined ? {} : { name }),
       ...(description === undefined ? {} : { description }),
+      credential_name: options.credentialName,
     },
   });
   const clusterId = required(answer, 'cluster_id');
@@ -140,6 +142,7 @@ export const bootstrap: Run = async (context, input) => {
     url: context.url ?? urlHere(readAgentSettings(context.env).settings),
     name: input.text('name'),
     description: input.text('description'),
+    credentialName: input.text('credential-name'),
   });
   await context.output.fields(answer, [
     ['Peer ID', show(answer, 'peer_id')],

@@ -11,12 +11,15 @@ import { configurationFailure } from '../failure.ts';
 import { show, showTime, textOf } from '../fields.ts';
 import { saveOrPrint } from '../new-secret.ts';
 import type { Column } from '../output.ts';
+import { credentialId } from '../resolve.ts';
 
 const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credentials'>['credentials']>>[] => [
   { title: 'CLIENT ID', value: (row) => show(row, 'client_id') },
+  { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 16 },
   { title: 'SCOPES', value: (row) => show(row, 'scopes'), shrinkTo: 12 },
-  { title: 'CREATED', value: (row) => ago(textOf(row, 'created_at'), now) },
-  { title: 'LAST USED', value: (row) => ago(textOf(row, 'last_used_at'), now) },
+  { title: 'CREATED', value: (row) => ago(textOf(row, 'created_at'), now), dispensable: 1 },
+  // Each host records only its own requests, and a restore forgets some: "never" would be a guess.
+  { title: 'LAST USED HERE', value: (row) => (row.last_used_at ? ago(row.last_used_at, now) : 'no record') },
 ];
 
 export const list: Run = async (context) => {
@@ -40,13 +43,14 @@ export const create: Run = async (context, input) => {
   const scopes = input.list('scopes');
   const update = input.flag('update-config');
   if (update) await proveWritable(context.configPath);
-  const row = await client.post('/v1/credentials', { body: scopes === undefined ? {} : { scopes } });
+  const row = await client.post('/v1/credentials', { body: { name: input.text('name'), scopes } });
   if (update) {
     const made = { client_id: show(row, 'client_id'), client_secret: show(row, 'client_secret') };
     await saveOrPrint(context, made, () => useFromNowOn(context, client, made));
     const { client_secret: _secret, ...shown } = row;
     await context.output.fields(shown, [
       ['Client ID', show(row, 'client_id')],
+      ['Name', show(row, 'name')],
       ['Scopes', show(row, 'scopes')],
     ]);
     context.terminal.note(`It is saved in ${context.configPath}; its cluster is the current one.`);
@@ -55,18 +59,27 @@ export const create: Run = async (context, input) => {
   await context.output.fields(row, [
     ['Client ID', show(row, 'client_id')],
     ['Client Secret', show(row, 'client_secret')],
+    ['Name', show(row, 'name')],
     ['Scopes', show(row, 'scopes')],
   ]);
   context.terminal.note('The secret is shown this once; only its hash is kept.');
   return EXIT.success;
 };
 
-export const revoke: Run = async (context, input) => {
-  const id = input.arg(0);
+export const rename: Run = async (context, input) => {
   const client = await context.client();
-  await context.confirm(`Revoke credential ${id}? Whoever uses it is locked out at once.`);
+  const id = await credentialId(input.arg(0), client);
+  const row = await client.put(`/v1/credentials/${encodeURIComponent(id)}`, { body: { name: input.arg(1) } });
+  await context.output.either(row, () => `Credential ${id} is now named ${row.name}.\n`);
+  return EXIT.success;
+};
+
+export const revoke: Run = async (context, input) => {
+  const client = await context.client();
+  const id = await credentialId(input.arg(0), client);
+  await context.confirm(`Revoke credential ${input.arg(0)}? Its users are locked out at once.`);
   await client.delete(`/v1/credentials/${encodeURIComponent(id)}`);
-  await context.output.either({ revoked: id }, () => `Credential ${id} revoked.\n`);
+  await context.output.either({ revoked: id }, () => `Credential ${input.arg(0)} revoked.\n`);
   return EXIT.success;
 };
 

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
+import { utcText } from '../../events/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
@@ -7,8 +8,9 @@ import type { Context } from '../context.ts';
 import { actorText } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
+import { readBound } from '../filters.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
-import type { Style } from '../style.ts';
+import { entry, programText, repairText } from '../story.ts';
 import { printable } from '../terminal.ts';
 
 const WATCH_MS = 2_000;
@@ -23,18 +25,10 @@ type Since = NonNullable<Difference['since']>;
 const said = <R extends object>(row: R, field: keyof R): string =>
   printable(show(row, field)).replaceAll('\n', ' ');
 
-/** `nft (pid 4711)`; empty when the kernel did not tell. */
-function culpritText(by: Since['by']): string {
-  if (!by) return '';
-  const program = by.program === null ? 'an unknown program' : said(by, 'program');
-  return `${program}${by.pid === null ? '' : ` (pid ${show(by, 'pid')})`}`;
-}
-
 function sinceText(since: Report['since']): string {
   if (!since) return 'since: unknown, no pass has ended yet';
-  const by = culpritText(since.by);
   const when = since.exact
-    ? `since: ${showTime(since, 'time')}${by === '' ? '' : `, by ${by}`}`
+    ? `since: ${showTime(since, 'time')}${since.reason !== null && !since.by ? '' : `, by ${programText(since.by)}`}`
     : `since: after ${showTime(since, 'time')}, when all was last in place`;
   const event = since.event_id === null ? '' : ` (${show(since, 'event_id')})`;
   return `${when}${event}${since.reason === null ? '' : `; not repaired: ${said(since, 'reason')}`}`;
@@ -45,29 +39,27 @@ const isOlder = (item: Since, whole: Report['since']): boolean =>
   whole !== null && item.event_id !== whole.event_id;
 
 function itemSinceText(since: Since): string {
-  const by = culpritText(since.by);
-  return `since:    ${showTime(since, 'time')}${by === '' ? '' : `, by ${by}`} (${show(since, 'event_id')})`;
+  return `since:    ${showTime(since, 'time')}, by ${programText(since.by)} (${show(since, 'event_id')})`;
 }
 
 /** A wait is a minute at most, so its time is told without the day. */
-function repairText(repair: Difference['repair']): string | undefined {
+function waitText(repair: Difference['repair']): string | undefined {
   if (!repair) return undefined;
   const until = `repair waits until ${showTime(repair, 'waits_until').slice(11)}`;
   const times = repair.undone;
-  if (!(times > 0)) return `${until}: somebody keeps undoing what this reconciler does`;
-  const by = culpritText(repair.by);
-  return `${until}: undone ${times === 1 ? 'once' : `${times} times`}${by === '' ? '; the kernel did not tell by whom' : `, last by ${by}`}`;
+  if (!(times > 0)) return `${until}: another program keeps undoing the repairs`;
+  return `${until}: undone ${times === 1 ? 'once' : `${times} times`}, last by ${programText(repair.by)}`;
 }
 
 function lastEventText(event: Difference['last_event']): string | undefined {
   if (!event) return undefined;
-  return `position ${show(event, 'position')}, ${showTime(event, 'time')}, ${actorText(event.actor)}: ${said(event, 'text')}`;
+  return `position ${show(event, 'position')}, ${showTime(event, 'time')}, ${actorText(event.actor, event.actor_name)}: ${said(event, 'text')}`;
 }
 
 const sideText = <R extends object>(row: R, side: keyof R): string =>
   row[side] === null ? 'nothing' : said(row, side);
 
-function describe(answer: Drift, style: Style): string {
+function describe(answer: Drift, { style, columns }: Context['output']): string {
   const lines: string[] = [];
   for (const row of answer.reconcilers) {
     const differences = row.differences;
@@ -86,19 +78,38 @@ function describe(answer: Drift, style: Style): string {
         `    observed: ${sideText(one, 'observed')}`,
       );
       if (one.since && isOlder(one.since, since)) lines.push(`    ${itemSinceText(one.since)}`);
-      const repair = repairText(one.repair);
+      const repair = waitText(one.repair);
       if (repair !== undefined) lines.push(`    ${style.yellow(repair)}`);
       const last = lastEventText(one.last_event);
       if (last !== undefined) lines.push(style.dim(`    last event: ${last}`));
     }
   }
+  // An agent of version 1.4 reports no repairs.
+  const { repaired = [], repaired_count: all = 0 } = answer;
+  if (all > 0) lines.push('', style.yellow(`Repaired since ${utcText(answer.repaired_since)}:`));
+  for (const one of repaired) {
+    const took = Date.parse(one.repaired_at) - Date.parse(one.found_at);
+    lines.push(
+      entry(
+        `${utcText(one.found_at)}  ${one.reconciler}: ${repairText(one)}; repaired in ${took} ms`,
+        columns,
+      ),
+    );
+  }
+  if (all > repaired.length)
+    lines.push(`  ... and ${all - repaired.length} more: arctic events list --type drift.found`);
   return `${lines.length === 0 ? 'No reconciler reports.' : lines.join('\n')}\n`;
 }
 
 /** `heading` stands before what people read. */
-async function look(context: Context, client: Client, heading = ''): Promise<boolean> {
-  const answer = (await client.get('/v1/drift')) as Drift;
-  await context.output.either(answer, () => `${heading}${describe(answer, context.output.style)}`);
+async function look(
+  context: Context,
+  client: Client,
+  since: string | undefined,
+  heading = '',
+): Promise<boolean> {
+  const answer = (await client.get('/v1/drift', { query: { since } })) as Drift;
+  await context.output.either(answer, () => `${heading}${describe(answer, context.output)}`);
   return answer.reconcilers.some((row) => row.differences.length > 0);
 }
 
@@ -116,7 +127,7 @@ async function lookBack(context: Context, client: Client, at: string): Promise<b
           : state === 'drifted' || state === 'failed'
             ? style.red
             : style.yellow;
-      const by = state === 'matched' ? '' : culpritText(row.by);
+      const by = state === 'drifted' ? programText(row.by) : '';
       lines.push(
         `${show(row, 'reconciler')}: ${paint(state)}${by === '' ? '' : `, by ${by}`}`,
         `  ${said(row, 'text')}`,
@@ -129,7 +140,7 @@ async function lookBack(context: Context, client: Client, at: string): Promise<b
       if (until)
         lines.push(
           style.dim(
-            `  ${state === 'matched' ? 'until' : 'put right'} ${showTime(until, 'time')} (${show(until, 'event_id')})`,
+            `  ${state === 'matched' ? 'until' : 'ended'} ${showTime(until, 'time')} (${show(until, 'event_id')})`,
           ),
         );
     }
@@ -139,14 +150,13 @@ async function lookBack(context: Context, client: Client, at: string): Promise<b
 }
 
 /** Goes on whatever happens to the agent: who watches wants to see it come back. */
-async function watch(context: Context, client: Client): Promise<never> {
+async function watch(context: Context, client: Client, since: string | undefined): Promise<never> {
   /** An outage is told once, however long it lasts. */
   let silent = false;
   for (;;) {
     await sleep(WATCH_MS);
     try {
-      const time = new Date(context.clock.now()).toISOString().slice(0, 19).replace('T', ' ');
-      await look(context, client, `\n${time} UTC\n`);
+      await look(context, client, since, `\n${utcText(context.clock.now())}\n`);
       silent = false;
     } catch (error) {
       if (!(error instanceof Failure) || error.exit !== EXIT.connection) throw error;
@@ -160,9 +170,12 @@ export const drift: Run = async (context, input) => {
   const given = input.text('at');
   if (given !== undefined && input.flag('watch'))
     throw usageFailure('--at is about the past, which does not change; leave out --watch.');
+  const since = readBound(context, input, 'since');
+  if (given !== undefined && since !== undefined)
+    throw usageFailure('give either --at or --since, not both.');
   const at = given === undefined ? undefined : readMoment(context, given, 'at');
   const client = await context.hostClient();
-  const differs = at === undefined ? await look(context, client) : await lookBack(context, client, at);
-  if (input.flag('watch')) return watch(context, client);
+  const differs = at === undefined ? await look(context, client, since) : await lookBack(context, client, at);
+  if (input.flag('watch')) return watch(context, client, since);
   return differs ? EXIT.different : EXIT.success;
 };

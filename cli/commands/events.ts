@@ -7,17 +7,17 @@ import type { Context } from '../context.ts';
 import { eventFields, eventLine } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
+import { emptyHint, findOn, rangeText, readBound, readName, readRange } from '../filters.ts';
 import type { Input } from '../input.ts';
-import { readMoment } from '../moment.ts';
 import { allNames, peerId } from '../resolve.ts';
 import { readServerSentEvents } from '../server-sent-events.ts';
 
-async function filtersOf(input: Input, client: Client): Promise<Query> {
+async function filtersOf(context: Context, input: Input, client: Client) {
   const origin = input.text('origin');
   return {
     type: input.text('type'),
-    actor: input.text('actor'),
-    entity: input.text('entity'),
+    actor: await readName(context, input, 'actor', findOn(client)),
+    entity: await readName(context, input, 'entity', findOn(client)),
     origin: origin === undefined ? undefined : await peerId(origin, client),
   };
 }
@@ -31,43 +31,29 @@ async function printer(context: Context, client: Client): Promise<Print> {
   return (row) => context.output.line(row, () => `${eventLine(row, names, context.output.style)}\n`);
 }
 
-/** One JSON array, written as it comes: a log may be longer than memory. */
-async function listAsJson(context: Context, client: Client, query: Query, most: number): Promise<number> {
-  let shown = 0;
-  for await (const row of client.pages('/v1/events', 'events', query)) {
-    if (shown >= most) break;
-    context.terminal.data(`${shown === 0 ? '[\n' : ',\n'}  ${JSON.stringify(row)}`);
-    shown += 1;
-  }
-  context.terminal.data(shown === 0 ? '[]\n' : '\n]\n');
-  return EXIT.success;
-}
+const noteEmpty = (context: Context, filters: Parameters<typeof emptyHint>[0]): void =>
+  context.terminal.note(`No events${rangeText(filters)}.${emptyHint(filters)}`);
 
 export const list: Run = async (context, input) => {
-  const until = input.text('until');
-  const moment = until === undefined ? undefined : readMoment(context, until, 'until');
-  const client = await context.hostClient();
-  const query = { ...(await filtersOf(input, client)), after: input.number('after'), until: moment };
+  const range = readRange(context, input);
   const most = input.number('limit') ?? Number.POSITIVE_INFINITY;
   if (most < 1) throw usageFailure('--limit must be at least 1.');
-  if (context.output.format === 'yaml') {
-    const rows: ListedEvent[] = [];
-    for await (const row of client.pages('/v1/events', 'events', query)) {
-      if (rows.length >= most) break;
-      rows.push(row);
-    }
-    await context.output.either(rows, () => '');
-    return EXIT.success;
-  }
-  if (context.output.format === 'json') return listAsJson(context, client, query, most);
+  const client = await context.hostClient();
+  const query = { ...(await filtersOf(context, input, client)), after: input.number('after'), ...range };
+  const { format } = context.output;
   const print = await printer(context, client);
+  const rows: ListedEvent[] = [];
   let shown = 0;
   for await (const row of client.pages('/v1/events', 'events', query)) {
-    if (shown >= most) break;
-    await print(row);
-    shown += 1;
+    if (format === 'yaml') rows.push(row);
+    // One array, written as it arrives: a log may be larger than memory.
+    else if (format === 'json') context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${JSON.stringify(row)}`);
+    else await print(row);
+    if (++shown >= most) break;
   }
-  if (shown === 0) context.terminal.note('No events.');
+  if (format === 'yaml') await context.output.either(rows, () => '');
+  if (format === 'json') context.terminal.data(shown === 0 ? '[]\n' : '\n]\n');
+  if (shown === 0) noteEmpty(context, query);
   return EXIT.success;
 };
 
@@ -126,12 +112,13 @@ export const tail: Run = async (context, input) => {
   if (after !== undefined && input.number('lines') !== undefined)
     throw usageFailure('give either --after or --lines, not both.');
   if (after !== undefined && after < 0) throw usageFailure('--after must not be negative.');
+  const since = readBound(context, input, 'since');
   const client = await context.hostClient();
-  const filters = await filtersOf(input, client);
+  const filters = { ...(await filtersOf(context, input, client)), since };
   const print = await printer(context, client);
   let position = after ?? 0;
   let last: ListedEvent | undefined;
-  if (after === undefined) {
+  if (after === undefined && (since === undefined || input.number('lines') !== undefined)) {
     const { rows, head } = await newest(client, filters, lines);
     for (const row of rows) await print(row);
     position = head;
@@ -143,6 +130,7 @@ export const tail: Run = async (context, input) => {
       last = row;
     }
   }
+  if (last === undefined && lines > 0 && !input.flag('follow')) noteEmpty(context, filters);
   /** An outage is told once, however long it lasts. */
   let silent = false;
   for (let first = true; input.flag('follow'); first = false) {

@@ -7,6 +7,7 @@ import type { Context } from '../context.ts';
 import { actorText } from '../event-line.ts';
 import { usageFailure } from '../failure.ts';
 import { type Row, show, showTime } from '../fields.ts';
+import { type Find, findOn } from '../filters.ts';
 import type { Input } from '../input.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import type { Style } from '../style.ts';
@@ -23,6 +24,7 @@ interface Question {
 
 /** Where the answers come from: a running agent, or a database file. Both answer alike. */
 interface Source {
+  readonly find: Find;
   state(question: Question): Promise<Replayed>;
   compare(question: Question): Promise<StateCompared>;
   verify(): Promise<Verified>;
@@ -32,6 +34,7 @@ interface Source {
 async function agentSource(context: Context): Promise<Source> {
   const client = await context.hostClient();
   return {
+    find: findOn(client),
     state: async ({ until, projection }) =>
       (await client.get('/v1/replay', { query: { until, projection } })) as Replayed,
     compare: async ({ until, projection, diffWith }) =>
@@ -58,6 +61,8 @@ async function fileSource(path: string, now: number): Promise<Source> {
     return moment === undefined ? undefined : upTo(moment);
   };
   return {
+    find: async (name, as) =>
+      (await import('../../projections/directory.ts')).directoryOf(log).find(name, as),
     state: async ({ until, projection }) => ({ ...(await fold(log, log.origin, at(until), projection)) }),
     compare: async ({ until, diffWith, projection }) => ({
       ...(await compareMoments(log, log.origin, { from: at(diffWith), to: at(until), projection })),
@@ -110,7 +115,9 @@ export const replay: Run = async (context, input) => {
       const result = await source.compare(question);
       notePastEnd(context, question.diffWith, result.from);
       notePastEnd(context, question.until, result.to);
-      await context.output.either(result, () => differences(result, context.output.style));
+      const marks = result.changes.flatMap((change) => [change, ...change.fields].map(({ event }) => event));
+      const names = await actorNames(marks, source);
+      await context.output.either(result, () => differences(result, names, context.output.style));
       return EXIT.success;
     }
     const state = await source.state(question);
@@ -118,7 +125,7 @@ export const replay: Run = async (context, input) => {
     // A state is a tree; YAML is the readable form of one.
     const { stringify } = await import('../yaml-writer.ts');
     const last = state.last_change;
-    const shown = { ...state, last_change: last ? markText(last) : null };
+    const shown = { ...state, last_change: last ? markText(last, await actorNames([last], source)) : null };
     await context.output.either(state, () => stringify(shown, { lineWidth: 0 }));
     return EXIT.success;
   } finally {
@@ -139,15 +146,23 @@ function verified(result: Verified, what: string, style: Style): string {
     `  live:     ${live}\n  replayed: ${digest}\n` +
     (what === 'rebuilt'
       ? 'The replayed state is in force now.\n'
-      : "'arctic replay --rebuild' puts it right.\n")
+      : "'arctic replay --rebuild' repairs the live state.\n")
   );
 }
 
-/** `position 12, 2026-03-01 12:00:00, client cli_... from 10.0.0.9 (route.added evt_...)`. */
-function markText(mark: Mark): string {
+type Names = ReadonlyMap<string, string | undefined>;
+
+async function actorNames(marks: readonly Mark[], { find }: Source): Promise<Names> {
+  const names = new Map<string, string | undefined>();
+  for (const id of new Set(marks.flatMap((mark) => mark?.actor.id ?? [])))
+    names.set(id, (await find(id, 'actor'))?.matches[0]?.name);
+  return names;
+}
+
+/** `position 12, 2026-03-01 12:00:00 UTC, network-team from 10.0.0.9 (route.added evt_...)`. */
+function markText(mark: Mark, names: Names): string {
   if (!mark) return 'no event between the two moments';
-  const time = show(mark, 'time').slice(0, 19).replace('T', ' ');
-  return `position ${show(mark, 'position')}, ${time}, ${actorText(mark.actor)} (${show(mark, 'type')} ${show(mark, 'id')})`;
+  return `position ${show(mark, 'position')}, ${showTime(mark, 'time')}, ${actorText(mark.actor, names.get(mark.actor.id ?? ''))} (${show(mark, 'type')} ${show(mark, 'id')})`;
 }
 
 const valueText = (value: unknown): string =>
@@ -174,7 +189,7 @@ function momentText(moment: StateCompared['from']): string {
   return `position ${show(moment, 'position')} (${change})`;
 }
 
-function differences(result: StateCompared, style: Style): string {
+function differences(result: StateCompared, names: Names, style: Style): string {
   const changes = result.changes;
   const head = style.dim(`from ${momentText(result.from)}\nto   ${momentText(result.to)}`);
   if (changes.length === 0) return `${head}\nNo difference.\n`;
@@ -185,7 +200,7 @@ function differences(result: StateCompared, style: Style): string {
     if (projection !== section) lines.push('', style.bold(`${projection}:`));
     section = projection;
     const name = `${show(change, 'label')} (${show(change, 'item')})`;
-    const by = (mark: Mark) => style.dim(`by ${markText(mark)}`);
+    const by = (mark: Mark) => style.dim(`by ${markText(mark, names)}`);
     const kind = change.kind;
     if (kind === 'changed') lines.push(style.yellow(`  ~ ${name}`));
     else

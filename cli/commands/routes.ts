@@ -42,7 +42,22 @@ function ruleOf(input: Input): Record<string, unknown> {
 
 export const list: Run = async (context, input) => {
   const client = await context.client();
-  const wanted = input.requiredText('service');
+  const wanted = input.text('service');
+  if (wanted === undefined) {
+    const services = await client.list('/v1/services', 'services');
+    const names = new Map(services.map(({ id, name }) => [id, name]));
+    const service: Column<Route> = {
+      title: 'SERVICE',
+      value: (row) => names.get(row.service_id) ?? row.service_id,
+      shrinkTo: 12,
+    };
+    await context.output.table(
+      services.flatMap(({ routes }) => routes),
+      [service, ...routeColumns],
+      'No routes.',
+    );
+    return EXIT.success;
+  }
   const rows = await client.list(routesPath(await serviceId(wanted, client)), 'routes');
   rememberNames(
     context.configPath,

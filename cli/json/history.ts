@@ -32,6 +32,12 @@ export const AUDITED = Type.Object(
       description: 'At most a hundred.',
     }),
     fault_count: Count,
+    report_rows: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        description: 'With --against: rows of the report. The faults then name its lines.',
+      }),
+    ),
     lines: Count,
     events: Count,
     context: Count,
@@ -46,6 +52,7 @@ export const AUDITED = Type.Object(
           until: Nullable(Type.String()),
           types: Nullable(Texts),
           actor: Nullable(Type.String()),
+          without_license: Type.Optional(Type.Literal(true)),
         },
         strict,
       ),

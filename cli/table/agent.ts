@@ -125,6 +125,12 @@ export const BOOTSTRAP: Group = {
         },
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name of the peer (default: its host name).' },
         { name: 'description', type: 'text', value: 'TEXT', summary: 'Purpose of the cluster.' },
+        {
+          name: 'credential-name',
+          type: 'text',
+          value: 'NAME',
+          summary: 'Name of the first credential (default: PEER-admin).',
+        },
       ],
       examples: [
         {

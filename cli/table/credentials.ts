@@ -1,4 +1,6 @@
-import type { Group } from '../command.ts';
+import type { Argument, Group } from '../command.ts';
+
+const CREDENTIAL: Argument = { name: 'CREDENTIAL', required: true, summary: 'Name or client id (cli_...).' };
 
 export const CREDENTIALS: Group = {
   name: 'credentials',
@@ -9,7 +11,7 @@ export const CREDENTIALS: Group = {
       name: 'credentials list',
       aliases: ['credentials ls'],
       summary: 'List the credentials.',
-      examples: [{ line: 'arctic credentials list', says: 'clients, scopes and last use' }],
+      examples: [{ line: 'arctic credentials list', says: 'names, scopes and the last use on this host' }],
       json: { api: 'Credential', list: true },
       load: async () => (await import('../commands/credentials.ts')).list,
     },
@@ -18,6 +20,12 @@ export const CREDENTIALS: Group = {
       aliases: ['credentials add'],
       summary: 'Create a credential; its secret is shown once.',
       flags: [
+        {
+          name: 'name',
+          type: 'text',
+          value: 'NAME',
+          summary: 'The person, team or program that uses it; shown with its changes.',
+        },
         {
           name: 'scopes',
           type: 'list',
@@ -34,7 +42,7 @@ export const CREDENTIALS: Group = {
       ],
       examples: [
         {
-          line: 'arctic credentials create --scopes peers.read,services.read',
+          line: 'arctic credentials create --name monitoring --scopes peers.read,services.read',
           says: 'a client that only reads',
         },
         {
@@ -46,13 +54,26 @@ export const CREDENTIALS: Group = {
       load: async () => (await import('../commands/credentials.ts')).create,
     },
     {
+      name: 'credentials rename',
+      summary: 'Name or rename a credential; its past events show the name too.',
+      args: [CREDENTIAL, { name: 'NAME', required: true, summary: 'The new name.' }],
+      examples: [
+        {
+          line: 'arctic credentials rename london-admin network-team',
+          says: 'rename the credential of a bootstrap',
+        },
+      ],
+      json: { api: 'Credential' },
+      load: async () => (await import('../commands/credentials.ts')).rename,
+    },
+    {
       name: 'credentials revoke',
       aliases: ['credentials delete', 'credentials rm'],
       summary: 'Revoke a credential.',
-      args: [{ name: 'CLIENT_ID', required: true, summary: 'Client id (cli_...).' }],
+      args: [CREDENTIAL],
       examples: [
         {
-          line: 'arctic credentials revoke cli_01JD0000000000000000000000 --yes',
+          line: 'arctic credentials revoke monitoring --yes',
           says: 'its tokens are refused from now on',
         },
       ],

@@ -6,15 +6,36 @@ const DB: Flag = {
   type: 'text',
   value: 'FILE',
   summary:
-    'Read this database (a copy of arctic.db, and beside it of arctic.db-wal) instead of asking an agent.',
+    'Read this database (a copy of arctic.db, with arctic.db-wal beside it) instead of asking an agent.',
   completes: 'file',
 };
 
-const TIMES = 'A time is UTC unless it names a zone; a day, a minute or a second is meant whole.';
+export const TIMES =
+  'WHEN is a position in the log, or a time: 10m, 2h, yesterday, 08:31, 2026-03-01, 2026-03-01T12:00:00+01:00. ' +
+  'A time without a zone is UTC. A day, minute or second is included whole.';
+export const SINCE: Flag = {
+  name: 'since',
+  type: 'text',
+  value: 'WHEN',
+  summary: 'Only from this position or time on.',
+};
+export const UNTIL: Flag = {
+  name: 'until',
+  type: 'text',
+  value: 'WHEN',
+  summary: 'Only up to this position or time.',
+};
+export const RECENT: Flag = { ...SINCE, summary: 'Look back to this position or time (default 1h).' };
+const ACTOR: Flag = {
+  name: 'actor',
+  type: 'text',
+  value: 'NAME',
+  summary: 'Only events by this credential or peer (name or id), or by system or recovery.',
+};
 
 const FILTERS: readonly Flag[] = [
   { name: 'type', type: 'text', value: 'TYPE', summary: 'Only this type, e.g. service.created.' },
-  { name: 'actor', type: 'text', value: 'ID', summary: 'Only changes by this client or peer.' },
+  ACTOR,
   {
     name: 'origin',
     type: 'text',
@@ -22,21 +43,28 @@ const FILTERS: readonly Flag[] = [
     summary: 'Only events that this peer wrote.',
     completes: 'peer',
   },
-  { name: 'entity', type: 'text', value: 'ID', summary: 'Only events about this, e.g. svc_...' },
+  {
+    name: 'entity',
+    type: 'text',
+    value: 'NAME',
+    summary: 'Only events about this service, route (SERVICE/NUMBER), peer or credential; name or id.',
+  },
 ];
 
 export const EVENTS: Group = {
   name: 'events',
   aliases: ['event'],
-  summary: 'The log: everything that ever happened.',
+  summary: 'The event log of a host.',
   commands: [
     {
       name: 'events list',
       aliases: ['events ls'],
       summary: 'List events, oldest first.',
+      description: `Lists the events in the log of one host, oldest first. ${TIMES}`,
       flags: [
-        { name: 'after', type: 'integer', value: 'POSITION', summary: 'Only those after this position.' },
-        { name: 'until', type: 'text', value: 'WHEN', summary: 'Only those up to this position or time.' },
+        { name: 'after', type: 'integer', value: 'POSITION', summary: 'Only events after this position.' },
+        SINCE,
+        UNTIL,
         ...FILTERS,
         {
           name: 'limit',
@@ -47,7 +75,7 @@ export const EVENTS: Group = {
         },
       ],
       examples: [
-        { line: 'arctic events list --entity svc_01JD0000000000000000000000', says: 'the life of a service' },
+        { line: 'arctic events list --entity web --since 2h', says: 'recent events of a service' },
         { line: 'arctic events list --type peer.removed --json', says: 'who removed a peer, and when' },
       ],
       json: { api: 'ListedEvent', list: true },
@@ -76,26 +104,27 @@ export const EVENTS: Group = {
           name: 'follow',
           short: 'f',
           type: 'boolean',
-          summary: 'Go on as events come in, until interrupted.',
+          summary: 'Print new events as they arrive, until interrupted.',
         },
         {
           name: 'lines',
           short: 'n',
           type: 'integer',
           value: 'N',
-          summary: 'How many to begin with (default 20).',
+          summary: 'Number of past events to show (default 20).',
         },
         {
           name: 'after',
           type: 'integer',
           value: 'POSITION',
-          summary: 'Begin with everything after this position, to go on where an earlier tail ended.',
+          summary: 'Start after this position, to resume an earlier tail.',
         },
+        SINCE,
         ...FILTERS,
       ],
       examples: [
         { line: 'arctic events tail -f', says: 'watch what happens' },
-        { line: 'arctic events tail -f --after 4711', says: 'go on after the last line that was seen' },
+        { line: 'arctic events tail -f --after 4711', says: 'resume after the last line shown' },
         { line: 'arctic events tail -n 5 --type reconcile.failed', says: 'the last five failures' },
       ],
       json: { lines: { api: 'ListedEvent' } },
@@ -112,14 +141,14 @@ export const REPLAY: Group = {
       name: 'replay',
       summary: 'Show the desired state as it was at a position or time.',
       description:
-        'Asks a running agent, or with --db reads a copy of its database, which needs no agent. A time is that of the ' +
-        `cluster clock the events carry; a position is that of the log that is read. ${TIMES}`,
+        'Asks a running agent, or with --db reads a copy of its database, which needs no agent. Times refer to the ' +
+        `cluster clock, and positions to the log that is read. ${TIMES}`,
       flags: [
         {
           name: 'until',
           type: 'text',
           value: 'WHEN',
-          summary: 'Position in the log, or a time such as 2026-03-01T12:00:00Z (default: now).',
+          summary: 'Position in the log, or a time (default: now).',
         },
         {
           name: 'projection',
@@ -132,18 +161,18 @@ export const REPLAY: Group = {
           name: 'diff-with',
           type: 'text',
           value: 'WHEN',
-          summary: 'Show what changed from there to --until, and the event that made each change.',
+          summary: 'Show the changes between this moment and --until, each with its event.',
         },
         DB,
         {
           name: 'verify',
           type: 'boolean',
-          summary: 'Fold the log from its first event and compare the digests; exit code 7 when they differ.',
+          summary: 'Replay the whole log and compare the digests; exit code 7 when they differ.',
         },
         {
           name: 'rebuild',
           type: 'boolean',
-          summary: 'Put the fold from the first event in the place of the live one, while serving.',
+          summary: 'Replace the live state with a full replay, while the agent keeps serving.',
         },
       ],
       examples: [
@@ -151,7 +180,7 @@ export const REPLAY: Group = {
           line: 'arctic replay --until 2026-03-01T12:00:00Z --projection routes',
           says: 'the routes back then',
         },
-        { line: 'arctic replay --until 200 --diff-with 150', says: 'what changed between two positions' },
+        { line: 'arctic replay --diff-with 10m', says: 'the changes of the last ten minutes' },
         {
           line: 'arctic replay --db arctic.db --verify',
           says: 'check a copy of a database, without an agent',
@@ -172,16 +201,17 @@ export const REPLAY: Group = {
 
 export const DRIFT: Group = {
   name: 'drift',
-  summary: 'Where the kernel differs from the desired state.',
+  summary: 'Differences between the kernel and the desired state.',
   commands: [
     {
       name: 'drift',
       summary: 'Compare kernel and engines with the desired state; exit code 7 when they differ.',
       description:
-        'Shows each difference with since when it is there, who made it where the kernel tells, and the last event about ' +
-        'the route or service behind it. With --at it says from the local events whether all matched at a time in the ' +
-        `past. ${TIMES}`,
+        'Shows each difference, its start, its author if the kernel names one, and the last event of its route or ' +
+        'service. Then lists the repairs of the last hour. With --at it reads from the log whether everything matched ' +
+        `at a past time. ${TIMES}`,
       flags: [
+        RECENT,
         { name: 'watch', type: 'boolean', summary: 'Look again every two seconds until interrupted.' },
         {
           name: 'at',
@@ -206,30 +236,31 @@ export const DRIFT: Group = {
 
 export const AUDIT: Group = {
   name: 'audit',
-  summary: 'The history with its proof, for those who must not trust the agent.',
+  summary: 'Export the history with its proof, and verify it.',
   commands: [
     {
       name: 'audit export',
       summary: 'Write the history with actor, address, before, after and proof.',
       description:
-        'Asks a running agent, which seals the export with its key, or with --db reads a copy of its database. What a ' +
-        `filter leaves out stands in the export as hashes. Times and positions are inclusive. ${TIMES}`,
+        'Asks a running agent, which seals the export with its key, or with --db reads a copy of its database. Events ' +
+        'that a filter excludes appear as hashes. The formats jsonl and csv contain the license unless you give ' +
+        `--without-license; a report never contains it. ${TIMES}`,
       flags: [
-        { name: 'since', type: 'text', value: 'WHEN', summary: 'Only from this position or time on.' },
-        { name: 'until', type: 'text', value: 'WHEN', summary: 'Only up to this position or time.' },
+        SINCE,
+        UNTIL,
         { name: 'type', type: 'list', value: 'TYPE', summary: 'Only these types, e.g. service.created.' },
-        {
-          name: 'actor',
-          type: 'text',
-          value: 'ID',
-          summary: 'Only what this client or peer did; system and recovery have no id.',
-        },
+        ACTOR,
         {
           name: 'format',
           type: 'text',
           value: 'FORMAT',
-          summary: 'jsonl (default), or csv for a spreadsheet.',
-          choices: ['jsonl', 'csv'],
+          summary: 'jsonl (default) and csv carry the proof; report is a CSV in sentences, for people.',
+          choices: ['jsonl', 'csv', 'report'],
+        },
+        {
+          name: 'without-license',
+          type: 'boolean',
+          summary: 'Replace the events that contain the license by their hashes. The file still verifies.',
         },
         {
           name: 'file',
@@ -253,8 +284,8 @@ export const AUDIT: Group = {
           says: 'all of March',
         },
         {
-          line: 'arctic audit export --format csv --actor cli_01JD0000000000000000000000 --file who.csv',
-          says: 'what one client did',
+          line: 'arctic audit export --format report --actor network-team --file changes.csv',
+          says: 'the changes by one credential, for a spreadsheet',
         },
       ],
       json: { none: 'the export itself, as JSON Lines or CSV (see audit verify)' },
@@ -264,20 +295,28 @@ export const AUDIT: Group = {
       name: 'audit verify',
       summary: 'Check an export, without an agent or a database; names every bad line.',
       description:
-        'Exit code 1 when anything is missing, added, moved, altered or forged. Without --root-key the exporter is taken at ' +
-        'its word that its key is its own: compare the key shown with `arctic cluster identity` of that host. With it, an ' +
-        'export that is not sealed is a fault too.',
+        'Exit code 1 when a line is missing, added, moved, altered or forged. Without --root-key the key in the file is ' +
+        'trusted: compare it with `arctic cluster identity` on the exporting host. With --root-key, an export without ' +
+        'a seal is a fault too. A report is checked row by row against a full export of the same host.',
       args: [{ name: 'FILE', required: true, summary: 'The export; - reads stdin.', completes: 'file' }],
       flags: [
         {
           name: 'root-key',
           type: 'list',
           value: 'KEY',
-          summary: 'Public key (base64) of a peer that is known, or a file with it; may be repeated.',
+          summary: 'Public key (base64) of a trusted peer, or a file with it; may be repeated.',
+        },
+        {
+          name: 'against',
+          type: 'text',
+          value: 'EXPORT',
+          summary: 'FILE is a report: check it against this full export.',
+          completes: 'file',
         },
       ],
       examples: [
-        { line: 'arctic audit verify march.jsonl', says: 'check it' },
+        { line: 'arctic audit verify march.jsonl', says: 'check an export' },
+        { line: 'arctic audit verify changes.csv --against all.jsonl', says: 'check a report' },
         {
           line: 'arctic audit verify march.jsonl --root-key identity.json',
           says: "against a key kept from 'arctic cluster identity --json'",
@@ -285,7 +324,7 @@ export const AUDIT: Group = {
       ],
       standalone: true,
       json: { schema: async () => (await import('../json/history.ts')).AUDITED },
-      load: async () => (await import('../commands/audit.ts')).verifyExport,
+      load: async () => (await import('../commands/audit-verify.ts')).verifyExport,
     },
   ],
 };

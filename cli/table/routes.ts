@@ -37,9 +37,12 @@ export const ROUTES: Group = {
     {
       name: 'routes list',
       aliases: ['routes ls'],
-      summary: 'List the routes of a service.',
-      flags: [SERVICE],
-      examples: [{ line: 'arctic routes list --service web', says: 'the routes of one service' }],
+      summary: 'List the routes of all services, or of one.',
+      flags: [{ ...SERVICE, required: false }],
+      examples: [
+        { line: 'arctic routes list', says: 'all routes' },
+        { line: 'arctic routes list --service web', says: 'the routes of one service' },
+      ],
       json: { api: 'Route', list: true },
       load: async () => (await import('../commands/routes.ts')).list,
     },

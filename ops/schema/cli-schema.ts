@@ -12,6 +12,7 @@ import * as health from '../../src/api/schemas/health.ts';
 import * as license from '../../src/api/schemas/license.ts';
 import * as oauth from '../../src/api/schemas/oauth.ts';
 import * as peers from '../../src/api/schemas/peers.ts';
+import { History, Status, Which } from '../../src/api/schemas/questions.ts';
 import * as reconcilers from '../../src/api/schemas/reconcilers.ts';
 import * as replay from '../../src/api/schemas/replay.ts';
 import * as routes from '../../src/api/schemas/routes.ts';
@@ -19,6 +20,9 @@ import * as services from '../../src/api/schemas/services.ts';
 import { FlowNow, Traffic } from '../../src/api/schemas/traffic.ts';
 
 const apiSchemas = {
+  History,
+  Status,
+  Which,
   ...changes,
   ...cluster,
   ...credentials,

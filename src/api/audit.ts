@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { Type } from 'typebox';
-import { exportAudit } from '../../events/audit/export.ts';
+import { type AuditOptions, exportAudit } from '../../events/audit/export.ts';
 import type { AuditFilter } from '../../events/audit/format.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { momentText, type Span } from '../../events/moment.ts';
@@ -16,9 +16,15 @@ const AuditQuery = Type.Object(
     until: Type.Optional(Moment),
     type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
     actor: Type.Optional(
-      Type.String({ maxLength: 100, description: 'Client or peer id, or `system` or `recovery`.' }),
+      Type.String({
+        maxLength: 100,
+        description: 'Name or id of a credential or peer, or `system` or `recovery`.',
+      }),
     ),
-    format: Type.Optional(Type.Union([Type.Literal('jsonl'), Type.Literal('csv')])),
+    format: Type.Optional(Type.Union([Type.Literal('jsonl'), Type.Literal('csv'), Type.Literal('report')])),
+    without_license: Type.Optional(
+      Type.Boolean({ description: 'Replace the events that contain the license by their hashes.' }),
+    ),
   },
   { additionalProperties: false },
 );
@@ -31,10 +37,10 @@ const CONTENT_TYPES = {
 const MAX_EXPORTS = 4;
 
 /** The history with its proof, streamed: a page of the log is read when the one before it is on its way. */
-export function auditEndpoints(app: App, { log, identity, clock }: ApiContext): void {
+export function auditEndpoints(app: App, { log, identity, clock, directory }: ApiContext): void {
   let running = 0;
 
-  async function* pieces(filter: AuditFilter, format: 'jsonl' | 'csv'): AsyncGenerator<string> {
+  async function* pieces(filter: AuditFilter, format: AuditOptions['format']): AsyncGenerator<string> {
     // Here and not at the request: what is never read is never ended either.
     running += 1;
     try {
@@ -54,7 +60,7 @@ export function auditEndpoints(app: App, { log, identity, clock }: ApiContext): 
       exposeHeadRoute: false,
       schema: { querystring: AuditQuery },
     },
-    (request, reply) => {
+    async (request, reply) => {
       const { query } = request;
       const bound = (name: 'since' | 'until', edge: keyof Span): string | null => {
         const text = query[name];
@@ -62,11 +68,12 @@ export function auditEndpoints(app: App, { log, identity, clock }: ApiContext): 
       };
       const types = query.type?.split(',') ?? null;
       // In full, for it stands in the export and is read there without this API.
-      const filter = {
+      const filter: AuditFilter = {
         since: bound('since', 'first'),
         until: bound('until', 'last'),
         types,
-        actor: query.actor ?? null,
+        actor: query.actor === undefined ? null : await directory.idOf(query.actor, 'actor'),
+        ...(query.without_license && { without_license: true }),
       };
       if (types !== null) expectTypes(types, log);
       if (running >= MAX_EXPORTS) {
@@ -76,10 +83,11 @@ export function auditEndpoints(app: App, { log, identity, clock }: ApiContext): 
         );
       }
       const format = query.format ?? 'jsonl';
+      const extension = format === 'jsonl' ? format : 'csv';
       const day = new Date(clock.now()).toISOString().slice(0, 10);
       return reply
-        .header('content-type', CONTENT_TYPES[format])
-        .header('content-disposition', `attachment; filename="arctic-audit-${day}.${format}"`)
+        .header('content-type', CONTENT_TYPES[extension])
+        .header('content-disposition', `attachment; filename="arctic-audit-${day}.${extension}"`)
         .header('cache-control', 'no-store')
         .send(Readable.from(pieces(filter, format), { objectMode: false }));
     },

@@ -11,6 +11,7 @@ import type {
 import type { ClientId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import type { Directory } from '../../projections/directory.ts';
 import type { Views } from '../../projections/views.ts';
 import type { CommandRequest } from '../commands/execute.ts';
 import type { Scope } from '../commands/scopes.ts';
@@ -48,6 +49,7 @@ export type App = FastifyInstance<
 export interface ApiContext extends ApiDeps {
   readonly options: ApiOptions;
   readonly views: Views;
+  readonly directory: Directory;
   readonly tokens: Tokens;
   readonly credentialUse: CredentialUse;
   /** One bound for all that arrives of senders who have proved nothing yet. */

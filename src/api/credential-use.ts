@@ -11,9 +11,7 @@ const RECORD_EVERY_MS = 3_600_000;
 /** When each client was last seen on this host. */
 export interface CredentialUse {
   lastUsedAt(client: ClientId): string | null;
-  /** Notes a request made with a token; memory only. */
-  seen(client: ClientId): void;
-  /** Notes that a token was obtained; records it as a local event at most once an hour. */
+  /** Notes a request, also one with a token of another member; records it as a local event at most once an hour. */
   note(client: ClientId, request: { readonly address: string; readonly correlationId: string }): void;
 }
 
@@ -49,9 +47,6 @@ export function createCredentialUse(deps: {
     lastUsedAt(client) {
       const { seen } = useOf(client);
       return seen === undefined ? null : new Date(seen).toISOString();
-    },
-    seen(client) {
-      useOf(client).seen = clock.now();
     },
     note(client, { address, correlationId }) {
       const now = clock.now();

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { recentRepairs } from '../../projections/activity.ts';
 import {
   driftAt,
   driftSince,
@@ -7,9 +8,12 @@ import {
   undoings,
 } from '../../projections/drift-history.ts';
 import type { ApiContext, App } from './context.ts';
-import { Moment, momentIn } from './moment.ts';
+import { Moment, momentIn, recentIn } from './moment.ts';
 
-const DriftQuery = Type.Object({ at: Type.Optional(Moment) }, { additionalProperties: false });
+const DriftQuery = Type.Object(
+  { at: Type.Optional(Moment), since: Type.Optional(Moment) },
+  { additionalProperties: false },
+);
 
 /** How the reconcilers are doing, and desired against observed, now or then. */
 export function driftEndpoints(app: App, context: ApiContext): void {
@@ -28,9 +32,12 @@ export function driftEndpoints(app: App, context: ApiContext): void {
       return driftAt(log, identity.peerId, then, context.projections.history);
     }
     const lastPass = new Map(reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
+    const { since, range } = recentIn(request.query.since, log, clock.now());
     const reports = await reconcilers.drift();
     return {
       drift: reports.some((report) => report.differences.length > 0),
+      repaired_since: since,
+      ...(await recentRepairs(log, range)),
       reconcilers: reports.map(({ reconciler, differences, repair_at }) => {
         const names = differences.map(({ item }) => item);
         const items = itemsSince(log, reconciler, names);

@@ -1,12 +1,12 @@
 import type { EventId, Position } from '../../events/brand.ts';
-import { actorName, describeEvent, type NameOf } from '../../events/describe.ts';
+import { actorName, describeEvent } from '../../events/describe.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { happenedAt } from '../../events/event-time.ts';
 import { isoTime } from '../../events/hlc.ts';
 import type { Log } from '../../events/log/contract.ts';
+import type { Directory } from '../../projections/directory.ts';
 import { type EventSummary, summaryOf } from '../../projections/drift-history.ts';
 import { type FieldOutcome, isConflict, overridden } from '../../projections/explain.ts';
-import { namesIn } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
 
 type ToldOutcome = FieldOutcome & { readonly winning_event: EventSummary | null };
@@ -29,7 +29,6 @@ export type ListedEvent = ToldEvent & {
 
 /** Earlier events of an entity looked at for what an update replaced: so much an update, however long the history. */
 const LOOK_BACK = 16;
-const MOST_DELETED = 1_000;
 
 /** Events as the API shows them: with a line for people, and what became of what they wrote. */
 export interface EventRows {
@@ -61,25 +60,11 @@ const isUpdate = ({ type }: { readonly type: string }): boolean => type.endsWith
 
 export function createEventRows(deps: {
   readonly log: Pick<Log, 'get' | 'pages' | 'recordedAt'>;
-  readonly projections: Pick<Projections, 'views' | 'explainConflict' | 'contestedFields'>;
+  readonly projections: Pick<Projections, 'explainConflict' | 'contestedFields'>;
+  readonly directory: Pick<Directory, 'nameOf'>;
 }): EventRows {
   const { log, projections } = deps;
-  const living = namesIn(projections.views);
-  const deleted = new Map<string, string | undefined>();
-  /** The views forget a service with its deletion; who asks what was deleted knows it by its name. */
-  const nameOf: NameOf = (id) => {
-    const name = living(id);
-    if (name !== undefined || !id.startsWith('svc_')) return name;
-    if (!deleted.has(id)) {
-      if (deleted.size >= MOST_DELETED) deleted.clear();
-      const types = ['service.created', 'service.updated'];
-      const pages = log.pages({ entity: id, types, limit: LOOK_BACK }, { reverse: true });
-      const last: readonly AnyEvent[] = pages.next().value ?? [];
-      const named = last.find(({ data }) => 'name' in data);
-      deleted.set(id, named && String((named.data as { readonly name: unknown }).name));
-    }
-    return deleted.get(id);
-  };
+  const { nameOf } = deps.directory;
   const told = (event: AnyEvent): ToldEvent => ({
     ...event,
     time: isoTime(happenedAt(log, event)),

@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import type { EventId, PeerId, Position } from '../../events/brand.ts';
-import { EventIdField, PeerIdField } from '../../events/catalogue/fields.ts';
+import { EventIdField } from '../../events/catalogue/fields.ts';
+import { isId } from '../../events/describe.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
@@ -19,9 +20,9 @@ const ListQuery = Type.Object(
     since: Type.Optional(Moment),
     until: Type.Optional(Moment),
     type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
-    actor: Type.Optional(Type.String({ maxLength: 100 })),
-    origin: Type.Optional(PeerIdField),
-    entity: Type.Optional(Type.String({ maxLength: 200 })),
+    actor: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a credential or peer.' })),
+    origin: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a peer.' })),
+    entity: Type.Optional(Type.String({ maxLength: 200, description: 'Name or id.' })),
     order: Type.Optional(Type.Union([Type.Literal('asc'), Type.Literal('desc')])),
   },
   { additionalProperties: false },
@@ -37,7 +38,7 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
 
   app.get('/v1/events', { schema: { querystring: ListQuery } }, async (request, reply) => {
     const { query } = request;
-    const filter = filterOf(query, context);
+    const filter = await filterOf(query, context);
     if (request.method === 'GET' && accepts(request.headers.accept, 'text/event-stream')) {
       const resumed = request.headers['last-event-id'];
       return streams.open(reply, filter, resumeFrom(resumed, filter.after), () => mayGoOn(request.caller));
@@ -90,7 +91,10 @@ function resumeFrom(lastEventId: string | string[] | undefined, after: number | 
 const accepts = (accept: string | undefined, type: string): boolean =>
   accept?.split(',').some((one) => one.split(';')[0]?.trim() === type) ?? false;
 
-function filterOf(query: Type.Static<typeof ListQuery>, { log, clock }: ApiContext): ReadFilter {
+async function filterOf(
+  query: Type.Static<typeof ListQuery>,
+  { log, clock, directory }: ApiContext,
+): Promise<ReadFilter> {
   const types = query.type?.split(',');
   if (types !== undefined) expectTypes(types, log);
   const range = rangeIn(query, clock.now());
@@ -98,8 +102,16 @@ function filterOf(query: Type.Static<typeof ListQuery>, { log, clock }: ApiConte
     ...range,
     ...(query.after === undefined ? {} : { after: Math.max(query.after, range.after ?? 0) as Position }),
     ...(types === undefined ? {} : { types }),
-    ...(query.actor === undefined ? {} : { actor: query.actor }),
-    ...(query.origin === undefined ? {} : { origin: query.origin as PeerId }),
-    ...(query.entity === undefined ? {} : { entity: query.entity }),
+    ...(query.actor === undefined ? {} : { actor: await directory.idOf(query.actor, 'actor') }),
+    ...(query.origin === undefined ? {} : { origin: await originOf(query.origin, directory) }),
+    ...(query.entity === undefined ? {} : { entity: await directory.idOf(query.entity, 'entity') }),
   };
+}
+
+async function originOf(given: string, directory: ApiContext['directory']): Promise<PeerId> {
+  const id = await directory.idOf(given, 'origin');
+  if (isId(id) && id.startsWith('peer_')) return id as PeerId;
+  throw new ArcticError('INVALID_REQUEST', `origin must be the name or id of a peer, not '${given}'.`, [
+    { pointer: 'querystring/origin', message: 'names no peer' },
+  ]);
 }

@@ -161,7 +161,7 @@ export function createGatekeeper(context: ApiContext) {
         `this needs the scope ${access.scope}; the token of ${claims.clientId} has ${held.join(', ') || 'none'}.`,
       );
     }
-    context.credentialUse.seen(claims.clientId);
+    context.credentialUse.note(claims.clientId, { address, correlationId: request.id });
     return { kind: 'client', clientId: claims.clientId, scopes: held, expiresAt: claims.expiresAt, address };
   }
 }

@@ -1,8 +1,8 @@
 import { Type } from 'typebox';
 import type { Position } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { endOfMs, formatHlc } from '../../events/hlc.ts';
-import type { ReadFilter } from '../../events/log/contract.ts';
+import { endOfMs, formatHlc, isoTime } from '../../events/hlc.ts';
+import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import { type Moment as HistoryMoment, MOMENT_SHAPE, momentOf } from '../../events/moment.ts';
 
 /** A query parameter that names a moment. */
@@ -34,4 +34,17 @@ export function rangeIn(
         : { sinceHlc: formatHlc(since.first, 0) })),
     ...(until && ('position' in until ? { until: until.position } : { untilHlc: endOfMs(until.last) })),
   };
+}
+
+/** The events that reached this host since a moment, by default in the last hour. A change takes effect here when it arrives. */
+export function recentIn(
+  text: string | undefined,
+  log: Pick<LogReader, 'positionAt' | 'recordedAt'>,
+  now: number,
+): { readonly since: string; readonly range: ReadFilter } {
+  const moment = momentIn(text ?? '1h', 'since', now);
+  if ('first' in moment)
+    return { since: isoTime(moment.first), range: { after: log.positionAt(moment.first - 1) } };
+  const first = Math.max(1, moment.position) as Position;
+  return { since: isoTime(log.recordedAt(first) ?? now), range: { after: (first - 1) as Position } };
 }

@@ -7,6 +7,7 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify, { type FastifyError } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
 import { newCorrelationId } from '../../events/ids.ts';
+import { createDirectory } from '../../projections/directory.ts';
 import { isMember } from '../commands/peers.ts';
 import { createTokens } from '../identity/tokens.ts';
 import { auditEndpoints } from './audit.ts';
@@ -31,6 +32,7 @@ import { openApiOptions } from './openapi.ts';
 import { peerSideEndpoints } from './peer-side.ts';
 import { peerEndpoints } from './peers.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
+import { questionEndpoints } from './questions.ts';
 import { replayEndpoints } from './replay.ts';
 import { routeEndpoints } from './routes.ts';
 import { operationOf } from './schemas/operations.ts';
@@ -67,6 +69,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     ...deps,
     options,
     views,
+    directory: createDirectory(log, views),
     tokens: createTokens({
       identity,
       clock,
@@ -76,7 +79,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
     heldBytes: createHeldBytes(),
   };
-  const rows = createEventRows({ log, projections });
+  const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });
   const app = createFastify(options, context);
   const admit = createGatekeeper(context);
@@ -100,6 +103,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       status: reply.statusCode,
       ms: Math.round(reply.elapsedTime * 10) / 10,
       client: caller?.clientId ?? caller?.kind,
+      client_name: caller?.clientId ? context.directory.nameOf(caller.clientId) : undefined,
       address: caller?.address,
       request_id: request.id,
     };
@@ -129,6 +133,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     driftEndpoints(routes, context);
     trafficEndpoints(routes, context);
     auditEndpoints(routes, context);
+    questionEndpoints(routes, context);
     peerSideEndpoints(routes, context);
     // Anybody may ask for it, and to write it takes 20 ms.
     let document: string | undefined;

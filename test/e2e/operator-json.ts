@@ -131,6 +131,7 @@ const LICENSE_AND_CREDENTIALS: readonly JsonRun[] = [
       memory['client'] = client_id;
     },
   },
+  { command: 'credentials rename', argv: ({ client = '' }) => [client, 'monitoring'] },
   { command: 'credentials list' },
   { command: 'credentials revoke', argv: ({ client = '' }) => [client, '--yes'] },
   { command: 'credentials rotate' },
@@ -152,6 +153,9 @@ const HISTORY: readonly JsonRun[] = [
   { command: 'replay', argv: put('--diff-with', '1') },
   { command: 'replay', argv: put('--verify') },
   { command: 'replay', argv: put('--rebuild') },
+  { command: 'status' },
+  { command: 'which', argv: put('10.0.0.1', '--at', '1') },
+  { command: 'history', argv: put('0.0.0.0/0') },
   { command: 'drift' },
   { command: 'drift', argv: () => ['--at', new Date().toISOString()] },
   { command: 'backup', argv: file('exit.tar.gz'), host: 'exit' },

@@ -12,9 +12,28 @@ const DifferenceFields = {
   desired: Nullable(Type.String()),
   observed: Nullable(Type.String()),
 };
+export const RepairedFields = {
+  repaired: Type.Array(
+    Type.Object(
+      {
+        reconciler: Type.String(),
+        ...DifferenceFields,
+        found_at: Time,
+        repaired_at: Time,
+        by: Culprit,
+        times: Type.Integer({ minimum: 1 }),
+      },
+      strict,
+    ),
+    { description: 'The latest repair of each item, newest first; at most 50.' },
+  ),
+  repaired_count: Type.Integer({ minimum: 0 }),
+};
 export const Drift = Type.Object(
   {
     drift: Type.Boolean(),
+    repaired_since: Time,
+    ...RepairedFields,
     reconcilers: Type.Array(
       Type.Object(
         {
@@ -70,7 +89,7 @@ export const Drift = Type.Object(
                   ),
                   {
                     description:
-                      'Repair waits, because somebody keeps undoing what this reconciler does; null: nothing waits.',
+                      'Repair waits, because another program keeps undoing it; null: nothing waits.',
                   },
                 ),
                 last_event: EventSummary,

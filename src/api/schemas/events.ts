@@ -2,12 +2,12 @@ import { Type } from 'typebox';
 import { EventEnvelope } from '../../../events/schema-check.ts';
 import { listOf, Nullable, strict, Time } from './fields.ts';
 
-export const ActorName = Type.String({
+const ActorName = Type.String({
   description:
     'Name of the credential or peer that acted, or its id if it has none; else `system` or `recovery`.',
 });
 export const OriginName = Type.String({ description: 'Name of the peer that wrote the event.' });
-const Summary = Type.Object(
+export const Summary = Type.Object(
   {
     id: EventEnvelope.properties.id,
     position: Type.Integer({ minimum: 1 }),

@@ -10,6 +10,7 @@ import { BootstrapAnswer, License } from './license.ts';
 import { KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { Peer, RemovedPeer } from './peers.ts';
+import { Activity, Found, History, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { Route, RoutesAdded } from './routes.ts';
@@ -315,6 +316,30 @@ export const OPERATIONS = {
     scope: 'admin',
     suspended: true,
     answers: { 200: Type.Union([Drift, DriftThen]) },
+  },
+  'GET /v1/activity': {
+    id: 'getActivity',
+    summary: 'List recent changes and repairs',
+    scope: 'admin',
+    answers: { 200: Activity },
+  },
+  'GET /v1/which': {
+    id: 'lookUpAddress',
+    summary: 'Find the route for an address',
+    scope: 'admin',
+    answers: { 200: Which },
+  },
+  'GET /v1/history': {
+    id: 'getHistory',
+    summary: 'Tell the history of a thing or network',
+    scope: 'admin',
+    answers: { 200: History },
+  },
+  'GET /v1/names': {
+    id: 'lookUpName',
+    summary: 'Find the ids for a name, deleted things included',
+    scope: 'admin',
+    answers: { 200: Found },
   },
   'GET /v1/traffic': {
     id: 'getTraffic',

@@ -48,7 +48,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
       const text = await good('replay', ...source, '--diff-with', String(before));
       t.match(
         text,
-        /\n {2}~ service web \(svc_\w+\)\n {6}bandwidth_limit_mbps: 0 -> 50\n {8}by position \d+, .* client cli_\w+ from .* \(service\.updated evt_/,
+        /\n {2}~ service web \(svc_\w+\)\n {6}bandwidth_limit_mbps: 0 -> 50\n {8}by position \d+, .* london-admin from .* \(service\.updated evt_/,
       );
       t.match(
         text,
@@ -77,7 +77,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     t.match(beyond.stdout, new RegExp(`^position: ${agent.log.head}\\n`));
     t.match(
       beyond.stdout,
-      /\nlast_change: position \d+, .*, client cli_\w+ from .* \(service\.updated evt_\w+\)\n/,
+      /\nlast_change: position \d+, .*, london-admin from .* \(service\.updated evt_\w+\)\n/,
     );
     t.match(
       beyond.stderr,

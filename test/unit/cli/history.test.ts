@@ -52,7 +52,7 @@ t.test('events are a line each; a reader that hangs up ends the command quietly'
   t.equal(tail.stdout.trimEnd().split('\n').length, 3);
   t.match(
     tail.stdout,
-    /^ +498 {2}2025-\d\d-\d\d \d\d:\d\d:\d\d {2}london\/client {2}service web created \(name, transport_type lost to event 12, service web deleted with its routes: concurrent delete wins\)\n/,
+    /^ +498 {2}2025-\d\d-\d\d \d\d:\d\d:\d\d UTC {2}london\/client {2}service web created \(name, transport_type lost to event 12, service web deleted with its routes: concurrent delete wins\)\n/,
   );
   t.match(tail.stdout, /^ +499 {2}2025-01-02 03:04:05 /m, 'an event is shown by when it happened');
   t.match(tail.stdout, /web created \(name overridden by event 12, service web deleted with its routes\)\n/);
@@ -211,8 +211,8 @@ t.test('drift exits 7 when the kernel differs, and says since when', async (t) =
   table 0
     desired:  present
     observed: nothing
-    since:    2026-11-23 05:52:15 UTC (evt_0)
-    repair waits until 05:53:14 UTC: somebody keeps undoing what this reconciler does
+    since:    2026-11-23 05:52:15 UTC, by an unknown program (evt_0)
+    repair waits until 05:53:14 UTC: another program keeps undoing the repairs
   table 1
     desired:  present
     observed: nothing
@@ -220,7 +220,7 @@ t.test('drift exits 7 when the kernel differs, and says since when', async (t) =
   table 1
     desired:  present
     observed: nothing
-    repair waits until 05:53:14 UTC: undone 6 times; the kernel did not tell by whom
+    repair waits until 05:53:14 UTC: undone 6 times, last by an unknown program
 `,
   );
 });

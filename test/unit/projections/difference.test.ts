@@ -270,12 +270,9 @@ t.test('how often an item was undone, and by whom last', async (t) => {
   undo(['a'], 1, 0);
   undo(['a', 'b'], 2, 121);
   undo(['a', 'c'], 3, 240);
+  t.same(of('a').get('a')?.by, { pid: 3, program: 'nft' });
   undo(['a'], null, 241);
-  t.match(
-    of('a').get('a'),
-    { times: 3, by: { pid: 3, program: 'nft' } },
-    'after a long peace it is counted anew',
-  );
+  t.match(of('a').get('a'), { times: 3, by: null }, 'after a long peace it is counted anew');
   t.match(of('b', 'd').get('b'), { times: 1, by: { pid: 2 } });
   t.notOk(of('b', 'd').has('d'));
 });

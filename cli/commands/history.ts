@@ -1,0 +1,78 @@
+import { EXIT } from '../../events/errors.ts';
+import { momentText, utcText } from '../../events/moment.ts';
+import type { Answer } from '../answers.ts';
+import type { Run } from '../command.ts';
+import type { Context } from '../context.ts';
+import { usageFailure } from '../failure.ts';
+import { emptyHint, type Range, rangeText, readRange, unknownName } from '../filters.ts';
+import type { Input } from '../input.ts';
+import { parseMoment } from '../moment.ts';
+import { authorText, entry, lifeLine } from '../story.ts';
+
+type History = Answer<'GET /v1/history'>;
+
+/** `--at` is both ends at once: the whole day, minute or second. */
+function rangeOf(context: Context, input: Input): Range {
+  const at = input.text('at');
+  if (at === undefined) return readRange(context, input);
+  if ((input.text('since') ?? input.text('until')) !== undefined)
+    throw usageFailure('give either --at, or --since and --until.');
+  const moment = parseMoment(at, 'at', context.clock.now());
+  return { since: momentText(moment, 'first'), until: momentText(moment, 'last') };
+}
+
+function accessLines({ access }: History, columns: number | undefined): readonly string[] {
+  if (access.length === 0) return ['  Nobody: no route led to this network.'];
+  return access.flatMap((one) => [
+    entry(
+      `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'} through ${one.target_peer} (route ${one.route_id} of ${one.service})`,
+      columns,
+    ),
+    entry(`allowed ${utcText(one.opened.time)} by ${authorText(one.opened)}`, columns, '    '),
+    entry(
+      one.closed ? `ended ${utcText(one.closed.time)} by ${authorText(one.closed)}` : 'still allowed',
+      columns,
+      '    ',
+    ),
+  ]);
+}
+
+function describe(answer: History, range: Range, { output: { columns, style } }: Context): string {
+  const { network, matches, events } = answer;
+  const heading = (text: string) => style.bold(entry(text, columns, ''));
+  const things = [...new Set(matches.map(({ kind, name }) => `${kind} ${name}`))].join(' and ');
+  return [
+    ...(network === null
+      ? [heading(`History of ${things}${rangeText(range)}`)]
+      : [
+          heading(`Access to ${network}${rangeText(range)}`),
+          ...accessLines(answer, columns),
+          '',
+          heading('Changes'),
+        ]),
+    ...(events.length === 0
+      ? [`  No events.${emptyHint(range)}`]
+      : events.map((event) => entry(lifeLine(event), columns))),
+    '',
+  ].join('\n');
+}
+
+export const history: Run = async (context, input) => {
+  const range = rangeOf(context, input);
+  const client = await context.hostClient();
+  const answer = await client.get('/v1/history', {
+    query: { of: input.arg(0), ...range, limit: input.number('limit') },
+  });
+  const unknown = answer.network === null && answer.matches.length === 0;
+  await context.output.either(answer, () => (unknown ? '' : describe(answer, range, context)));
+  if (unknown) context.terminal.note(`Note: ${unknownName(input.arg(0), 'entity', answer)}`);
+  for (const [shown, all, what] of [
+    [answer.access.length, answer.access_count, 'periods of access'],
+    [answer.events.length, answer.event_count, 'events'],
+  ] as const)
+    if (shown < all)
+      context.terminal.note(
+        `Note: these are the newest ${shown} of ${all} ${what}. Raise --limit, or give --until.`,
+      );
+  return EXIT.success;
+};

@@ -1,0 +1,44 @@
+import { EXIT } from '../../events/errors.ts';
+import type { Answer } from '../answers.ts';
+import type { Run } from '../command.ts';
+import { readBound } from '../filters.ts';
+import { momentLabel } from '../moment.ts';
+import { carriageText, entry, lifeLine, pathText } from '../story.ts';
+
+type Which = Answer<'GET /v1/which'>;
+
+const REASONS = {
+  outranked: 'lower precedence',
+  other_source: 'only for that source; ask with --from',
+  other_host: 'starts on another host; ask it with --peer',
+} as const;
+
+function describe(
+  { host, address, from, at, past, now, service, local }: Which,
+  columns: number | undefined,
+): string {
+  const { route, others, other_count } = past ?? now;
+  const heading = (text: string) => entry(text, columns, '');
+  const traffic = `${address}${from === null ? '' : ` from ${from}`} on ${host}${at === null ? '' : ` at ${momentLabel(at)}`}`;
+  const way =
+    now.route === null || service === null
+      ? `not through Arctic; ${local ?? "the host's own routing applies"}`
+      : `through ${now.route.service} to ${now.route.target_peer}, ${carriageText(service)}`;
+  return [
+    heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
+    ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),
+    ...(others.length === 0 ? [] : ['Other routes to this address:']),
+    ...others.map((other) => entry(`${pathText(other)} (${REASONS[other.reason]})`, columns)),
+    ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
+    heading(`Now: ${way}`),
+    '',
+  ].join('\n');
+}
+
+export const which: Run = async (context, input) => {
+  const query = { address: input.arg(0), from: input.text('from'), at: readBound(context, input, 'at') };
+  const client = await context.hostClient();
+  const answer = await client.get('/v1/which', { query });
+  await context.output.either(answer, () => describe(answer, context.output.columns));
+  return EXIT.success;
+};

@@ -1,0 +1,51 @@
+/** The lines that `status`, `which`, `history` and `drift` share. */
+import { utcText } from '../events/moment.ts';
+import type { Answer, ItemOf, Service } from './answers.ts';
+import { fold } from './output.ts';
+import { readStatus } from './service-status.ts';
+import { printable } from './terminal.ts';
+
+type History = Answer<'GET /v1/history'>;
+type LifeEvent = ItemOf<History['events']>;
+type Path = Omit<ItemOf<History['access']>, 'opened' | 'closed'>;
+type Repair = ItemOf<Answer<'GET /v1/activity'>['repaired']>;
+
+/** One entry of a list, safe for a terminal and folded under itself. Nothing is folded in a pipe. */
+export function entry(text: string, columns: number | undefined, indent = '  '): string {
+  const safe = printable(text).replaceAll('\n', ' ');
+  return columns === undefined ? `${indent}${safe}` : fold(safe, columns, `${indent}  `).slice(2);
+}
+
+/** `network-team on london, from 192.0.2.7`. */
+export const authorText = ({ actor, actor_name, origin_name }: LifeEvent): string =>
+  `${actor_name} on ${origin_name}${actor.address === null ? '' : `, from ${actor.address}`}`;
+
+export const lifeLine = (event: LifeEvent): string =>
+  `${utcText(event.time)}  ${event.text} (by ${authorText(event)})`;
+
+/** `route 1 of web: anywhere -> 10.2.0.0/16, from sydney to london`. */
+export const pathText = (path: Path): string =>
+  `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}, from ${path.source_peer} to ${path.target_peer}`;
+
+/** `nft (pid 4711)`. */
+export const programText = (by: Repair['by']): string =>
+  printable(`${by?.program ?? 'an unknown program'}${by?.pid == null ? '' : ` (pid ${by.pid})`}`);
+
+/** `ip rule 92 removed by an unknown program (3 times)`. */
+export function repairText({ item, desired, observed, by, times }: Repair): string {
+  const change = observed === null ? 'removed' : desired === null ? 'added' : `changed to ${observed}`;
+  return `${item} ${change}${times === 1 ? '' : ` ${times} times, last`} by ${programText(by)}`;
+}
+
+/** The way that new connections of a service take, as its source peer reports it. */
+export function carriageText(service: Omit<Service, 'routes'>): string {
+  const { unreachable, carried_by: carriage } = service;
+  if (unreachable) {
+    const fate = service.on_failure === 'reject' ? 'refused' : 'direct and NOT encrypted';
+    return `${fate} since ${utcText(unreachable.since)}: ${unreachable.reason}`;
+  }
+  const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
+  if (stuck !== undefined) return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}`;
+  const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
+  return `encrypted over ${carriage?.transport ?? service.transport_type}${delay}`;
+}

@@ -1,0 +1,98 @@
+import type { Group } from '../command.ts';
+import { RECENT, SINCE, TIMES, UNTIL } from './history.ts';
+
+export const STATUS: Group = {
+  name: 'status',
+  summary: 'This host, its problems and the last hour, on one screen.',
+  commands: [
+    {
+      name: 'status',
+      summary: 'Show problems, peers, services, recent changes and repaired drift.',
+      description:
+        'The first command of an incident: problems, peers, services, the changes of the last hour with their authors, ' +
+        "and repaired drift. At a terminal the answer fits one screen; a pipe gets more. 'arctic doctor' adds checks " +
+        `of the host and the remedies. ${TIMES}`,
+      flags: [RECENT],
+      examples: [
+        { line: 'arctic status', says: 'this host' },
+        { line: 'arctic status --peer london --since yesterday', says: 'another host, further back' },
+      ],
+      json: { api: 'Status' },
+      load: async () => (await import('../commands/status.ts')).status,
+    },
+  ],
+};
+
+export const WHICH: Group = {
+  name: 'which',
+  summary: 'The service and route that take an address.',
+  commands: [
+    {
+      name: 'which',
+      summary: 'Show the route for an address, its authors, and where the traffic goes now.',
+      description:
+        'Shows the service and route that take traffic to an address on this host, who made them and when, and where ' +
+        `the traffic goes now. Nothing is sent to the address. ${TIMES}`,
+      args: [{ name: 'ADDRESS', required: true, summary: 'Destination, IPv4 or IPv6.' }],
+      flags: [
+        {
+          name: 'from',
+          type: 'text',
+          value: 'ADDRESS',
+          summary: 'Address of the client, for routes with a source.',
+        },
+        { name: 'at', type: 'text', value: 'WHEN', summary: 'Use the routes of this position or time.' },
+      ],
+      examples: [
+        { line: 'arctic which 10.2.0.10', says: 'where this traffic goes' },
+        { line: 'arctic which 10.2.0.10 --from 10.1.0.7 --at 08:30', says: 'where it went this morning' },
+      ],
+      json: { api: 'Which' },
+      load: async () => (await import('../commands/which.ts')).which,
+    },
+  ],
+};
+
+export const HISTORY: Group = {
+  name: 'history',
+  summary: 'The life of a service, route, peer or network.',
+  commands: [
+    {
+      name: 'history',
+      summary: 'Tell who changed a service, route, peer, credential or network, and when.',
+      description:
+        'Tells the changes of one thing in sentences, also after its deletion. For a network it first lists who could ' +
+        `reach it through Arctic, and who allowed that. ${TIMES}`,
+      args: [
+        {
+          name: 'THING',
+          required: true,
+          summary:
+            'Name or id of a service, peer or credential; a route as SERVICE/NUMBER; a network or an address.',
+          completes: 'service',
+        },
+      ],
+      flags: [
+        SINCE,
+        UNTIL,
+        { name: 'at', type: 'text', value: 'WHEN', summary: 'Only this day, minute, second or position.' },
+        {
+          name: 'limit',
+          short: 'n',
+          type: 'integer',
+          value: 'N',
+          summary: 'Only the newest N entries (default 200).',
+        },
+      ],
+      examples: [
+        { line: 'arctic history web', says: 'a service and its routes' },
+        {
+          line: 'arctic history 10.1.0.0/16 --at 2026-12-03',
+          says: 'who could reach a network that day, and who allowed it',
+        },
+      ],
+      json: { api: 'History' },
+      load: async () => (await import('../commands/history.ts')).history,
+    },
+  ],
+};

@@ -1,0 +1,60 @@
+import type { Cidr, PeerId } from '../events/brand.ts';
+import { familyOf, widerNetworks } from '../events/cidr.ts';
+import { compareRoutes, matchesTraffic, prefixLength } from './desired/precedence.ts';
+import { isCarried } from './desired/relevant.ts';
+import type { RouteView, Views } from './views.ts';
+
+export interface Lookup {
+  /** The route that takes the traffic on the host asked. */
+  readonly route: RouteView | undefined;
+  /** Other routes to the destination, each with the reason why it does not. */
+  readonly others: readonly {
+    readonly route: RouteView;
+    readonly reason: 'outranked' | 'other_source' | 'other_host';
+  }[];
+}
+
+const lengthOf = (cidr: string | null): number | null => (cidr === null ? null : prefixLength(cidr));
+
+/**
+ * Finds the route for a packet by the precedence that the firewall is built from.
+ * @param traffic single addresses as /32 or /128; without `source`, only routes that accept every source match
+ */
+export function lookUpRoute(
+  views: Views,
+  host: PeerId,
+  traffic: { readonly destination: Cidr; readonly source: Cidr | undefined },
+): Lookup {
+  const around = (address: Cidr) => new Set([null, address, ...widerNetworks(address)]);
+  const family = familyOf(traffic.destination);
+  const destinations = around(traffic.destination);
+  const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
+  const candidates = [];
+  for (const service of views.services.list().filter((one) => isCarried(views, one)))
+    for (const route of views.routes.eachOf(service.id)) {
+      if (!destinations.has(route.dest_cidr) || !matchesTraffic(route)) continue;
+      if (route.source_cidr !== null && familyOf(route.source_cidr) !== family) continue;
+      const rank = {
+        ...route,
+        source_length: lengthOf(route.source_cidr),
+        dest_length: lengthOf(route.dest_cidr),
+      };
+      candidates.push({
+        route,
+        rank,
+        here: service.source_peer_id === host,
+        fits: sources.has(route.source_cidr),
+      });
+    }
+  candidates.sort((a, b) => Number(b.here) - Number(a.here) || compareRoutes(a.rank, b.rank));
+  const winner = candidates.find(({ here, fits }) => here && fits);
+  return {
+    route: winner?.route,
+    others: candidates
+      .filter((one) => one !== winner && (one.fits || traffic.source === undefined))
+      .map(({ route, here, fits }) => ({
+        route,
+        reason: !here ? 'other_host' : fits ? 'outranked' : 'other_source',
+      })),
+  };
+}

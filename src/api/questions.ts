@@ -1,0 +1,145 @@
+import { isIP } from 'node:net';
+import { Type } from 'typebox';
+import type { Cidr } from '../../events/brand.ts';
+import { checkNetwork, familyOf } from '../../events/cidr.ts';
+import { ArcticError } from '../../events/errors.ts';
+import type { ReadFilter } from '../../events/log/contract.ts';
+import { momentText, upTo } from '../../events/moment.ts';
+import { recentChanges, recentRepairs, tellChange } from '../../projections/activity.ts';
+import { lifeOf, pathOf } from '../../projections/life.ts';
+import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
+import { foldAt } from '../../projections/past.ts';
+import type { Views } from '../../projections/views.ts';
+import type { ApiContext, App } from './context.ts';
+import { Moment, momentIn, rangeIn, recentIn } from './moment.ts';
+import { serviceResource } from './resources.ts';
+import { strict } from './schemas/fields.ts';
+
+const text = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
+const DEFAULT_EVENTS = 200;
+const MOST_OTHERS = 10;
+
+const NamesQuery = Type.Object(
+  {
+    name: text('A name or an id. A route is SERVICE/NUMBER.'),
+    as: Type.Optional(Type.Union([Type.Literal('entity'), Type.Literal('actor'), Type.Literal('origin')])),
+  },
+  strict,
+);
+const HistoryQuery = Type.Object(
+  {
+    of: text('A service, route (SERVICE/NUMBER), peer or credential by name or id, or a network or address.'),
+    since: Type.Optional(Moment),
+    until: Type.Optional(Moment),
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 10_000,
+        description: `The newest so many; default ${DEFAULT_EVENTS}.`,
+      }),
+    ),
+  },
+  strict,
+);
+const WhichQuery = Type.Object(
+  {
+    address: text('Destination IP address.'),
+    from: Type.Optional(text('Source IP address.')),
+    at: Type.Optional(Moment),
+  },
+  strict,
+);
+const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
+
+/** The questions of an incident or an audit, each answered in one request. */
+export function questionEndpoints(app: App, context: ApiContext): void {
+  const { log, views, directory, clock, identity, projections } = context;
+  const { nameOf } = directory;
+  const moment = (given: string | undefined, parameter: string) =>
+    given === undefined ? undefined : momentIn(given, parameter, clock.now());
+
+  app.get('/v1/names', { schema: { querystring: NamesQuery } }, ({ query }) =>
+    directory.find(query.name, query.as),
+  );
+
+  app.get('/v1/activity', { schema: { querystring: ActivityQuery } }, async ({ query }) => {
+    const { since, range } = recentIn(query.since, log, clock.now());
+    return { since, ...(await recentChanges(log, range, nameOf)), ...(await recentRepairs(log, range)) };
+  });
+
+  app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }) => {
+    const range = { since: moment(query.since, 'since'), until: moment(query.until, 'until') };
+    const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
+    const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
+    const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
+    return { ...found, network, ...(await lifeOf(log, nameOf, question)) };
+  });
+
+  function routing(state: Views, { route, others }: Lookup, range: ReadFilter) {
+    const firstAndLast = (entity: string) =>
+      [false, true].flatMap((reverse) => {
+        const [page = []] = log.pages({ ...range, entity, stream: 'config', limit: 1 }, { reverse });
+        return page;
+      });
+    const path = route && pathOf(state, route.key, nameOf);
+    const events = (route === undefined ? [] : [route.service_id, route.key].flatMap(firstAndLast))
+      .sort((a, b) => a.position - b.position)
+      .filter((event, at, all) => event.id !== all[at - 1]?.id)
+      .map((event) => tellChange(log, event, nameOf));
+    return {
+      route: route && path ? { ...path, priority: route.priority, events } : null,
+      others: others.slice(0, MOST_OTHERS).flatMap((other) => {
+        const shown = pathOf(state, other.route.key, nameOf);
+        return shown === undefined ? [] : [{ ...shown, reason: other.reason }];
+      }),
+      other_count: others.length,
+    };
+  }
+
+  app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }) => {
+    const destination = addressIn(query.address, 'address');
+    const source = query.from === undefined ? undefined : addressIn(query.from, 'from');
+    if (source !== undefined && familyOf(source) !== familyOf(destination))
+      throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
+    const at = moment(query.at, 'at');
+    const until = at && momentText(at, 'last');
+    const past = at && (await foldAt(projections.history, upTo(at))).fold;
+    const found = lookUpRoute(views, identity.peerId, { destination, source });
+    const service = found.route && views.services.get(found.route.service_id);
+    const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
+    return {
+      host: nameOf(identity.peerId) ?? identity.peerId,
+      address: query.address,
+      from: query.from ?? null,
+      at: until ?? null,
+      past: past
+        ? routing(
+            past,
+            lookUpRoute(past, identity.peerId, { destination, source }),
+            rangeIn({ until }, clock.now()),
+          )
+        : null,
+      now: routing(views, found, {}),
+      service: service ? brief(serviceResource(context, service)) : null,
+      local: null,
+    };
+  });
+}
+
+const invalid = (parameter: string, message: string) =>
+  new ArcticError('INVALID_REQUEST', `${message}.`, [{ pointer: `querystring/${parameter}`, message }]);
+
+/** A single address is a network of one. */
+function networkIn(given: string, parameter: string): Cidr {
+  const checked = checkNetwork(given.includes('/') ? given : `${given}/${isIP(given) === 4 ? 32 : 128}`);
+  if ('fault' in checked) throw invalid(parameter, checked.fault);
+  return checked.cidr;
+}
+
+function addressIn(given: string, parameter: string): Cidr {
+  if (isIP(given) !== 0) return networkIn(given, parameter);
+  throw invalid(
+    parameter,
+    `'${given}' is not an IP address; give one such as 10.2.0.10, without a prefix length or port`,
+  );
+}

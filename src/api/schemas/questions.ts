@@ -1,0 +1,134 @@
+import { Type } from 'typebox';
+import { ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { ClusterStatus } from './cluster.ts';
+import { RepairedFields } from './drift.ts';
+import { OriginName, Summary } from './events.ts';
+import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './fields.ts';
+import { Service } from './services.ts';
+
+const Count = Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' });
+
+export const Found = Type.Object(
+  {
+    matches: Type.Array(
+      Type.Object(
+        {
+          kind: Type.Union([
+            Type.Literal('service'),
+            Type.Literal('route'),
+            Type.Literal('peer'),
+            Type.Literal('credential'),
+          ]),
+          id: Type.String(),
+          name: Type.String(),
+          gone: Type.Boolean({ description: 'Deleted, revoked, or no member any more.' }),
+        },
+        strict,
+      ),
+      { description: 'Existing things first.' },
+    ),
+    suggestion: Nullable(Type.String({ description: 'A similar name, if nothing matches.' })),
+  },
+  strict,
+);
+
+const LifeEvent = Type.Object({ ...Summary.properties, origin_name: OriginName }, strict);
+const path = {
+  service_id: ServiceIdField,
+  service: Type.String(),
+  route_id: RouteNumber,
+  source_cidr: Nullable(CidrText),
+  dest_cidr: Nullable(CidrText),
+  source_peer: Type.String(),
+  target_peer: Type.String(),
+};
+
+export const History = Type.Object(
+  {
+    ...Found.properties,
+    network: Nullable(CidrText),
+    events: Type.Array(LifeEvent, { description: 'Oldest first.' }),
+    event_count: Count,
+    access: Type.Array(Type.Object({ ...path, opened: LifeEvent, closed: Nullable(LifeEvent) }, strict), {
+      description: 'For a network: the periods in which a route led to it.',
+    }),
+    access_count: Count,
+  },
+  strict,
+);
+
+const Routing = Type.Object(
+  {
+    route: Nullable(
+      Type.Object(
+        {
+          ...path,
+          priority: Priority,
+          events: Type.Array(LifeEvent, {
+            description: 'The creation and the last change of the route and of its service.',
+          }),
+        },
+        strict,
+      ),
+    ),
+    others: Type.Array(
+      Type.Object(
+        {
+          ...path,
+          reason: Type.Union([
+            Type.Literal('outranked'),
+            Type.Literal('other_source'),
+            Type.Literal('other_host'),
+          ]),
+        },
+        strict,
+      ),
+      { description: 'Other routes to the address, and why they do not apply.' },
+    ),
+    other_count: Count,
+  },
+  strict,
+);
+
+const ServiceBrief = Type.Omit(Service, ['routes'], strict);
+
+export const Which = Type.Object(
+  {
+    host: Type.String({ description: 'Name of the peer that answers.' }),
+    address: Type.String(),
+    from: Nullable(Type.String()),
+    at: Nullable(Type.String({ description: 'The position or time asked for.' })),
+    past: Nullable(Routing),
+    now: Routing,
+    service: Nullable(ServiceBrief, { description: 'The service that takes the traffic now.' }),
+    local: Nullable(
+      Type.String({ description: 'Why the traffic stays on this host or its own network, if it does.' }),
+    ),
+  },
+  strict,
+);
+
+export const Activity = Type.Object(
+  {
+    since: Time,
+    changes: Type.Array(
+      Type.Object(
+        {
+          ...LifeEvent.properties,
+          similar: Type.Integer({ minimum: 0, description: 'More events of this type in the same request.' }),
+        },
+        strict,
+      ),
+      { description: 'Newest first.' },
+    ),
+    change_count: Count,
+    ...RepairedFields,
+  },
+  strict,
+);
+
+/** `arctic status` joins three answers. A part that the agent refused is null. */
+export const Status = Type.Object(
+  { cluster: ClusterStatus, services: Nullable(Type.Array(ServiceBrief)), activity: Nullable(Activity) },
+  strict,
+);
