@@ -61,8 +61,8 @@ export interface NativeAddon {
   tunnelApply(slot: number, snapshot: Uint8Array): number;
   /** Defines (native/tunnel/policy.h) or forgets a policy that later snapshots may name. */
   tunnelPolicy(slot: number, id: number, policy?: Uint8Array): number;
-  /** Sends a datagram without records to a peer. */
-  tunnelKeepalive(slot: number, peer: number): number;
+  /** Sends a peer a datagram without records, which it answers (native/tunnel/table.h, Signal). */
+  tunnelProbe(slot: number, peer: number, size: number, ticket: number, toConfigured: 0 | 1): number;
   /** Writes the counters that have changed since it last did (engines/iptun/totals.ts) if they fit; answers the bytes they need. */
   tunnelRead(slot: number, totals: Uint8Array): number;
   /** Turns a TUN descriptor's checksum and segmentation offloads on; 1 with those of UDP, 0 without, or -errno. */

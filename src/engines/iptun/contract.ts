@@ -82,6 +82,8 @@ export interface TunnelPeerStats {
   readonly endpoint: string | null;
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
+  /** Answers to our keepalives and probes: each proves both directions. Peers before version 1.5 send none. */
+  readonly answers: number;
   readonly mtu: number;
   readonly sent: {
     readonly packets: number;
@@ -138,5 +140,7 @@ export interface TunnelEngine {
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */
   devices(): ReadonlyMap<string, TunnelDevice>;
+  /** Sends the peer an empty datagram now, which peers from version 1.5 answer. Does nothing without keys. */
+  keepalive(peerId: string): void;
   stats(): TunnelStats;
 }

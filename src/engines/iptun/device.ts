@@ -19,6 +19,8 @@ export interface HeldDevice {
   readonly fd: number;
   /** Of this opening, for the native side to tell it from an earlier one. */
   readonly token: number;
+  /** The kernel takes several UDP packets in one write (Linux 6.2). */
+  readonly udpFrames: boolean;
 }
 
 /** Makes the device, with offloads, an alias that names the peer, and the MTU; leaves it up. Throws SystemCallError or KernelError. */
@@ -34,12 +36,12 @@ export async function openDevice(
 ): Promise<HeldDevice> {
   const fd = systemCall('TUNSETIFF', addon.openTun(wanted.name, IFF_VNET_HDR), wanted.name);
   try {
-    systemCall('TUNSETOFFLOAD', addon.tunnelPrepareTun(fd), wanted.name);
+    const udpFrames = systemCall('TUNSETOFFLOAD', addon.tunnelPrepareTun(fd), wanted.name) === 1;
     const index = systemCall('if_nametoindex', addon.interfaceIndex(wanted.name), wanted.name);
     await rt.setLink(index, { alias: `arctic:tunnel:${wanted.peerId}`, mtu: wanted.mtu });
     await rt.addAddress(index, DUMMY_ADDRESS, undefined, SCOPE_HOST);
     await rt.setLink(index, { up: true });
-    return { name: wanted.name, index, fd, token: wanted.token };
+    return { name: wanted.name, index, fd, token: wanted.token, udpFrames };
   } catch (error) {
     addon.close(fd);
     throw error;

@@ -12,6 +12,8 @@ import type {
 } from './contract.ts';
 import { type HeldDevice, openDevice } from './device.ts';
 import { type Carried, defaultAead, Keyring } from './keyring.ts';
+import { Liveness, type ProbeTarget } from './liveness.ts';
+import { PathSize } from './path-size.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
 import { AEGIS_128L, createPolicyEncoder, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
@@ -24,7 +26,7 @@ export interface TunnelOptions {
   readonly ownMark: number;
   /** Age at which a key is replaced, ms; the same on all hosts. Default two minutes. */
   readonly rekeyAfterMs?: number;
-  /** Default 2^40. */
+  /** Default 2^28, the limit of AES-GCM for packets of up to 2 KiB (RFC 9001 appendix B.1). */
   readonly rekeyAfterDatagrams?: number;
   /** Whether AEGIS-128L may be used with peers that have it too. Default true. */
   readonly aegis?: boolean;
@@ -45,8 +47,6 @@ export interface TunnelDeps {
 
 /** How often keys, endpoints and counters are looked at, ms. After a restart each end waits for a look of the other. */
 const TICK_MS = 100;
-/** A peer we have sent nothing for so long is sent an empty datagram: NATs on the way forget after 30 s. */
-const KEEPALIVE_MS = 25_000;
 /** How often the path MTU is asked and host names are looked up again, ms. */
 const PATH_CHECK_MS = 5_000;
 const RESOLVE_AGAIN_MS = 30_000;
@@ -68,8 +68,8 @@ interface PeerState {
   endpoint: { readonly address: string; readonly port: number; readonly token: number } | undefined;
   resolvedAt: number;
   checkedAt: number;
-  sentAt: number;
-  heardAt: number | undefined;
+  readonly liveness: Liveness;
+  readonly size: PathSize;
   totals: PeerTotals | undefined;
 }
 
@@ -81,7 +81,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   const services = new Map<string, number>();
   const keyringOptions = {
     rekeyAfterMs: options.rekeyAfterMs ?? 120_000,
-    rekeyAfterDatagrams: options.rekeyAfterDatagrams ?? 2 ** 40,
+    rekeyAfterDatagrams: options.rekeyAfterDatagrams ?? 2 ** 28,
     aead: defaultAead(addon.tunnelHasAes() === 1),
   };
   const aegis = options.aegis !== false && addon.tunnelHasAegis() === 1;
@@ -130,8 +130,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       endpoint: undefined,
       resolvedAt: Number.NEGATIVE_INFINITY,
       checkedAt: Number.NEGATIVE_INFINITY,
-      sentAt: clock.monotonic(),
-      heardAt: undefined,
+      liveness: new Liveness(),
+      size: new PathSize(),
       totals: undefined,
     };
     states.set(peerId, made);
@@ -151,10 +151,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const snapshot = encodeSnapshot(
       [...states.values()].map((state) => ({
         id: state.number,
-        tun:
-          state.config === undefined || state.device === undefined
-            ? undefined
-            : { fd: state.device.fd, token: state.device.token },
+        tun: state.config === undefined ? undefined : state.device,
         policy: state.number,
         largestDatagram: state.fit.largestDatagram,
         endpoint: state.endpoint,
@@ -192,7 +189,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     epoch: state.keyring.epoch,
     aead: aegis && totals?.opensAegis === true ? AEGIS_128L : keyringOptions.aead,
     endpoint: state.endpoint,
-    heardAt: state.heardAt,
+    heardAt: state.liveness.heardAt,
     mtu: state.fit.mtu,
   });
 
@@ -201,13 +198,16 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const before = state.totals;
     const after = counted.get(state.number);
     state.totals = after;
-    if (after && after.receivedDatagrams !== (before?.receivedDatagrams ?? 0)) state.heardAt = now;
-    if (after && after.sentDatagrams !== (before?.sentDatagrams ?? 0)) state.sentAt = now;
-    const silent = now - (state.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
+    if (after && after.sentPackets !== (before?.sentPackets ?? 0)) {
+      state.liveness.sent(now);
+      state.size.sent();
+    }
+    if (after && after.receivedDatagrams !== (before?.receivedDatagrams ?? 0)) state.liveness.heard(now);
+    const silent = now - (state.liveness.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
     if (unknownCame && silent) state.keyring.widen();
     const { changed, switched } = state.keyring.update(now, after ?? NOTHING_CARRIED);
     // The peer learns that we have the session, and from where we speak.
-    if (switched) state.sentAt = Number.NEGATIVE_INFINITY;
+    if (switched || state.keyring.unheard(now)) state.liveness.greet();
     return changed;
   }
 
@@ -230,15 +230,17 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       }
     }
     if (dirty || behind) publishOrSay();
-    // A word that came before the peer had the keys was lost on it.
-    for (const state of states.values())
-      if (
-        state.keyring.send !== undefined &&
-        (now - state.sentAt >= KEEPALIVE_MS || state.keyring.unheard(now))
-      ) {
-        state.sentAt = now;
-        addon.tunnelKeepalive(slot, state.number);
-      }
+    for (const state of states.values()) {
+      if (state.keyring.send === undefined) continue;
+      for (const target of state.liveness.due(now)) probe(state, target);
+      for (const { size, ticket } of state.size.due(now, state.totals?.answered ?? 0))
+        addon.tunnelProbe(slot, state.number, size, ticket, 0);
+    }
+  }
+
+  function probe(state: PeerState | undefined, target: ProbeTarget): void {
+    if (state === undefined || (target === 'configured' && state.endpoint === undefined)) return;
+    addon.tunnelProbe(slot, state.number, 0, 0, target === 'configured' ? 1 : 0);
   }
 
   function publishOrSay(): void {
@@ -270,7 +272,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       tokens += 1;
       state.endpoint = { address, port: wanted.port, token: tokens };
       state.checkedAt = Number.NEGATIVE_INFINITY;
-      state.sentAt = Number.NEGATIVE_INFINITY;
+      state.liveness.greet();
       publishOrSay();
     } catch (error) {
       logger.warn({ err: error, peer_id: state.peerId, host: wanted.host }, 'cannot look a peer up');
@@ -279,15 +281,15 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
 
   /** Follows the path MTU; true when the largest datagram has changed. */
   function checkPath(state: PeerState, now: number): boolean {
-    if (now - state.checkedAt < PATH_CHECK_MS) return false;
     const to = state.totals?.endpoint ?? state.endpoint;
-    if (to === undefined) return false;
-    state.checkedAt = now;
-    const path = pathMtu(addon, to, options.ownMark);
-    if (path === undefined) return false;
-    const fit = fitOf(to.address, path);
-    if (fit.mtu === state.fit.mtu) return false;
-    logger.info({ peer_id: state.peerId, path_mtu: path, mtu: fit.mtu }, 'path MTU');
+    if (to !== undefined && now - state.checkedAt >= PATH_CHECK_MS) {
+      state.checkedAt = now;
+      const path = pathMtu(addon, to, options.ownMark);
+      if (path !== undefined) state.size.routed(to.address, path);
+    }
+    if (state.size.largest === state.fit.largestDatagram) return false;
+    const fit = fitOf(state.size.largest);
+    logger.info({ peer_id: state.peerId, largest_datagram: fit.largestDatagram, mtu: fit.mtu }, 'path MTU');
     state.fit = fit;
     const { device } = state;
     if (device !== undefined)
@@ -410,6 +412,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
 
     configure: (next) => inTurn(() => reconfigure(next)),
     configured: () => config,
+    keepalive: (peerId) => probe(states.get(peerId), 'current'),
 
     devices() {
       const held = new Map<string, TunnelDevice>();

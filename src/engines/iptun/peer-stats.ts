@@ -37,6 +37,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
         ? null
         : `${endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address}:${endpoint.port}`,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
+    answers: totals?.answers ?? 0,
     mtu: facts.mtu,
     sent: {
       packets: totals?.sentPackets ?? 0,

@@ -1,6 +1,7 @@
 /** Encodes what the native threads work by; the layouts are native/tunnel/table.h and native/tunnel/policy.h. */
 import { addressBytes } from '../../native/sockaddr.ts';
 import type { TunnelPolicy, TunnelSide } from './contract.ts';
+import type { HeldDevice } from './device.ts';
 import { PackedRoutes } from './packed-routes.ts';
 
 export const AES_256_GCM = 1;
@@ -28,7 +29,7 @@ export interface SnapshotReceiveKey {
 
 export interface SnapshotPeer {
   readonly id: number;
-  readonly tun: { readonly fd: number; readonly token: number } | undefined;
+  readonly tun: Pick<HeldDevice, 'fd' | 'token' | 'udpFrames'> | undefined;
   readonly policy: number;
   /** Bytes of UDP payload. */
   readonly largestDatagram: number;
@@ -104,7 +105,7 @@ export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
     out.u32(peer.tun?.token ?? 0);
     out.u32(peer.policy);
     out.u16(peer.largestDatagram);
-    out.u16(0);
+    out.u16(peer.tun?.udpFrames === true ? 1 : 0);
     out.u8(peer.endpoint === undefined ? 0 : 1);
     out.u8(0);
     out.u16(peer.endpoint?.port ?? 0);

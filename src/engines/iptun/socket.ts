@@ -95,11 +95,15 @@ export interface Fit {
   readonly largestDatagram: number;
 }
 
-/** What fits on a path: so much that a packet of the device's MTU fills one datagram. */
-export function fitOf(address: string, path: number): Fit {
-  const mtu = Math.min(LARGEST_MTU, Math.max(LEAST_MTU, path - outerHeaders(address) - TUNNEL_HEADERS));
-  return { mtu, largestDatagram: mtu + TUNNEL_HEADERS };
-}
+/** The longest UDP payload that we send on a path of this MTU. */
+export const payloadOf = (address: string, path: number): number =>
+  Math.min(LARGEST_MTU + TUNNEL_HEADERS, Math.max(LEAST_MTU, path) - outerHeaders(address));
+
+/** A packet of the device's MTU fills one datagram. */
+export const fitOf = (largestDatagram: number): Fit => ({
+  mtu: Math.max(LEAST_MTU, largestDatagram - TUNNEL_HEADERS),
+  largestDatagram,
+});
 
 /** Before a peer's endpoint is known: what an Ethernet path carries over either family. */
-export const UNKNOWN_FIT: Fit = fitOf('::', 1500);
+export const UNKNOWN_FIT: Fit = fitOf(payloadOf('::', 1500));

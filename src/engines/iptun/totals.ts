@@ -25,6 +25,9 @@ export interface PeerTotals {
   readonly tunFaults: number;
   /** The peer says it opens AEGIS-128L. */
   readonly opensAegis: boolean;
+  readonly answers: number;
+  /** The highest ticket of a probe that the peer has answered. */
+  readonly answered: number;
   readonly endpoint: { readonly address: string; readonly port: number } | undefined;
   /** Datagrams by id of the key. */
   readonly sent: ReadonlyMap<number, number>;
@@ -87,6 +90,8 @@ export function decodeTotals(bytes: Buffer): Totals {
       tooBig: next(),
       tunFaults: next(),
       opensAegis: next() === 1,
+      answers: next(),
+      answered: next(),
       endpoint: endpoint(),
       sent: keys(),
       received: keys(),

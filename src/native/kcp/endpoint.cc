@@ -27,14 +27,14 @@ Endpoint::~Endpoint() {
   }
 }
 
-void Endpoint::Datagram(uint8_t* bytes, size_t length, const sockaddr_storage& from, socklen_t from_length, int socket) {
+void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket) {
   if (length == 0) return;
   if (bytes[0] == static_cast<uint8_t>(Type::kHello)) {
-    OnHello(bytes, length, from, from_length, socket);
+    OnHello(bytes, length, from, socket);
     return;
   }
   if (bytes[0] == static_cast<uint8_t>(Type::kWelcome)) {
-    OnWelcome(bytes, length, from, from_length, socket);
+    OnWelcome(bytes, length, from, socket);
     return;
   }
   DatagramHeader header;
@@ -60,10 +60,8 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const sockaddr_storage& f
     line->association->Ping();
   }
   // The peer is where its newest datagram came from.
-  if ((header.counter & kControlBit) == 0 && line->association->NewestFrom(header.counter) &&
-      (line->to_length != from_length || memcmp(&line->to, &from, from_length) != 0)) {
-    memcpy(&line->to, &from, from_length);
-    line->to_length = from_length;
+  if ((header.counter & kControlBit) == 0 && line->association->NewestFrom(header.counter)) {
+    line->path.Follow(from, socket);
     line->socket = socket;
   }
   if (!line->dirty) {
@@ -73,7 +71,7 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const sockaddr_storage& f
   if (heard_.empty() || heard_.back() != line) heard_.push_back(line);
 }
 
-void Endpoint::OnHello(const uint8_t* bytes, size_t length, const sockaddr_storage& from, socklen_t from_length, int socket) {
+void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
   Hello hello;
   if (!PeekHello(bytes, length, &hello)) {
     refused_ += 1;
@@ -103,7 +101,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, const sockaddr_stora
       // The answer got lost. One who repeats a HELLO of somebody else gains nothing by hearing it again.
       // The dialer counts on what it is answered now, so its time begins anew: it asks again just when that would be over.
       if (!line->confirmed) AwaitConfirmation(line.get());
-      sendto(socket, line->welcome, sizeof line->welcome, 0, reinterpret_cast<const sockaddr*>(&from), from_length);
+      SendUdp(socket, &from, line->welcome, sizeof line->welcome);
       return;
     }
     if (!line->confirmed) waiting += 1;
@@ -120,7 +118,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, const sockaddr_stora
   RAND_bytes(welcome.nonce.data(), static_cast<int>(welcome.nonce.size()));
   Secrets secrets;
   DeriveSecrets(session->key, session->id, initiator, hello.nonce, welcome.nonce, &secrets);
-  Line* line = Add(session, from, from_length, socket, welcome.acceptor);
+  Line* line = Add(session, from, socket, welcome.acceptor);
   line->dialer_nonce = hello.nonce;
   // Its first real round trip tells better; a long guess only means patience.
   line->association = std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_,
@@ -128,7 +126,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, const sockaddr_stora
   EncodeWelcome(welcome, bytes, secrets, line->welcome);
   pending_ += 1;
   AwaitConfirmation(line);
-  sendto(socket, line->welcome, sizeof line->welcome, 0, reinterpret_cast<const sockaddr*>(&from), from_length);
+  SendUdp(socket, &from, line->welcome, sizeof line->welcome);
 }
 
 void Endpoint::AwaitConfirmation(Line* line) {
@@ -137,7 +135,7 @@ void Endpoint::AwaitConfirmation(Line* line) {
   });
 }
 
-void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, const sockaddr_storage& from, socklen_t from_length, int socket) {
+void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
   Welcome welcome;
   Dial* dial = nullptr;
   if (PeekWelcome(bytes, length, &welcome)) {
@@ -158,7 +156,7 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, const sockaddr_sto
   }
   dial->asking = false;
   dial->timer.Cancel();
-  Line* line = Add(dial->session, from, from_length, socket, dial->name);
+  Line* line = Add(dial->session, from, socket, dial->name);
   line->confirmed = true;
   line->association = std::make_unique<Association>(true, secrets.to_acceptor, secrets.to_dialer, welcome.acceptor, *now_us_,
                                                     *now_us_ - dial->sent_at, SettingsFor(welcome.suite, dial->peer));
@@ -195,13 +193,12 @@ uint32_t Endpoint::FreshName() {
   }
 }
 
-Line* Endpoint::Add(std::shared_ptr<Session> session, const sockaddr_storage& to, socklen_t length, int socket, uint32_t name) {
+Line* Endpoint::Add(std::shared_ptr<Session> session, const UdpPath& path, int socket, uint32_t name) {
   auto line = std::make_unique<Line>();
   Line* raw = line.get();
   raw->name = name;
   raw->session = std::move(session);
-  memcpy(&raw->to, &to, length);
-  raw->to_length = length;
+  raw->path.Follow(path, socket);
   raw->socket = socket;
   lines_.emplace(name, std::move(line));
   return raw;

@@ -13,6 +13,7 @@
 
 #include "../relay/session.h"
 #include "../relay/timers.h"
+#include "../udp_path.h"
 #include "association.h"
 
 namespace arctic::kcp {
@@ -29,9 +30,9 @@ struct Line {
   uint32_t name = 0;
   std::shared_ptr<Session> session;
   std::unique_ptr<Association> association;
-  sockaddr_storage to{};
-  socklen_t to_length = 0;
+  UdpPath path;
   int socket = -1;
+  int64_t unsegmented_until_us = 0;
   // The acceptor's, once the dialer has used the keys.
   bool confirmed = false;
   // No further conversations: its session was renewed, or the peer moved.
@@ -133,9 +134,9 @@ class Endpoint {
   // A path that does not even carry what IPv6 promises is left alone for so long.
   static constexpr int64_t kUnusableUs = 600'000'000;
 
-  void Datagram(uint8_t* bytes, size_t length, const sockaddr_storage& from, socklen_t from_length, int socket);
-  void OnHello(const uint8_t* bytes, size_t length, const sockaddr_storage& from, socklen_t from_length, int socket);
-  void OnWelcome(const uint8_t* bytes, size_t length, const sockaddr_storage& from, socklen_t from_length, int socket);
+  void Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket);
+  void OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket);
+  void OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   // The acceptor's: the dialer has so long to use the keys.
   void AwaitConfirmation(Line* line);
   void Begin(Dial* dial);
@@ -145,14 +146,13 @@ class Endpoint {
   void SetStanding(Dial* dial, Standing standing);
   uint32_t FreshName();
   Settings SettingsFor(Suite suite, const std::string& peer);
-  Line* Add(std::shared_ptr<Session> session, const sockaddr_storage& to, socklen_t length, int socket, uint32_t name);
+  Line* Add(std::shared_ptr<Session> session, const UdpPath& path, int socket, uint32_t name);
   void Pump(Line* line);
   void End(Line* line, const char* reason);
   void Succeed(Line* line);
   void EndWhenEmpty(Line* line);
   void Leave(Line* line);
   void SendBatch(Line* line);
-  bool SendRun(Line* line, const uint8_t* bytes, size_t length, size_t segment);
   int SocketFor(const sockaddr_storage& to) const;
 
   Timers* timers_;
@@ -162,7 +162,7 @@ class Endpoint {
   int64_t handshake_us_ = 5'000'000;
   size_t most_handshakes_ = 512, pending_ = 0;
   int sockets_[2] = {-1, -1};
-  bool gso_ = true, aegis_ = false;
+  bool aegis_ = false;
   std::vector<uint8_t> buffers_;
   Batch batch_;
   std::unordered_map<uint32_t, std::unique_ptr<Line>> lines_;

@@ -1,19 +1,10 @@
 // The endpoint's sockets: what the kernel gives and takes in batches.
 #include <errno.h>
-#include <netinet/udp.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <algorithm>
 
 #include "endpoint.h"
-
-#ifndef UDP_SEGMENT
-#define UDP_SEGMENT 103
-#endif
-#ifndef UDP_GRO
-#define UDP_GRO 104
-#endif
 
 namespace arctic::kcp {
 namespace {
@@ -41,10 +32,12 @@ int OpenSocket(int family, uint16_t port, int mark) {
   socklen_t length = sizeof(sockaddr_in);
   if (family == AF_INET6) {
     SetInt(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
+    SetInt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1);
     SetInt(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE);
     reinterpret_cast<sockaddr_in6&>(address).sin6_port = htons(port);
     length = sizeof(sockaddr_in6);
   } else {
+    SetInt(fd, IPPROTO_IP, IP_PKTINFO, 1);
     SetInt(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE);
     reinterpret_cast<sockaddr_in&>(address).sin_port = htons(port);
   }
@@ -54,16 +47,6 @@ int OpenSocket(int family, uint16_t port, int mark) {
     return -error;
   }
   return fd;
-}
-
-size_t SegmentLength(msghdr* message, size_t whole) {
-  for (cmsghdr* item = CMSG_FIRSTHDR(message); item != nullptr; item = CMSG_NXTHDR(message, item)) {
-    if (item->cmsg_level != SOL_UDP || item->cmsg_type != UDP_GRO) continue;
-    int value = 0;
-    memcpy(&value, CMSG_DATA(item), sizeof value);
-    if (value > 0) return static_cast<size_t>(value);
-  }
-  return whole == 0 ? 1 : whole;
 }
 
 }  // namespace
@@ -89,23 +72,13 @@ int Endpoint::SocketFor(const sockaddr_storage& to) const { return sockets_[to.s
 
 Endpoint::Taken Endpoint::Read(int socket) {
   mmsghdr messages[kBatch];
-  iovec parts[kBatch];
-  sockaddr_storage names[kBatch];
-  alignas(cmsghdr) uint8_t controls[kBatch][CMSG_SPACE(sizeof(int))];
+  UdpEnvelope envelopes[kBatch];
+  const auto buffer = [this](int i) { return buffers_.data() + static_cast<size_t>(i) * kBuffer; };
   size_t taken = 0;
   Taken result;
   result.more = true;
   while (taken < kReadBudget) {
-    for (int i = 0; i < kBatch; i += 1) {
-      parts[i] = {buffers_.data() + static_cast<size_t>(i) * kBuffer, kBuffer};
-      memset(&messages[i], 0, sizeof messages[i]);
-      messages[i].msg_hdr.msg_name = &names[i];
-      messages[i].msg_hdr.msg_namelen = sizeof names[i];
-      messages[i].msg_hdr.msg_iov = &parts[i];
-      messages[i].msg_hdr.msg_iovlen = 1;
-      messages[i].msg_hdr.msg_control = controls[i];
-      messages[i].msg_hdr.msg_controllen = sizeof controls[i];
-    }
+    for (int i = 0; i < kBatch; i += 1) messages[i] = {envelopes[i].ToReceive(buffer(i), kBuffer), 0};
     const int count = recvmmsg(socket, messages, kBatch, MSG_DONTWAIT, nullptr);
     if (count < 0 && errno == EINTR) continue;
     if (count <= 0) {
@@ -114,12 +87,11 @@ Endpoint::Taken Endpoint::Read(int socket) {
     }
     for (int i = 0; i < count; i += 1) {
       if ((messages[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) continue;
-      const size_t length = messages[i].msg_len, segment = SegmentLength(&messages[i].msg_hdr, length);
-      auto* bytes = static_cast<uint8_t*>(parts[i].iov_base);
-      taken += length;
-      for (size_t at = 0; at < length; at += segment) {
+      const UdpArrival got = envelopes[i].Received(&messages[i]);
+      taken += got.length;
+      for (size_t at = 0; at < got.length; at += got.segment) {
         result.datagrams += 1;
-        Datagram(bytes + at, std::min(segment, length - at), names[i], messages[i].msg_hdr.msg_namelen, socket);
+        Datagram(buffer(i) + at, std::min(got.segment, got.length - at), got.path, socket);
       }
     }
     if (count < kBatch) {
@@ -149,45 +121,21 @@ void Endpoint::SendBatch(Line* line) {
     // A run of equal lengths, the last of which may be shorter.
     const size_t segment = batch_.length(index);
     size_t count = 1, length = segment;
-    while (gso_ && index + count < batch_.count() && count < kMostSegments && batch_.length(index + count - 1) == segment &&
+    const bool segments = *now_us_ >= line->unsegmented_until_us;
+    while (segments && index + count < batch_.count() && count < kMostSegments && batch_.length(index + count - 1) == segment &&
            batch_.length(index + count) <= segment) {
       length += batch_.length(index + count);
       count += 1;
     }
-    if (!SendRun(line, at, length, count > 1 ? segment : 0) && count > 1) {
-      // This kernel or device cannot do it: one by one from now on.
-      gso_ = false;
+    const int error = SendUdp(line->socket, &line->path, at, length, count > 1 ? segment : 0);
+    // Any other error is a loss, which the protocol repairs.
+    if (count > 1 && (error == EINVAL || error == EIO || error == EOPNOTSUPP)) {
+      line->unsegmented_until_us = *now_us_ + kUnsegmentedUs;
       continue;
     }
     at += length;
     index += count;
   }
-}
-
-// False when the kernel refuses segmentation. Anything else is the network's loss, which the protocol repairs.
-bool Endpoint::SendRun(Line* line, const uint8_t* bytes, size_t length, size_t segment) {
-  iovec part{const_cast<uint8_t*>(bytes), length};
-  alignas(cmsghdr) uint8_t control[CMSG_SPACE(sizeof(uint16_t))] = {};
-  msghdr message{};
-  message.msg_name = &line->to;
-  message.msg_namelen = line->to_length;
-  message.msg_iov = &part;
-  message.msg_iovlen = 1;
-  if (segment > 0) {
-    message.msg_control = control;
-    message.msg_controllen = sizeof control;
-    cmsghdr* item = CMSG_FIRSTHDR(&message);
-    item->cmsg_level = SOL_UDP;
-    item->cmsg_type = UDP_SEGMENT;
-    item->cmsg_len = CMSG_LEN(sizeof(uint16_t));
-    const auto value = static_cast<uint16_t>(segment);
-    memcpy(CMSG_DATA(item), &value, sizeof value);
-  }
-  ssize_t sent;
-  do {
-    sent = sendmsg(line->socket, &message, MSG_NOSIGNAL);
-  } while (sent < 0 && errno == EINTR);
-  return sent >= 0 || segment == 0 || (errno != EINVAL && errno != EIO && errno != EOPNOTSUPP);
 }
 
 }  // namespace arctic::kcp

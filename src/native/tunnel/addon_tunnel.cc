@@ -94,13 +94,17 @@ napi_value Policy(napi_env env, napi_callback_info info) {
   return Number(env, loop->SetPolicy(id, bytes.data, bytes.length) ? 0 : -EINVAL);
 }
 
-napi_value Keepalive(napi_env env, napi_callback_info info) {
+// tunnelProbe(slot, peer, size, ticket, toConfigured): 0 or -errno.
+napi_value Probe(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int32_t slot = args.Int(0);
   const uint32_t peer = static_cast<uint32_t>(args.Long(1));
+  const uint16_t size = static_cast<uint16_t>(args.Int(2));
+  const uint64_t ticket = static_cast<uint64_t>(args.Long(3));
+  const bool to_configured = args.Int(4) != 0;
   if (!args.ok()) return nullptr;
   const auto loop = Find(slot);
-  return Number(env, loop && loop->Keepalive(peer) ? 0 : -ENOENT);
+  return Number(env, loop && loop->Probe(peer, size, ticket, to_configured) ? 0 : -ENOENT);
 }
 
 // tunnelRead(slot, bytes): the length of the totals, which `bytes` holds only when it is that long.
@@ -131,7 +135,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export(env, exports, "tunnelClose", Close);
   Export(env, exports, "tunnelApply", Apply);
   Export(env, exports, "tunnelPolicy", Policy);
-  Export(env, exports, "tunnelKeepalive", Keepalive);
+  Export(env, exports, "tunnelProbe", Probe);
   Export(env, exports, "tunnelRead", Read);
   Export(env, exports, "tunnelPrepareTun", PrepareTun);
   Export(env, exports, "tunnelHasAes", HasAes);

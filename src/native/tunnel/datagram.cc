@@ -67,7 +67,11 @@ uint8_t* Packer::Append(size_t length, bool needs_csum, uint8_t tos) {
   return record + kRecordHeader;
 }
 
-bool Packer::AppendEmpty() { return Open(0, 0); }
+uint8_t* Packer::AppendBlank(size_t text) {
+  if (!Open(text, 0)) return nullptr;
+  datagrams_.back().text = text;
+  return static_cast<uint8_t*>(memset(at(datagrams_.back().offset + kHeaderLength), 0, text));
+}
 
 Unpacker::Result Unpacker::Feed(uint8_t* text, size_t length, uint8_t outer_tos) {
   Result result;
@@ -131,7 +135,7 @@ void Unpacker::Begin(const Packet& packet, uint8_t* bytes, size_t length, size_t
   // Options and fragment offsets differ from packet to packet; so do the flags that open and end a connection.
   const uint8_t flags = packet.protocol == kTcp && headers != 0 ? bytes[packet.header + 13] : 0;
   const bool joinable = headers != 0 && segment_ >= 8 &&
-                        (packet.protocol == kUdp || (flags & ~kTcpPsh) == kTcpAck);
+                        (packet.protocol == kUdp ? receiver_->TakesUdpFrames() : (flags & ~kTcpPsh) == kTcpAck);
   headers_ = joinable ? headers : 0;
   closed_ = (flags & kTcpPsh) != 0;
   parts_[1] = {bytes, length};

@@ -7,8 +7,12 @@
 //    record: | length u16 LE | flags u8 | zero u8 | IP packet (length bytes) |
 //
 // The type names the AEAD. Flags: bit 0, the sender opens AEGIS-128L beside the two that everyone does; bit 1, the packets are of
-// flows that send little and may be delivered before what came earlier; the others are for those who know them. All is authenticated,
-// so nobody on the way can take a better choice away. A datagram without records keeps an endpoint alive.
+// flows that send little and may be delivered before what came earlier; bit 2, the sender answers probes; bit 3, this is a probe;
+// bit 4, this is the answer to one. A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can take a
+// better choice away. A datagram without records keeps an endpoint alive.
+//
+// A probe and its answer have no records. Their text is empty, or a ticket (u64 BE) that the answer repeats; zeros pad a probe to the
+// size that it tests. Only a peer that has set bit 2 gets a probe with text.
 #pragma once
 
 #include <sys/uio.h>
@@ -32,6 +36,10 @@ constexpr size_t kMaxDatagram = 65507;
 
 constexpr uint8_t kCanAegis = 1;
 constexpr uint8_t kOvertakes = 2;
+constexpr uint8_t kCanAnswer = 4;
+constexpr uint8_t kProbe = 8;
+constexpr uint8_t kAnswer = 16;
+constexpr size_t kTicketLength = 8;
 
 struct DatagramHeader {
   Aead aead;
@@ -62,8 +70,8 @@ class Packer {
   void Start(size_t most_text);
   // Where to write a packet of `length` bytes; null when the arena is full.
   uint8_t* Append(size_t length, bool needs_csum, uint8_t tos);
-  // A datagram without records; false when the arena is full.
-  bool AppendEmpty();
+  // A datagram of `text` zeros instead of records. Answers where they are; null when the arena is full.
+  uint8_t* AppendBlank(size_t text);
   uint8_t* at(size_t offset) { return arena_.data() + offset; }
   const std::vector<Datagram>& datagrams() const { return datagrams_; }
 
@@ -83,6 +91,8 @@ class Receiver {
   virtual ~Receiver() = default;
   // Whether the peer may send this packet.
   virtual bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) = 0;
+  // Whether the device takes several UDP packets as one frame (Linux 6.2).
+  virtual bool TakesUdpFrames() const { return true; }
   // One write to the TUN device: `parts[0]` is the virtio_net_hdr. `packets` of `bytes` in all are in it.
   virtual void Deliver(const iovec* parts, int count, size_t packets, size_t bytes) = 0;
 };

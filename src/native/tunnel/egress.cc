@@ -1,17 +1,13 @@
 #include <errno.h>
-#include <netinet/udp.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
 #include <algorithm>
 
+#include "../byte_order.h"
 #include "clock.h"
 #include "loop.h"
-
-#ifndef UDP_SEGMENT
-#define UDP_SEGMENT 103
-#endif
 
 namespace arctic::tunnel {
 namespace {
@@ -24,62 +20,9 @@ constexpr size_t kMostRuns = 64;
 
 void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
 
-struct Control {
-  alignas(cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(uint16_t)) + CMSG_SPACE(sizeof(int))];
-};
-
-// The name to send to, as the socket's own family has it.
-socklen_t WriteName(const sockaddr_in6& endpoint, bool ipv4_only, sockaddr_in6* name) {
-  if (!ipv4_only || !IN6_IS_ADDR_V4MAPPED(&endpoint.sin6_addr)) {
-    *name = endpoint;
-    return sizeof *name;
-  }
-  sockaddr_in ipv4{};
-  ipv4.sin_family = AF_INET;
-  ipv4.sin_port = endpoint.sin6_port;
-  memcpy(&ipv4.sin_addr, endpoint.sin6_addr.s6_addr + 12, 4);
-  memcpy(name, &ipv4, sizeof ipv4);
-  return sizeof ipv4;
-}
-
-// TOS by family, and the segment length of a run.
-size_t WriteControl(Control* control, const sockaddr_in6& to, uint8_t tos, size_t segment) {
-  msghdr message{};
-  memset(control->bytes, 0, sizeof control->bytes);
-  message.msg_control = control->bytes;
-  message.msg_controllen = sizeof control->bytes;
-  cmsghdr* item = CMSG_FIRSTHDR(&message);
-  size_t used = 0;
-  if (tos != 0) {
-    const bool ipv4 = IN6_IS_ADDR_V4MAPPED(&to.sin6_addr);
-    item->cmsg_level = ipv4 ? SOL_IP : SOL_IPV6;
-    item->cmsg_type = ipv4 ? IP_TOS : IPV6_TCLASS;
-    item->cmsg_len = CMSG_LEN(sizeof(int));
-    const int value = tos;
-    memcpy(CMSG_DATA(item), &value, sizeof value);
-    used += CMSG_SPACE(sizeof(int));
-    item = reinterpret_cast<cmsghdr*>(control->bytes + used);
-  }
-  if (segment != 0) {
-    item->cmsg_level = SOL_UDP;
-    item->cmsg_type = UDP_SEGMENT;
-    item->cmsg_len = CMSG_LEN(sizeof(uint16_t));
-    const uint16_t value = static_cast<uint16_t>(segment);
-    memcpy(CMSG_DATA(item), &value, sizeof value);
-    used += CMSG_SPACE(sizeof(uint16_t));
-  }
-  return used;
-}
-
 }  // namespace
 
-Egress::Egress(int socket, bool aegis)
-    : socket_(socket), aegis_(aegis) {
-  int domain = 0;
-  socklen_t length = sizeof domain;
-  getsockopt(socket, SOL_SOCKET, SO_DOMAIN, &domain, &length);
-  ipv4_only_ = domain == AF_INET;
-}
+Egress::Egress(int socket, bool aegis) : socket_(socket), aegis_(aegis) {}
 
 Egress::~Egress() {
   if (epoll_ >= 0) close(epoll_);
@@ -153,13 +96,11 @@ void Egress::Run() {
         Add(entry.peer->totals.tun_faults, 1);
       }
     }
-    if (woken && table_) {
-      for (const PeerEntry& entry : table_->peers) {
-        if (!entry.peer->keepalive.exchange(false, std::memory_order_relaxed)) continue;
-        packer_.Start(entry.most_text);
-        packer_.AppendEmpty();
-        Flush(entry);
-      }
+    if (woken) {
+      // A signal may be for a peer or a key of a table that came with it.
+      Adopt();
+      for (const PeerEntry& entry : table_->peers)
+        for (const Signal& signal : entry.peer->TakeSignals()) SendSignal(entry, signal);
     }
     for (const uint32_t index : limited_) {
       const PeerEntry& entry = table_->peers[index];
@@ -178,7 +119,7 @@ void Egress::Visit(const PeerEntry& entry, size_t budget) {
     size_t bytes = 0;
     for (int frames = 0; frames < kMostFrames && bytes < kMostBytes && !waiting_.empty(); ++frames) {
       bytes += waiting_.front_length();
-      Frame(entry, waiting_.front(), waiting_.front_length(), false);
+      Frame(entry, waiting_.front(), waiting_.front_length(), 0);
       waiting_.Pop();
     }
     Flush(entry);
@@ -208,15 +149,15 @@ bool Egress::Fill(const PeerEntry& entry, size_t* budget) {
     const uint8_t* bytes = frame + sizeof(VnetHeader);
     if (entry.limits.empty() && ParsePacket(bytes, length - sizeof(VnetHeader), &packet) &&
         flows_.MayOvertake(entry.peer->id, packet, bytes, length - sizeof(VnetHeader), now))
-      Frame(entry, frame, length, true);
+      Frame(entry, frame, length, kOvertakes);
     else
       waiting_.Push(length);
   }
-  Flush(entry, true);
+  Flush(entry, kOvertakes);
   return more;
 }
 
-void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, bool overtakes) {
+void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_t flags) {
   Totals& totals = entry.peer->totals;
   VnetHeader header;
   memcpy(&header, frame, sizeof header);
@@ -252,7 +193,7 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, bool o
     }
     uint8_t* to = packer_.Append(segment.length, segment.needs_csum, tos);
     if (to == nullptr) {
-      Flush(entry, overtakes);
+      Flush(entry, flags);
       to = packer_.Append(segment.length, segment.needs_csum, tos);
     }
     if (to == nullptr) {
@@ -285,14 +226,23 @@ void Egress::Shape(const PeerEntry& entry, uint64_t now) {
   }
 }
 
-void Egress::Flush(const PeerEntry& entry, bool overtakes) {
+void Egress::SendSignal(const PeerEntry& entry, const Signal& signal) {
+  const bool ticketed = signal.size >= kOverhead + kTicketLength;
+  if (!entry.send || (ticketed && !entry.peer->answers_probes.load(std::memory_order_relaxed))) return;
+  packer_.Start(entry.most_text);
+  uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);
+  if (ticketed) Store64(text, signal.ticket);
+  Flush(entry, signal.flag, signal.to_configured);
+}
+
+void Egress::Flush(const PeerEntry& entry, uint8_t flags, bool to_configured) {
   const auto& datagrams = packer_.datagrams();
   if (datagrams.empty()) return;
   Totals& totals = entry.peer->totals;
-  sockaddr_in6 endpoint;
+  const UdpPath path = entry.peer->path(to_configured);
   SendKey* key = entry.send.get();
   const uint64_t counter = key == nullptr ? 0 : key->sent.load(std::memory_order_relaxed);
-  if (key == nullptr || !entry.peer->endpoint(&endpoint) || counter + datagrams.size() > kLastCounter) {
+  if (key == nullptr || path.remote.sin6_port == 0 || counter + datagrams.size() > kLastCounter) {
     Add(totals.dropped_unready, datagrams.size());
     packer_.Start(entry.most_text);
     return;
@@ -302,7 +252,7 @@ void Egress::Flush(const PeerEntry& entry, bool overtakes) {
   const bool aegis = aegis_ && key->aegis.ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
   const Aead aead = aegis ? Aead::kAegis128L : key->aead;
   Cipher& cipher = aegis ? key->aegis : key->cipher;
-  const uint8_t flags = static_cast<uint8_t>((aegis_ ? kCanAegis : 0) | (overtakes ? kOvertakes : 0));
+  flags |= aegis_ ? kCanAnswer | kCanAegis : kCanAnswer;
   bool sealed = true;
   for (const Packer::Datagram& datagram : datagrams) {
     uint8_t* at = packer_.at(datagram.offset);
@@ -314,7 +264,7 @@ void Egress::Flush(const PeerEntry& entry, bool overtakes) {
   // Stored before anything leaves: a counter is used once, whatever becomes of the datagram.
   key->sent.store(next, std::memory_order_relaxed);
   if (sealed) {
-    SendRuns(entry, endpoint);
+    SendRuns(*entry.peer, path);
     Add(totals.sent_datagrams, datagrams.size());
     Add(totals.sent_wire_bytes, bytes);
   } else {
@@ -324,13 +274,11 @@ void Egress::Flush(const PeerEntry& entry, bool overtakes) {
   packer_.Start(entry.most_text);
 }
 
-void Egress::SendRuns(const PeerEntry& entry, const sockaddr_in6& endpoint) {
+void Egress::SendRuns(Peer& peer, const UdpPath& path) {
   const auto& datagrams = packer_.datagrams();
-  sockaddr_in6 name;
-  const socklen_t name_length = WriteName(endpoint, ipv4_only_, &name);
+  const bool segments = peer.unsegmented_until_ns == 0 || MonotonicNanoseconds() >= peer.unsegmented_until_ns;
   mmsghdr messages[kMostRuns];
-  iovec parts[kMostRuns];
-  Control controls[kMostRuns];
+  UdpEnvelope envelopes[kMostRuns];
   struct Run {
     size_t first, count;
   } runs[kMostRuns];
@@ -341,7 +289,7 @@ void Egress::SendRuns(const PeerEntry& entry, const sockaddr_in6& endpoint) {
       const size_t length = datagrams[at].text + kOverhead;
       size_t count = 1, total = length;
       // Equal lengths; the last may be shorter.
-      while (gso_ && at + count < datagrams.size() && count < kMostSegments && total + length <= kMostRun &&
+      while (segments && at + count < datagrams.size() && count < kMostSegments && total + length <= kMostRun &&
              datagrams[at + count].tos == datagrams[at].tos && datagrams[at + count].text + kOverhead <= length) {
         const size_t next = datagrams[at + count].text + kOverhead;
         total += next;
@@ -349,18 +297,8 @@ void Egress::SendRuns(const PeerEntry& entry, const sockaddr_in6& endpoint) {
         if (next < length) break;
       }
       runs[made] = {at, count};
-      parts[made] = {packer_.at(datagrams[at].offset), total};
-      mmsghdr& message = messages[made];
-      memset(&message, 0, sizeof message);
-      message.msg_hdr.msg_name = &name;
-      message.msg_hdr.msg_namelen = name_length;
-      message.msg_hdr.msg_iov = &parts[made];
-      message.msg_hdr.msg_iovlen = 1;
-      const size_t used = WriteControl(&controls[made], endpoint, datagrams[at].tos, count > 1 ? length : 0);
-      if (used > 0) {
-        message.msg_hdr.msg_control = controls[made].bytes;
-        message.msg_hdr.msg_controllen = used;
-      }
+      const uint8_t* bytes = packer_.at(datagrams[at].offset);
+      messages[made] = {envelopes[made].ToSend(path, bytes, total, count > 1 ? length : 0, datagrams[at].tos), 0};
       at += count;
       made += 1;
     }
@@ -373,39 +311,26 @@ void Egress::SendRuns(const PeerEntry& entry, const sockaddr_in6& endpoint) {
       }
       const int error = done < 0 ? errno : EIO;
       if (error == EINTR) continue;
-      // A run that does not fit the path, or a device that cannot segment: each by itself, cut by the kernel where it must.
-      if (runs[sent].count > 1 && (error == EINVAL || error == EMSGSIZE || error == EIO)) {
-        if (error == EIO) gso_ = false;
-        else Add(entry.peer->totals.too_big, 1);
-        SendSingly(entry, endpoint, runs[sent].first, runs[sent].count);
-      } else {
-        if (error == EMSGSIZE) Add(entry.peer->totals.too_big, 1);
-        Add(entry.peer->totals.dropped_socket, runs[sent].count);
-      }
+      const Run& run = runs[sent];
+      if (error == EIO) peer.unsegmented_until_ns = MonotonicNanoseconds() + kUnsegmentedUs * 1000;
+      const bool too_big = error == EMSGSIZE || (error == EINVAL && run.count > 1);
+      if (too_big) Add(peer.totals.too_big, 1);
+      // A run that does not fit the path, or a route that cannot segment: each by itself, cut by the kernel where it must.
+      if (path.LostLocal(error) || (run.count > 1 && (too_big || error == EIO))) SendSingly(peer, path, run.first, run.count);
+      else Add(peer.totals.dropped_socket, run.count);
       sent += 1;
     }
   }
 }
 
-void Egress::SendSingly(const PeerEntry& entry, const sockaddr_in6& endpoint, size_t first, size_t count) {
-  sockaddr_in6 name;
-  const socklen_t name_length = WriteName(endpoint, ipv4_only_, &name);
+void Egress::SendSingly(Peer& peer, UdpPath path, size_t first, size_t count) {
+  const bool pinned = path.pinned;
   for (size_t i = first; i < first + count; ++i) {
     const Packer::Datagram& datagram = packer_.datagrams()[i];
-    iovec part{packer_.at(datagram.offset), datagram.text + kOverhead};
-    Control control;
-    msghdr message{};
-    message.msg_name = &name;
-    message.msg_namelen = name_length;
-    message.msg_iov = &part;
-    message.msg_iovlen = 1;
-    const size_t used = WriteControl(&control, endpoint, datagram.tos, 0);
-    if (used > 0) {
-      message.msg_control = control.bytes;
-      message.msg_controllen = used;
-    }
-    if (sendmsg(socket_, &message, MSG_NOSIGNAL) < 0) Add(entry.peer->totals.dropped_socket, 1);
+    if (SendUdp(socket_, &path, packer_.at(datagram.offset), datagram.text + kOverhead, 0, datagram.tos) != 0)
+      Add(peer.totals.dropped_socket, 1);
   }
+  if (pinned && !path.pinned) peer.Unpin();
 }
 
 }  // namespace arctic::tunnel

@@ -1,56 +1,22 @@
 #include <errno.h>
-#include <netinet/udp.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/uio.h>
 
 #include <algorithm>
 
+#include "../byte_order.h"
 #include "loop.h"
-
-#ifndef UDP_GRO
-#define UDP_GRO 104
-#endif
 
 namespace arctic::tunnel {
 namespace {
 
 void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
 
-constexpr size_t kControl = CMSG_SPACE(sizeof(int)) * 3;
-
-void ReadControl(msghdr* message, uint8_t* tos, size_t* segment) {
-  for (cmsghdr* item = CMSG_FIRSTHDR(message); item != nullptr; item = CMSG_NXTHDR(message, item)) {
-    if (item->cmsg_level == SOL_UDP && item->cmsg_type == UDP_GRO) {
-      int value = 0;
-      memcpy(&value, CMSG_DATA(item), sizeof value);
-      if (value > 0) *segment = static_cast<size_t>(value);
-    } else if (item->cmsg_level == SOL_IP && item->cmsg_type == IP_TOS) {
-      *tos = *CMSG_DATA(item);
-    } else if (item->cmsg_level == SOL_IPV6 && item->cmsg_type == IPV6_TCLASS) {
-      int value = 0;
-      memcpy(&value, CMSG_DATA(item), sizeof value);
-      *tos = static_cast<uint8_t>(value);
-    }
-  }
-}
-
-sockaddr_in6 Mapped(const sockaddr_in6& from) {
-  if (from.sin6_family != AF_INET) return from;
-  sockaddr_in ipv4;
-  memcpy(&ipv4, &from, sizeof ipv4);
-  sockaddr_in6 mapped{};
-  mapped.sin6_family = AF_INET6;
-  mapped.sin6_port = ipv4.sin_port;
-  mapped.sin6_addr.s6_addr[10] = mapped.sin6_addr.s6_addr[11] = 0xff;
-  memcpy(mapped.sin6_addr.s6_addr + 12, &ipv4.sin_addr, 4);
-  return mapped;
-}
-
 }  // namespace
 
-Ingress::Ingress(int socket, bool aegis, SocketTotals* totals)
-    : socket_(socket), aegis_(aegis), totals_(totals), buffers_(kSlots * kBuffer) {
+Ingress::Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress)
+    : socket_(socket), aegis_(aegis), totals_(totals), egress_(egress), buffers_(kSlots * kBuffer) {
   for (size_t slot = kSlots; slot-- > 0;) free_.push_back(slot);
 }
 
@@ -72,23 +38,12 @@ void Ingress::Run() {
 
 void Ingress::Receive() {
   mmsghdr headers[kBatch];
-  iovec parts[kBatch];
-  sockaddr_in6 names[kBatch];
-  alignas(cmsghdr) uint8_t controls[kBatch][kControl];
+  UdpEnvelope envelopes[kBatch];
   size_t overtaken = 0;
   while (!free_.empty() && overtaken < kMostOvertaking) {
     const size_t room = std::min(kBatch, free_.size());
-    for (size_t i = 0; i < room; ++i) {
-      parts[i] = {buffers_.data() + free_[free_.size() - 1 - i] * kBuffer, kBuffer};
-      memset(&headers[i], 0, sizeof headers[i]);
-      memset(&names[i], 0, sizeof names[i]);
-      headers[i].msg_hdr.msg_name = &names[i];
-      headers[i].msg_hdr.msg_namelen = sizeof names[i];
-      headers[i].msg_hdr.msg_iov = &parts[i];
-      headers[i].msg_hdr.msg_iovlen = 1;
-      headers[i].msg_hdr.msg_control = controls[i];
-      headers[i].msg_hdr.msg_controllen = kControl;
-    }
+    for (size_t i = 0; i < room; ++i)
+      headers[i] = {envelopes[i].ToReceive(buffers_.data() + free_[free_.size() - 1 - i] * kBuffer, kBuffer), 0};
     const int got = recvmmsg(socket_, headers, static_cast<unsigned>(room), MSG_DONTWAIT, nullptr);
     if (got <= 0) return;
     const size_t count = static_cast<size_t>(got);
@@ -98,9 +53,7 @@ void Ingress::Receive() {
       free_.pop_back();
     }
     for (size_t i = 0; i < count; ++i) {
-      Message& message = messages_[taken[i]];
-      message = {headers[i].msg_len, headers[i].msg_len, 0, Mapped(names[i])};
-      ReadControl(&headers[i].msg_hdr, &message.tos, &message.segment);
+      const UdpArrival& message = messages_[taken[i]] = envelopes[i].Received(&headers[i]);
       if ((headers[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) {
         Add(totals_->foreign, 1);
         free_.push_back(taken[i]);
@@ -140,13 +93,13 @@ void Ingress::Work() {
 }
 
 size_t Ingress::Datagrams(size_t at, bool overtaking) {
-  const Message& message = messages_[at];
+  const UdpArrival& message = messages_[at];
   uint8_t* bytes = buffers_.data() + at * kBuffer;
   size_t others = 0;
   for (size_t i = 0; i < message.length; i += message.segment) {
     const size_t length = std::min(message.segment, message.length - i);
     if (MayOvertake(bytes + i, length) == overtaking)
-      Datagram(bytes + i, length, message.tos, message.from);
+      Datagram(bytes + i, length, message);
     else
       others += 1;
   }
@@ -175,7 +128,7 @@ bool Ingress::MayOpen(const uint8_t* bytes, size_t length) {
   return false;
 }
 
-void Ingress::Datagram(uint8_t* bytes, size_t length, uint8_t tos, const sockaddr_in6& from) {
+void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival) {
   DatagramHeader header;
   if (!Known(bytes, length, &header)) return;
   const auto [begin, end] = table_->receiving.equal_range(header.index);
@@ -209,20 +162,30 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, uint8_t tos, const sockadd
     // The peer is where its newest datagram came from, and can what that says.
     if (newest) {
       entry.peer->opens_aegis.store((header.flags & kCanAegis) != 0, std::memory_order_relaxed);
-      sockaddr_in6 known;
-      if (!entry.peer->endpoint(&known) || known.sin6_port != from.sin6_port ||
-          memcmp(&known.sin6_addr, &from.sin6_addr, sizeof known.sin6_addr) != 0)
-        entry.peer->set_endpoint(from);
+      entry.peer->answers_probes.store((header.flags & kCanAnswer) != 0, std::memory_order_relaxed);
+      entry.peer->Follow(arrival.path, socket_);
     }
+    if ((header.flags & (kProbe | kAnswer)) != 0) return OnSignal(*entry.peer, header.flags, bytes + kHeaderLength, text);
     if (!entry.tun || text == 0) return;
     if (entry_ != &entry) unpacker_.Flush();
     entry_ = &entry;
-    const Unpacker::Result result = unpacker_.Feed(bytes + kHeaderLength, text, tos);
+    const Unpacker::Result result = unpacker_.Feed(bytes + kHeaderLength, text, arrival.tos);
     if (result.malformed != 0) Add(totals.malformed, result.malformed);
     if (result.refused != 0) Add(totals.refused, result.refused);
     if (result.congested != 0) Add(totals.congested, result.congested);
     return;
   }
+}
+
+void Ingress::OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length) {
+  const uint64_t ticket = length < kTicketLength ? 0 : Load64(text);
+  if ((flags & kProbe) != 0) {
+    peer.Queue({kAnswer, kOverhead + kTicketLength, ticket});
+    egress_->Wake();
+    return;
+  }
+  Add(peer.answers, 1);
+  if (ticket > peer.answered.load(std::memory_order_relaxed)) peer.answered.store(ticket, std::memory_order_relaxed);
 }
 
 bool Ingress::MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) {

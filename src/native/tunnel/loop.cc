@@ -18,10 +18,6 @@
 
 #include "aegis128l.h"
 
-#ifndef UDP_GRO
-#define UDP_GRO 104
-#endif
-
 namespace arctic::tunnel {
 namespace {
 
@@ -66,6 +62,8 @@ void EachCounter(const Peer& peer, const F& each) {
                               &t.tun_faults})
     each(Get(*counter));
   each(peer.opens_aegis.load(std::memory_order_relaxed) ? 1 : 0);
+  each(Get(peer.answers));
+  each(Get(peer.answered));
 }
 
 // Of all that is written of a peer, so that nothing new is missed. Never zero.
@@ -74,8 +72,8 @@ uint64_t Digest(const TableBuilder::Known& known) {
   uint64_t digest = 0xcbf29ce484222325;
   const auto mix = [&digest](uint64_t value) { digest = (digest ^ value) * 0x100000001b3; };
   EachCounter(*known.peer, mix);
-  sockaddr_in6 endpoint;
-  mix(known.peer->endpoint(&endpoint) ? ntohs(endpoint.sin6_port) : 0);
+  const sockaddr_in6 endpoint = known.peer->path().remote;
+  mix(endpoint.sin6_port);
   uint64_t halves[2];
   memcpy(halves, &endpoint.sin6_addr, sizeof halves);
   for (const uint64_t half : halves) mix(half);
@@ -87,9 +85,8 @@ uint64_t Digest(const TableBuilder::Known& known) {
 void Write(const TableBuilder::Known& known, Writer* out) {
   out->U64(known.peer->id);
   EachCounter(*known.peer, [out](uint64_t value) { out->U64(value); });
-  sockaddr_in6 endpoint;
-  const bool set = known.peer->endpoint(&endpoint);
-  out->U64(set ? ntohs(endpoint.sin6_port) : 0);
+  const sockaddr_in6 endpoint = known.peer->path().remote;
+  out->U64(ntohs(endpoint.sin6_port));
   out->Bytes(&endpoint.sin6_addr, 16);
   out->U64(known.sending.size());
   for (const auto& [key_id, key] : known.sending) {
@@ -199,6 +196,7 @@ int PrepareSocket(int fd) {
   int failed = Set(fd, SOL_IP, IP_RECVTOS, 1);
   // DF until the path says otherwise; then the kernel fragments what was under way, and the device's MTU follows.
   if (failed == 0) failed = Set(fd, SOL_IP, IP_MTU_DISCOVER, IP_PMTUDISC_WANT);
+  if (failed == 0) failed = domain == AF_INET6 ? Set(fd, SOL_IPV6, IPV6_RECVPKTINFO, 1) : Set(fd, SOL_IP, IP_PKTINFO, 1);
   if (domain == AF_INET6) {
     if (failed == 0) failed = Set(fd, SOL_IPV6, IPV6_RECVTCLASS, 1);
     if (failed == 0) failed = Set(fd, SOL_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_WANT);
@@ -213,7 +211,7 @@ int Loop::Start(int socket, bool aegis) {
   if (socket_ < 0) return -errno;
   const bool usable = aegis && HasAegis();
   egress_ = std::make_unique<Egress>(socket_, usable);
-  ingress_ = std::make_unique<Ingress>(socket_, usable, &totals_);
+  ingress_ = std::make_unique<Ingress>(socket_, usable, &totals_, &egress_->slot);
   const auto empty = std::make_shared<const Table>();
   egress_->slot.Put(empty);
   ingress_->slot.Put(empty);
@@ -255,10 +253,10 @@ int Loop::Apply(const uint8_t* bytes, size_t length) {
   return 0;
 }
 
-bool Loop::Keepalive(uint32_t peer) {
+bool Loop::Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configured) {
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;
-  found->second.peer->keepalive.store(true, std::memory_order_relaxed);
+  found->second.peer->Queue({kProbe, size, ticket, to_configured});
   egress_->slot.Wake();
   return true;
 }

@@ -70,17 +70,16 @@ class Egress {
   void Visit(const PeerEntry& entry, size_t budget);
   // Reads until nothing is there or `budget` is used up; what may overtake is sent at once. False when nothing more was there.
   bool Fill(const PeerEntry& entry, size_t* budget);
-  void Frame(const PeerEntry& entry, uint8_t* frame, size_t length, bool overtakes);
+  void Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_t flags);
   void Shape(const PeerEntry& entry, uint64_t now);
-  void Flush(const PeerEntry& entry, bool overtakes = false);
-  void SendRuns(const PeerEntry& entry, const sockaddr_in6& endpoint);
-  void SendSingly(const PeerEntry& entry, const sockaddr_in6& endpoint, size_t first, size_t count);
+  void SendSignal(const PeerEntry& entry, const Signal& signal);
+  void Flush(const PeerEntry& entry, uint8_t flags = 0, bool to_configured = false);
+  void SendRuns(Peer& peer, const UdpPath& path);
+  void SendSingly(Peer& peer, UdpPath path, size_t first, size_t count);
   int Timeout() const;
 
   int socket_;
   bool aegis_;
-  bool ipv4_only_ = false;
-  bool gso_ = true;
   int epoll_ = -1;
   std::shared_ptr<const Table> table_;
   // Places of the peers that have limits.
@@ -93,7 +92,7 @@ class Egress {
 
 class Ingress : private Receiver {
  public:
-  Ingress(int socket, bool aegis, SocketTotals* totals);
+  Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress);
   void Run();
   TableSlot slot;
 
@@ -108,36 +107,32 @@ class Ingress : private Receiver {
   // Overtaking messages taken at a time, so that they cannot keep the others waiting for good.
   static constexpr size_t kMostOvertaking = 16;
 
-  // One or more datagrams of one sender, of `segment` bytes each but the last.
-  struct Message {
-    size_t length, segment;
-    uint8_t tos;
-    sockaddr_in6 from;
-  };
-
   // Takes what the socket has while there is room, and delivers what may overtake.
   void Receive();
   // Delivers of what waits.
   void Work();
   // Delivers the datagrams of one kind; answers how many are of the other.
   size_t Datagrams(size_t slot, bool overtaking);
-  void Datagram(uint8_t* bytes, size_t length, uint8_t tos, const sockaddr_in6& from);
+  void Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival);
+  void OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length);
   // Whether it is a datagram of ours under a receiver index we gave; counted when not.
   bool Known(const uint8_t* bytes, size_t length, DatagramHeader* header);
   // Whether it is worth a look at its tag: known, and no replay. Counted when not.
   bool MayOpen(const uint8_t* bytes, size_t length);
   bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) override;
+  bool TakesUdpFrames() const override { return entry_->udp_frames; }
   void Deliver(const iovec* parts, int count, size_t packets, size_t bytes) override;
 
   ShortSleeps sleeps_;
   int socket_;
   bool aegis_;
   SocketTotals* totals_;
+  TableSlot* egress_;
   std::shared_ptr<const Table> table_;
   const PeerEntry* entry_ = nullptr;
   Unpacker unpacker_{this};
   std::vector<uint8_t> buffers_;
-  std::array<Message, kSlots> messages_{};
+  std::array<UdpArrival, kSlots> messages_{};
   // The slots that are free, and those that wait in the order of their arrival.
   std::vector<size_t> free_;
   std::deque<size_t> waiting_;
@@ -154,8 +149,8 @@ class Loop {
   int Apply(const uint8_t* bytes, size_t length);
   bool SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) { return builder_.SetPolicy(id, bytes, length); }
   void DropPolicy(uint32_t id) { builder_.DropPolicy(id); }
-  // An empty datagram under the sending key. False when the peer is not known.
-  bool Keepalive(uint32_t peer);
+  // Sends a probe (see Signal). False when the peer is not known.
+  bool Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configured);
   // Counters of the socket, and of the peers whose counters are others than at the last call or that came with a snapshot since, in the layout
   // of src/engines/iptun/totals.ts; answers the bytes needed. When there is less room the next call answers for the same peers.
   size_t Read(uint8_t* to, size_t room);
@@ -174,7 +169,7 @@ class Loop {
 // 0 without, or -errno.
 int PrepareTun(int fd);
 
-// Readies a bound UDP socket: GRO, ECN, path MTU discovery. 0 or -errno.
+// Readies a bound UDP socket: GRO, ECN, local addresses, path MTU discovery. 0 or -errno.
 int PrepareSocket(int fd);
 
 }  // namespace arctic::tunnel

@@ -46,9 +46,10 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     const uint32_t tun_token = in.U32();
     const uint32_t policy = in.U32();
     const uint16_t largest = in.U16();
-    const uint16_t zero = in.U16();
-    if (!in.ok() || zero != 0 || largest <= kOverhead + kRecordHeader || known.count(id) != 0) return -EINVAL;
+    const uint16_t udp_frames = in.U16();
+    if (!in.ok() || udp_frames > 1 || largest <= kOverhead + kRecordHeader || known.count(id) != 0) return -EINVAL;
     entry.most_text = largest - kOverhead;
+    entry.udp_frames = udp_frames != 0;
 
     Known now;
     const auto found = known_.find(id);
@@ -123,7 +124,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     known.emplace(id, std::move(now));
   }
   if (!in.ok() || in.left() != 0) return -EINVAL;
-  for (const auto& [peer, endpoint] : endpoints) peer->set_endpoint(endpoint);
+  for (const auto& [peer, endpoint] : endpoints) peer->Configure(endpoint);
   known_ = std::move(known);
   *table = std::move(made);
   return 0;

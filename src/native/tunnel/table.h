@@ -9,8 +9,10 @@
 #include <memory>
 #include <mutex>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
+#include "../udp_path.h"
 #include "aead.h"
 #include "policy.h"
 #include "replay.h"
@@ -80,31 +82,65 @@ struct Totals {
   std::atomic<uint64_t> too_big{0}, tun_faults{0};
 };
 
+// A datagram without records that waits for the egress thread.
+struct Signal {
+  // kProbe or kAnswer.
+  uint8_t flag = 0;
+  // Of the whole datagram. One that is too short for the ticket is sent empty.
+  uint16_t size = 0;
+  uint64_t ticket = 0;
+  // To the configured endpoint instead of the one that the peer was last heard from.
+  bool to_configured = false;
+};
+
 class Peer {
  public:
   explicit Peer(uint32_t id) : id(id) {}
   const uint32_t id;
   Totals totals;
-  std::atomic<bool> keepalive{false};
   // As its newest datagram says.
-  std::atomic<bool> opens_aegis{false};
+  std::atomic<bool> opens_aegis{false}, answers_probes{false};
+  // How many probes it has answered, and their highest ticket.
+  std::atomic<uint64_t> answers{0}, answered{0};
 
-  bool endpoint(sockaddr_in6* to) const {
+  // The remote port is 0 while no endpoint is known.
+  UdpPath path(bool configured = false) const {
     std::lock_guard<std::mutex> guard(mutex_);
-    *to = endpoint_;
-    return endpoint_.sin6_family != 0;
+    return configured ? configured_ : path_;
   }
-  void set_endpoint(const sockaddr_in6& to) {
+  void Configure(const sockaddr_in6& endpoint) {
     std::lock_guard<std::mutex> guard(mutex_);
-    endpoint_ = to;
+    path_ = configured_ = {endpoint};
+  }
+  void Follow(const UdpPath& seen, int socket) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    path_.Follow(seen, socket);
+  }
+  void Unpin() {
+    std::lock_guard<std::mutex> guard(mutex_);
+    path_ = {path_.remote};
+  }
+
+  void Queue(const Signal& signal) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    if (signals_.size() < kMostSignals) signals_.push_back(signal);
+  }
+  std::vector<Signal> TakeSignals() {
+    std::lock_guard<std::mutex> guard(mutex_);
+    return std::exchange(signals_, {});
   }
 
   // The egress thread's.
   std::unordered_map<uint32_t, Shaper> shapers;
+  uint64_t unsegmented_until_ns = 0;
 
  private:
+  // Two rounds of probes and their answers. A peer that floods us with probes gets no more memory than this.
+  static constexpr size_t kMostSignals = 64;
+
   mutable std::mutex mutex_;
-  sockaddr_in6 endpoint_{};
+  UdpPath path_, configured_;
+  std::vector<Signal> signals_;
 };
 
 struct PeerEntry {
@@ -114,6 +150,7 @@ struct PeerEntry {
   std::shared_ptr<const Policy> policy;
   std::shared_ptr<SendKey> send;
   size_t most_text = 0;
+  bool udp_frames = false;
   // Bits per second by service.
   std::unordered_map<uint32_t, uint64_t> limits;
 };
@@ -131,7 +168,7 @@ struct Table {
 // Makes tables. One thread's.
 //
 // Snapshot (integers little-endian): u32 peers; each
-//   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 zero
+//   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 the device takes UDP frames (0, 1)
 //   endpoint: u8 set (0, 1), u8 zero, u16 port, 16 bytes address (IPv4 mapped), u32 scope, u32 token of the endpoint
 //   u8 has a sending key; then u32 key id, u32 index, u8 AEAD, 32 bytes, 32 bytes AEGIS
 //   u32 receiving keys; each u32 key id, u32 index, 32 bytes AES, 32 bytes ChaCha, 32 bytes AEGIS

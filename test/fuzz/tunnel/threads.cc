@@ -138,7 +138,7 @@ int main(int argc, char** argv) {
       const auto snapshot =
           Snapshot(epoch % 7 == 6 ? -1 : tuns[i][0], ports[1 - i], static_cast<uint32_t>(i + 1), epoch, epoch % 5 == 4);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
-      loops[i].Keepalive(1);
+      loops[i].Probe(1, static_cast<uint16_t>(epoch * epoch * 13), epoch, epoch % 3 == 0);
       Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
     }
     usleep(20000);

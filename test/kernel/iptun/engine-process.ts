@@ -30,6 +30,8 @@ export type HostCall =
     }
   | { readonly verb: 'retire'; readonly sessionId: string }
   | { readonly verb: 'stats' }
+  /** Devices that are opened from now on report no UDP segmentation, as before Linux 6.2. */
+  | { readonly verb: 'denyUdpFrames' }
   | { readonly verb: 'devices' }
   | { readonly verb: 'usage' }
   /** 99th percentile of the event loop delay since the last call, ms; the first begins. */
@@ -154,6 +156,11 @@ async function answer(call: HostCall): Promise<unknown> {
       return engine?.configure(call.config);
     case 'stats':
       return engine?.stats();
+    case 'denyUdpFrames': {
+      const prepare = addon.tunnelPrepareTun;
+      addon.tunnelPrepareTun = (fd) => Math.min(0, prepare(fd));
+      return undefined;
+    }
     case 'devices':
       return [...(engine?.devices() ?? [])];
     case 'loopDelay':

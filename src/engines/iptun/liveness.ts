@@ -1,0 +1,56 @@
+/**
+ * Decides when a peer gets an empty probe, and where to. Pure.
+ *
+ * The tunnel sends to the address that the peer was last heard from. That address can vanish, as a backup line's does. So a silent
+ * peer is also probed at its configured address, and the tunnel moves to whichever address answers.
+ */
+
+/** NATs on the way forget a flow after 30 s, ms. */
+const KEEPALIVE_MS = 25_000;
+/** Silence after a send until the first probe, ms. Each further probe waits that much longer, up to the second figure. */
+const PATIENCE_MS = 1_000;
+const MOST_PATIENCE_MS = 5_000;
+/** Probes after the last packet. Peers before version 1.5 answer none, so they have to end. */
+const PROBES = 3;
+
+export type ProbeTarget = 'current' | 'configured';
+
+export class Liveness {
+  /** Monotonic, ms; undefined for never. */
+  heardAt: number | undefined;
+  #sentAt = Number.NEGATIVE_INFINITY;
+  #probeAt = 0;
+  #probesLeft = 0;
+  #unanswered = 0;
+
+  /** Packets were sent to the peer. */
+  sent(now: number): void {
+    this.#sentAt = now;
+    if (this.#probesLeft === 0) this.#probeAt = now + PATIENCE_MS;
+    this.#probesLeft = PROBES;
+  }
+
+  heard(now: number): void {
+    this.heardAt = now;
+    this.#probesLeft = 0;
+    this.#unanswered = 0;
+  }
+
+  /** Makes a keepalive due: the peer should learn of a new session or endpoint. */
+  greet(): void {
+    this.#sentAt = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The probes to send now. The current address comes last, so that it stays in use when both work. */
+  due(now: number): readonly ProbeTarget[] {
+    if (now - this.#sentAt >= KEEPALIVE_MS) {
+      this.sent(now);
+      return ['current'];
+    }
+    if (this.#probesLeft === 0 || now < this.#probeAt) return [];
+    this.#probesLeft -= 1;
+    this.#unanswered += 1;
+    this.#probeAt = now + Math.min(MOST_PATIENCE_MS, this.#unanswered * PATIENCE_MS);
+    return this.#unanswered === 1 ? ['current'] : ['configured', 'current'];
+  }
+}
