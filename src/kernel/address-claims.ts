@@ -3,7 +3,7 @@ import type { AddressClaim, AddressClaims, AddressConflict, ClaimRefusal } from 
 import { MSG_DONTWAIT } from './netlink/socket.ts';
 import { AF_PACKET, arpAnnouncement, arpProbe, contender, contenderFilter, packetAddress } from './rt/arp.ts';
 
-/** RFC 5227 section 1.1: probes of one round, and the time between them; here the longest it allows, always. */
+/** RFC 5227 section 1.1: PROBE_NUM, and PROBE_MIN as the time between two probes. */
 const PROBES = 3;
 const PROBE_MS = 1_000;
 /** How long answers to the last one are waited for (ANNOUNCE_WAIT). */
@@ -36,7 +36,7 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
   const held = new Map<string, Held>();
   let own: ReadonlySet<string> = new Set();
 
-  function begin(claim: AddressClaim): Held {
+  function begin(claim: AddressClaim, inUse: boolean): Held {
     const { linkIndex, mac, address } = claim;
     const subject = `ARP for ${address} on device ${linkIndex}`;
     const fd = systemCall(
@@ -49,9 +49,10 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
     const buffer = Buffer.alloc(FRAME_BYTES);
     let slot = -1;
     let timer: NodeJS.Timeout | undefined;
-    /** The first round ended without a word: from then on the address is ours to keep. */
-    let settled = false;
-    let heard = false;
+    /** The address is ours to keep: it was in use already, or a round of probes got no answer. */
+    let settled = inUse;
+    /** A round is running for an address that is off the interface. While it is on, the kernel answers others' probes. */
+    let probing = false;
 
     function tell(conflict: AddressConflict | undefined): void {
       if (one.conflict?.mac === conflict?.mac) return;
@@ -64,9 +65,9 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
         const length = addon.recv(fd, buffer, MSG_DONTWAIT);
         // ENETDOWN is told once when the device goes down; it may come up again.
         if (length < 0) return;
-        const other = contender(buffer.subarray(0, length), mac, address);
+        const other = contender(buffer.subarray(0, length), mac, address, probing);
         if (other === undefined || own.has(other)) continue;
-        heard = true;
+        probing = false;
         tell({ ...claim, other, before: !settled });
         schedule(ASK_AGAIN_MS, () => ask(PROBES));
       }
@@ -80,13 +81,13 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
 
     /** A round of probes; one that nobody answers ends a conflict. */
     function ask(left: number): void {
-      if (left === PROBES) heard = false;
+      probing = one.conflict?.before === true;
       // A device that is down yet takes none: the next may find it up.
       addon.send(fd, arpProbe(mac, address), MSG_DONTWAIT);
       if (left > 1) schedule(PROBE_MS, () => ask(left - 1));
       else
         schedule(WAIT_MS, () => {
-          if (heard) return;
+          probing = false;
           settled = true;
           tell(undefined);
           announce(ANNOUNCEMENTS);
@@ -119,7 +120,7 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
     return one;
   }
 
-  function hold(claims: readonly AddressClaim[]): readonly ClaimRefusal[] {
+  function hold(claims: readonly AddressClaim[], inUse?: ReadonlySet<string>): readonly ClaimRefusal[] {
     const refusals: ClaimRefusal[] = [];
     const wanted = new Map(claims.map((claim) => [JSON.stringify(claim), claim]));
     for (const [key, one] of held) {
@@ -130,7 +131,7 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
     for (const [key, claim] of wanted) {
       if (held.has(key)) continue;
       try {
-        held.set(key, begin(claim));
+        held.set(key, begin(claim, inUse?.has(claim.address) === true));
       } catch (error) {
         if (!(error instanceof SystemCallError)) throw error;
         refusals.push({ ...claim, call: error.syscall, code: error.code });
@@ -140,9 +141,9 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
   }
 
   return {
-    hold: async (claims, macs) => {
+    hold: async (claims, macs, inUse) => {
       own = macs;
-      const refusals = hold(claims);
+      const refusals = hold(claims, inUse);
       return { conflicts: [...held.values()].flatMap(({ conflict }) => conflict ?? []), refusals };
     },
     stop: () => void hold([]),

@@ -163,6 +163,8 @@ export interface Link {
   /** `macvlan`, `veth`, `tun`...; undefined for physical devices. */
   readonly kind: string | undefined;
   readonly parentIndex: number | undefined;
+  /** In place of `parentIndex` when the parent is in another network namespace, as for a container's uplink: `namespace:index`. */
+  readonly outerParent?: string;
   readonly mac: string | undefined;
   readonly mtu: number;
   readonly up: boolean;
@@ -307,9 +309,9 @@ export interface KernelFeatures {
   readonly ipv6: boolean;
   /** SOCK_DESTROY (CONFIG_INET_DIAG_DESTROY). */
   readonly flowReset: boolean;
-  /** Tables of the old xtables (iptables-legacy) that somebody uses here: `ip mangle`. */
+  /** Tables of the old xtables (iptables-legacy) that have a rule, or a policy other than ACCEPT: `ip mangle`. */
   readonly xtables: readonly string[];
-  /** As in net.ipv4.tcp_available_congestion_control. */
+  /** As in net.ipv4.tcp_available_congestion_control, after the kernel was asked to load BBR. */
   readonly congestionControls: readonly string[];
 }
 
@@ -382,9 +384,14 @@ export interface ClaimsState {
 export interface AddressClaims {
   /**
    * From now on these are claimed and no others: each is probed for, then listened for. `own` are the hardware addresses of
-   * this host: Linux answers for an address of one device on every other device of the same network.
+   * this host: Linux answers for an address of one device on every other device of the same network. `inUse` are
+   * addresses from before this agent's start: a conflict over one of them is never `before`.
    */
-  hold(claims: readonly AddressClaim[], own: ReadonlySet<string>): Promise<ClaimsState>;
+  hold(
+    claims: readonly AddressClaim[],
+    own: ReadonlySet<string>,
+    inUse?: ReadonlySet<string>,
+  ): Promise<ClaimsState>;
 }
 
 export interface Kernel {

@@ -1,6 +1,7 @@
 /** The Linux kernel over netlink. */
 import { closeSync, constants, openSync } from 'node:fs';
 import { loadAddon, type NativeAddon } from '../native/addon.ts';
+import { AF_INET } from '../native/sockaddr.ts';
 import { createAddressClaims } from './address-claims.ts';
 import {
   type Flows,
@@ -137,9 +138,9 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     nft,
     rt,
     claims: {
-      hold: async (wanted, own) => {
+      hold: async (wanted, own, inUse) => {
         running();
-        return claims.hold(wanted, own);
+        return claims.hold(wanted, own, inUse);
       },
     },
     flows,
@@ -168,6 +169,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     features: async (): Promise<KernelFeatures> => {
       const { nft: tables, rt: links } = running();
       const probed = await tables.probe();
+      loadBbr(addon);
       const controls = (await sysctl.read('net.ipv4.tcp_available_congestion_control')) ?? '';
       return {
         nftDestroy: probed.destroy,
@@ -208,6 +210,18 @@ export function createKernel(options: KernelOptions = {}): Kernel {
       };
     },
   };
+}
+
+const SOCK_STREAM = 1;
+const IPPROTO_TCP = 6;
+const TCP_CONGESTION = 13;
+
+/** Distributions build BBR as a module, which the kernel loads and lists only once a socket has asked for it. */
+function loadBbr(addon: NativeAddon): void {
+  const fd = addon.socket(AF_INET, SOCK_STREAM, 0);
+  if (fd < 0) return;
+  addon.setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, Buffer.from('bbr'));
+  addon.close(fd);
 }
 
 function canOpen(path: string): boolean {

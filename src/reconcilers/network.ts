@@ -18,7 +18,7 @@ import {
   setParameters,
   wrongParameters,
 } from './network/parameters.ts';
-import { findParent } from './network/parent.ts';
+import { findParent, standsOn } from './network/parent.ts';
 import { explainClaim, explainDevice } from './network/refusal.ts';
 import {
   addSources,
@@ -85,6 +85,13 @@ export const createNetworkReconciler = (
     return arpTables;
   }
 
+  /** Addresses that this agent has added itself. Any other address of our interfaces was in use before it started. */
+  const added = new Set<string>();
+  async function addAddress(index: number, cidr: string): Promise<void> {
+    added.add(cidr);
+    await rt.addAddress(index, cidr, NETWORK_METRIC);
+  }
+
   async function observe(): Promise<ObservedNetwork> {
     const links = await rt.links();
     const ours = links.filter(isOurs);
@@ -105,6 +112,7 @@ export const createNetworkReconciler = (
             : [{ linkIndex: link.index, mac: one.mac, address: addressOf(one.ipv4_cidr) }];
         }),
         new Set(links.flatMap(({ mac }) => mac ?? [])),
+        new Set(addresses.filter(({ cidr }) => !added.has(cidr)).map(({ cidr }) => addressOf(cidr))),
       ),
       sources: await observeSources(rt, desired),
       parameters: await observeParameters(
@@ -122,7 +130,7 @@ export const createNetworkReconciler = (
   async function take(step: NetworkStep, defaultRoutes: readonly Route[]): Promise<void> {
     if (step.kind === 'delete') await rt.deleteLink(step.index);
     else if (step.kind === 'up') await rt.setLink(step.index, { up: true });
-    else if (step.kind === 'add-address') await rt.addAddress(step.index, step.cidr, NETWORK_METRIC);
+    else if (step.kind === 'add-address') await addAddress(step.index, step.cidr);
     else if (step.kind === 'delete-address') await rt.deleteAddress(step.index, step.cidr);
     else if (step.kind === 'delete-route') await rt.deleteRoute(step.route);
     else if (step.kind === 'set-parameter') await sysctl.write(step.parameter.key, step.parameter.value);
@@ -136,7 +144,7 @@ export const createNetworkReconciler = (
         alias: aliasOf(desired.service_id),
       });
       await setParameters(sysctl, name);
-      for (const cidr of cidrsOf(desired)) await rt.addAddress(link.index, cidr, NETWORK_METRIC);
+      for (const cidr of cidrsOf(desired)) await addAddress(link.index, cidr);
       await rt.setLink(link.index, { up: true });
       await addSources(rt, sourceRouting(desired, link.index, defaultRoutes));
     }
@@ -289,11 +297,7 @@ function planNetwork(
 }
 
 const isWrongDevice = (link: Link, one: DesiredInterface, parent: Link): boolean =>
-  link.kind !== 'macvlan' || link.mac !== one.mac || link.parentIndex !== lowest(parent);
-
-/** A MACVLAN on a MACVLAN hangs on the lower device in the kernel. */
-const lowest = (parent: Link): number =>
-  parent.kind === 'macvlan' && parent.parentIndex !== undefined ? parent.parentIndex : parent.index;
+  link.kind !== 'macvlan' || link.mac !== one.mac || !standsOn(link, parent);
 
 const nameOf = (links: readonly Link[], index: number | undefined): string =>
   links.find((link) => link.index === index)?.name ?? 'nothing';

@@ -3,15 +3,6 @@ import t from 'tap';
 import { createLab } from '../../ops/lab/lab.ts';
 import { namespacePath } from '../../ops/lab/namespaces.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
-import { loadAddon } from '../../src/native/addon.ts';
-
-const AF_INET = 2;
-const SOCK_RAW = 3;
-const IPPROTO_RAW = 255;
-const SOL_IP = 0;
-/** Asks about a table, which is how iptables-legacy begins: from then on it is there (linux/netfilter_ipv4/ip_tables.h). */
-const IPT_SO_GET_INFO = 64;
-const INFO_BYTES = 84;
 
 t.test(
   'a host whose iptables-legacy marks packets is refused, unless it is allowed',
@@ -26,16 +17,23 @@ t.test(
     t.strictSame((await kernel.features()).xtables, []);
     t.equal((await kernel.features()).flowReset, true);
 
-    const addon = loadAddon();
-    const fd = addon.socketInNamespace(path, AF_INET, SOCK_RAW, IPPROTO_RAW);
-    const info = Buffer.alloc(INFO_BYTES);
-    info.write('mangle');
-    const asked = addon.getsockopt(fd, SOL_IP, IPT_SO_GET_INFO, info);
-    addon.close(fd);
-    if (asked < 0) {
-      t.comment(`this kernel has no xtables (${asked})`);
+    const sh = (script: string) =>
+      lab.exec('entry', ['sh', '-ec', script], {
+        check: false,
+        env: { XTABLES_LOCKFILE: `${lab.directory}/xtables.lock` },
+      });
+    const looked = await sh('iptables-legacy -t mangle -nL; ip6tables-legacy -t mangle -nL');
+    if (/Table does not exist/.test(looked.stderr)) {
+      t.comment('this kernel has no xtables');
       return;
     }
+    t.equal(looked.code, 0, looked.stderr);
+    t.strictSame((await kernel.features()).xtables, [], 'a look creates the tables, empty');
+    await sh('ip6tables-legacy -t mangle -P FORWARD DROP');
+    t.strictSame((await kernel.features()).xtables, ['ip6 mangle'], 'a policy counts');
+    await sh(
+      'ip6tables-legacy -t mangle -P FORWARD ACCEPT; iptables-legacy -t mangle -A PREROUTING -j MARK --set-mark 1',
+    );
     t.strictSame((await kernel.features()).xtables, ['ip mangle']);
     const agent = await lab.startAgent('entry', { wait: false });
     const end = await agent.process.ended;

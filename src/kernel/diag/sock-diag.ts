@@ -37,9 +37,9 @@ export function openSockDiag(addon: NativeAddon, netnsPath: string | undefined):
   const socket = openNetlinkSocket(addon, { protocol: NETLINK_SOCK_DIAG, netnsPath });
 
   /** The ids of the sockets that fit. */
-  async function find(family: number, filter: Matcher): Promise<readonly Buffer[]> {
+  async function find(family: number, filter: Matcher, states = STATES): Promise<readonly Buffer[]> {
     const found: Buffer[] = [];
-    const header = requestOf(family);
+    const header = requestOf(family, states);
     const datagram = new Datagram(256);
     const head = { type: SOCK_DIAG_BY_FAMILY, flags: NLM_F_DUMP, header, subject: 'list TCP sockets' };
     datagram.add(head, {}, {});
@@ -75,6 +75,8 @@ export function openSockDiag(addon: NativeAddon, netnsPath: string | undefined):
       return count;
     },
     async probe() {
+      // ENOENT below means "no such socket" only if the kernel has tcp_diag. A list of the sockets in no state shows that.
+      if ((await find(AF_INET, () => false, 0).catch(() => undefined)) === undefined) return false;
       try {
         await destroy(AF_INET, Buffer.alloc(ID, 0xff));
       } catch (error) {
@@ -86,11 +88,11 @@ export function openSockDiag(addon: NativeAddon, netnsPath: string | undefined):
   };
 }
 
-function requestOf(family: number): Buffer {
+function requestOf(family: number, states = STATES): Buffer {
   const header = Buffer.alloc(REQUEST);
   header.writeUInt8(family, 0);
   header.writeUInt8(IPPROTO_TCP, 1);
-  writeHost32(header, STATES, 4);
+  writeHost32(header, states, 4);
   return header;
 }
 

@@ -36,10 +36,10 @@ function arpRequest(mac: string, sender: string | undefined, target: string): Bu
 }
 
 /**
- * The hardware address of another host that uses the address, or probes for it at the same time (RFC 5227 sections 2.1.1
- * and 2.4); undefined for a frame that does not contest it.
+ * The hardware address of another host that uses the address (RFC 5227 section 2.4); undefined for a frame that does not contest
+ * it. Another host's probe counts only while we are `probing` for an address that we do not use yet (section 2.1.1).
  */
-export function contender(frame: Buffer, mac: string, address: string): string | undefined {
+export function contender(frame: Buffer, mac: string, address: string, probing: boolean): string | undefined {
   if (frame.length < FRAME_BYTES || frame.readUInt16BE(12) !== ETH_P_ARP) return undefined;
   const sender = frame.subarray(SENDER_MAC, SENDER_MAC + MAC_BYTES);
   if (sender.equals(macBytes(mac))) return undefined;
@@ -47,7 +47,7 @@ export function contender(frame: Buffer, mac: string, address: string): string |
   const holds = frame.subarray(SENDER_IP, SENDER_IP + 4).equals(claimed);
   const probes =
     frame.readUInt32BE(SENDER_IP) === 0 && frame.subarray(TARGET_IP, TARGET_IP + 4).equals(claimed);
-  return holds || probes ? sender.toString('hex').replace(/..(?!$)/g, '$&:') : undefined;
+  return holds || (probing && probes) ? sender.toString('hex').replace(/..(?!$)/g, '$&:') : undefined;
 }
 
 /** Lets through what `contender` may be about: a busy network's other ARP wakes nobody. */

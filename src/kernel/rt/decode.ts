@@ -19,11 +19,14 @@ const RTM_F_CLONED = 0x200;
 export function readLink(value: Of<typeof linkSchema>, { bytes, start }: ReceivedMessage): Link {
   const index = readHost32(bytes, start + 4);
   const flags = readHost32(bytes, start + 8);
+  const parent = value.link === undefined || value.link <= 0 ? undefined : value.link;
+  const elsewhere = parent !== undefined && value.linkNamespace !== undefined;
   return {
     index,
     name: value.name ?? '',
     kind: value.info?.kind,
-    parentIndex: value.link === undefined || value.link <= 0 || value.link === index ? undefined : value.link,
+    parentIndex: elsewhere || parent === index ? undefined : parent,
+    ...(elsewhere ? { outerParent: `${value.linkNamespace}:${parent}` } : {}),
     mac: value.mac?.replace(/..(?!$)/g, '$&:'),
     mtu: value.mtu ?? 0,
     up: (flags & IFF_UP) !== 0,

@@ -15,6 +15,8 @@ const PARAMETERS: readonly {
   { family: 'ipv4', name: 'arp_announce', value: '2' },
   // The host's own way to the clients is by its own interface, so a strict filter would drop what they send to this one.
   { family: 'ipv4', name: 'rp_filter', value: '2' },
+  // Without it, deleting the old address also deletes a new one of the same network.
+  { family: 'ipv4', name: 'promote_secondaries', value: '1' },
   // Routers advertise to the host, which would get a second default route, and addresses nobody asked for.
   { family: 'ipv6', name: 'accept_ra', value: '0' },
 ];

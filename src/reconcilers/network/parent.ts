@@ -38,7 +38,11 @@ export function findParent(
   const candidates = [...byRoute, ...links].filter((device) => parentFault(device) === undefined);
   const home = candidates.find(hasNetwork);
 
-  const present = links.find(({ index }) => link?.kind === 'macvlan' && index === link.parentIndex);
+  const present =
+    link?.kind === 'macvlan'
+      ? (links.find(({ index }) => index === link.parentIndex) ??
+        candidates.find((device) => standsOn(link, device)))
+      : undefined;
   if (present !== undefined && (home === undefined || hasNetwork(present)))
     return judged(present, `parent interface ${present.name}`);
   const chosen = home ?? byRoute.find((device) => parentFault(device) === undefined);
@@ -50,6 +54,12 @@ export function findParent(
       : `${unfit.name}, by which the default route leads, ${parentFault(unfit)}`;
   return { link: undefined, reason: `no parent interface: ${why}; set PARENT_INTERFACE` };
 }
+
+/** Whether a MACVLAN was made on this device. The kernel attaches a MACVLAN on a MACVLAN to the device below both. */
+export const standsOn = (link: Link, device: Link): boolean =>
+  device.kind === 'macvlan'
+    ? link.parentIndex === device.parentIndex && link.outerParent === device.outerParent
+    : link.parentIndex === device.index;
 
 /** Whether a device with this address is in the network of one of the interface's. */
 const isInNetwork = (one: DesiredInterface, cidr: string): boolean => {

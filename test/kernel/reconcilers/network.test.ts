@@ -3,12 +3,16 @@ import t, { type Test } from 'tap';
 import type { Cidr } from '../../../events/brand.ts';
 import { type DesiredInterface, MARK } from '../../../projections/desired/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { AF_PACKET, arpAnnouncement, arpProbe, packetAddress } from '../../../src/kernel/rt/arp.ts';
+import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { createNetworkReconciler, type NetworkOptions } from '../../../src/reconcilers/network.ts';
+import { eventually } from '../../e2e/cluster.ts';
 import { makeNetns, mayMakeNamespaces } from '../netns.ts';
 import { serviceId } from './lab.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 
+const SOCK_RAW = 3;
 const NAME = 'svc_1';
 const one: DesiredInterface = {
   service_id: serviceId(1),
@@ -206,6 +210,67 @@ t.test('an IPv4 address that another host has is not used, and its device is nam
   t.notMatch(await ip('address', 'show', 'dev', NAME), /10\.77\.0\.1/, 'it was there before us');
   t.strictSame((await pass()).differences, [], 'and nothing else is to do');
 });
+
+t.test('an address that is in use stays, whatever the network says while the agent restarts', async (t) => {
+  const { far, kernel, pass, reconciler } = await setup(t);
+  await pass();
+  await reconciler.cleanup('shutdown');
+  const restarted = createNetworkReconciler({ parentInterface: 'lan0' }, { kernel, desired: () => [one] });
+  const plan = async () => restarted.plan([one], await restarted.observe());
+  await plan();
+
+  const addon = loadAddon();
+  const fd = systemCall('socket', addon.socketInNamespace(far.path, AF_PACKET, SOCK_RAW, 0));
+  t.teardown(() => addon.close(fd));
+  addon.bind(fd, packetAddress(Number.parseInt(await far.exec('ip', 'link', 'show', 'far0'), 10)));
+  const contested = await eventually('a conflict', async () => {
+    addon.send(fd, arpProbe('02:00:00:00:00:98', '10.77.0.1'), 0);
+    addon.send(fd, arpAnnouncement('02:00:00:00:00:99', '10.77.0.1'), 0);
+    const now = await plan();
+    return now.problems.length > 0 && now;
+  });
+  t.match(
+    contested.problems,
+    [{ reason: /02:00:00:00:00:99/ }],
+    'a host that uses it counts, a probe does not',
+  );
+  t.strictSame(contested.steps, []);
+});
+
+t.test('a new address of the same network outlives the old one', async (t) => {
+  const { ip, kernel, pass, state } = await setup(t);
+  for (const scope of ['all', 'default'])
+    await kernel.sysctl.write(`net.ipv4.conf.${scope}.promote_secondaries`, '0');
+  await pass();
+  state.desired = [{ ...one, ipv4_cidr: '10.77.0.60/24' as Cidr }];
+  await pass();
+  t.strictSame((await ip('address', 'show', NAME)).match(/inet \S+/g), ['inet 10.77.0.60/24']);
+});
+
+t.test(
+  "in a container whose uplink is a MACVLAN, the outer host's device numbers mean nothing",
+  async (t) => {
+    const { host, far, ip, pass, state } = await setup(t, { parentInterface: undefined });
+    await ip('link', 'delete', 'lan0');
+    await far.exec(
+      'sh',
+      '-ec',
+      `ip link add outer0 index 40 up type veth peer name outer1; ip link set outer1 up
+     ip link add eth0 link outer0 netns ${host.name} type macvlan mode bridge`,
+    );
+    await host.exec(
+      'sh',
+      '-ec',
+      `ip link add other0 index 40 type bridge; ip link set eth0 up
+     ip address add 10.66.0.2/24 dev eth0; ip route add default via 10.66.0.1`,
+    );
+    state.desired = [{ ...one, ipv6_cidr: null }];
+    t.strictSame((await pass()).problems, []);
+    await ip('route', 'delete', 'default');
+    const { steps, problems } = await pass();
+    t.strictSame({ steps, problems }, { steps: [], problems: [] }, 'it stays on the uplink');
+  },
+);
 
 t.test('a name that is taken is never adopted', async (t) => {
   const { ip, pass, state } = await setup(t);

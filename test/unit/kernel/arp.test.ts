@@ -29,7 +29,12 @@ t.test('an announcement says whose the address is', async (t) => {
 });
 
 t.test('who contests an address', async (t) => {
-  const by = (bytes: Buffer) => contender(bytes, OURS, ADDRESS);
+  const by = (bytes: Buffer) => contender(bytes, OURS, ADDRESS, true);
+  t.equal(
+    contender(arpProbe(OTHER, ADDRESS), OURS, ADDRESS, false),
+    undefined,
+    'a probe for an address in use',
+  );
   t.equal(by(frame(OTHER, ADDRESS, '0.0.0.0', 2)), OTHER, 'an answer');
   t.equal(by(frame(OTHER, ADDRESS, ADDRESS, 1)), OTHER, 'an announcement');
   t.equal(by(frame(OTHER, ADDRESS, '10.77.0.9', 1)), OTHER, 'a request that names it as the sender');
