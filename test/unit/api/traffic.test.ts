@@ -34,6 +34,7 @@ const tunnel = {
   device: 'arctun00001',
   handshakeAgeMs: 12_000,
   heardAgoMs: null,
+  answers: 0,
   endpoint: '192.0.2.7:51840',
   aead: 'AEGIS-128L' as const,
   mtu: 1_436,
