@@ -17,7 +17,7 @@ import { CATALOGUE } from '../../events/catalogue.ts';
 import { ERRORS, EXIT } from '../../events/errors.ts';
 import type { Access, Operation } from '../../src/api/schemas/operation.ts';
 import { OPERATIONS } from '../../src/api/schemas/operations.ts';
-import { definitionOf, outputSchemas, sharedTypes } from '../schema/cli-schema.ts';
+import { outputSchemas, type Schema, sharedTypes } from '../schema/cli-schema.ts';
 import { shapeOf } from '../schema/shape.ts';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
@@ -31,6 +31,20 @@ const table = (head: readonly string[], rows: readonly (readonly string[])[]): s
 const code = (text: string): string => `\`${text}\``;
 const page = (...parts: readonly string[]): string =>
   `${[parts[0], GENERATED, ...parts.slice(1)].join('\n\n')}\n`;
+
+/** A short shape stands in the sentence; a long one is folded. */
+function shapeText(title: string, schema: Schema): string {
+  const shape = shapeOf(schema);
+  return shape.includes('\n')
+    ? `<details><summary>${title}</summary>\n\n\`\`\`ts\n${shape}\n\`\`\`\n\n</details>`
+    : `${title}: ${code(shape)}`;
+}
+
+function jsonOf({ name, json }: Group['commands'][number]): string {
+  const schema = SCHEMAS.get(name);
+  if (schema === undefined) return `With \`--json\` it prints ${'none' in json ? json.none : 'nothing'}.`;
+  return shapeText('$comment' in schema ? 'JSON (one value a line when streaming)' : 'JSON', schema);
+}
 
 function describeGroup(group: Group): string {
   const aliases = (group.aliases ?? []).map(code).join(', ');
@@ -48,9 +62,7 @@ function describeGroup(group: Group): string {
             ),
           ]),
       `\`\`\`sh\n${command.examples.map((example) => example.line).join('\n')}\n\`\`\``,
-      ...(SCHEMAS.has(command.name)
-        ? [`JSON: [${code(definitionOf(command.name))}](json.md#${definitionOf(command.name)})`]
-        : []),
+      jsonOf(command),
     ].join('\n\n');
   });
   return [
@@ -64,7 +76,7 @@ function commandLine(): string {
   return page(
     '# Command line',
     'Data goes to stdout; progress, questions and errors go to stderr. `-o table|json|yaml`, `--json` for short. Destructive commands ask; without a terminal they need `--yes`.',
-    'The default peer of the current cluster is asked, and when it is down the next member. What belongs to one host (its log and the positions in it, drift, connections, health) comes from the default peer or not at all; `--peer` or `--url` names another.',
+    'The CLI asks the default peer of the current cluster, or the next member when that peer is down. Data of one host (log positions, drift, connections, health) comes only from the default peer; `--peer` or `--url` names another.',
     '## Global flags',
     table(
       ['Flag', 'Meaning'],
@@ -80,30 +92,12 @@ function commandLine(): string {
       ['Code', 'Meaning'],
       Object.entries(EXIT_MEANINGS).map(([name, text]) => [String(EXIT[name as keyof typeof EXIT]), text]),
     ),
+    '## JSON output',
+    'Each command below shows what it prints with `--json`. `-o yaml` prints the same data, quoted so that YAML 1.1 and 1.2 parsers read it alike. `ops/schema/cli.schema.json` has a JSON Schema for each command, and a test checks the real output against it. A `time` is RFC 3339 in UTC. Errors are always text on stderr.',
     ...GROUPS.map(describeGroup),
-  );
-}
-
-const typeBlock = (shape: string): string => `\`\`\`ts\n${shape}\n\`\`\``;
-
-function jsonOutput(): string {
-  return page(
-    '# JSON output',
-    `What every command prints with \`--json\` (\`-o json\`), and with \`-o yaml\` as YAML. The JSON Schema is published with the
-package as \`ops/schema/cli.schema.json\`, one definition a command; a test runs every command of the real program on real agents and
-holds what it prints to it. Fields are added only with a new version of the schema; \`time\` is RFC 3339 in UTC.
-
-Errors are text on stderr with or without \`--json\`; the exit code says of which kind they are.`,
-    ...GROUPS.flatMap((group) => group.commands).map(({ name, json }) => {
-      const schema = SCHEMAS.get(name);
-      const head = `## ${definitionOf(name)}\n\n${code(`arctic ${name} --json`)}`;
-      if (schema === undefined) return `${head} prints ${'none' in json ? json.none : 'nothing'}.`;
-      const comment = typeof schema['$comment'] === 'string' ? `\n\n${schema['$comment']}` : '';
-      return `${head}${comment}\n\n${typeBlock(shapeOf(schema))}`;
-    }),
-    '## Types',
-    'Several commands share these; they are the resources of the HTTP API.',
-    ...[...sharedTypes(SCHEMAS)].map(([name, schema]) => `### ${name}\n\n${typeBlock(shapeOf(schema))}`),
+    '## JSON types',
+    'Several commands print these resources of the [API](api.md).',
+    ...[...sharedTypes(SCHEMAS)].map(([name, schema]) => shapeText(name, schema)),
   );
 }
 
@@ -169,7 +163,6 @@ function eventCatalogue(): string {
 /** Every generated page by file name. */
 const PAGES: Readonly<Record<string, () => string>> = {
   'cli.md': commandLine,
-  'json.md': jsonOutput,
   'api.md': api,
   'events.md': eventCatalogue,
 };
