@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { type Logger, pino } from 'pino';
 import { type Clock, systemClock } from '../../events/clock.ts';
 import type { Settings } from '../settings.ts';
@@ -8,6 +9,25 @@ export interface LoggerOptions {
   readonly format: Settings['logFormat'];
   /** Where lines go; systemd takes them from stderr. */
   readonly stream: { write(line: string): unknown };
+  /** Begins each line with its syslog priority, which journald strips and records. */
+  readonly journal?: boolean;
+}
+
+/** sd-daemon(3). */
+export const PRIORITY = {
+  trace: '<7>',
+  debug: '<7>',
+  info: '<6>',
+  warn: '<4>',
+  error: '<3>',
+  fatal: '<2>',
+} as const;
+
+/** Whether stderr leads to journald. A process can inherit the variable with another stderr, so it names the stream (systemd.exec(5)). */
+export function writesToJournal(env: Readonly<Record<string, string | undefined>>): boolean {
+  if (!env['JOURNAL_STREAM']) return false;
+  const { dev, ino } = fstatSync(process.stderr.fd, { bigint: true });
+  return env['JOURNAL_STREAM'] === `${dev}:${ino}`;
 }
 
 /** Field names whose values never belong in a log, wherever they stand (two levels deep at most). */
@@ -51,7 +71,8 @@ export function createLogger(
   const { format, stream } = options;
   const write = (line: string) => {
     const clean = line.replace(SECRET_SHAPES, REDACTED);
-    stream.write(format === 'json' ? clean : toLogfmt(clean));
+    const level = /^\{"level":"(\w+)"/.exec(line)?.[1] as LoggerOptions['level'];
+    stream.write((options.journal ? PRIORITY[level] : '') + (format === 'json' ? clean : toLogfmt(clean)));
   };
   const family = new Set<WeakRef<Logger>>();
   const logger: Logger = pino(

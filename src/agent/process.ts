@@ -9,7 +9,7 @@ import { loadAddon } from '../native/addon.ts';
 import { readSettings } from '../settings.ts';
 import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
 import { boundHeapGrowth } from './heap.ts';
-import { createLogger } from './logging.ts';
+import { createLogger, PRIORITY, writesToJournal } from './logging.ts';
 import { reportToSystemd } from './systemd-notify.ts';
 
 /** Between two starts where the first was refused for what may pass. The unit gives up after five ends in ten seconds. */
@@ -26,23 +26,31 @@ export async function runAgent(
   // What `ss -tlnp` and `ps` show.
   process.title = 'arctic';
   boundHeapGrowth();
+  const journal = writesToJournal(env);
+  const fail = (text: string) =>
+    process.stderr.write(`${`Error: ${text}`.replace(/^/gm, journal ? PRIORITY.error : '')}\n`);
   let agent: RunningAgent;
   let logger: Logger;
   try {
     const settings = readSettings(env);
-    logger = createLogger({ level: settings.logLevel, format: settings.logFormat, stream: process.stderr });
+    logger = createLogger({
+      level: settings.logLevel,
+      format: settings.logFormat,
+      stream: process.stderr,
+      journal,
+    });
     agent = await startAgent(settings, logger, options);
   } catch (error) {
     // The command line explains a broken installation.
     if (loadFault(error) !== undefined) throw error;
     if (error instanceof ArcticError) {
-      process.stderr.write(`Error: ${error.message}\n`);
+      fail(error.message);
       if (!mayPass(error)) return EXIT.configuration;
       await sleep(PAUSE_MS);
       return EXIT.general;
     }
     const text = error instanceof Error ? error.message : String(error);
-    process.stderr.write(`Error: the agent could not start: ${text}\n`);
+    fail(`the agent could not start: ${text}`);
     return EXIT.general;
   }
   reportToSystemd(loadAddon(), env);

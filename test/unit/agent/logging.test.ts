@@ -1,6 +1,7 @@
+import { fstatSync } from 'node:fs';
 import fc from 'fast-check';
 import t from 'tap';
-import { createLogger, toLogfmt } from '../../../src/agent/logging.ts';
+import { createLogger, toLogfmt, writesToJournal } from '../../../src/agent/logging.ts';
 
 const capture = (format: 'logfmt' | 'json', level: 'info' | 'debug' = 'info') => {
   const lines: string[] = [];
@@ -46,4 +47,23 @@ t.test('a line stays a line, and says what was logged', async () => {
 
 t.test('what is not JSON is logged all the same', async (t) => {
   t.equal(toLogfmt('not json\n'), 'level=error msg="not json"\n');
+});
+
+t.test('lines carry their priority where stderr leads to journald', async (t) => {
+  for (const format of ['logfmt', 'json'] as const) {
+    const lines: string[] = [];
+    const logger = createLogger({
+      level: 'trace',
+      format,
+      journal: true,
+      stream: { write: (line) => lines.push(line) },
+    });
+    for (const level of ['trace', 'debug', 'info', 'warn', 'error', 'fatal'] as const)
+      logger.child({ reconciler: 'firewall' })[level]('one\n<0>two');
+    t.same(lines.join('').match(/^.../gm), ['<7>', '<7>', '<6>', '<4>', '<3>', '<2>']);
+  }
+  const { dev, ino } = fstatSync(2, { bigint: true });
+  t.ok(writesToJournal({ JOURNAL_STREAM: `${dev}:${ino}` }));
+  t.notOk(writesToJournal({ JOURNAL_STREAM: `${dev}:${ino + 1n}` }), 'inherited from a parent');
+  t.notOk(writesToJournal({}));
 });
