@@ -2,8 +2,9 @@
 groups:
   - name: arctic
     rules:
+      # Name the scrape job `arctic`. Under another name, the alert covers only agents that answered within the last day.
       - alert: ArcticAgentDown
-        expr: up{job="arctic"} == 0
+        expr: up{job="arctic"} == 0 or (up == 0 and on (job, instance) max_over_time(arctic_info[1d]))
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -15,20 +16,21 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.code }} holds on {{ $labels.instance }}."
+          summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
           remedy: "arctic doctor --url http://{{ $labels.instance }}"
       - alert: ArcticConditionWarning
         expr: max by (instance, code) (arctic_condition{severity="warning"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.code }} holds on {{ $labels.instance }}."
+          summary: "{{ $labels.code }} is active on {{ $labels.instance }}."
           remedy: "arctic doctor --url http://{{ $labels.instance }}"
       - alert: ArcticLicenseEnds
-        expr: arctic_license_expiry_seconds > 0 and arctic_license_expiry_seconds - time() < 14 * 86400
+        expr: (arctic_license_expiry_seconds > 0) - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The license of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
+          summary: >-
+            The license of {{ $labels.instance }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}.
           remedy: arctic license install FILE
       - alert: ArcticReconcilerFailing
         expr: arctic_reconciler_consecutive_failures > 3
