@@ -18,21 +18,24 @@ export interface Target {
 
 const DEFAULT_URL = 'http://localhost:8080';
 
-/** `http://HOST:PORT` without a path; a bare `HOST:PORT` is taken as HTTP, a bare `HOST` has the port of the API. @throws Failure (usage) */
+/** The path is that under which a reverse proxy serves the API. */
+const baseOf = (url: URL): string => url.origin + url.pathname.replace(/\/+$/, '');
+
+/** `http://HOST:PORT[/PATH]`; a bare `HOST:PORT` is taken as HTTP, a bare `HOST` has the port of the API. @throws Failure (usage) */
 export function normaliseUrl(text: string, name: string): string {
   const bare = !/^[a-z]+:\/\//i.test(text);
   const full = bare ? `http://${text}` : text;
   const url = URL.canParse(full) ? new URL(full) : undefined;
-  if (bare && url?.port === '' && !/:80$/.test(text)) url.port = '8080';
-  if (url === undefined || !/^https?:$/.test(url.protocol) || url.pathname !== '/' || url.search !== '')
+  if (bare && url?.port === '' && !/:80(\/|$)/.test(text)) url.port = '8080';
+  if (url === undefined || !/^https?:$/.test(url.protocol) || url.search !== '')
     throw usageFailure(`${name} must be an address such as http://10.0.0.1:8080, not '${text}'.`);
   if (url.username !== '' || url.password !== '')
     throw usageFailure(`${name} must not hold credentials; use --token or the configuration.`);
-  return url.origin;
+  return baseOf(url);
 }
 
 const sameUrl = (a: string, b: string): boolean =>
-  URL.canParse(a) && URL.canParse(b) && new URL(a).origin === new URL(b).origin;
+  URL.canParse(a) && URL.canParse(b) && baseOf(new URL(a)) === baseOf(new URL(b));
 
 const peerOf = (cluster: ConfigCluster, base: string) =>
   cluster.peers.find((peer) => peer.endpoints.some((endpoint) => sameUrl(endpoint, base)));
@@ -57,7 +60,7 @@ function ordered(cluster: ConfigCluster, reach: Reach, lastGood: string | undefi
   );
   const all = peers.flatMap((peer) =>
     peer.endpoints.map((base) => ({
-      base: new URL(base).origin,
+      base: baseOf(new URL(base)),
       peerId: peer.peer_id,
       peerName: peer.name,
     })),

@@ -215,7 +215,8 @@ t.test('addresses', async (t) => {
   t.equal(normaliseUrl('10.0.0.1', '--url'), 'http://10.0.0.1:8080');
   t.equal(normaliseUrl('http://10.0.0.1', '--url'), 'http://10.0.0.1');
   t.equal(normaliseUrl('https://[2001:db8::1]:8080/', '--url'), 'https://[2001:db8::1]:8080');
-  for (const bad of ['ftp://x', 'http://user:pw@x', 'http://x/v1', ':', ''])
+  t.equal(normaliseUrl('https://proxy.example/arctic/', '--url'), 'https://proxy.example/arctic');
+  for (const bad of ['ftp://x', 'http://user:pw@x', 'http://x/?a=b', ':', ''])
     t.throws(() => normaliseUrl(bad, '--url'), Failure, bad);
   t.match(
     chooseTarget({ clusters: {}, preferences: {} }, undefined, 'cluster', () => undefined),
