@@ -2,6 +2,7 @@ import { isCollection, isMap, isScalar, LineCounter, type Node, parseDocument } 
 import type { Config, ConfigCluster, ConfigPeer, Preferences } from './config.ts';
 import { parseDuration } from './duration.ts';
 import { configurationFailure } from './failure.ts';
+import { PORTABLE } from './yaml-writer.ts';
 
 /** Reads values out of a YAML document and refuses with file and line. */
 class Reader {
@@ -140,7 +141,7 @@ export function parseConfig(text: string, path: string): Config {
 
 /** The file's text with the configuration in it; what the configuration does not know of the old text stays. */
 export function renderConfig(oldText: string, config: Config): string {
-  const document = parseDocument(oldText);
+  const document = parseDocument(oldText, PORTABLE);
   if (!isMap(document.contents)) document.contents = document.createNode({}) as never;
   if (config.current_cluster === undefined) document.delete('current_cluster');
   else document.set('current_cluster', config.current_cluster);

@@ -1,5 +1,38 @@
-/**
- * The YAML writer, for commands that load it only when they are asked for YAML. The package is CommonJS: its named
- * exports are reliably there for a static import only.
- */
-export { stringify } from 'yaml';
+/** Writes YAML that parsers of version 1.1 (PyYAML, Ansible, Ruby) and 1.2 read alike. Commands load it on demand. */
+import { type ScalarTag, type SchemaOptions, stringify } from 'yaml';
+
+/** YAML 1.1 forbids these characters, or reads them as line breaks. */
+const MUST_ESCAPE = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
+/** Text that `compat` leaves plain and some parser misreads: special keys, symbols, dates, grouped digits, tabs, line breaks. */
+const MUST_QUOTE = /^(=|<<|[-+]?\d[\d,._]*,[\d,._]*|yes|no|on|off|true|false|null)$|^:|^\d{4}-\d|[\t\n]/i;
+
+const quotedText: ScalarTag = {
+  tag: 'tag:yaml.org,2002:str',
+  default: true,
+  identify: (value) =>
+    typeof value === 'string' && (MUST_QUOTE.test(value) || value.search(MUST_ESCAPE) !== -1),
+  resolve: (text) => text,
+  stringify: ({ value }) =>
+    JSON.stringify(value).replace(
+      MUST_ESCAPE,
+      (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    ),
+};
+
+/** YAML 1.1 reads `1e-7` as text, and `1.0e-7` as a number. */
+const exponent: ScalarTag = {
+  tag: 'tag:yaml.org,2002:float',
+  default: true,
+  identify: (value) => typeof value === 'number' && /^-?\de/.test(String(value)),
+  test: /^-?\d\.0e[-+]\d+$/,
+  resolve: (text) => Number(text),
+  stringify: ({ value }) => String(value).replace('e', '.0e'),
+};
+
+export const PORTABLE: SchemaOptions = {
+  compat: 'yaml-1.1',
+  customTags: (tags) => [quotedText, exponent, ...tags],
+};
+
+export const toYaml = (value: unknown): string =>
+  stringify(value, { ...PORTABLE, lineWidth: 0, aliasDuplicateObjects: false });

@@ -28,8 +28,8 @@ export const view: Run = async (context) => {
     await context.output.either(config, () => '');
     return EXIT.success;
   }
-  const { stringify } = await import('../yaml-writer.ts');
-  context.terminal.data(`# ${context.configPath}\n${stringify(config, { lineWidth: 0 })}`);
+  const { toYaml } = await import('../yaml-writer.ts');
+  context.terminal.data(`# ${context.configPath}\n${toYaml(config)}`);
   return EXIT.success;
 };
 

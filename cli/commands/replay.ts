@@ -123,10 +123,10 @@ export const replay: Run = async (context, input) => {
     const state = await source.state(question);
     notePastEnd(context, question.until, state);
     // A state is a tree; YAML is the readable form of one.
-    const { stringify } = await import('../yaml-writer.ts');
+    const { toYaml } = await import('../yaml-writer.ts');
     const last = state.last_change;
     const shown = { ...state, last_change: last ? markText(last, await actorNames([last], source)) : null };
-    await context.output.either(state, () => stringify(shown, { lineWidth: 0 }));
+    await context.output.either(state, () => toYaml(shown));
     return EXIT.success;
   } finally {
     source.close();

@@ -2,6 +2,7 @@ import { Document, isCollection, isMap, isScalar, parseDocument } from 'yaml';
 import { EXIT } from '../../events/errors.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
+import { PORTABLE } from '../yaml-writer.ts';
 import { type ClusterState, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
@@ -106,7 +107,7 @@ const LAYOUT = {
 
 /** The text of a compose file, with a blank line before each section and service. */
 export function renderFile(spec: ClusterSpec, comments: readonly string[] = []): string {
-  const document = new Document(fileData(spec), { aliasDuplicateObjects: false });
+  const document = new Document(fileData(spec), { ...PORTABLE, aliasDuplicateObjects: false });
   const { contents } = document;
   if (isMap(contents))
     for (const { key, value } of contents.items) {
