@@ -9,6 +9,7 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
+  statfsSync,
   statSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -72,6 +73,21 @@ export interface Source {
   readonly now: number;
 }
 
+/** For the uncompressed copy: in the data directory if that leaves the agent as much room again, otherwise beside the archive. */
+function makeWorkDirectory(file: string, dataDir: string): string {
+  const sizeOf = (name: string) => statSync(join(dataDir, name), { throwIfNoEntry: false })?.size ?? 0;
+  const { bavail, bsize } = statfsSync(dataDir);
+  const hasRoom = bavail * bsize > 2 * (sizeOf(DATABASE) + sizeOf(`${DATABASE}-wal`));
+  const place = hasRoom ? dataDir : dirname(file);
+  try {
+    return mkdtempSync(join(place, '.backup-'));
+  } catch (error) {
+    throw new Failure(EXIT.general, `cannot write to ${place}: ${systemReason(error)}.`, [], {
+      cause: error,
+    });
+  }
+}
+
 /** A verified copy of the log of one moment, the key it is written with, and what else the host cannot do without. */
 export async function makeBackup(file: string, source: Source): Promise<Manifest> {
   const { dataDir, configDir, now } = source;
@@ -79,7 +95,7 @@ export async function makeBackup(file: string, source: Source): Promise<Manifest
     import('../events/log/backup.ts'),
     import('../events/log/log.ts'),
   ]);
-  const work = mkdtempSync(join(dataDir, '.backup-'));
+  const work = makeWorkDirectory(file, dataDir);
   return temporarily(work, async () => {
     const copy = join(work, DATABASE);
     await backUpLog(join(dataDir, DATABASE), copy);

@@ -12,6 +12,13 @@ import {
   CredentialRotated,
   CredentialUsed,
 } from './catalogue/credential.ts';
+import {
+  AdmissionClosed,
+  AdmissionOpened,
+  InvitationCreated,
+  InvitationRevoked,
+  InvitationUsed,
+} from './catalogue/invitation.ts';
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
 import {
   AgentStarted,
@@ -22,6 +29,8 @@ import {
   DriftRepaired,
   HandshakeFailed,
   HandshakeSucceeded,
+  LogRestored,
+  LogResumed,
   OriginQuarantined,
   PeerReachable,
   PeerUnreachable,
@@ -82,6 +91,11 @@ export const CATALOGUE = {
     'The cluster lock was given back or broken.',
   ),
   'license.installed': row('config', 1, LicenseInstalled, 'A verified license became the one in force.'),
+  'admission.closed': row('config', 1, AdmissionClosed, 'The cluster began to require invitations.'),
+  'admission.opened': row('config', 1, AdmissionOpened, 'The cluster stopped requiring invitations.'),
+  'invitation.created': row('config', 1, InvitationCreated, 'A member issued a single-use invitation.'),
+  'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
+  'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),
   'peer.registered': row('config', 1, PeerRegistered, 'A peer described itself, at its bootstrap.'),
   'peer.admitted': row('config', 1, PeerAdmitted, 'A member admitted a peer after a handshake.'),
   'peer.updated': row('config', 1, PeerUpdated, 'Settings of a peer changed.'),
@@ -128,6 +142,8 @@ export const CATALOGUE = {
   ),
   'agent.started': row('local', 1, AgentStarted, 'The agent started.'),
   'agent.stopped': row('local', 1, AgentStopped, 'The agent stopped in order.'),
+  'log.restored': row('local', 1, LogRestored, 'The event log was replaced with a backup.'),
+  'log.resumed': row('local', 1, LogResumed, 'A restored host accepts changes again.'),
   'handshake.succeeded': row('local', 1, HandshakeSucceeded, 'A handshake gave a new session.'),
   'handshake.failed': row('local', 1, HandshakeFailed, 'A handshake failed.'),
   'peer.unreachable': row('local', 1, PeerUnreachable, 'This host lost contact with a peer.'),

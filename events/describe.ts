@@ -49,6 +49,11 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'cluster.lock_released': (d) => `cluster lock ${d.broken ? 'broken' : 'given back'} (fence ${d.fence})`,
   'license.installed': ({ license }) =>
     `license ${license.license_id} installed: ${count(license.max_nodes, 'node')}, ${count(license.max_services, 'service')}, until ${license.expires_at}`,
+  'admission.closed': () => 'cluster closed: new hosts need an invitation',
+  'admission.opened': () => 'cluster opened: any host that has the license can join',
+  'invitation.created': (d, entity) => `invitation ${entity} created, valid until ${time(d.expires_at_ms)}`,
+  'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
+  'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,
   'peer.admitted': (d, _, name) => `peer ${d.name ?? name(d.peer_id)} admitted at ${d.address}`,
   'peer.updated': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
@@ -78,6 +83,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'license.state_changed': (d) => `license ${d.license_id} went from ${d.from ?? 'none'} to ${d.to}`,
   'agent.started': (d) => `agent ${d.version} started on Linux ${d.kernel}, Node ${d.node}`,
   'agent.stopped': (d) => `agent stopped: ${d.reason}`,
+  'log.restored': (d) =>
+    `log restored to position ${d.position}, from the backup of ${time(Date.parse(d.backup_created_at))}`,
+  'log.resumed': ({ caught_up_with: member }, _, name) =>
+    `changes resumed after a restore, ${member === null ? 'without asking a member' : `caught up with ${name(member)}`}`,
   'handshake.succeeded': (d, _, name) =>
     `handshake with ${name(d.peer_id)} at ${d.address} succeeded${d.initiator ? ', begun here' : ', begun there'}`,
   'handshake.failed': (d, _, name) =>

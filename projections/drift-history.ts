@@ -9,6 +9,7 @@ import type { DesiredName } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
 import { namesIn } from './names.ts';
 import { type EventSource, foldAt } from './past.ts';
+import { restoreAfter } from './restore-gap.ts';
 import { timeOf } from './stamp.ts';
 import type { Views } from './views.ts';
 
@@ -230,7 +231,7 @@ export async function driftAt(
   const reconcilers = names.map((name) =>
     stateThen(
       log,
-      { name, position, last: last.get(name), agent: agent as AnyEvent | undefined },
+      { name, position, ms, last: last.get(name), agent: agent as AnyEvent | undefined },
       (at) => desired.get(at)?.[FOLLOWS[name]],
     ),
   );
@@ -263,19 +264,34 @@ async function digestsAt(
 interface Then {
   readonly name: FollowerName;
   readonly position: Position;
+  readonly ms: number;
   readonly last: Transition | undefined;
   readonly agent: AnyEvent | undefined;
 }
 
 function stateThen(
   log: History,
-  { name: reconciler, position, last, agent }: Then,
+  { name: reconciler, position, ms, last, agent }: Then,
   desiredAt: (position: Position) => string | undefined,
 ): StateThen {
   const whenOf = (event: AnyEvent): string => isoTime(happenedAt(log, event));
   const desired = desiredAt(position) ?? null;
   const nothing = { by: null, differences: [], until: null };
   const digests = { desired_digest: desired, applied_digest: null };
+  const observed = Math.max(last?.position ?? 0, agent?.type === 'agent.stopped' ? agent.position : 0);
+  const restore = restoreAfter(log, observed as Position, { position, ms });
+  if (restore !== undefined) {
+    const text = `no record exists between the backup of ${restore.data.backup_created_at} and its restore at ${whenOf(restore)}`;
+    return {
+      reconciler,
+      state: 'unknown',
+      text,
+      ...digests,
+      desired_digest: null,
+      event_id: restore.id,
+      ...nothing,
+    };
+  }
   if (agent?.type === 'agent.stopped' && (last === undefined || last.position < agent.position)) {
     const text = `the agent had stopped at ${whenOf(agent)}`;
     return { reconciler, state: 'stopped', text, ...digests, event_id: agent.id, ...nothing };

@@ -2,6 +2,7 @@ import type { PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Forks } from '../events/log/contract.ts';
+import { Admission } from './admission.ts';
 import { Cluster } from './cluster.ts';
 import { Credentials } from './credentials.ts';
 import { sha256 } from './digest.ts';
@@ -53,6 +54,7 @@ interface Dump {
   readonly credentials: readonly unknown[];
   readonly license: unknown;
   readonly cluster: unknown;
+  readonly admission: unknown;
 }
 
 /**
@@ -72,6 +74,7 @@ export class Fold implements Views {
   readonly credentials: Credentials;
   readonly #licenses: Licenses;
   readonly #cluster = new Cluster();
+  readonly #admission = new Admission();
   readonly #seen = new Map<PeerId, SequenceSet>();
   readonly #forks: Map<PeerId, number>;
   /** Of the last event. */
@@ -97,6 +100,7 @@ export class Fold implements Views {
   }
 
   cluster = (): ReturnType<Views['cluster']> => this.#cluster.view();
+  admission = (): ReturnType<Views['admission']> => this.#admission.view();
   license = (): ReturnType<Views['license']> => this.#licenses.inForce();
   untrustedLicense = (): ReturnType<Views['untrustedLicense']> => this.#licenses.untrusted();
 
@@ -176,6 +180,8 @@ export class Fold implements Views {
       this.peers.touch();
       touched?.views.add('cluster');
       if (event.type === 'cluster.created') touched?.views.add('peers');
+    } else {
+      this.#admission.apply(event);
     }
   }
 
@@ -240,6 +246,7 @@ export class Fold implements Views {
       credentials: this.credentials.dump(stamps),
       license: this.#licenses.dump(),
       cluster: this.#cluster.dump(stamps),
+      admission: this.#admission.dump(),
     };
     const routes = this.routes.dumpInTurns(stamps);
     const first = routes.next();
@@ -271,6 +278,7 @@ export class Fold implements Views {
     fold.routes.load(dump.routes, stamps);
     fold.credentials.load(dump.credentials, stamps);
     fold.#licenses.load(dump.license);
+    fold.#admission.load(dump.admission);
     fold.#cluster.load(dump.cluster, stamps);
     return fold;
   }

@@ -127,6 +127,7 @@ class Runner implements Projections {
     // Delegates, so that what holds the views keeps seeing the current fold after a rebuild.
     this.views = {
       cluster: () => fold().cluster(),
+      admission: () => fold().admission(),
       license: () => fold().license(),
       untrustedLicense: () => fold().untrustedLicense(),
       peers: collection(() => fold().peers),

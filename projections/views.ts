@@ -124,9 +124,28 @@ export interface ClusterView {
   readonly last_fence: number;
 }
 
+export interface InvitationView {
+  readonly id: string;
+  /** The only member that accepts it. */
+  readonly issuer: PeerId;
+  readonly secret_hash: string;
+  readonly expires_at_ms: number;
+  readonly created_hlc: Hlc;
+  readonly used_by: PeerId | undefined;
+  readonly revoked: boolean;
+}
+
+export interface AdmissionView {
+  /** The `admission.closed` events in force; none while the cluster is open. */
+  readonly closures: readonly EventId[];
+  /** Oldest first. */
+  readonly invitations: readonly InvitationView[];
+}
+
 /** What decisions and the API read. Maps keep creation order by (hlc, origin) when listed with `list()`. */
 export interface Views {
   readonly cluster: () => ClusterView;
+  readonly admission: () => AdmissionView;
   /** The license in force: the latest issued (ties: larger id) of those installed that this host trusts. */
   readonly license: () => LicenseDocumentView | undefined;
   /** The latest issued of all, when it is not that one. */

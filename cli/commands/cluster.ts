@@ -116,3 +116,16 @@ export const init: Run = async (context, input) => {
   );
   return EXIT.success;
 };
+
+export const resume: Run = async (context) => {
+  const client = await context.hostClient();
+  await context.confirm(
+    `Accept changes on ${client.endpoint().base} without a member? If a member with newer events of this host returns, ` +
+      'this host must be bootstrapped again and loses its changes since the backup.',
+  );
+  const answer = await client.post('/v1/cluster/resume', { body: {} });
+  await context.output.either(answer, () =>
+    answer.resumed ? 'This host accepts changes again.\n' : 'This host is not waiting for a member.\n',
+  );
+  return EXIT.success;
+};

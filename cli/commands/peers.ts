@@ -1,6 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
-import { formatAddress, parseMember } from '../address.ts';
+import {
+  formatAddress,
+  INCOMPLETE_INVITATION,
+  looksLikeInvitation,
+  parseJoin,
+  parseMember,
+} from '../address.ts';
 import type { Peer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { ago } from '../duration.ts';
@@ -82,10 +88,12 @@ function readAddress(text: string): string {
 }
 
 export const add: Run = async (context, input) => {
-  const address = readAddress(input.arg(0));
+  const join = parseJoin(input.arg(0));
+  if (join === undefined && looksLikeInvitation(input.arg(0))) throw usageFailure(INCOMPLETE_INVITATION);
+  const address = join?.address ?? readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();
-  const row = await client.post('/v1/peers', { body: { address, ...(name === undefined ? {} : { name }) } });
+  const row = await client.post('/v1/peers', { body: { address, name, invitation_secret: join?.secret } });
   try {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   } catch {

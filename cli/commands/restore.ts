@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
-import { requireAgentSettings, urlHere } from '../agent-settings.ts';
+import { readAgentSettings, requireAgentSettings, urlHere } from '../agent-settings.ts';
 import { openBackup, putInPlace } from '../backup-archive.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -41,12 +41,13 @@ async function withUnitStopped(context: Context, run: () => void): Promise<boole
  */
 export const restore: Run = async (context, input) => {
   const file = resolve(input.arg(0));
-  const { dataDir, configDir, settings } = requireAgentSettings(context.env);
+  const { dataDir, configDir } = requireAgentSettings(context.env);
   const logPath = join(dataDir, 'arctic.db');
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  const [{ lockLog }, { openLogReader }] = await Promise.all([
+  const [{ lockLog }, { openLogReader }, { addressWarning, recordRestore }] = await Promise.all([
     import('../../events/log/lock.ts'),
     import('../../events/log/log.ts'),
+    import('../restored-log.ts'),
   ]);
   // On the file system of the data directory, so that putting it in place is a rename.
   const work = mkdtempSync(join(dataDir, '.restore-'));
@@ -63,7 +64,7 @@ export const restore: Run = async (context, input) => {
     const own = existsSync(join(dataDir, 'peer.key')) ? readPeerKey(join(dataDir, 'peer.key')) : undefined;
     const foreign =
       own !== undefined && own.peerId !== origin
-        ? ' It is of another peer, which must not run anywhere else.'
+        ? ' The backup belongs to another peer, which must not run anywhere else.'
         : '';
     await context.confirm(
       `Replace the event log of this host by the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,
@@ -72,6 +73,7 @@ export const restore: Run = async (context, input) => {
       dataDir,
       `before-restore-${new Date(context.clock.now()).toISOString().replaceAll(/[:.]/g, '-')}`,
     );
+    const address = recordRestore(join(work, 'arctic.db'), key, manifest.created_at, context.clock);
     const wasActive = await withUnitStopped(context, () => {
       // Held while files change places: an agent that is started meanwhile must not see half of it.
       const lock = lockLog(logPath);
@@ -81,8 +83,12 @@ export const restore: Run = async (context, input) => {
         lock.release();
       }
     });
+    // The backup may have brought its own settings.
+    const restored = readAgentSettings(context.env);
+    const warning = await addressWarning(restored, address);
+    if (warning !== undefined) context.terminal.note(warning);
     if (wasActive) {
-      const client = await context.clientFor(urlHere(settings));
+      const client = await context.clientFor(urlHere(restored.settings));
       await untilTrue('the agent does not start', START_LIMIT_MS, () => answers(client));
     }
     const kept = existsSync(aside) ? aside : null;
@@ -97,7 +103,7 @@ export const restore: Run = async (context, input) => {
       ],
     );
     context.terminal.note(
-      'Events of this peer that are newer than the backup come back from the other members before it writes again.',
+      "This host refuses changes until it has fetched its newer events from a member. If no member is left, run 'arctic cluster resume'.",
     );
     return EXIT.success;
   });

@@ -23,6 +23,7 @@ import { type Answers, clusterYaml, equivalentCommands, pathOfLicense, planLines
 import { createAsker, interrupted } from '../setup/ask.ts';
 import {
   answers as agentAnswers,
+  closeCluster,
   installHost,
   joinCluster,
   makeMember,
@@ -38,9 +39,11 @@ import { flowCounts, judge, type Proof, speak } from '../setup/prove.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
 import { systemdRuns } from '../setup/systemd.ts';
 import { type Inspection, inspect } from './agent.ts';
+import { joinInstructions } from './invitations.ts';
 
 const NEXT =
   "Next: copy the license and its root.pub to another host, run 'arctic setup' there, and join this one.";
+const NEXT_CLOSED = "Next: 'arctic peers invite' prints the command to run on another host.";
 
 /** The engine counts a connection when it ends; so long is waited for that. */
 const COUNT_LIMIT_MS = 5_000;
@@ -236,7 +239,8 @@ export const setup: Run = async (context, input) => {
     await startAgent(work);
     // An agent of a cluster takes no change before it has compared its log with the others'.
     client = await patiently(context.clock, () => makeMember(work, answers.name ?? '', licensePath));
-    if (answers.join) await joinCluster(work, client, answers.join);
+    if (answers.join) await joinCluster(work, client, answers.join, answers.invitation);
+    if (answers.closed) await patiently(context.clock, () => closeCluster(work, client));
     peers = await peersOf(client);
   } finally {
     process.off('SIGINT', onInterrupt);
@@ -280,6 +284,11 @@ export const setup: Run = async (context, input) => {
 
   const commands = equivalentCommands(answers, url, read.configDir, unit);
   const yaml = clusterYaml(peers, await client.list('/v1/services', 'services'), licensePath);
+  // Only for a person: the output of an unattended run often ends up in a build log.
+  const next =
+    answers.closed && canAsk && peers.length === 1
+      ? joinInstructions(await client.post('/v1/invitations', { body: {} }), context.output.width)
+      : `${fold(answers.closed ? NEXT_CLOSED : NEXT, context.output.width)}\n`;
   if (proof?.proved !== false) forgetState(statePath);
   await context.output.either(
     {
@@ -298,7 +307,7 @@ export const setup: Run = async (context, input) => {
           .trimEnd()
           .split('\n')
           .map((line) => `  ${line}`.trimEnd().concat('\n')),
-        ...(answers.service || peers.length > 1 ? [] : [`\n${fold(NEXT, context.output.width)}\n`]),
+        ...(answers.service || peers.length > 1 ? [] : [`\n${next}`]),
       ].join(''),
   );
   return proof?.proved === false ? EXIT.partial : EXIT.success;

@@ -4,13 +4,17 @@ import { membersByAddress, readState } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
 import { shellWord } from '../shell-word.ts';
 
-/** What setup was told. Written to the state file after every answer, so it holds no secret. */
+/** What setup was told. Written to the state file after every answer, without the invitation. */
 export interface Answers {
   readonly license?: LicenseAnswer;
   readonly name?: string;
   readonly parent?: string;
   /** HOST:PORT of a member; null: this is the first peer. */
   readonly join?: string | null;
+  /** The secret of that member's invitation. */
+  readonly invitation?: string | undefined;
+  /** The new cluster requires invitations. */
+  readonly closed?: boolean;
   /** The plan was agreed to. */
   readonly agreed?: true;
   /** Null: no service. */
@@ -83,6 +87,7 @@ export function planLines(input: PlanInput): readonly string[] {
   if (join) lines.push(`Join            the cluster of ${join}`);
   else if (others === 0) lines.push('Cluster         a new one, this is its first peer');
   else if (others !== undefined) lines.push(`Cluster         joined already, ${others + 1} peers`);
+  if (answers.closed) lines.push('New hosts       need an invitation');
   return lines;
 }
 
@@ -111,7 +116,8 @@ export function equivalentCommands(
     commands.push(
       `arctic bootstrap --url ${url} --license-file ${shellWord(pathOfLicense(license, configDir))} --name ${shellWord(name ?? '')}`,
     );
-  if (join) commands.push(`arctic peers add ${join}`);
+  if (join) commands.push(`arctic peers add ${answers.invitation === undefined ? join : 'INVITATION'}`);
+  if (answers.closed) commands.push('arctic cluster close');
   if (service) {
     const { name: serviceName, targetName, destination } = service;
     commands.push(

@@ -201,15 +201,22 @@ export async function peersOf(client: Client): Promise<readonly Peer[]> {
 }
 
 /** Joins through a member, unless this host knows it already. */
-export async function joinCluster(work: Work, client: Client, address: string): Promise<void> {
+export async function joinCluster(
+  work: Work,
+  client: Client,
+  address: string,
+  invitation: string | undefined,
+): Promise<void> {
   const { context, did } = work;
   const known = (await peersOf(client)).find((row) => row['address'] === address);
   if (known === undefined) {
-    const added = await client.post('/v1/peers', { body: { address } }).catch((error: unknown) => {
-      const { exit, message, details } = toFailure(error);
-      const again = "'arctic setup' tries again, with --join HOST:PORT at another address";
-      throw new Failure(exit, `${message}; ${again}.`, details);
-    });
+    const added = await client
+      .post('/v1/peers', { body: { address, invitation_secret: invitation } })
+      .catch((error: unknown) => {
+        const { exit, message, details } = toFailure(error);
+        const again = "'arctic setup' tries again, and --join takes another address or an invitation";
+        throw new Failure(exit, `${message}; ${again}.`, details);
+      });
     const row = added;
     did(`joined the cluster of ${show(row, 'name')} (${address})`);
   }
@@ -220,6 +227,12 @@ export async function joinCluster(work: Work, client: Client, address: string): 
   context.terminal.status('');
   await nameApart(work, client);
   await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
+}
+
+export async function closeCluster({ did }: Work, client: Client): Promise<void> {
+  if ((await client.get('/v1/cluster/admission')).invitation_required) return;
+  await client.put('/v1/cluster/admission', { body: { invitation_required: true } });
+  did('closed the cluster: new hosts need an invitation');
 }
 
 /** Hosts made from one image have one name, and people and files tell peers apart by theirs. */

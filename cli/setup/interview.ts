@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
-import { formatAddress, parseMember } from '../address.ts';
+import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin } from '../address.ts';
 import type { Inspection } from '../commands/agent.ts';
 import { INTERNAL } from '../compose/contact.ts';
 import type { Contact } from '../compose/plan.ts';
@@ -171,16 +171,28 @@ async function askParent({ input, asker, interfaces, parentInterface }: World): 
 }
 
 async function memberFault({ contactOf }: World, text: string): Promise<Fault> {
-  const address = parseMember(text);
-  if (address === undefined) return 'HOST:PORT, such as 10.0.0.2:8080.';
-  const contact = await contactOf(formatAddress(address));
+  const member = parseJoin(text);
+  if (member === undefined)
+    return looksLikeInvitation(text) ? INCOMPLETE_INVITATION : 'HOST:PORT, such as 10.0.0.2:8080.';
+  const contact = await contactOf(member.address);
   if (contact.kind === 'bare') return "the agent there is in no cluster yet: run 'arctic setup' there first.";
   return contact.kind === 'unreachable' && contact.reason !== INTERNAL
     ? `no member answers there: ${contact.reason}.`
     : undefined;
 }
 
-/** The member to join; null for the first peer. */
+/** The cluster to join, or whether the new one requires invitations. */
+async function askCluster(world: World): Promise<Answers> {
+  const { input, asker } = world;
+  if (input.flag('closed') && input.text('join') !== undefined)
+    refuseFlag('closed', "it applies to a new cluster; after --join, run 'arctic cluster close'.");
+  const member = parseJoin((await askJoin(world)) ?? '');
+  if (member !== undefined) return { join: member.address, invitation: member.secret, closed: false };
+  const question = 'Require an invitation from new hosts? Otherwise the license is enough.';
+  return { join: null, closed: input.flag('closed') || (await asker?.confirm(question, true)) === true };
+}
+
+/** The member to join or its invitation, as typed; null for the first peer. */
 async function askJoin(world: World): Promise<string | null> {
   const { input, asker } = world;
   const check = (text: string) => memberFault(world, text);
@@ -188,16 +200,15 @@ async function askJoin(world: World): Promise<string | null> {
   if (given !== undefined) {
     const fault = await check(given);
     if (fault !== undefined) refuseFlag('join', fault);
-    return formatAddress(parseMember(given) ?? { host: given, port: 0 });
+    return given;
   }
-  if (asker === undefined || input.flag('first')) return null;
+  if (asker === undefined || input.flag('first') || input.flag('closed')) return null;
   const choice = await asker.choose('Cluster', [
     { name: 'a new one: this is its first peer', value: 'first' },
     { name: 'join an existing one', value: 'join' },
   ]);
   if (choice === 'first') return null;
-  const member = await asker.text({ message: 'Address of a member (HOST:PORT)', check });
-  return formatAddress(parseMember(member) ?? { host: member, port: 0 });
+  return asker.text({ message: 'Address of a member (HOST:PORT), or its invitation', check });
 }
 
 /** The first service; null for none. It starts here and needs another peer to end at. */
@@ -292,7 +303,12 @@ export async function interview(
     if (answers.name === undefined || given('name')) keep({ name: await askName(world) });
   } else if (standing.name !== undefined) keep({ name: standing.name });
   if (answers.parent === undefined || given('parent-interface')) keep({ parent: await askParent(world) });
-  if (given('join') || input.flag('first') || (answers.join === undefined && !standing?.others))
-    keep({ join: await askJoin(world) });
+  if (
+    given('join') ||
+    input.flag('first') ||
+    input.flag('closed') ||
+    (answers.join === undefined && !standing?.others)
+  )
+    keep(await askCluster(world));
   return answers;
 }

@@ -26,6 +26,23 @@ export const CLUSTER: Group = {
       load: async () => (await import('../commands/cluster.ts')).sync,
     },
     {
+      name: 'cluster close',
+      summary: 'Require an invitation from new hosts.',
+      description:
+        "The license alone no longer admits a host: it needs a token from 'arctic peers invite', or an operator adds it on " +
+        'a member. Members and traffic are not affected. All members must run v1.5.0 or later.',
+      examples: [{ line: 'arctic cluster close', says: 'before you hand out an audit export' }],
+      json: { api: 'Admission' },
+      load: async () => (await import('../commands/invitations.ts')).close,
+    },
+    {
+      name: 'cluster open',
+      summary: 'Let any host that has the license join.',
+      examples: [{ line: 'arctic cluster open --yes', says: "undo 'cluster close'" }],
+      json: { api: 'Admission' },
+      load: async () => (await import('../commands/invitations.ts')).open,
+    },
+    {
       name: 'cluster lock',
       summary: 'Show who holds the cluster lock.',
       examples: [{ line: 'arctic cluster lock', says: "the lease that 'compose apply' holds, if any" }],
@@ -41,6 +58,16 @@ export const CLUSTER: Group = {
       examples: [{ line: 'arctic cluster unlock --yes', says: 'break a stuck lock' }],
       json: { schema: async () => (await import('../json/deletions.ts')).UNLOCKED },
       load: async () => (await import('../commands/cluster.ts')).unlock,
+    },
+    {
+      name: 'cluster resume',
+      summary: 'Let a restored host accept changes when no member is left.',
+      description:
+        'A restored host refuses changes until a member has returned the events that it wrote after the backup. Use this ' +
+        'command only when all other members are lost for good: if one returns with such events, the history forks.',
+      examples: [{ line: 'arctic cluster resume', says: 'after restoring the last host of a cluster' }],
+      json: { api: 'Resumed' },
+      load: async () => (await import('../commands/cluster.ts')).resume,
     },
     {
       name: 'cluster init',

@@ -39,7 +39,9 @@ export const PEERS: Group = {
         'with licenses of one customer. TCP 8080, TCP 61000 and UDP 51840 must be open in both directions. ' +
         "The data ports are probed: a closed port and its direction appear under Reason, here and in 'cluster " +
         "status', until it is open.",
-      args: [{ name: 'HOST:PORT', required: true, summary: 'API address of the other agent.' }],
+      args: [
+        { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
+      ],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
       ],
@@ -50,6 +52,36 @@ export const PEERS: Group = {
       ],
       json: { api: 'Peer' },
       load: async () => (await import('../commands/peers.ts')).add,
+    },
+    {
+      name: 'peers invite',
+      summary: 'Create an invitation that lets one host join.',
+      description:
+        "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
+        'works once and is shown once. The new host needs the license, and must reach the member that issued the token.',
+      flags: [
+        { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
+      ],
+      examples: [{ line: 'arctic peers invite --expires 1h', says: 'print the command for the next host' }],
+      json: { api: 'NewInvitation' },
+      load: async () => (await import('../commands/invitations.ts')).invite,
+    },
+    {
+      name: 'peers invitations',
+      summary: 'List the invitations.',
+      examples: [{ line: 'arctic peers invitations', says: 'valid, used, revoked and expired ones' }],
+      json: { api: 'Invitation', list: true },
+      load: async () => (await import('../commands/invitations.ts')).list,
+    },
+    {
+      name: 'peers uninvite',
+      summary: 'Revoke an unused invitation.',
+      args: [{ name: 'INVITATION', required: true, summary: "Id from 'arctic peers invitations'." }],
+      examples: [
+        { line: 'arctic peers uninvite inv_01JD0000000000000000000000', says: 'its token has leaked' },
+      ],
+      json: { api: 'Invitation' },
+      load: async () => (await import('../commands/invitations.ts')).revoke,
     },
     {
       name: 'peers update',

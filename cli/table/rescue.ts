@@ -28,7 +28,7 @@ export const RESTORE: Group = {
       description:
         'Verifies the whole backup, then moves the existing files aside. A running systemd unit is stopped ' +
         'and restarted; stop any other agent yourself. The agent fetches the events that it wrote after the ' +
-        'backup from the other peers.',
+        "backup from a member, and refuses changes until then. If no member is left, run 'arctic cluster resume'.",
       args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
       examples: [{ line: 'arctic restore /var/backups/arctic.tar.gz', says: 'after a damaged database' }],
       json: { schema: async () => (await import('../json/host.ts')).RESTORED },

@@ -49,7 +49,13 @@ export const SETUP: Group = {
           summary: 'Parent of service interfaces (default: that of the default route).',
         },
         { name: 'first', type: 'boolean', summary: 'This is the first peer of a new cluster.' },
-        { name: 'join', type: 'text', value: 'HOST:PORT', summary: 'Join the cluster of this member.' },
+        { name: 'closed', type: 'boolean', summary: 'Require invitations in the new cluster.' },
+        {
+          name: 'join',
+          type: 'text',
+          value: 'HOST:PORT',
+          summary: "Join the cluster of this member; also takes a token of 'arctic peers invite'.",
+        },
         {
           name: 'dest-cidr',
           type: 'text',

@@ -13,6 +13,7 @@ export const PeerIdField = id('peer', 'Peer id.');
 export const ClusterIdField = id('clu', 'Cluster id; the smaller of two is the older.');
 export const ServiceIdField = id('svc', 'Service id.');
 export const ClientIdField = id('cli', 'OAuth2 client id.');
+export const InvitationIdField = id('inv', 'Invitation id.');
 export const EventIdField = id('evt', 'Event id.');
 export const LicenseIdField = Type.String({ pattern: '^lic_[0-9A-Za-z]{1,40}$' });
 export const CustomerIdField = Type.String({ pattern: '^cust_[0-9A-Za-z_-]{1,60}$' });

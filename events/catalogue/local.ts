@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { AddressField, EventIdField, PeerIdField } from './fields.ts';
+import { AddressField, EventIdField, PeerIdField, TimestampField } from './fields.ts';
 
 const strict = { additionalProperties: false } as const;
 const Reconciler = Type.Union([
@@ -20,6 +20,13 @@ export const AgentStarted = Type.Object(
   strict,
 );
 export const AgentStopped = Type.Object({ reason: Reason }, strict);
+/** `position`: the last event of the backup. Local events between the backup and this event are lost. */
+export const LogRestored = Type.Object(
+  { backup_created_at: TimestampField, position: Type.Integer({ minimum: 0 }) },
+  strict,
+);
+/** Null: the host had no peers, or the actor declared that none is left. */
+export const LogResumed = Type.Object({ caught_up_with: Type.Union([PeerIdField, Type.Null()]) }, strict);
 export const HandshakeSucceeded = Type.Object(
   { peer_id: PeerIdField, address: AddressField, initiator: Type.Boolean() },
   strict,

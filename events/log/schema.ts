@@ -164,13 +164,13 @@ function openForReading(path: string): Database.Database {
   } catch (error) {
     db.close();
     const code = sqliteCode(error) ?? '';
-    if (!code.startsWith('SQLITE_CANTOPEN') && !code.startsWith('SQLITE_READONLY')) throw error;
+    if (!/^SQLITE_(CANTOPEN|READONLY|IOERR_SHM)/.test(code)) throw error;
     return openCopy(path);
   }
 }
 
 /**
- * SQLite reads a database in WAL mode only where it can make the -shm file beside it, so one on read-only media is read
+ * SQLite reads a database in WAL mode only where it can make the -shm file beside it, so one on read-only or full media is read
  * from a private copy. On media that cannot be written nothing changes while it is copied. The copy has no name any more
  * once it is open, so it goes with the process, however that ends.
  */

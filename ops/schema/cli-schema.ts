@@ -9,6 +9,7 @@ import * as drift from '../../src/api/schemas/drift.ts';
 import * as events from '../../src/api/schemas/events.ts';
 import * as fields from '../../src/api/schemas/fields.ts';
 import * as health from '../../src/api/schemas/health.ts';
+import * as invitations from '../../src/api/schemas/invitations.ts';
 import * as license from '../../src/api/schemas/license.ts';
 import * as oauth from '../../src/api/schemas/oauth.ts';
 import * as peers from '../../src/api/schemas/peers.ts';
@@ -30,6 +31,7 @@ const apiSchemas = {
   ...events,
   ...fields,
   ...health,
+  ...invitations,
   ...license,
   ...oauth,
   ...peers,

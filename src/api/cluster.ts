@@ -72,6 +72,11 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
     return { cluster_id: views.cluster().cluster_id, initialised: true };
   });
 
+  app.post('/v1/cluster/resume', (request) => {
+    const { actor, correlationId } = commandOf(request);
+    return { resumed: context.peerSide.resume({ actor, correlationId }) };
+  });
+
   const lockAnswer = () => {
     const lock = lockResource(liveLock(views, clock.now()));
     return { locked: lock !== null, lock };

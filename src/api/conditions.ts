@@ -2,10 +2,12 @@ import type { ServiceId } from '../../events/brand.ts';
 import { widerNetworks } from '../../events/cidr.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import { isoTime } from '../../events/hlc.ts';
 import { prefixLength } from '../../projections/desired/precedence.ts';
 import type { Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
+import { isClosed } from '../commands/invitations.ts';
 import { isMember, setAsideReason } from '../commands/peers.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type {
@@ -100,6 +102,16 @@ export function factsOf(context: ApiContext): Facts {
       lock === undefined
         ? null
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
+    admission: {
+      closed: isClosed(views),
+      tooOld: views.peers
+        .list()
+        .filter(
+          (peer) =>
+            isMember(peer) && peer.registered && peer !== own && !supports(peer.agent_version, 'invitations'),
+        )
+        .map(({ name }) => name),
+    },
     membership: {
       local: own?.membership ?? 'member',
       ...(own?.forked_at === undefined ? {} : { forkedAt: own.forked_at }),
@@ -133,6 +145,7 @@ export function factsOf(context: ApiContext): Facts {
           ...(status.changes_held_until === null ? {} : { changesHeldUntil: status.changes_held_until }),
           kcpSilent: silent.get(peer.id) ?? null,
           rewrote: rewrote || null,
+          unwritable: context.peerSide.observed(peer.id).unwritable === true,
         };
       }),
     services: views.services.list().map((service) => {

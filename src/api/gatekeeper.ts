@@ -117,19 +117,25 @@ export function createGatekeeper(context: ApiContext) {
       { address, method: request.method, path, request_id: request.id },
       'the recovery token was used',
     );
-    context.executor.execute(
-      { actor: { kind: 'recovery', id: null, address }, correlationId: request.id },
-      () => ({
-        events: [
-          {
-            type: 'recovery.used',
-            entity: localPeer,
-            data: { method: request.method, path: path.slice(0, 500) },
-          },
-        ],
-        result: null,
-      }),
-    );
+    try {
+      context.executor.execute(
+        { actor: { kind: 'recovery', id: null, address }, correlationId: request.id },
+        () => ({
+          events: [
+            {
+              type: 'recovery.used',
+              entity: localPeer,
+              data: { method: request.method, path: path.slice(0, 500) },
+            },
+          ],
+          result: null,
+        }),
+      );
+    } catch (error) {
+      // A full disk must not block the reads that diagnose it; the warning above remains as their record.
+      if (request.method !== 'GET' && request.method !== 'HEAD') throw error;
+      logger.warn({ err: error }, 'the use of the recovery token was not recorded as an event');
+    }
     return caller;
   }
 

@@ -26,13 +26,11 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   });
 
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
-    const { address, name } = request.body;
+    const { address, name, invitation_secret } = request.body;
     const command = commandOf(request);
     executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
-    const id = await peerSide.addPeer(address, name, {
-      actor: actorOf(request.caller),
-      correlationId: command.correlationId,
-    });
+    const by = { actor: actorOf(request.caller), correlationId: command.correlationId };
+    const id = await peerSide.addPeer(address, name, by, invitation_secret);
     const peer = requirePeer(views, id);
     return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
   });

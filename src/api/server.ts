@@ -26,6 +26,7 @@ import { eventEndpoints } from './events.ts';
 import { createGatekeeper } from './gatekeeper.ts';
 import { healthEndpoints } from './health.ts';
 import { createHeldBytes } from './held-bytes.ts';
+import { invitationEndpoints } from './invitations.ts';
 import { metricEndpoints } from './metrics.ts';
 import { oauthEndpoints } from './oauth.ts';
 import { openApiOptions } from './openapi.ts';
@@ -123,6 +124,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     bootstrapEndpoints(routes, context);
     oauthEndpoints(routes, context);
     peerEndpoints(routes, context);
+    invitationEndpoints(routes, context);
     serviceEndpoints(routes, context);
     routeEndpoints(routes, context);
     changeEndpoints(routes, context);

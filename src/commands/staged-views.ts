@@ -131,6 +131,7 @@ export function stageViews(base: Views): StagedViews {
     views: {
       cluster: base.cluster,
       license: base.license,
+      admission: base.admission,
       untrustedLicense: base.untrustedLicense,
       credentials: base.credentials,
       peers,

@@ -3,8 +3,11 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { Ids } from '../../events/ids.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import type { DecisionContext } from '../commands/decision.ts';
+import { decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { decideAdmitPeer } from '../commands/peers.ts';
+import { hashSecret } from '../identity/secrets.ts';
 import { FAILURES, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 
@@ -66,31 +69,26 @@ export function createAdmission(
   return (candidate, context) => {
     const license = deps.views.license();
     if (license === undefined) return toError(FAILURES.unavailable);
-    const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);
-    for (const peer of deps.views.peers.list()) if (peer.membership === 'member') union.add(peer.id);
-    if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);
+    const at: DecisionContext = {
+      now: deps.now(),
+      actor: context.actor,
+      localPeer: deps.localPeer,
+      ids: deps.ids,
+      fraction: deps.fraction,
+      fence: undefined,
+    };
     try {
-      refuseSpent(candidate.license, deps.now());
+      // First, so that a host without an invitation learns nothing about the cluster from the other refusals.
+      const secretHash = candidate.invitation === undefined ? undefined : hashSecret(candidate.invitation);
+      const { events, result: invited } = candidate.invited
+        ? { events: [], result: true }
+        : decideUseInvitation(deps.views, { peer: candidate.peer_id, secretHash }, at);
+      const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);
+      for (const peer of deps.views.peers.list()) if (peer.membership === 'member') union.add(peer.id);
+      if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);
+      refuseSpent(candidate.license, at.now);
       refuseLesser(license, candidate.license);
-      return decideAdmitPeer(
-        deps.views,
-        {
-          peer_id: candidate.peer_id,
-          public_key: candidate.public_key,
-          name: candidate.name,
-          address: candidate.address,
-          endpoints: candidate.endpoints,
-          invited: candidate.invited,
-        },
-        {
-          now: deps.now(),
-          actor: context.actor,
-          localPeer: deps.localPeer,
-          ids: deps.ids,
-          fraction: deps.fraction,
-          fence: undefined,
-        },
-      ).events;
+      return [...decideAdmitPeer(deps.views, { ...candidate, invited }, at).events, ...events];
     } catch (error) {
       if (error instanceof ArcticError) return error;
       throw error;

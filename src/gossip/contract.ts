@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import type { Actor } from '../../events/envelope.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
@@ -11,8 +12,14 @@ export interface Gossip {
   addPeer(
     address: string,
     name: string | undefined,
-    context: { readonly actor: import('../../events/envelope.ts').Actor; readonly correlationId: string },
+    context: { readonly actor: Actor; readonly correlationId: string },
+    invitation?: string,
   ): Promise<PeerId>;
+  /**
+   * Lets a restored host accept changes without hearing from a member. False: it was not waiting.
+   * @throws ArcticError while a member holds newer events of this host, or has not been tried yet
+   */
+  resume(context: { readonly actor: Actor; readonly correlationId: string }): boolean;
   /** One round with everybody, now: handshakes that are due, digests, pulls. Resolves when done or after `timeoutMs`. */
   sync(timeoutMs?: number): Promise<void>;
   /** What this host observes of a peer. */
@@ -39,6 +46,8 @@ export interface PeerObservation {
   readonly changes_held_until: string | null;
   /** SHA-256 fingerprint of the certificate of its API, by its own sealed word; null without TLS, or before a handshake. */
   readonly certificate: string | null;
+  /** The peer reports that it cannot store the events it receives. */
+  readonly unwritable?: boolean;
 }
 
 /** A port that the traffic between two hosts needs and that is closed in one direction. */

@@ -60,6 +60,10 @@ export const FAILURES = {
     'HANDSHAKE_FAILED',
     'the remote agent is not bootstrapped; run `arctic bootstrap` against it first',
   ),
+  otherIssuer: failed(
+    'HANDSHAKE_FAILED',
+    'the agent at this address did not issue the invitation; use the address of the member that did',
+  ),
   protocol: failed('HANDSHAKE_FAILED', 'no common protocol version; upgrade the older agent'),
   unknownPeer: {
     ...failed('HANDSHAKE_FAILED', 'the remote agent does not know this peer yet', true),
@@ -76,6 +80,15 @@ export const FAILURES = {
   ),
   unavailable: failed('HANDSHAKE_FAILED', 'the remote agent is not ready', true),
 } as const satisfies Readonly<Record<string, HandshakeFailure>>;
+
+export const ignoresInvitations = (peer: {
+  readonly name: string;
+  readonly version: string;
+}): HandshakeFailure =>
+  failed(
+    'HANDSHAKE_FAILED',
+    `this cluster requires invitations, but ${peer.name} runs ${peer.version}, which admits any host that has the license; upgrade it first`,
+  );
 
 export const transportFailure = (fault: TransportFault): HandshakeFailure =>
   failed('HANDSHAKE_FAILED', FAULT_TEXT[fault], fault !== 'not_arctic' && fault !== 'too_large');

@@ -124,13 +124,14 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       machine.stop();
       await transport.close();
     },
-    addPeer: (address, name, context) =>
+    addPeer: (address, name, context, invitation) =>
       new Promise((resolve, reject) => {
-        machine.join({ address, name, context }, (result) =>
+        machine.join({ address, name, context, invitation }, (result) =>
           result instanceof ArcticError ? reject(result) : resolve(result),
         );
       }),
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
+    resume: machine.resume,
     observed: (peer) => machine.observed(peer),
     allowance: (path, head) => allowanceOf(machine.sessions, path, head),
     handle: async (request) => machine.handle(request),

@@ -81,6 +81,8 @@ export const Credentials = Type.Object({
   holds: Seq,
   /** Of the certificate its API shows, so that requests can be sent on to it without an authority that vouches for it. */
   certificate: Type.Optional(Fingerprint),
+  /** Initiator only: the secret of an invitation that the responder issued. */
+  invitation: Type.Optional(Type.String({ maxLength: 100 })),
 });
 export type Credentials = Static<typeof Credentials>;
 
@@ -94,6 +96,8 @@ const State = Type.Object({
   digest: Hash,
   head: Seq,
   projection: Type.Union([Hash, Type.Null()]),
+  /** The sender could not store the last events that it received. */
+  unwritable: Type.Optional(Type.Boolean()),
 });
 export type State = Static<typeof State>;
 

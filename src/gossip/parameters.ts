@@ -148,3 +148,5 @@ export const REACH_ANSWERING = 2 * REACH_LIMIT;
 export const LAST_WAIT = 18_000;
 /** How long the side that was asked to join holds on to the other one until the log says that it is a member, ms. */
 export const JOIN_LIMIT = 30_000;
+/** Refused joins that become events each minute. Further ones reach only the agent's log, so a stranger cannot fill the disk. */
+export const REFUSALS_A_MINUTE = 10;

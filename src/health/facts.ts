@@ -19,6 +19,8 @@ export interface Facts {
   readonly untrustedLicense?: UntrustedLicenseFacts | null;
   readonly trust?: TrustFacts;
   readonly membership?: MembershipFacts;
+  /** `tooOld`: names of the members whose agents do not know invitations. */
+  readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
   readonly peers?: readonly PeerFacts[];
   readonly reconcilers?: readonly ReconcilerFacts[];
   readonly drift?: readonly DriftFacts[];
@@ -176,6 +178,8 @@ export interface PeerFacts {
    * signed none. Only the agent can tell.
    */
   readonly rewrote?: { readonly size: number; readonly event: string } | null;
+  /** It cannot store the events that it receives. Only the agent can tell. */
+  readonly unwritable?: boolean;
   /** What this host found when it tried by itself. */
   readonly tried?: {
     /** Undefined when it answers; else why not. */

@@ -1,3 +1,4 @@
+import { ADMISSION_CONDITIONS } from './conditions/admission.ts';
 import { AGENT_CONDITIONS } from './conditions/agent.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
@@ -11,5 +12,6 @@ export const CONDITIONS: readonly Condition[] = [
   ...AGENT_CONDITIONS,
   ...PEER_CONDITIONS,
   ...LICENSE_CONDITIONS,
+  ...ADMISSION_CONDITIONS,
   ...SERVICE_CONDITIONS,
 ];

@@ -34,6 +34,7 @@ t.test('a backup taken while the agent runs brings the host back, and others fil
       .services.map(({ name }) => name);
   await eventually('the exit knows it', async () => (await services(exit)).includes('after-the-backup'));
 
+  const inGap = new Date().toISOString();
   const refused = await run('restore', file, '--yes');
   t.equal(refused.code, 3, 'not under a running agent');
   t.match(refused.stderr, /another agent is running.*stop it first/);
@@ -66,6 +67,19 @@ t.test('a backup taken while the agent runs brings the host back, and others fil
   });
   t.equal(more.status, 201);
   await eventually('and the exit takes it', async () => (await services(exit)).includes('after-the-restore'));
+
+  t.notMatch(restored.stderr, /Warning/, 'the address is still that of this host');
+  const get = async <T>(path: string) => (await back.request('GET', path, { token: entry.token })).json<T>();
+  t.match(await get('/v1/events?type=log.restored'), { events: [{ data: { position: head } }] });
+  const statesAt = async (at: string) =>
+    (await get<{ reconcilers: { state: string }[] }>(`/v1/drift?at=${at}`)).reconcilers.map(
+      ({ state }) => state,
+    );
+  t.same(await statesAt(inGap), Array(4).fill('unknown'), 'the log knows nothing about the gap');
+  await eventually(
+    'the state is known again',
+    async () => !(await statesAt(new Date().toISOString())).includes('unknown'),
+  );
 });
 
 t.test('a backup that is damaged, cut short or foreign restores nothing', async (t) => {

@@ -39,6 +39,16 @@ interface Named {
 
 const PEERS: readonly JsonRun[] = [
   { command: 'peers list' },
+  { command: 'cluster close' },
+  {
+    command: 'peers invite',
+    keep: ({ id }: Named, memory) => {
+      memory['invitation'] = id;
+    },
+  },
+  { command: 'peers invitations' },
+  { command: 'peers uninvite', argv: ({ invitation = '' }) => [invitation] },
+  { command: 'cluster open', argv: put('--yes') },
   { command: 'peers get', argv: put('exit') },
   { command: 'peers update', argv: put('exit', '--name', 'far') },
   { command: 'peers update', argv: put('far', '--name', 'exit') },
@@ -200,6 +210,7 @@ const HOST: readonly JsonRun[] = [
   { command: 'cluster identity' },
   { command: 'cluster status' },
   { command: 'cluster sync' },
+  { command: 'cluster resume', argv: put('--yes') },
   { command: 'cluster lock' },
   { command: 'cluster unlock', argv: put('--yes') },
   { command: 'cluster init', argv: put('--force', '--yes') },

@@ -44,6 +44,7 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   await atExit.answer(/\? Name of this peer \(/, 'exit');
   await atExit.choose(/\? Parent interface\n> lan0/, 1);
   await atExit.choose(/\? Cluster\n> a new one/, 0);
+  await atExit.answer(/\? Require an invitation/, '');
   const plan = await first.sees(/Go ahead\? \(Y\/n\)/);
   for (const line of [/License +issued for cust_acme/, /Bootstrap +as exit/, /Cluster +a new one/])
     t.match(plan, line);
@@ -59,6 +60,7 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   copyFileSync(join(exit.configDir, 'license.json'), join(carried, 'license.json'));
   copyFileSync(join(exit.directory, 'home', 'arctic-root', 'root.pub'), join(carried, 'root.pub'));
 
+  const invitation = /arctic setup --join (sec_\S+)/.exec(first.raw())?.[1] ?? '';
   const second = entry.setup();
   const atEntry = counting(second);
   await atEntry.choose(/\? License\n> a license file/, 0);
@@ -66,9 +68,10 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   await atEntry.answer(/\? Name of this peer/, 'entry');
   await atEntry.choose(/\? Parent interface\n/, 0);
   await atEntry.choose(/\? Cluster\n/, 1);
-  await atEntry.answer(/\? Address of a member/, `${lab.host('exit').address.ipv4}:8080`);
+  await atEntry.answer(/\? Address of a member/, invitation);
   await atEntry.answer(/Go ahead/, '');
   await atEntry.answer(/\? Make a first service/, '');
+  t.notMatch(readFileSync(entry.statePath, 'utf8'), /sec_/, 'the invitation is not saved');
   await atEntry.answer(/\? Network behind exit/, '10.91.3.0/24');
   await atEntry.answer(/\? Prove it with a connection/, `10.91.3.2:${PORT}`);
   t.equal(await second.leaves(), 0, second.screen());
@@ -83,6 +86,10 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   // biome-ignore lint/suspicious/noControlCharactersInRegex: colours are what is looked for
   t.notMatch(second.raw(), /\u001b\[(3[0-7]|1|2)m/, 'NO_COLOR holds for every prompt');
   for (const line of second.screen().split('\n')) t.ok(line.length <= COLUMNS);
+
+  const invitations = await lab.cli('entry', ['peers', 'invitations'], { env: entry.env });
+  t.match(invitations.stdout, /^inv_\w+ +used .* entry$/m);
+  t.equal(invitations.stderr, '', 'no note says that the cluster is open');
 
   const again = await lab.cli(
     'entry',

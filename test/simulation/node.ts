@@ -56,6 +56,7 @@ export function testLicense(fields: Partial<LicenseDocumentView> = {}): LicenseD
 
 export interface NodeOptions {
   readonly license?: LicenseDocumentView;
+  readonly version?: string;
   readonly heartbeat?: number;
   readonly pushAllLimit?: number;
   /** Has this host's key, and its log as it is now: a cloned machine. */
@@ -67,6 +68,7 @@ export interface NodeOptions {
 /** Views that stay the same object while the fold behind them is made anew, as the agent's do. */
 const following = (fold: () => Fold): Views => ({
   cluster: () => fold().cluster(),
+  admission: () => fold().admission(),
   license: () => fold().license(),
   untrustedLicense: () => fold().untrustedLicense(),
   get peers() {
@@ -120,12 +122,14 @@ export class Node {
       this.marked = mark;
     },
   };
+  readonly #version: string;
   readonly #world: Surroundings;
   readonly #clock: Clock;
   #generation = 0;
 
   constructor(world: Surroundings, index: number, options: NodeOptions) {
     this.#world = world;
+    this.#version = options.version ?? 'v1.4.0';
     this.index = index;
     this.address = `10.0.${index >> 8}.${index & 255}:8080`;
     this.signer =
@@ -191,7 +195,7 @@ export class Node {
           api_access: 'open',
           cluster_id,
           license_id: license.license_id,
-          version: 'v1.4.0',
+          version: this.#version,
         },
       },
     );
@@ -246,7 +250,7 @@ export class Node {
           name: `host-${this.index}`,
           address: this.address,
           endpoints: [`http://${this.address}`],
-          version: 'v1.4.0',
+          version: this.#version,
         }),
         verifyLicense: this.trusts,
         admit: createAdmission({

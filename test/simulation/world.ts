@@ -95,9 +95,9 @@ export class World {
     return result;
   }
 
-  tryJoin(from: Node, address: string): PeerId | ArcticError {
+  tryJoin(from: Node, address: string, invitation?: string): PeerId | ArcticError {
     let result: PeerId | ArcticError | undefined;
-    from.running.join({ address, name: undefined, context: SYSTEM_CONTEXT }, (outcome) => {
+    from.running.join({ address, name: undefined, context: SYSTEM_CONTEXT, invitation }, (outcome) => {
       result = outcome;
     });
     this.time.advance(120_000, () => result !== undefined);

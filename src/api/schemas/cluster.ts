@@ -94,3 +94,7 @@ export const ClusterStatus = Type.Object(
 export const InitBody = Type.Object({ force: Type.Optional(Type.Boolean()) }, strict);
 export const InitAnswer = Type.Object({ cluster_id: ClusterIdField, initialised: Type.Boolean() }, strict);
 export const Triggered = Type.Object({ triggered: Type.Literal(true) }, strict);
+export const Resumed = Type.Object(
+  { resumed: Type.Boolean({ description: 'False: the host was not waiting for a member.' }) },
+  strict,
+);

@@ -1,11 +1,12 @@
 import { Type } from 'typebox';
 import { ChangesAnswer } from './changes.ts';
-import { ClusterIdentity, ClusterStatus, InitAnswer, LockAnswer, Triggered } from './cluster.ts';
+import { ClusterIdentity, ClusterStatus, InitAnswer, LockAnswer, Resumed, Triggered } from './cluster.ts';
 import { Credential, NewCredential, RotatedCredential, SharedCredential } from './credentials.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { EventList, EventWithOutcome } from './events.ts';
 import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, Readiness } from './health.ts';
+import { Admission, Invitation, NewInvitation } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
 import { KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
@@ -130,6 +131,36 @@ export const OPERATIONS = {
     scope: 'peers.write',
     answers: { 204: Type.Null() },
   },
+  'GET /v1/invitations': {
+    id: 'listInvitations',
+    summary: 'List invitations',
+    scope: 'peers.read',
+    answers: { 200: listOf('invitations', Invitation) },
+  },
+  'POST /v1/invitations': {
+    id: 'createInvitation',
+    summary: 'Invite one host',
+    scope: 'peers.write',
+    answers: { 201: NewInvitation },
+  },
+  'DELETE /v1/invitations/:id': {
+    id: 'revokeInvitation',
+    summary: 'Revoke an invitation',
+    scope: 'peers.write',
+    answers: { 200: Invitation },
+  },
+  'GET /v1/cluster/admission': {
+    id: 'getAdmission',
+    summary: 'Show whether new hosts need an invitation',
+    scope: 'peers.read',
+    answers: { 200: Admission },
+  },
+  'PUT /v1/cluster/admission': {
+    id: 'setAdmission',
+    summary: 'Close or open the cluster',
+    scope: 'admin',
+    answers: { 200: Admission },
+  },
   'GET /v1/services': {
     id: 'listServices',
     summary: 'List services',
@@ -213,6 +244,13 @@ export const OPERATIONS = {
     summary: 'Revoke a credential',
     scope: 'credentials.write',
     answers: { 204: Type.Null() },
+  },
+  'POST /v1/cluster/resume': {
+    id: 'resumeChanges',
+    summary: 'Let a restored host accept changes when no member is left',
+    scope: 'admin',
+    suspended: true,
+    answers: { 200: Resumed },
   },
   'POST /v1/cluster/sync': {
     id: 'syncCluster',

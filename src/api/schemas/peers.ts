@@ -6,7 +6,7 @@ import {
   NameField,
   PeerIdField,
 } from '../../../events/catalogue/fields.ts';
-import { Nullable, strict, Time, Version } from './fields.ts';
+import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
 
 export const ApiAccess = Type.Union([Type.Literal('open'), Type.Literal('internal')]);
 export const ClosedPort = Type.Object(
@@ -71,7 +71,10 @@ export const RemovedPeer = Type.Object(
   },
   strict,
 );
-export const AddPeerBody = Type.Object({ address: AddressField, name: Type.Optional(NameField) }, strict);
+export const AddPeerBody = Type.Object(
+  { address: AddressField, name: Type.Optional(NameField), invitation_secret: Type.Optional(SecretText) },
+  strict,
+);
 export const UpdatePeerBody = Type.Object(
   {
     name: Type.Optional(NameField),

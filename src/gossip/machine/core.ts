@@ -22,7 +22,7 @@ export interface MachineDeps {
   readonly identity: Identity;
   readonly verify: Verify;
   readonly log: GossipLog;
-  readonly views: Pick<Views, 'cluster' | 'license' | 'peers'>;
+  readonly views: Pick<Views, 'admission' | 'cluster' | 'license' | 'peers'>;
   readonly transport: Transport;
   /** How far this host has signed, kept beside the log; without it a restored copy of the log is only noticed by its peers. */
   readonly mark?: HistoryMark;
@@ -99,12 +99,23 @@ export interface AdmissionCandidate {
   readonly members: readonly PeerId[];
   /** An operator of this host asked for it; false: it came by itself. */
   readonly invited: boolean;
+  /** The secret of the invitation that it presents. */
+  readonly invitation: string | undefined;
 }
 
 /** On whose behalf an admission is appended. */
 export interface JoinContext {
   readonly actor: Actor;
   readonly correlationId: string;
+}
+
+/** `peers add`. */
+export interface JoinCommand {
+  readonly address: string;
+  readonly name: string | undefined;
+  readonly context: JoinContext;
+  /** The secret of an invitation that the agent at `address` issued. */
+  readonly invitation?: string | undefined;
 }
 
 export interface PostOptions {

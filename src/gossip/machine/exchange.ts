@@ -69,7 +69,13 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       projection = { head: log.head, digest: deps.machine.projectionDigest() };
     return projection.digest;
   };
-  const state = () => ({ digest: history.digest(), head: log.head, projection: projectionDigest() });
+  let unwritable = false;
+  const state = () => ({
+    digest: history.digest(),
+    head: log.head,
+    projection: projectionDigest(),
+    ...(unwritable ? { unwritable } : {}),
+  });
 
   /**
    * A member that goes on holding more of a removed peer than we let stand cannot learn of the removal: its author was removed
@@ -114,6 +120,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       // A full disk, most likely. The sender keeps its events, and the next digest brings them again.
       const reason = error instanceof Error ? error.message : String(error);
       report('warn', 'events of a peer could not be stored', { from: link.peer, origin, reason });
+      unwritable = true;
       return { kind: 'unwritten' };
     } finally {
       receivingFrom = undefined;
@@ -326,6 +333,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       const config = events.filter((event) => event.stream === 'config');
       const first = config[0];
       if (first === undefined) return;
+      unwritable = false;
       const source = receivingFrom;
       const all = partnersNow();
       const active = all.flatMap((view) => {

@@ -1,15 +1,24 @@
 import type { CustomerId, LicenseId, PeerId } from '../../../events/brand.ts';
+import { supports } from '../../../events/features.ts';
 import { mayBeKeyOf } from '../../../events/peer-id.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
+import { isClosed } from '../../commands/invitations.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';
 import { signTranscript, transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
+import { isIssuedBy } from '../../identity/invitation.ts';
 import {
   createEphemeral,
   type Direction,
   derivePairKeys,
   type PairKeys,
 } from '../../identity/key-schedule.ts';
-import { FAILURES, type HandshakeFailure, remoteFailure, transportFailure } from '../failures.ts';
+import {
+  FAILURES,
+  type HandshakeFailure,
+  ignoresInvitations,
+  remoteFailure,
+  transportFailure,
+} from '../failures.ts';
 import {
   type Answer,
   type Confirm,
@@ -165,6 +174,7 @@ export interface InitiateOptions {
   readonly intent: 'join' | 'member';
   /** Whom we expect there; undefined when an operator gave only an address. */
   readonly expected: PeerId | undefined;
+  readonly invitation?: string | undefined;
   /** Limit of each of the two requests, ms. */
   readonly timeoutMs: number;
 }
@@ -234,6 +244,7 @@ export function initiate(
     const { keys, transcript } = checked;
     const credentials = localCredentials(deps, peer, signTranscript(deps.identity, 'initiator', transcript));
     if (credentials === undefined) return fail(FAILURES.unavailable, peer);
+    if (options.invitation !== undefined) credentials.invitation = options.invitation;
     const confirm: Confirm = {
       kind: 'confirm',
       session: keys.sessionId,
@@ -279,13 +290,23 @@ function checkAnswer(
     unbase64(answer.signature),
   );
   if (!genuine) return { failure: FAILURES.invalidSignature };
-  if (
-    options.expected === undefined &&
-    deps.views.peers.get(answer.from.peer_id as PeerId)?.membership === 'member'
-  )
-    return { failure: FAILURES.alreadyMember };
+  const unwanted = options.expected === undefined ? refuseJoin(options, deps, answer.from) : undefined;
+  if (unwanted !== undefined) return { failure: unwanted };
   const keys = agreeKeys(deps, agree, answer.ephemeral, transcript);
   return keys === undefined ? { failure: FAILURES.invalidSignature } : { keys, transcript };
+}
+
+/** Ends a `peers add` before the other agent sees a secret or admits this host. */
+function refuseJoin(
+  { invitation }: InitiateOptions,
+  { views }: MachineDeps,
+  party: HandshakeParty,
+): HandshakeFailure | undefined {
+  if (views.peers.get(party.peer_id as PeerId)?.membership === 'member') return FAILURES.alreadyMember;
+  if (invitation !== undefined && !isIssuedBy(invitation, unbase64(party.public_key)))
+    return FAILURES.otherIssuer;
+  if (isClosed(views) && !supports(party.version, 'invitations')) return ignoresInvitations(party);
+  return undefined;
 }
 
 /** Undefined for a public key of low order, which would make the secret predictable. */

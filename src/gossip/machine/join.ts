@@ -4,7 +4,13 @@ import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
 import type { DataPort } from '../contract.ts';
 import { admissionFailure, FAILURES, type HandshakeFailure, toError, transportFailure } from '../failures.ts';
 import { HANDSHAKE_PAUSES, HANDSHAKE_TRIES, LAST_TRY, LAST_WAIT } from '../parameters.ts';
-import { type AdmissionCandidate, type JoinContext, type MachineDeps, once } from './core.ts';
+import {
+  type AdmissionCandidate,
+  type JoinCommand,
+  type JoinContext,
+  type MachineDeps,
+  once,
+} from './core.ts';
 import type { Exchange } from './exchange.ts';
 import { type Agreement, initiate, licenseOf, localParty } from './handshake.ts';
 import { addressEndpoints, type Link } from './links.ts';
@@ -52,6 +58,7 @@ export function candidateOf(
     license: licenseOf(credentials),
     members: credentials.members as PeerId[],
     invited,
+    invitation: credentials.invitation,
   };
 }
 
@@ -112,7 +119,7 @@ const NO_ANSWER = ['refused', 'timeout', 'no_route', 'reset'] as const;
 
 /** `peers add`: up to three tries of the handshake, admission, then both logs are brought together. */
 export function join(
-  command: { readonly address: string; readonly name: string | undefined; readonly context: JoinContext },
+  command: JoinCommand,
   deps: JoinDeps,
   finished: (result: PeerId | ArcticError) => void,
 ): void {
@@ -150,9 +157,18 @@ export function join(
   /** The operator named a member: one that was given up on is tried again. */
   const knownAlready = (peer: PeerId): void => {
     const link = deps.membership.linkOf(peer);
+    const { name = peer, address: recorded } = deps.machine.views.peers.get(peer) ?? {};
+    // The log of this host may be too old to know that the member has moved.
+    if (link.state !== 'active') {
+      link.foundAt = address;
+      link.lastEndpoint = undefined;
+    }
     deps.membership.revive(link);
     deps.membership.contact(link, () => {});
-    done(toError(FAILURES.alreadyMember));
+    const message =
+      `${address} is the member ${name}, recorded at ${recorded}; if it has moved, run: ` +
+      `arctic peers update ${peer} --address ${address}`;
+    done(toError(FAILURES.alreadyMember, [{ pointer: '/address', message }]));
   };
 
   const attempt = (number: number): void =>
@@ -161,6 +177,7 @@ export function join(
         endpoints: addressEndpoints(address),
         intent: 'join',
         expected: undefined,
+        invitation: command.invitation,
         timeoutMs: deps.handshakeTimeout,
       },
       deps.machine,

@@ -46,6 +46,8 @@ export interface Link {
   nextPingAt: number;
   /** Endpoint that answered last: tried first. */
   lastEndpoint: string | undefined;
+  /** An address that the log does not list, at which `peers add` found the peer. */
+  foundAt: string | undefined;
   /** Address and endpoints at the last look, to notice an update. */
   endpointsKey: string;
   /** What the peer held by its last word. */
@@ -89,6 +91,7 @@ export const createLink = (peer: PeerId): Link => ({
   pinging: false,
   nextPingAt: 0,
   lastEndpoint: undefined,
+  foundAt: undefined,
   endpointsKey: '',
   known: new Known(),
   remote: undefined,
@@ -100,8 +103,9 @@ export const createLink = (peer: PeerId): Link => ({
 });
 
 /** URLs of a peer in the order to try: the last good one, its configured ones, then its address. */
-export function endpointsOf(view: PeerView | undefined, lastGood: string | undefined): string[] {
+export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood, foundAt }: Link): string[] {
   const listed = view === undefined ? [] : [...view.endpoints, ...addressEndpoints(view.address)];
+  if (foundAt !== undefined) listed.unshift(...addressEndpoints(foundAt));
   return [...new Set(lastGood !== undefined && listed.includes(lastGood) ? [lastGood, ...listed] : listed)];
 }
 

@@ -14,7 +14,7 @@ import {
 } from '../parameters.ts';
 import { createSessions, type Sessions } from '../sessions.ts';
 import { type CallResult, createChannel } from './channel.ts';
-import { cannotChange, type JoinContext, type MachineDeps, once, SYSTEM } from './core.ts';
+import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
 import { createHistory, lagOf } from './history.ts';
@@ -23,7 +23,7 @@ import { endpointsOf, type Link } from './links.ts';
 import { createMembership } from './membership.ts';
 import { createOrphans } from './orphans.ts';
 import { clockHoldReason } from './own-clock.ts';
-import { createOwnHistory } from './own-history.ts';
+import { createOwnHistory, type OwnHistory } from './own-history.ts';
 import { createReach } from './reach.ts';
 import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
@@ -47,10 +47,7 @@ export interface Machine {
   readonly sessions: Sessions;
   start(): void;
   stop(): void;
-  join(
-    command: { readonly address: string; readonly name: string | undefined; readonly context: JoinContext },
-    done: (result: PeerId | ArcticError) => void,
-  ): void;
+  join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
   /** One round with everybody now; `done` when each peer has answered or failed. */
   round(done: () => void): void;
   handle(request: PeerRequest): PeerResponse;
@@ -59,6 +56,7 @@ export interface Machine {
   farewell(done: () => void): void;
   /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
   holdReason(): string | undefined;
+  resume: OwnHistory['resume'];
 }
 
 const NEVER_SEEN: PeerObservation = {
@@ -127,7 +125,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   const history = createHistory(deps, forks, joining);
 
   const call = (link: Link, request: Request, done: (result: CallResult) => void): void => {
-    const listed = endpointsOf(views.peers.get(link.peer), link.lastEndpoint);
+    const listed = endpointsOf(views.peers.get(link.peer), link);
     const endpoints = listed.length > 0 || link.lastEndpoint === undefined ? listed : [link.lastEndpoint];
     channel.call(
       link.peer,
@@ -167,6 +165,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     links,
     exchange,
     forks,
+    record,
     isBehindItself: () => heldUntil(identity.peerId) !== null,
   });
   const { holdReason } = ownHistory;
@@ -210,6 +209,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     links,
     joining,
     call,
+    record,
     holdReason,
     clockReason,
   });
@@ -239,6 +239,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     membership.late(clock.monotonic() - dueAt);
     reception.sweep();
     membership.tick();
+    ownHistory.review();
     removals.review();
     forks.review();
     orphans.review();
@@ -349,6 +350,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         clock_skew_ms: link.skew ?? null,
         changes_held_until: heldUntil(peer),
         certificate: link.certificate ?? null,
+        unwritable: link.remote?.unwritable === true,
       };
     },
     farewell(done) {
@@ -360,5 +362,6 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       forEach(present, (link, ended) => call(link, { kind: 'bye' }, ended), done);
     },
     holdReason: appendReason,
+    resume: ownHistory.resume,
   };
 }

@@ -235,7 +235,7 @@ export function createMembership(
     link.reason === FAILURES.unknownPeer.text && link.tries >= UNKNOWN_TRIES;
 
   const shake = (link: Link, done: () => void): void => {
-    const endpoints = endpointsOf(viewOf(link), link.lastEndpoint);
+    const endpoints = endpointsOf(viewOf(link), link);
     const intent = isForgotten(link) ? 'join' : 'member';
     link.shaking = true;
     initiate(
@@ -356,6 +356,7 @@ export function createMembership(
         const key = [view.address, ...view.endpoints].join(' ');
         if (link.endpointsKey !== '' && link.endpointsKey !== key && link.state === 'unreachable')
           revive(link);
+        if (link.endpointsKey !== key) link.foundAt = undefined;
         link.endpointsKey = key;
         // Both sides learn of each other at about the same time; the smaller id goes first. Not at a start: the others believe in
         // sessions that are gone with the process, and would not.

@@ -1,23 +1,25 @@
 import type { PeerId } from '../../../events/brand.ts';
-import type { AnyEvent } from '../../../events/envelope.ts';
+import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import { SETTLE_LIMIT } from '../parameters.ts';
-import type { MachineDeps, Mark } from './core.ts';
+import { cannotChange, type JoinContext, type MachineDeps, type Mark } from './core.ts';
 import type { Exchange } from './exchange.ts';
 import type { Forks } from './forks.ts';
 import { isPartner, type Link, partners } from './links.ts';
+import { createRestore, GIVE_UP, MOST_NAMED, resumed } from './restore.ts';
 
 export interface OwnHistoryDeps {
   readonly machine: MachineDeps;
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'forgotten'>;
   readonly forks: Pick<Forks, 'endOf'>;
+  readonly record: (events: readonly AnyNewEvent[]) => void;
   /** Peers hold events of this host that are dated in the future of its clock, and wait for it. */
   readonly isBehindItself: () => boolean;
 }
 
 /**
  * Whether this host knows everything it has ever signed. A host that writes without that signs a number twice, and from there
- * on nothing of it counts. What it may have forgotten shows in three ways: a peer holds more of its events; the mark beside the
+ * on nothing of it counts. Events may be missing in four cases: the log records a restore; a peer holds more of its events; the mark beside the
  * database counts more (the database is an older copy); or it has just started and has not asked anybody yet.
  */
 export interface OwnHistory {
@@ -27,12 +29,11 @@ export interface OwnHistory {
   appended(events: readonly AnyEvent[]): void;
   /** Why this host must not append `config` events now; undefined when it may. */
   holdReason(): string | undefined;
+  /** Records the end of a restore. */
+  review(): void;
+  /** See `Gossip.resume`. */
+  resume(context: JoinContext): boolean;
 }
-
-/** The way out when nobody is left who could say that the missing events are lost. */
-const giveUpByHand = 'delete history.mark beside the database and restart';
-/** Addresses named to the operator; the others come back with the first. */
-const MOST_NAMED = 3;
 
 export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
   const { links, exchange, forks } = deps;
@@ -46,8 +47,11 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
   /** What the mark counts and the log lacks, until it is back. */
   let missing = marked !== undefined && marked.seq > own ? marked : undefined;
 
+  const restore = createRestore(deps.machine, links);
+
   const save = (): void => {
-    if (missing === undefined) mark?.write({ seq: own, peers });
+    // A mark written from a backup would vouch for that backup at the next start.
+    if (missing === undefined && !restore.isPending()) mark?.write({ seq: own, peers });
   };
 
   /** True when they are others now. The array stays the same while they are not, which spares the file. */
@@ -92,8 +96,8 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
       return undefined;
     }
     const what =
-      `this database is older than what this host has signed: ${seq - own} of its own events are missing (restored from a ` +
-      'backup?) and have to come back from its peers first';
+      `this database is older than this host's history: ${seq - own} of its own events are missing (restored from a ` +
+      'backup?) and must first be fetched from its peers';
     if (views.cluster().cluster_id === undefined)
       return `${what}; this copy is from before its bootstrap: stop the agent, delete the database and bootstrap again, which gives this host a new identity`;
     // One that is just being added again has been asked, too: it may have been put back itself and hold none of them.
@@ -102,16 +106,46 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     );
     if (strangers.length > 0) {
       const addresses = strangers.slice(0, MOST_NAMED).map(({ address }) => address);
-      return `${what}; it does not know them any more, so add one again: arctic peers add ${addresses.join(' (or ')}${')'.repeat(addresses.length - 1)}, or, if they are gone for good, ${giveUpByHand}`;
+      return `${what}; the database does not list these peers, so add one again: arctic peers add ${addresses.join(' (or ')}${')'.repeat(addresses.length - 1)}; ${GIVE_UP}`;
     }
     const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false);
     if (silent.length > 0) {
       const names = silent.slice(0, MOST_NAMED).map(({ id }) => views.peers.get(id)?.name ?? id);
-      return `${what}; still to answer: ${names.join(', ')} (who will not come back: 'arctic peers delete' on another member, or, if none can be changed, ${giveUpByHand})`;
+      return `${what}; still to answer: ${names.join(', ')} (remove a lost peer with 'arctic peers delete' on another member; ${GIVE_UP})`;
     }
     if (exchange.forgotten() > 0) return `${what}${slowClock()}`;
     giveUp('every peer was asked');
     return undefined;
+  };
+
+  const forkReason = (): string | undefined => {
+    const end = forks.endOf(identity.peerId);
+    if (end === Number.POSITIVE_INFINITY) return undefined;
+    return (
+      `this host's key signed two histories (a second host with its key, or a restored copy of its database), so all hosts ` +
+      `ignore its events from number ${end} on; remove it from the cluster and bootstrap it again`
+    );
+  };
+
+  const fetchingReason = (): string | undefined => {
+    const forgotten = exchange.forgotten();
+    if (forgotten > 0)
+      return `this host lost ${forgotten} of its own events (restored from an older backup?) and is fetching them from its peers${slowClock()}`;
+    if (phase === 'stopped') return undefined;
+    const starting = phase === 'new' && knownAtStart.size > 0;
+    if (!starting && (phase === 'new' || clock.monotonic() - startedAt > SETTLE_LIMIT)) return undefined;
+    // Peers that joined since then have met this host as it is now.
+    const open = [...links.values()].filter((link) => knownAtStart.has(link.peer) && !link.attempted).length;
+    return open === 0 && !starting
+      ? undefined
+      : `this host has just started and compares its log with its peers' (still to answer: ${open})`;
+  };
+
+  const holdReason = (): string | undefined => {
+    const reason = forkReason() ?? missingReason();
+    if (reason !== undefined || views.cluster().cluster_id === undefined) return reason;
+    const wasAlone = marked?.peers.length === 0 && knownAtStart.size === 0;
+    return (wasAlone ? undefined : restore.holdReason()) ?? fetchingReason();
   };
 
   return {
@@ -126,35 +160,26 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
       phase = 'stopped';
     },
     appended(events) {
+      restore.appended(events);
       const config = events.filter((event) => event.stream === 'config');
       const last = config.findLast((event) => event.origin === identity.peerId);
       if (last !== undefined) own = last.seq;
       const others = config.some((event) => event.entity.startsWith('peer_')) && notePeers();
-      if (others || last !== undefined) save();
+      if (others || last !== undefined || events.some(({ type }) => type === 'log.resumed')) save();
     },
-    holdReason() {
-      const end = forks.endOf(identity.peerId);
-      if (end < Number.POSITIVE_INFINITY)
-        return (
-          `this host's key signed two histories (a second host with its key, or a restored copy of its database), so from its ` +
-          `event ${end} on nothing of it counts anywhere; remove it from the cluster and bootstrap it again`
-        );
-      const missed = missingReason();
-      if (missed !== undefined) return missed;
-      if (views.cluster().cluster_id === undefined) return undefined;
-      const forgotten = exchange.forgotten();
-      if (forgotten > 0)
-        return `this host lost ${forgotten} of its own events (restored from an older backup?) and is fetching them from its peers${slowClock()}`;
-      if (phase === 'stopped') return undefined;
-      const starting = phase === 'new' && knownAtStart.size > 0;
-      if (!starting && (phase === 'new' || clock.monotonic() - startedAt > SETTLE_LIMIT)) return undefined;
-      // Peers that joined since then have met this host as it is now.
-      const open = [...links.values()].filter(
-        (link) => knownAtStart.has(link.peer) && !link.attempted,
-      ).length;
-      return open === 0 && !starting
-        ? undefined
-        : `this host has just started and compares its log with its peers' (still to answer: ${open})`;
+    holdReason,
+    review() {
+      if (restore.isPending() && holdReason() === undefined)
+        deps.record([resumed(identity.peerId, restore.comparedWith() ?? null)]);
+    },
+    resume(context) {
+      if (holdReason() === undefined) return false;
+      // An operator's word replaces an answer that never comes, not one that may still come or has come.
+      const obstacle = forkReason() ?? fetchingReason();
+      if (obstacle !== undefined) throw cannotChange(obstacle);
+      log.append([resumed(identity.peerId, null)], context);
+      giveUp('an operator declared that no member is left');
+      return true;
     },
   };
 }

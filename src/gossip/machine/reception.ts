@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import type { PeerId } from '../../../events/brand.ts';
 import { schemeOf } from '../../../events/endpoint.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { type Ids, newCorrelationId } from '../../../events/ids.ts';
 import type { PeerRequest, PeerResponse } from '../contract.ts';
 import { FAILURES, type HandshakeFailure, statusOf } from '../failures.ts';
@@ -16,7 +17,7 @@ import {
   readConfirm,
   readHello,
 } from '../messages.ts';
-import { JOIN_LIMIT, MAX_BODY } from '../parameters.ts';
+import { JOIN_LIMIT, MAX_BODY, REFUSALS_A_MINUTE } from '../parameters.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { MachineDeps, Profile } from './core.ts';
 import type { Exchange } from './exchange.ts';
@@ -46,6 +47,7 @@ export interface ReceptionDeps {
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly joining: Set<PeerId>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
+  readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly holdReason: () => string | undefined;
   readonly clockReason: () => string | undefined;
 }
@@ -100,6 +102,18 @@ export function createReception(deps: ReceptionDeps): Reception {
     return respond(200, result.answer);
   };
 
+  let recentRefusals = 0;
+  const recordRefusal = ({ party, remoteAddress }: PendingHandshake, failure: HandshakeFailure): void => {
+    if (recentRefusals >= REFUSALS_A_MINUTE) return;
+    recentRefusals += 1;
+    clock.after(60_000, () => {
+      recentRefusals -= 1;
+    });
+    const { peer_id, address, name } = party;
+    const reason = `${failure.text} (${name} asked to join from ${remoteAddress})`;
+    deps.record([{ type: 'handshake.failed', entity: peer_id, data: { peer_id, address, reason } }]);
+  };
+
   /** Admission on this side of a join; undefined when the peer is a member now. */
   const admitInbound = (waiting: PendingHandshake, agreement: Parameters<typeof candidateOf>[0]) => {
     const { party } = waiting;
@@ -114,7 +128,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       observed === undefined
         ? candidate.endpoints
         : [...new Set([...candidate.endpoints, observed])].slice(0, 16);
-    return admit(
+    const failure = admit(
       machine,
       { ...candidate, endpoints },
       {
@@ -122,6 +136,8 @@ export function createReception(deps: ReceptionDeps): Reception {
         correlationId: newCorrelationId(deps.ids),
       },
     );
+    if (failure !== undefined) recordRefusal(waiting, failure);
+    return failure;
   };
 
   const onConfirm = (confirm: Confirm, remoteAddress: string): PeerResponse => {

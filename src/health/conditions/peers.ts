@@ -15,7 +15,7 @@ const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | undefined
 
 /** The same for what only an agent can tell: who asks it from outside leaves that to its own report. */
 const ofPeersWith =
-  (field: 'kcpSilent' | 'rewrote', select: Parameters<typeof ofPeers>[0]) =>
+  (field: 'kcpSilent' | 'rewrote' | 'unwritable', select: Parameters<typeof ofPeers>[0]) =>
   (facts: Facts): readonly Instance[] | undefined =>
     facts.peers?.every((peer) => peer[field] !== undefined) === true ? ofPeers(select)(facts) : undefined;
 
@@ -333,6 +333,22 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not answer this host; its services over KCP are carried over TCP until it does.`,
             remedy: `Open UDP ${kcpSilent} between the hosts, in both directions.`,
           },
+    ),
+  },
+  {
+    code: 'peer-unwritable',
+    severity: 'critical',
+    area: 'peers',
+    summary: 'A peer cannot store changes.',
+    symptoms: ['Applied state does not match the database'],
+    dependsOn: ['peer-unreachable'],
+    detect: ofPeersWith('unwritable', ({ name, unwritable }) =>
+      unwritable
+        ? {
+            text: `peer ${name} cannot write its event log, so changes and revoked credentials do not take effect there.`,
+            remedy: `Free disk space on ${name}, or run 'arctic doctor' there. The peer then catches up by itself.`,
+          }
+        : undefined,
     ),
   },
   {

@@ -31,7 +31,7 @@ t.test(
     world.time.advance(600_000);
     t.match(
       b.running.holdReason(),
-      /20 of its own events are missing.*still to answer: host-0 \(who will not come back: 'arctic peers delete'.*delete history.mark/,
+      /20 of its own events are missing.*still to answer: host-0 \(remove a lost peer with 'arctic peers delete'.*arctic cluster resume/,
       'not even after ten minutes alone',
     );
     world.groups = undefined;
@@ -130,7 +130,7 @@ t.test('a copy that knows no peer any more writes nothing until one is added aga
   stranger.start();
   t.match(
     world.tryJoin(b, stranger.address),
-    { code: 'UNAVAILABLE', message: /^handshake failed: this database is older.* delete history.mark/ },
+    { code: 'UNAVAILABLE', message: /^handshake failed: this database is older.*arctic cluster resume/ },
     'a member that does not hold them is no help, and the refusal says why',
   );
   stranger.kill();

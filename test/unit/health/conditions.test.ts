@@ -71,6 +71,7 @@ const WELL = {
   untrustedLicense: null,
   trust: { directory: '/etc/arctic/trust-roots', roots: 1, fault: undefined },
   membership: { local: 'member', setAside: [] },
+  admission: { closed: true, tooOld: [] },
   peers: [
     {
       id: 'peer_2',
@@ -84,6 +85,7 @@ const WELL = {
       clockSkewMs: 3,
       kcpSilent: null,
       rewrote: null,
+      unwritable: false,
       tried: {
         api: undefined,
         carrier: undefined,
@@ -238,6 +240,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'peer-kcp-silent': peer({ kcpSilent: 61_000 }),
   'peer-carrier-closed': peer({ tried: { ...PEER.tried, carrier: 'connection refused' } }),
   'peer-tunnel-closed': peer({ tried: { ...PEER.tried, tunnel: 'connection refused' } }),
+  'cluster-open': { admission: { closed: false, tooOld: [] } },
+  'peer-ignores-invitations': { admission: { closed: true, tooOld: ['New York'] } },
+  'peer-unwritable': peer({ unwritable: true }),
   'peer-lagging': peer({ lag: 50_000 }),
   'peer-clock-skew': peer({ clockSkewMs: 61_000 }),
   'peer-changes-held': peer({ changesHeldUntil: '2026-06-02T12:00:00.000Z' }),

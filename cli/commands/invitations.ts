@@ -1,0 +1,80 @@
+import { EXIT } from '../../events/errors.ts';
+import { durationOf } from '../../events/moment.ts';
+import type { Run } from '../command.ts';
+import { usageFailure } from '../failure.ts';
+import { showTime } from '../fields.ts';
+import { fold } from '../output.ts';
+import { shellWord } from '../shell-word.ts';
+
+const LONGEST_MS = 30 * 86_400_000;
+
+/** The command stays on one line, so that it can be pasted. */
+export function joinInstructions(
+  invitation: { readonly token: string; readonly expires_at: string },
+  width: number,
+): string {
+  const text =
+    'Copy the license and its root.pub to the next host, and run this command there. ' +
+    `It works once, until ${showTime(invitation, 'expires_at')}.`;
+  return `${fold(text, width)}\n\n  arctic setup --join ${shellWord(invitation.token)}\n`;
+}
+
+export const invite: Run = async (context, input) => {
+  const expires = input.text('expires') ?? '24h';
+  const ms = durationOf(expires);
+  if (ms === undefined || ms < 1_000 || ms > LONGEST_MS)
+    throw usageFailure(`--expires must be a time from 1s to 30d, such as 15m or 2h, not '${expires}'.`);
+  const client = await context.client();
+  const invitation = await client.post('/v1/invitations', { body: { ttl_seconds: Math.round(ms / 1_000) } });
+  await context.output.either(
+    invitation,
+    () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output.width)}`,
+  );
+  return EXIT.success;
+};
+
+export const list: Run = async (context) => {
+  const client = await context.client();
+  const invitations = await client.list('/v1/invitations', 'invitations');
+  const names = new Map((await client.list('/v1/peers', 'peers')).map(({ id, name }) => [id, name]));
+  await context.output.table(
+    invitations,
+    [
+      { title: 'ID', value: ({ id }) => id },
+      { title: 'STATE', value: ({ state }) => state },
+      { title: 'EXPIRES', value: (row) => showTime(row, 'expires_at') },
+      { title: 'USED BY', value: ({ used_by }) => names.get(used_by ?? '') ?? '-', shrinkTo: 7 },
+    ],
+    'No invitations.',
+  );
+  if (!(await client.get('/v1/cluster/admission')).invitation_required)
+    context.terminal.note("Note: hosts can join without an invitation until you run 'arctic cluster close'.");
+  return EXIT.success;
+};
+
+export const revoke: Run = async (context, input) => {
+  const client = await context.client();
+  const invitation = await client.delete(`/v1/invitations/${encodeURIComponent(input.arg(0))}`);
+  await context.output.either(invitation, () => `Invitation ${invitation.id} revoked.\n`);
+  return EXIT.success;
+};
+
+export const close: Run = async (context) => {
+  const client = await context.client();
+  await context.output.either(
+    await client.put('/v1/cluster/admission', { body: { invitation_required: true } }),
+    () =>
+      "The cluster is closed. To admit a host, run 'arctic peers invite' or\n'arctic peers add HOST:PORT' on a member.\n",
+  );
+  return EXIT.success;
+};
+
+export const open: Run = async (context) => {
+  const client = await context.client();
+  await context.confirm('Let any host that has the license join the cluster?');
+  await context.output.either(
+    await client.put('/v1/cluster/admission', { body: { invitation_required: false } }),
+    () => 'The cluster is open: any host that has the license can join.\n',
+  );
+  return EXIT.success;
+};

@@ -1,0 +1,42 @@
+import { Type } from 'typebox';
+import { InvitationIdField, PeerIdField } from '../../../events/catalogue/fields.ts';
+import { Nullable, strict, Time } from './fields.ts';
+
+export const Admission = Type.Object(
+  { invitation_required: Type.Boolean({ description: 'False: any host that has the license can join.' }) },
+  strict,
+);
+export const Invitation = Type.Object(
+  {
+    id: InvitationIdField,
+    state: Type.Union([
+      Type.Literal('valid'),
+      Type.Literal('used'),
+      Type.Literal('revoked'),
+      Type.Literal('expired'),
+    ]),
+    issued_by: PeerIdField,
+    used_by: Nullable(PeerIdField),
+    created_at: Time,
+    expires_at: Time,
+  },
+  strict,
+);
+export const NewInvitation = Type.Object(
+  {
+    ...Invitation.properties,
+    token: Type.String({
+      description: 'SECRET@HOST:PORT, for `arctic setup --join`. It is shown only once.',
+    }),
+  },
+  strict,
+);
+export const CreateInvitationBody = Type.Object(
+  {
+    ttl_seconds: Type.Optional(
+      Type.Integer({ minimum: 1, maximum: 30 * 86_400, description: 'Default: one day.' }),
+    ),
+  },
+  strict,
+);
+export const InvitationParams = Type.Object({ id: InvitationIdField }, strict);

@@ -1,0 +1,92 @@
+import type { PeerId } from '../../events/brand.ts';
+import { ArcticError } from '../../events/errors.ts';
+import type { InvitationView, Views } from '../../projections/views.ts';
+import type { Decision, DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
+import { requireChangeable } from './gate.ts';
+import { isMember } from './peers.ts';
+
+/** A closed cluster admits a host only with an invitation, or when an operator adds it on a member. */
+export const isClosed = (views: Pick<Views, 'admission'>): boolean => views.admission().closures.length > 0;
+
+export function invitationState({ used_by, revoked, expires_at_ms }: InvitationView, now: number) {
+  if (used_by !== undefined) return 'used';
+  if (revoked) return 'revoked';
+  return now < expires_at_ms ? 'valid' : 'expired';
+}
+
+export function decideAdmission(views: Views, closed: boolean, context: DecisionContext): Decision<null> {
+  requireChangeable(views, context);
+  const entity = String(views.cluster().cluster_id);
+  if (closed === isClosed(views)) return { events: [], result: null };
+  if (!closed) {
+    const undoes = [...views.admission().closures];
+    return { events: [{ type: 'admission.opened', entity, data: { undoes } }], result: null };
+  }
+  // An older member would still admit every host that has the license.
+  const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== context.localPeer);
+  requireFeature(others, 'invitations');
+  return { events: [{ type: 'admission.closed', entity, data: {} }], result: null };
+}
+
+export function decideCreateInvitation(
+  views: Views,
+  command: { readonly secretHash: string; readonly lifetimeMs: number },
+  context: DecisionContext,
+): Decision<string> {
+  requireChangeable(views, context);
+  const entity = `inv_${context.ids.ulid()}`;
+  const data = {
+    secret_hash: command.secretHash,
+    expires_at_ms: Math.trunc(context.now + command.lifetimeMs),
+  };
+  return { events: [{ type: 'invitation.created', entity, data }], result: entity };
+}
+
+export function decideRevokeInvitation(views: Views, id: string, context: DecisionContext): Decision<null> {
+  requireChangeable(views, context);
+  const { used_by, revoked } = requireInvitation(views, id);
+  if (used_by !== undefined)
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `invitation ${id} was already used; to remove the host that used it, run: arctic peers delete ${used_by}`,
+    );
+  return { events: revoked ? [] : [{ type: 'invitation.revoked', entity: id, data: {} }], result: null };
+}
+
+const UNUSABLE = { used: 'was already used', revoked: 'was revoked', expired: 'has expired' } as const;
+
+/** Judges a host that asks to join by itself. The result is true when it has used an invitation. */
+export function decideUseInvitation(
+  views: Views,
+  { peer, secretHash }: { readonly peer: PeerId; readonly secretHash: string | undefined },
+  context: DecisionContext,
+): Decision<boolean> {
+  if (secretHash === undefined) {
+    if (isClosed(views)) throw notInvited('the cluster requires an invitation');
+    return { events: [], result: false };
+  }
+  const invitation = views
+    .admission()
+    .invitations.find((one) => one.issuer === context.localPeer && one.secret_hash === secretHash);
+  if (invitation === undefined) throw notInvited('the invitation is unknown');
+  const state = invitationState(invitation, context.now);
+  if (state !== 'valid') throw notInvited(`invitation ${invitation.id} ${UNUSABLE[state]}`);
+  return {
+    events: [{ type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } }],
+    result: true,
+  };
+}
+
+const notInvited = (reason: string) =>
+  new ArcticError(
+    'HANDSHAKE_FAILED',
+    `handshake failed: ${reason}; on a member, run 'arctic peers invite', or add the new host with 'arctic peers add HOST:PORT'`,
+  );
+
+export function requireInvitation(views: Views, id: string): InvitationView {
+  const invitation = views.admission().invitations.find((one) => one.id === id);
+  if (invitation === undefined)
+    throw new ArcticError('NOT_FOUND', `there is no invitation ${id}; see: arctic peers invitations`);
+  return invitation;
+}

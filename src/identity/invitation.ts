@@ -1,0 +1,17 @@
+/**
+ * The secret of an invitation: 16 random bytes and a fingerprint of the issuing member's key. A new host shows the secret only
+ * to the agent that has proved that key. It has the form of a client secret, so logs and bundles mask it.
+ */
+import { hash } from 'node:crypto';
+import type { Random } from '../../events/clock.ts';
+
+const PREFIX = 'sec_';
+const HALF = 16;
+
+const fingerprint = (publicKey: Uint8Array): Buffer => hash('sha256', publicKey, 'buffer').subarray(0, HALF);
+
+export const createInvitationSecret = (issuerKey: Uint8Array, random: Random): string =>
+  PREFIX + Buffer.concat([random.bytes(HALF), fingerprint(issuerKey)]).toString('base64url');
+
+export const isIssuedBy = (secret: string, publicKey: Uint8Array): boolean =>
+  Buffer.from(secret.slice(PREFIX.length), 'base64url').subarray(HALF).equals(fingerprint(publicKey));
