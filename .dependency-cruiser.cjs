@@ -42,7 +42,7 @@ const ROOMS = {
 };
 
 /** Composition roots: the agent with its process, and the two short jobs done in its place while it does not run. */
-const AGENT = '^src/(agent/(agent|process)|host/(cleanup|inspection))\\.ts$';
+const AGENT = '^src/(agent/(agent|binaries|process)|host/(cleanup|inspection))\\.ts$';
 const AGENT_COMMAND = '^cli/commands/agent\\.ts$';
 const ADDON = '^src/native/addon\\.ts$';
 

@@ -1,19 +1,27 @@
+import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
+import { brokenInstallation, damagedFile, loadFault } from '../../src/installation.ts';
 import { readAgentSettings } from '../agent-settings.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { configurationFailure } from '../failure.ts';
+import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import type { Input } from '../input.ts';
+import type { Step } from '../setup/files.ts';
 import {
   installAgent,
+  installCommand,
   parseSettings,
-  type Step,
+  RESTART_NOTE,
   systemctl,
   uninstallAgent,
   unitIsActive,
 } from '../setup/install.ts';
+import { LAUNCHER } from '../setup/launcher.ts';
+import { installRelease } from '../setup/release-file.ts';
 import { systemdRuns } from '../setup/systemd.ts';
-import { UNIT_NAME, unitIsInstalled } from '../setup/unit.ts';
+import { UNIT_NAME, unitIsEnabled, unitIsInstalled, unitPath } from '../setup/unit.ts';
+import { requireReadableData, switchAgent } from '../setup/upgrade.ts';
 
 function requireLinux(): void {
   if (process.platform !== 'linux')
@@ -52,6 +60,26 @@ export async function inspect(
 
 export type Inspection = Awaited<ReturnType<typeof inspect>>;
 
+/** Why this installation cannot run an agent. Undefined if its files are there and its code and binaries load. */
+export async function installationFault(): Promise<string | undefined> {
+  // First, because loading a truncated binary kills the process.
+  const damaged = damagedFile();
+  if (damaged !== undefined) return damaged;
+  try {
+    (await import('../../src/agent/binaries.ts')).loadBinaries();
+    await import('../../src/agent/process.ts');
+    return undefined;
+  } catch (error) {
+    return loadFault(error) ?? String(error);
+  }
+}
+
+async function requireSoundInstallation(): Promise<void> {
+  const fault = await installationFault();
+  if (fault !== undefined)
+    throw configurationFailure(`${brokenInstallation(fault)} The agent was not changed.`);
+}
+
 interface Outcome {
   readonly steps: readonly Step[];
   readonly systemd: readonly string[];
@@ -88,6 +116,7 @@ const rootOf = (input: Input): string => (input.text('root') ?? '').replace(/\/+
 export const install: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
+  if (root === '') await requireSoundInstallation();
   const running = root === '' && (await unitIsActive());
   const steps = installAgent({
     root,
@@ -100,13 +129,10 @@ export const install: Run = async (context, input) => {
     root,
   );
   // A restart resets the connections that the agent carries: when that may be is not for an installation to say.
-  if (running && steps.some(({ done }) => done === 'updated')) {
+  if (running && steps.some(({ done }) => done === 'updated' || done === 'removed')) {
     const notDone = [`systemctl restart ${UNIT_NAME}`];
     await show(context, { steps, ...outcome, notDone });
-    context.terminal.note(
-      "The agent goes on as it was started, without what was changed. 'systemctl restart arctic' applies it, and resets the " +
-        'connections that the agent carries.',
-    );
+    context.terminal.note(RESTART_NOTE);
     return EXIT.success;
   }
   const code = await show(context, { steps, ...outcome });
@@ -117,15 +143,57 @@ export const install: Run = async (context, input) => {
   return EXIT.partial;
 };
 
+async function upgradeToFile(context: Context, file: string): Promise<Outcome> {
+  const steps = [await installRelease(context, resolve(file))];
+  const notDone = systemdRuns() ? [] : [`systemctl restart ${UNIT_NAME} (systemd does not run here)`];
+  return { steps, systemd: [], notDone };
+}
+
+async function upgradeToThis(context: Context, root: string, restart: boolean): Promise<Outcome> {
+  const options = { root, settings: {}, manPage: await context.manPage() };
+  const commands = [['daemon-reload'], ...(restart ? [['restart', UNIT_NAME]] : [])];
+  if (root !== '') return { steps: installAgent(options), ...(await withSystemd(commands, root)) };
+  await requireSoundInstallation();
+  const events = await requireReadableData(context.version);
+  const previous = unitPath(root);
+  const outcome =
+    restart && systemdRuns()
+      ? {
+          steps: [...(await switchAgent(context, events)), ...installCommand(options)],
+          systemd: commands.map((argv) => `systemctl ${argv.join(' ')}`),
+          notDone: [],
+        }
+      : { steps: installAgent(options), ...(await withSystemd(commands, root)) };
+  // The link that enables a unit names its file.
+  if (unitPath(root) !== previous && unitIsEnabled()) await withSystemd([['reenable', UNIT_NAME]], root);
+  return outcome;
+}
+
 export const upgrade: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
-  const steps = installAgent({ root, settings: {}, manPage: await context.manPage() });
-  const outcome = await withSystemd([['daemon-reload'], ['restart', UNIT_NAME]], root);
-  const code = await show(context, { steps, ...outcome });
-  if (outcome.notDone.length === 0 || root !== '') return code;
+  const file = input.optionalArg(0);
+  const restart = input.toggle('restart') !== false;
+  if (file !== undefined && (root !== '' || !restart))
+    throw usageFailure('FILE cannot be combined with --root or --no-restart.');
+  if (root === '') {
+    if (process.getuid?.() !== 0)
+      throw new Failure(EXIT.general, 'cannot upgrade the agent: permission denied. Run it as root.');
+    // The restart may cut the operator's own SSH session, and a rollback must still happen.
+    for (const signal of ['SIGHUP', 'SIGINT'])
+      process.on(signal, () =>
+        context.terminal.note('The upgrade continues until it succeeds or is undone.'),
+      );
+  }
+  const outcome = await (file === undefined
+    ? upgradeToThis(context, root, restart)
+    : upgradeToFile(context, file));
+  const code = await show(context, outcome);
+  if (outcome.steps.some(({ what, done }) => what === LAUNCHER && done === 'removed'))
+    context.terminal.note("The command is /usr/bin/arctic now. Run 'hash -r' in shells that are open.");
+  if (outcome.notDone.length === 0 || root !== '' || !restart) return code;
   context.terminal.note(
-    "Restart the agent yourself, so that it runs this version; 'arctic doctor' compares them.",
+    "Restart the agent yourself to run the new version. 'arctic doctor' compares the versions.",
   );
   return EXIT.partial;
 };
@@ -156,5 +224,9 @@ export const uninstall: Run = async (context, input) => {
     systemd: [...stopped.systemd, ...reloaded.systemd],
     notDone: [...stopped.notDone, ...reloaded.notDone],
   });
+  if (purge && root === '' && existsSync(context.configPath))
+    context.terminal.note(
+      `${dirname(context.configPath)} stays, with your credentials. Delete it if you no longer manage a cluster from here.`,
+    );
   return EXIT.success;
 };

@@ -3,6 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
+import { repairAdvice } from '../../src/installation.ts';
 import { readAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
@@ -21,7 +22,7 @@ import { type Report, renderReport, report } from '../doctor/report.ts';
 import { toFailure } from '../failure.ts';
 import { currentCluster } from '../target.ts';
 import { isThisHost } from '../this-host.ts';
-import { inspect } from './agent.ts';
+import { inspect, installationFault } from './agent.ts';
 
 /** Carriers of a cluster share one port, and so do tunnels; these are the ones where nothing else is known. */
 const DEFAULT_PORTS: PeerPorts = { carrier: 61_000, tunnel: 51_840 };
@@ -36,8 +37,11 @@ async function hostSide(
   const { settings } = read;
   const ports: PeerPorts =
     settings === undefined ? DEFAULT_PORTS : { carrier: settings.tproxyPort, tunnel: settings.tunnelPort };
+  const linux = process.platform === 'linux';
+  const fault = linux ? await installationFault() : undefined;
+  const loads = linux && fault === undefined;
   let kernel: KernelFacts | undefined;
-  if (process.platform === 'linux' && hasNetAdmin()) {
+  if (loads && hasNetAdmin()) {
     try {
       const inspected = await inspect({
         parentInterface: settings?.parentInterface,
@@ -49,14 +53,16 @@ async function hostSide(
       gaps.push(`kernel: ${toFailure(error).message}`);
     }
   }
-  const database = await databaseFacts(read, full);
-  if (database === undefined) gaps.push(`database: ${read.dataDir} cannot be read by this user`);
+  const database = loads ? await databaseFacts(read, full) : undefined;
+  if (!loads) gaps.push('kernel and database: the binaries of this installation do not load');
+  else if (database === undefined) gaps.push(`database: ${read.dataDir} cannot be read by this user`);
   const host = { ...hostFacts(read.dataDir), clockSynchronised: await clockSynchronised() };
   return {
     ports,
     facts: {
       host,
       ...(read.hidden ? {} : { settings: { fault: read.fault, file: read.file } }),
+      program: { fault, repair: repairAdvice() },
       install: installFacts(read),
       trust: trustFacts(read),
       ...(kernel === undefined ? {} : { kernel }),

@@ -5,7 +5,7 @@ import type { Facts } from '../../src/health/facts.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
 import type { AgentSettings } from '../agent-settings.ts';
 import { runProgram, systemdRuns } from '../setup/systemd.ts';
-import { agentProgram, programOfUnit, UNIT_PATH, unitIsEnabled } from '../setup/unit.ts';
+import { agentProgram, programOfUnit, unitIsEnabled, unitPath } from '../setup/unit.ts';
 import { holderOf, type Listener, readListeners } from './sockets.ts';
 
 /**
@@ -152,7 +152,7 @@ export function installFacts({ dataDir, configDir }: AgentSettings): NonNullable
   return {
     systemd,
     program: agentProgram().join(' '),
-    unit: program === undefined ? undefined : { path: UNIT_PATH, enabled: unitIsEnabled(), program },
+    unit: program === undefined ? undefined : { path: unitPath(''), enabled: unitIsEnabled(), program },
     remnants: REMNANTS.flatMap(({ directory, pattern, what }) =>
       entriesOf(directory)
         .filter((name) => pattern.test(name))

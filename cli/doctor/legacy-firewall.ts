@@ -35,7 +35,7 @@ export const legacyObstacles = (program: string, saved: string): readonly Firewa
           table: `${table} of ${program}`,
           chain,
           refuses,
-          remedy: `'${rules.join('; ')}'; and add the rule where that firewall keeps its own`,
+          remedy: `'${rules.join('; ')}'; then add the rule to that firewall's saved rules`,
         };
       },
     );

@@ -22,7 +22,7 @@ import {
   type Standing,
 } from './answers.ts';
 import { startInBackground, untilTrue } from './background.ts';
-import { installAgent, installFiles, systemctl } from './install.ts';
+import { installAgent, installFiles, RESTART_NOTE, systemctl, unitIsActive } from './install.ts';
 import { UNIT_NAME } from './unit.ts';
 
 const YEAR_MS = 365 * 86_400_000;
@@ -54,6 +54,8 @@ export async function installHost(work: Work, answers: Answers): Promise<void> {
     : installFiles(options);
   const changed = steps.filter(({ done }) => done !== 'unchanged');
   if (changed.length > 0) did(`wrote ${changed.map(({ what }) => what).join(', ')}`);
+  if (steps.some(({ done }) => done === 'updated') && (await unitIsActive()))
+    context.terminal.note(RESTART_NOTE);
   const { license } = answers;
   if (license?.kind === 'issue') issue(work, license);
   else if (license?.rootFile !== undefined) trustRoot(work, license.rootFile);

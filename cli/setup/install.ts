@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { ArcticError, EXIT } from '../../events/errors.ts';
-import { writePrivateFile } from '../../src/identity/private-file.ts';
+import { installationKind } from '../../src/installation.ts';
 import { readSettings, SETTING_NAMES } from '../../src/settings.ts';
 import {
   DEFAULT_CONFIG_DIR,
@@ -10,10 +10,19 @@ import {
   environmentFile,
   parseEnvironmentFile,
 } from '../agent-settings.ts';
-import { configurationFailure, errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
+import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import { fold } from '../output.ts';
+import { optional, putDirectory, putFile, readIfThere, remove, type Step } from './files.ts';
+import { LAUNCHER, putLauncher } from './launcher.ts';
 import { runProgram, systemdRuns } from './systemd.ts';
-import { agentProgram, environmentFileOfUnit, renderUnit, UNIT_NAME, UNIT_PATH } from './unit.ts';
+import {
+  agentProgram,
+  environmentFileOfUnit,
+  PACKAGED_UNIT_PATH,
+  renderUnit,
+  UNIT_NAME,
+  UNIT_PATH,
+} from './unit.ts';
 
 const MAN_PATH = '/usr/local/share/man/man1/arctic.1';
 
@@ -26,54 +35,12 @@ export interface InstallOptions {
   readonly manPage: string;
 }
 
-export interface Step {
-  readonly what: string;
-  readonly done: 'created' | 'updated' | 'unchanged' | 'removed' | 'kept' | 'left out';
-}
+export const RESTART_NOTE =
+  "The running agent still uses its old settings. 'systemctl restart arctic' applies the change and resets the connections that the agent carries.";
 
 const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one a line. 'systemctl restart arctic' applies them.
 ${fold(`Names: ${SETTING_NAMES.join(' ')}`, 120, '# ')}
 `;
-
-function refuse(path: string, error: unknown): never {
-  const why = systemReason(error);
-  const hint = ['EACCES', 'EPERM'].includes(errorCode(error) ?? '') ? ' Run it as root.' : '';
-  throw new Failure(EXIT.general, `cannot write ${path}: ${why}.${hint}`, [], { cause: error });
-}
-
-function putDirectory(path: string, mode: number): Step {
-  try {
-    if (existsSync(path)) return { what: path, done: 'unchanged' };
-    mkdirSync(path, { recursive: true, mode });
-    chmodSync(path, mode);
-    return { what: path, done: 'created' };
-  } catch (error) {
-    return refuse(path, error);
-  }
-}
-
-function putFile(path: string, text: string, mode: number): Step {
-  try {
-    const old = existsSync(path) ? readFileSync(path, 'utf8') : undefined;
-    if (old === text) return { what: path, done: 'unchanged' };
-    mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-    if (mode === 0o600) writePrivateFile(path, text, { replace: true });
-    else writeFileSync(path, text, { mode });
-    return { what: path, done: old === undefined ? 'created' : 'updated' };
-  } catch (error) {
-    return refuse(path, error);
-  }
-}
-
-/** What an agent runs without: where /usr is read-only there is no manual page. */
-function optional(path: string, act: (path: string) => Step): Step {
-  try {
-    return act(path);
-  } catch (error) {
-    if (!(error instanceof Failure)) throw error;
-    return { what: path, done: 'left out' };
-  }
-}
 
 /** A value as an environment file takes it; systemd would read quotes and backslashes in a bare one. */
 const environmentValue = (value: string): string =>
@@ -105,7 +72,7 @@ export function parseSettings(words: readonly string[]): Record<string, string> 
       const name = word.slice(0, at);
       if (at < 1 || !(SETTING_NAMES as readonly string[]).includes(name))
         throw usageFailure(`--set takes NAME=VALUE with one of ${SETTING_NAMES.join(', ')}, not '${word}'.`);
-      if (/[\n\r]/.test(word)) throw usageFailure(`--set ${name}: a value is one line.`);
+      if (/[\n\r]/.test(word)) throw usageFailure(`--set ${name}: the value must be one line.`);
       return [name, word.slice(at + 1)];
     }),
   );
@@ -118,14 +85,6 @@ interface Places {
   readonly environment: Readonly<Record<string, string>>;
   /** What the settings file is to say. */
   readonly environmentText: string;
-}
-
-function readIfThere(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    return errorCode(error) === 'ENOENT' ? undefined : refuse(path, error);
-  }
 }
 
 /**
@@ -172,7 +131,7 @@ function requireReadable(program: readonly string[]): void {
     if (spawnSync('setpriv', [...asAgent, path], { stdio: 'ignore' }).status === 1)
       throw configurationFailure(
         `the agent could not read its program ${path}, since root does not own the directories above it. Nothing was changed. ` +
-          'Move this installation, or Node.js, to where root does, such as /opt, and run it from there.',
+          'Move this installation, or Node.js, to a directory that root owns, such as /opt, and run it from there.',
       );
 }
 
@@ -190,35 +149,51 @@ export function installFiles(
   ];
 }
 
-/** Writes unit, directories, settings and manual page. Running it again changes nothing. */
-export function installAgent(options: InstallOptions): readonly Step[] {
-  const { root, settings, manPage } = options;
+/** The package's own unit serves unless this host needs other directories. */
+function putUnit(root: string, unit: string): Step {
+  const [local, packaged] = [join(root, UNIT_PATH), join(root, PACKAGED_UNIT_PATH)];
+  // systemd reads an empty unit, or a link to /dev/null, as masked.
+  if (readIfThere(local) === '') return { what: local, done: 'kept' };
+  if (readIfThere(packaged) !== unit) return putFile(local, unit, 0o644);
+  return existsSync(local) ? remove(local) : { what: packaged, done: 'unchanged' };
+}
+
+/** Writes the directories, the settings and the unit. */
+export function installUnit(options: Pick<InstallOptions, 'root' | 'settings'>): readonly Step[] {
+  const { root, settings } = options;
   // A unit that is given another CONFIG_DIR keeps its other settings: without its DATA_DIR it would be another peer.
   const places = placesUnder(root, settings, environmentFileOfUnit(root));
   const program = agentProgram();
   if (root === '') requireReadable(program);
   const unit = renderUnit({ program, ...places });
+  return [...installFiles(options, places), putUnit(root, unit)];
+}
+
+function removeManual(path: string): Step {
+  const step = remove(path);
+  if (step.done === 'removed' && readdirSync(dirname(path)).length === 0) remove(dirname(path));
+  return step;
+}
+
+/** Writes the command and the manual page in /usr/local. There they would hide those of the Debian package. */
+export function installCommand({ root, manPage }: Pick<InstallOptions, 'root' | 'manPage'>): readonly Step[] {
+  const packaged = installationKind() === 'debian';
   return [
-    ...installFiles(options, places),
-    putFile(join(root, UNIT_PATH), unit, 0o644),
-    optional(join(root, MAN_PATH), (path) => putFile(path, manPage, 0o644)),
-  ];
+    optional(join(root, MAN_PATH), (path) => (packaged ? removeManual(path) : putFile(path, manPage, 0o644))),
+    optional(join(root, LAUNCHER), () => putLauncher(root)),
+  ].filter(({ done }) => !packaged || done !== 'unchanged');
 }
 
-function remove(path: string): Step {
-  try {
-    if (!existsSync(path)) return { what: path, done: 'unchanged' };
-    rmSync(path, { recursive: true });
-    return { what: path, done: 'removed' };
-  } catch (error) {
-    return refuse(path, error);
-  }
-}
+/** A second run changes nothing. */
+export const installAgent = (options: InstallOptions): readonly Step[] => [
+  ...installUnit(options),
+  ...installCommand(options),
+];
 
-/** Takes away what `installAgent` wrote; data and configuration only with `purge`. */
+/** Removes the unit and the manual page; data and configuration only with `purge`. The program and its command stay. */
 export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
   const { configDir, dataDir, environmentFile: file } = placesUnder(root, {});
-  const own = [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), remove)];
+  const own = [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), removeManual)];
   // No agent has run with a directory that is not absolute, and here it would be one of whoever asks.
   const data = [dataDir, configDir, ...(dirname(file) === configDir ? [] : [file])]
     .filter(isAbsolute)
@@ -230,10 +205,12 @@ export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
 export const unitIsActive = async (): Promise<boolean> =>
   systemdRuns() && (await runProgram('systemctl', ['is-active', '--quiet', UNIT_NAME])).code === 0;
 
+export const unitProperty = async (name: string): Promise<string> =>
+  (await runProgram('systemctl', ['show', '-p', name, '--value', UNIT_NAME])).output.trim();
+
 /** Why the agent that the unit started last has ended, in its own words; undefined where it said nothing. */
-async function lastRefusal(): Promise<string | undefined> {
-  const shown = await runProgram('systemctl', ['show', '-p', 'InvocationID', '--value', UNIT_NAME]);
-  const start = `_SYSTEMD_INVOCATION_ID=${shown.output.trim()}`;
+export async function lastRefusal(): Promise<string | undefined> {
+  const start = `_SYSTEMD_INVOCATION_ID=${await unitProperty('InvocationID')}`;
   const { code, output } = await runProgram('journalctl', [start, '-n', '50', '-o', 'cat']);
   return code === 0 ? /^Error: (.+)$/m.exec(output)?.[1] : undefined;
 }

@@ -12,7 +12,12 @@ export function runProgram(
 ): Promise<{ readonly code: number; readonly output: string }> {
   const { timeoutMs = 60_000, maxBytes = 8 * 1024 * 1024 } = options;
   return new Promise((resolve) => {
-    const child = spawn(program, argv, { stdio: ['ignore', 'pipe', 'pipe'], timeout: timeoutMs });
+    // Detached: a hangup of the terminal must not end dpkg or systemctl halfway.
+    const child = spawn(program, argv, {
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe'],
+      timeout: timeoutMs,
+    });
     const chunks: Buffer[] = [];
     let size = 0;
     const take = (chunk: Buffer): void => {

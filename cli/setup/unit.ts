@@ -1,18 +1,23 @@
 import { existsSync, lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { brokenInstallation, installedPath } from '../../src/installation.ts';
+import { brokenInstallation, installationKind, installedPath } from '../../src/installation.ts';
 import { configurationFailure } from '../failure.ts';
 
 export const UNIT_NAME = 'arctic.service';
 export const UNIT_PATH = `/etc/systemd/system/${UNIT_NAME}`;
+/** The unit of the Debian package. A file at UNIT_PATH hides it. */
+export const PACKAGED_UNIT_PATH = `/usr/lib/systemd/system/${UNIT_NAME}`;
 const WANTED_BY = `/etc/systemd/system/multi-user.target.wants/${UNIT_NAME}`;
 
 /** Arguments of node that this process was started with and another one needs too (a loader of the sources). */
 const loaderArguments = (): readonly string[] =>
   process.execArgv.filter((argument) => argument.startsWith('--import='));
 
-/** The command that is `arctic` here: node, and this program's main file. */
-function arcticProgram(): readonly string[] {
+/** The command that runs this installation. */
+export function arcticProgram(): readonly string[] {
+  const kind = installationKind();
+  if (kind === 'debian') return ['/usr/bin/arctic'];
+  if (kind === 'tarball') return [installedPath('bin/arctic')];
   const main = installedPath(import.meta.url.endsWith('.ts') ? 'cli/main.ts' : 'dist/cli/main.js');
   return [process.execPath, ...loaderArguments(), main];
 }
@@ -66,10 +71,14 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
   return inHome ? lines.replace(/^ProtectHome=yes$/m, 'ProtectHome=read-only') : lines;
 }
 
+/** The unit file that systemd uses below `root`. */
+export const unitPath = (root: string): string =>
+  join(root, existsSync(join(root, UNIT_PATH)) ? UNIT_PATH : PACKAGED_UNIT_PATH);
+
 /** What the unit installed below `root` says; empty without one. */
 function installedUnit(root: string): string {
   try {
-    return readFileSync(join(root, UNIT_PATH), 'utf8');
+    return readFileSync(unitPath(root), 'utf8');
   } catch {
     return '';
   }

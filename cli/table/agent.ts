@@ -51,7 +51,7 @@ export const AGENT: Group = {
       name: 'agent install',
       summary: 'Install the systemd unit and start the agent.',
       description:
-        'Writes the unit, the directories, the settings file arctic.env and the manual page, then enables and ' +
+        'Writes the unit, the directories, the settings file arctic.env, the manual page and the command in /usr/local/bin, then enables and ' +
         'starts the unit. A second run changes nothing. Invalid settings are refused. A running agent keeps ' +
         'its old settings until it restarts. Without systemd the command writes the files, lists the skipped ' +
         'steps and exits with code 6.',
@@ -75,9 +75,25 @@ export const AGENT: Group = {
     },
     {
       name: 'agent upgrade',
-      summary: 'Point the unit at this version and restart the agent.',
-      flags: [ROOT],
-      examples: [{ line: 'arctic agent upgrade', says: 'after a newer package was installed' }],
+      summary: 'Upgrade the agent to a release file, or to this installation.',
+      description:
+        "The new program first loads its binaries and reads this host's settings and event log. Only then does it replace " +
+        'the running agent. If the new agent does not become ready, the previous one is started again. Exit code 3: the ' +
+        'upgrade was refused or undone. Exit code 1: it failed and was not undone. Downgrades work the same way.',
+      args: [{ name: 'FILE', required: false, summary: 'A .deb or .tar.gz release.', completes: 'file' }],
+      flags: [
+        ROOT,
+        {
+          name: 'restart',
+          negated: true,
+          type: 'boolean',
+          summary: 'Check the program and update the unit only.',
+        },
+      ],
+      examples: [
+        { line: 'arctic agent upgrade ./arctic.deb', says: 'install a release' },
+        { line: 'arctic agent upgrade', says: 'switch to the installation that runs this command' },
+      ],
       standalone: true,
       json: { schema: async () => (await import('../json/host.ts')).INSTALLATION },
       load: async () => (await import('../commands/agent.ts')).upgrade,

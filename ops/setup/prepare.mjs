@@ -97,7 +97,7 @@ const RUNTIME = [process.version, process.versions.modules, process.platform, pr
 
 const nativeDigest = () => digestOf(filesBelow(['src'], /\.(cc|cpp|c|h|hpp|S|gyp|gypi)$/), RUNTIME);
 const lockDigest = () => digestOf([join(ROOT, 'package-lock.json')]);
-const tapDigest = () => digestOf([join(ROOT, '.taprc'), join(ROOT, 'package-lock.json')]);
+const tapDigest = () => digestOf([join(ROOT, '.taprc'), join(MODULES, 'tap', 'package.json')]);
 const sourcesDigest = () =>
   digestOf([
     ...filesBelow(['events', 'projections', 'src', 'cli', 'ops/setup', 'ops/systemd'], /^[^.]/),
@@ -158,6 +158,8 @@ function npmInstall(...more) {
   // An outer npm passes its own flags on in the environment.
   const own = ['--global=false', '--dry-run=false', '--include=dev', '--include=optional', '--loglevel=warn'];
   const options = ['--ignore-scripts', '--no-audit', '--no-fund', ...own, ...more];
+  // `npm ci` would delete the compiled SQLite.
+  if (existsSync(MODULES_STAMP)) return run('npm', ['install', '--no-save', ...options]);
   try {
     run('npm', ['ci', ...options]);
   } catch (error) {

@@ -29,6 +29,8 @@ export interface Facts {
   readonly api?: ApiFacts;
   readonly lock?: LockFacts | null;
   readonly install?: InstallFacts;
+  /** `fault` says why the installed program cannot run an agent. */
+  readonly program?: { readonly fault: string | undefined; readonly repair: string };
 }
 
 export interface HostFacts {

@@ -79,13 +79,8 @@ const findBinary = (file: string): string => installedPath(`src/native/build/Rel
 export const loadBinary = (file: string, path = findBinary(file)): unknown =>
   createRequire(import.meta.url)(path);
 
-const ADDON = 'arctic_native.node';
-
-/** The path of the built add-on. */
-export const findAddon = (): string => findBinary(ADDON);
-
 /** Loads the add-on; throws as `loadBinary`. */
-export const loadAddon = (): NativeAddon => loadBinary(ADDON) as NativeAddon;
+export const loadAddon = (): NativeAddon => loadBinary('arctic_native.node') as NativeAddon;
 
 /** A refused system call. `code` is the errno name, `errno` is positive. */
 export class SystemCallError extends Error {

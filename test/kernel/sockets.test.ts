@@ -3,9 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import t, { type Test } from 'tap';
+import { installedPath } from '../../src/installation.ts';
 import { KernelError, type KernelNotice, type NftElement } from '../../src/kernel/contract.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
-import { findAddon, loadAddon, type NativeAddon } from '../../src/native/addon.ts';
+import { loadAddon, type NativeAddon } from '../../src/native/addon.ts';
 import { hostInt, writeHost16, writeHost32 } from '../../src/native/byte-order.ts';
 import { exampleTable, routeElements } from './compliance/example-table.ts';
 import { makeNetns, type Netns } from './netns.ts';
@@ -237,7 +238,10 @@ t.test('a thread that ends while it polls takes nothing down', async (t) => {
     parentPort.postMessage('ready');
   `;
   for (let round = 0; round < 20; round += 1) {
-    const worker = new Worker(code, { eval: true, workerData: findAddon() });
+    const worker = new Worker(code, {
+      eval: true,
+      workerData: installedPath('src/native/build/Release/arctic_native.node'),
+    });
     await once(worker, 'message');
     await worker.terminate();
   }

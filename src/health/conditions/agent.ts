@@ -17,6 +17,13 @@ const certificate =
     return instance === undefined ? [] : [instance];
   };
 
+/** `agent upgrade` from an older command line would be a downgrade. */
+const upgradeRemedy = (agent: Facts['agent'], otherwise: string): string =>
+  agent?.cliVersion !== undefined &&
+  (agent.version?.localeCompare(agent.cliVersion, 'en', { numeric: true }) ?? 0) > 0
+    ? "This command line is older than the agent. Upgrade it, or point /usr/local/bin/arctic at the agent's installation."
+    : otherwise;
+
 export const AGENT_CONDITIONS: readonly Condition[] = [
   {
     code: 'port-taken',
@@ -68,7 +75,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           : [
               {
                 text: `the agent runs ${agent.version}, this command line is ${agent.cliVersion}.`,
-                remedy: "Restart the agent with what is installed: 'arctic agent upgrade'.",
+                remedy: upgradeRemedy(agent, "Restart the agent with this version: 'arctic agent upgrade'."),
               },
             ],
   },
@@ -127,7 +134,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           : [
               {
                 text: `${lock.holder} holds the cluster lock (${lock.purpose}) until ${lock.expiresAt}.`,
-                remedy: "It ends by itself. When its holder is gone: 'arctic cluster unlock --yes'.",
+                remedy: "The lock expires by itself. If its holder is gone: 'arctic cluster unlock --yes'.",
               },
             ],
   },
@@ -144,7 +151,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
         ? []
         : [
             {
-              text: `the API listens on ${api.bind} without TLS: client secrets and tokens pass in the clear (what peers say to each other is sealed anyway).`,
+              text: `the API listens on ${api.bind} without TLS: client secrets and tokens travel unencrypted (messages between peers are always encrypted).`,
               remedy:
                 'Set API_TLS_CERT and API_TLS_KEY, or keep the operator API on a network of its own; API_BIND=127.0.0.1 would shut peers out too.',
             },
@@ -194,9 +201,9 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     detect: certificate(({ selfSigned }) =>
       selfSigned
         ? {
-            text: 'the certificate of the API is self-signed: whoever asks over https has to be told to trust it.',
+            text: 'the certificate of the API is self-signed: HTTPS clients must be configured to trust it.',
             remedy:
-              'Give clients on other hosts the certificate (NODE_EXTRA_CA_CERTS=FILE), or use one of an authority they trust. Members know it by themselves.',
+              'Give clients on other hosts the certificate (NODE_EXTRA_CA_CERTS=FILE), or use one of an authority they trust. Members trust it automatically.',
           }
         : undefined,
     ),
@@ -205,7 +212,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     code: 'peer-key-missing',
     severity: 'critical',
     area: 'database',
-    summary: 'The event log is there, the key it was written with is not.',
+    summary: 'The key that signed the event log is missing.',
     symptoms: ['Invalid signature'],
     dependsOn: [],
     detect: ({ database }) =>
@@ -230,7 +237,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
       install?.exposed.map(({ path, mode }) => ({
         subject: path,
         text: `${path} has mode ${mode}, so others on this host can read it.`,
-        remedy: `'chmod 600 ${path}'; if somebody has read it, replace what it holds.`,
+        remedy: `'chmod 600 ${path}'; if somebody has read it, replace the secret in it.`,
       })),
   },
   {
@@ -268,10 +275,23 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
             {
               text: `the newest change made on this host is dated ${new Date(database.newestEvent).toISOString()}, ${Math.round((database.newestEvent - now) / 1000)} s after its clock.`,
               remedy:
-                "If the clock is wrong, set it ('timedatectl', 'chronyc tracking') and keep it in step by NTP. If it was wrong then, " +
-                'peers hold back what is changed here until that time: make changes on another member.',
+                "If the clock is wrong, set it ('timedatectl', 'chronyc tracking') and synchronise it with NTP. If it was wrong then, " +
+                'peers hold back changes from this host until that time: make changes on another member.',
             },
           ]),
+  },
+  {
+    code: 'installation-broken',
+    severity: 'critical',
+    area: 'installation',
+    summary: 'A file of the program is missing or does not load.',
+    symptoms: ['Agent not responding'],
+    dependsOn: [],
+    detect: ({ program }) =>
+      program &&
+      (program.fault === undefined
+        ? []
+        : [{ text: `this installation cannot start an agent: ${program.fault}.`, remedy: program.repair }]),
   },
   {
     code: 'unit-missing',
@@ -306,15 +326,17 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     summary: 'The unit starts another installation.',
     symptoms: [],
     dependsOn: ['unit-missing'],
-    detect: ({ install }) =>
+    detect: ({ install, agent }) =>
       install &&
       (install.unit === undefined || install.unit.program === install.program
         ? []
         : [
             {
               text: `${install.unit.path} starts ${install.unit.program}, but this is ${install.program}.`,
-              remedy:
-                "Point the unit here with 'arctic agent upgrade', or remove the installation that is not used.",
+              remedy: upgradeRemedy(
+                agent,
+                "Point the unit here with 'arctic agent upgrade', or remove the unused installation.",
+              ),
             },
           ]),
   },
@@ -328,7 +350,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     detect: ({ install }) =>
       install?.remnants.map(({ path, what }) => ({
         subject: path,
-        text: `${path} is left of an earlier installation (${what}).`,
+        text: `${path} is left over from an earlier installation (${what}).`,
         remedy: `Look at it, then remove it: 'rm ${path}'; a unit first needs 'systemctl disable --now'.`,
       })),
   },
@@ -342,7 +364,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     detect: ({ install }) =>
       install?.savedTables.map((path) => ({
         subject: path,
-        text: `${path} holds tables of the agent's. nft cannot read what it writes of them, and refuses the whole file: this host would start without a firewall.`,
+        text: `${path} holds the agent's tables. nft cannot parse its own listing of them and refuses the whole file: this host would start without a firewall.`,
         remedy: `Delete the tables whose names begin with 'arctic' from it, and try it: 'nft -c -f ${path}'.`,
       })),
   },

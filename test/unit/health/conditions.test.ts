@@ -128,6 +128,7 @@ const WELL = {
     certificate: { expiresAt: NOW + 90 * 86_400_000, selfSigned: false },
   },
   lock: null,
+  program: { fault: undefined, repair: "Run 'npm run build'." },
   install: {
     remnants: [],
     savedTables: [],
@@ -193,6 +194,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'clock-behind-log': { database: { ...WELL.database, newestEvent: NOW + 3_600_000 } },
   'unit-missing': install({ unit: undefined }),
   'unit-of-other-program': install({ program: '/home/me/arctic' }),
+  'installation-broken': { program: { ...WELL.program, fault: 'arctic_relay.node is missing' } },
   'tables-saved': install({ savedTables: ['/etc/nftables.conf'] }),
   'old-install': install({ remnants: [{ path: '/etc/nftables.d/arctic.nft', what: 'a rules file' }] }),
   'trust-roots-missing': { trust: { ...WELL.trust, roots: 0 } },

@@ -7,10 +7,11 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import t from 'tap';
 import { environmentFile, parseEnvironmentFile } from '../../../cli/agent-settings.ts';
 import { mergeEnvironment, parseSettings } from '../../../cli/setup/install.ts';
@@ -171,7 +172,8 @@ t.test(
     writeFileSync(join(bin, 'systemctl'), `#!/bin/sh\necho "$*" >>${said}\n`, { mode: 0o755 });
     // In mounts of its own: a host that systemd has booted, with nothing installed.
     const own = `--set CONFIG_DIR=${home.directory}/etc --set DATA_DIR=${home.directory}/data`;
-    const script = `mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc/systemd &&
+    const script = `mount --bind -o ro /usr/local/bin /usr/local/bin &&
+      mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc/systemd &&
       mount -t tmpfs none /usr/local/share && "$@" agent install ${own} && echo "" >&2 && : >${said} &&
       "$@" agent install --set API_PORT=8090 && "$@" agent install >/dev/null`;
     const { status, stdout, stderr } = spawnSync(
@@ -185,7 +187,7 @@ t.test(
     t.equal(status, 0, stderr);
     t.match(stdout, /^not done {2}systemctl restart arctic\.service$/m);
     t.equal(
-      stderr.match(/'systemctl restart arctic' applies it/g)?.length,
+      stderr.match(/'systemctl restart arctic' applies the change/g)?.length,
       1,
       'only where something was changed',
     );
@@ -209,7 +211,8 @@ case "$1" in
 esac
 `;
     writeFileSync(join(bin, 'systemctl'), systemctl, { mode: 0o755 });
-    const script = `mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc/systemd &&
+    const script = `mount --bind -o ro /usr/local/bin /usr/local/bin &&
+      mount -t tmpfs none /run && mkdir -p /run/systemd/system && mount -t tmpfs none /etc/systemd &&
       mount -t tmpfs none /opt && mkdir /run/etc && mount -t tmpfs -o ro none /usr/local/share &&
       "$@" agent install --set CONFIG_DIR=/run/etc && "$@" agent uninstall --yes && "$@" agent uninstall --purge --yes`;
     const { status, stdout, stderr } = spawnSync(
@@ -282,4 +285,33 @@ t.test('the unit escapes what systemd would read otherwise', async (t) => {
   const path = join(directory, 'arctic.service');
   writeFileSync(path, unit.replace(/^ExecStart=.*$/m, 'ExecStart=/bin/true'));
   t.doesNotThrow(() => execFileSync('systemd-analyze', ['verify', '--man=no', path], { stdio: 'pipe' }));
+});
+
+t.test('the command follows the installation, and everybody can read it under any umask', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const root = join(home.directory, 'image');
+  const command = join(root, 'usr/local/bin/arctic');
+  mkdirSync(dirname(command), { recursive: true });
+  symlinkSync('/opt/arctic-old/dist/cli/main.js', command);
+  const umask = process.umask(0o077);
+  t.teardown(() => process.umask(umask));
+  await home.run(['agent', 'upgrade', '--root', root]);
+  const modes = [UNIT, MAN, dirname(MAN), 'usr/local/bin/arctic'].map(
+    (path) => statSync(join(root, path)).mode & 0o777,
+  );
+  t.same(modes, [0o644, 0o644, 0o755, 0o755]);
+  t.match(readFileSync(command, 'utf8'), `exec ${process.execPath} `, 'sudo needs no node on its PATH');
+
+  writeFileSync(command, '# mine');
+  await home.run(['agent', 'upgrade', '--root', root]);
+  t.equal(readFileSync(command, 'utf8'), '# mine', "an operator's own wrapper stays");
+  await home.run(['agent', 'uninstall', '--root', root, '--yes']);
+  t.notOk(existsSync(join(root, dirname(MAN))));
+});
+
+t.test('the help of `arctic agent` shows its flags and its subcommands', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  t.match((await home.run(['agent', '--help'])).stdout, /--cleanup.*--verify-full.*agent upgrade \[FILE\]/s);
 });
