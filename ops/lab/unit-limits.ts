@@ -26,6 +26,9 @@ const IMPOSED: Readonly<Record<string, string>> = {
 const LEFT_OUT =
   /^(Type|ExecStart|EnvironmentFile|SyslogIdentifier|Restart\w*|Timeout\w*|Watchdog\w*|Limit\w*|UMask|ProtectHome|PrivateTmp|ProtectKernelModules)$/;
 
+/** Tried under systemd itself, in test/e2e/package/. */
+const NEED_SYSTEMD = /^(SystemCall\w*|ProtectKernelLogs|RestrictRealtime|RestrictSUIDSGID)$/;
+
 /**
  * The start of a command line that puts the unit's limits on the rest of it. `writable` stands for ReadWritePaths. Throws on a
  * line it does not know, so that no new limit goes untried.
@@ -41,6 +44,7 @@ export async function unitLimits(
   for (const { name, value } of lines) {
     const known =
       LEFT_OUT.test(name) ||
+      NEED_SYSTEMD.test(name) ||
       IMPOSED[name] === value ||
       ['AmbientCapabilities', 'CapabilityBoundingSet', 'RestrictAddressFamilies', 'ReadWritePaths'].includes(
         name,
