@@ -1,0 +1,124 @@
+/** The machine code of a package: the official Node, and the add-ons compiled for it on the oldest supported Debian. */
+import { createHash } from 'node:crypto';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { debianRoot, runInRoot } from './debian-root.ts';
+import { cached, filesOf, ROOT, run, sha256 } from './steps.ts';
+
+/** The newest LTS. After a change, take each `integrity` from `npm view node-linux-ARCH@VERSION dist.integrity`. */
+const NODE_VERSION = '26.15.1';
+
+export const ARCHITECTURES = {
+  x64: {
+    debian: 'amd64',
+    triplet: 'x86_64-linux-gnu',
+    libraries: 'usr/lib/x86_64-linux-gnu',
+    integrity:
+      'sha512-82fwYN3CqtVzekJVN9X42nvUc15qwR7kfgT0+njmxH/edUbwyqicOE+8pZ0CMxFqb1lZRi6kUjpoN7JQ5fkmLQ==',
+  },
+  arm64: {
+    debian: 'arm64',
+    triplet: 'aarch64-linux-gnu',
+    libraries: 'usr/aarch64-linux-gnu/lib',
+    integrity:
+      'sha512-NK7EaNKQmgpHGI3bk48eZsXdgLUlg5Bj3kFw0xZqdDcNnZqlIZzcmUeR9NmMTIanFSIpVzrcTi9zOzfdFoyxFQ==',
+  },
+} as const;
+export type Architecture = keyof typeof ARCHITECTURES;
+
+/** A third party's part of a package. */
+export interface Component {
+  readonly name: string;
+  readonly version: string;
+  readonly purl: string;
+  /** An SPDX expression. */
+  readonly license: string;
+  readonly licenseFiles: readonly string[];
+}
+
+export interface Binaries {
+  readonly architecture: Architecture;
+  /** Node, and the shared libraries that a bare host lacks. */
+  readonly runtime: readonly string[];
+  readonly components: readonly Component[];
+  /** Directories with the compiled `.node` files. */
+  readonly sqlite: string;
+  readonly addons: string;
+}
+
+const FLAGS = '-O2 -fstack-protector-strong -idirafter /include';
+
+export const compilerRoot = (): string => debianRoot(11, ['g++', 'g++-aarch64-linux-gnu', 'make', 'python3']);
+
+function officialNode(architecture: Architecture): string {
+  const { integrity } = ARCHITECTURES[architecture];
+  const name = `node-linux-${architecture}`;
+  return cached(name, integrity, (cwd) => {
+    run(['npm', 'pack', '--fetch-retries=1', `--pack-destination=${cwd}`, `${name}@${NODE_VERSION}`], {
+      cwd,
+    });
+    const archive = join(cwd, `${name}-${NODE_VERSION}.tgz`);
+    const found = `sha512-${createHash('sha512').update(readFileSync(archive)).digest('base64')}`;
+    if (found !== integrity)
+      throw new Error(`${name}@${NODE_VERSION} has the checksum ${found}, not ${integrity}`);
+    run(['tar', '-xzf', archive, '--strip-components=1'], { cwd });
+    rmSync(archive);
+  });
+}
+
+/** Runs node-gyp at fixed paths with a fixed compiler, so that the result does not depend on this host. */
+function compile(name: string, project: string, architecture: Architecture): string {
+  const { triplet, integrity } = ARCHITECTURES[architecture];
+  const sources = filesOf(project).filter((file) => /^(?!build\/).*\.([ch](pp)?|cc|gypi?|js)$/.test(file));
+  const script = `cd /build/project
+    export PATH=/node/bin:$PATH CC=${triplet}-gcc CXX=${triplet}-g++ AR=${triplet}-ar
+    export CFLAGS='${FLAGS}' CXXFLAGS='${FLAGS}' LDFLAGS=-Wl,-z,relro
+    node /node_modules/node-gyp/bin/node-gyp.js rebuild --loglevel=warn --jobs=max --arch=${architecture} --nodedir=/target
+    cp build/Release/*.node /build`;
+  const inputs = [
+    integrity,
+    script,
+    sources.map((file) => [file, sha256(readFileSync(join(project, file)))]),
+  ];
+  return cached(`${name}-${architecture}`, inputs, (directory) => {
+    for (const file of sources) cpSync(join(project, file), join(directory, 'project', file));
+    runInRoot(compilerRoot(), script, {
+      '/build': directory,
+      '/node': officialNode('x64'),
+      '/target': officialNode(architecture),
+      '/node_modules': join(ROOT, 'node_modules'),
+      '/include': join(ROOT, 'ops/package/include'),
+    });
+    rmSync(join(directory, 'project'), { recursive: true });
+  });
+}
+
+export function releaseBinaries(architecture: Architecture): Binaries {
+  const root = compilerRoot();
+  const node = officialNode(architecture);
+  const [, gcc = ''] = runInRoot(root, 'dpkg-query --show libatomic1').trim().split('\t');
+  return {
+    architecture,
+    runtime: [join(node, 'bin/node'), join(root, ARCHITECTURES[architecture].libraries, 'libatomic.so.1')],
+    components: [
+      {
+        name: 'node',
+        version: NODE_VERSION,
+        purl: `pkg:generic/node@${NODE_VERSION}`,
+        license: 'MIT',
+        licenseFiles: [join(node, 'LICENSE')],
+      },
+      {
+        name: 'libatomic1',
+        version: gcc,
+        purl: `pkg:deb/debian/libatomic1@${gcc}`,
+        license: 'GPL-3.0-or-later WITH GCC-exception-3.1',
+        licenseFiles: ['doc/gcc-10-base/copyright', 'common-licenses/GPL-3'].map((file) =>
+          join(root, 'usr/share', file),
+        ),
+      },
+    ],
+    sqlite: compile('sqlite', join(ROOT, 'node_modules/better-sqlite3'), architecture),
+    addons: compile('add-ons', join(ROOT, 'src/native'), architecture),
+  };
+}

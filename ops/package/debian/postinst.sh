@@ -1,0 +1,27 @@
+reload_units
+case "$1" in
+  configure)
+    # An upgrade from an earlier package is complete by now: see postrm.
+    if unit_is_foreign; then
+      upgrade_agent || {
+        echo "The package did not take over the agent. Fix the cause and run 'dpkg --configure arctic', or run 'apt remove arctic'." >&2
+        exit 1
+      }
+    elif ! is_set_up; then
+      echo "Arctic is installed. Next step, as root: arctic setup"
+    elif ! agent_runs; then
+      echo "Arctic is installed. To start the agent with its existing data: arctic agent install"
+    fi
+    if [ -e /usr/local/bin/arctic ]; then echo "/usr/local/bin/arctic hides the package's /usr/bin/arctic. Remove it."; fi
+    ;;
+  abort-upgrade)
+    if [ -e "$WAS_RUNNING" ]; then
+      rm "$WAS_RUNNING"
+      if ! agent_runs; then
+        systemctl reset-failed arctic.service || true
+        systemctl start arctic.service
+      fi
+      echo "The change to $2 was undone. The previous agent, $(arctic --version), is running." >&2
+    fi
+    ;;
+esac

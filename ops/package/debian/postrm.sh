@@ -1,0 +1,45 @@
+# A directory that the operator chose may hold other files, which stay.
+purge_directory() {
+  [ -d "$1" ] || return 0
+  case "$1" in
+    /opt/tillered | /etc/arctic) find "$1/" -xdev -mindepth 1 -delete ;;
+    /*) (cd "$1" && rm -rf arctic.db* arctic.env peer.key* history.mark recovery.token license.json trust-roots) ;;
+  esac
+  rmdir "$1" 2>/dev/null || echo "Kept $1: it is a mount point or a link, or it holds other files."
+}
+
+case "$1" in
+  upgrade)
+    # dpkg has unpacked the new files and still holds the old ones. This is the last step whose failure makes it put
+    # them back (Debian Policy 6.6), so the agent is upgraded here and not in postinst.
+    rm -f "$WAS_RUNNING"
+    if unit_is_foreign; then exit 0; fi
+    if agent_runs; then touch "$WAS_RUNNING"; fi
+    upgrade_agent
+    rm -f "$WAS_RUNNING"
+    ;;
+  failed-upgrade)
+    # Success here would make dpkg ignore the failure above.
+    exit 1
+    ;;
+  remove)
+    reload_units
+    if is_set_up; then echo "The event log, keys and settings stay until the package is purged."; fi
+    ;;
+  purge)
+    if unit_is_foreign; then
+      echo "Kept the agent's data: $LOCAL_UNIT runs another installation of Arctic."
+      exit 0
+    fi
+    if [ -s "$LOCAL_UNIT" ]; then
+      sed -n 's/%%/%/g; s/^RequiresMountsFor=//p' "$LOCAL_UNIT" | xargs printf '%s\n' |
+        while read -r directory; do purge_directory "$directory"; done
+    fi
+    purge_directory /opt/tillered
+    purge_directory /etc/arctic
+    rm -f "$LOCAL_UNIT" /etc/systemd/system/multi-user.target.wants/arctic.service
+    reload_units
+    if systemd_runs; then systemctl reset-failed arctic.service 2>/dev/null || true; fi
+    echo "Files in home directories stay: ~/.config/arctic (credentials) and ~/arctic-root (license root)."
+    ;;
+esac

@@ -1,0 +1,34 @@
+/** Other releases for upgrade tests: this one under another version, sound or with a fault. */
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { filesOf } from '../../../ops/package/steps.ts';
+import type { Tree } from '../../../ops/package/tree.ts';
+
+export const SQLITE_BINARY = 'node_modules/better-sqlite3/build/Release/better_sqlite3.node';
+
+const edit = (path: string, change: (text: string) => string): void =>
+  writeFileSync(path, change(readFileSync(path, 'utf8')));
+
+/** The release passes every check, but its agent runs this instead. */
+const agentRuns = (script: string) => (directory: string) =>
+  edit(join(directory, 'bin/arctic'), (text) =>
+    text.replace('\n', () => `\nif [ "$*" = agent ]; then ${script}; fi\n`),
+  );
+
+const VARIANTS = {
+  sound: () => {},
+  incomplete: (directory: string) => rmSync(join(directory, SQLITE_BINARY)),
+  failing: agentRuns('echo "Error: a planted fault" >&2; exit 1'),
+  hanging: agentRuns('exec sleep 600'),
+};
+
+export function variantOf(tree: Tree, version: string, kind: keyof typeof VARIANTS): Tree {
+  const directory = `${tree.directory}-${version}`;
+  cpSync(tree.directory, directory, { recursive: true });
+  for (const file of filesOf(directory).filter((name) => /^dist\/cli\/.*\.js$/.test(name)))
+    edit(join(directory, file), (text) =>
+      text.replace(`version: "${tree.version}", commit`, `version: "${version}", commit`),
+    );
+  VARIANTS[kind](directory);
+  return { ...tree, directory, version };
+}
