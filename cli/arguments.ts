@@ -150,12 +150,37 @@ function subgroup(group: Group, words: readonly string[]): { group: Group; depth
   return { group: { ...group, commands }, depth };
 }
 
+/** Commands that other tools have taught, and their counterparts here. */
+const HABITS: ReadonlyMap<string, string> = new Map([
+  ['routes get', 'arctic which ADDRESS'],
+  ['services describe', 'arctic services get'],
+  ['peers describe', 'arctic peers get'],
+  ['agent start', 'systemctl start arctic'],
+  ['agent stop', 'systemctl stop arctic'],
+  ['agent restart', 'systemctl restart arctic'],
+  ['agent status', 'arctic status'],
+  ['ping', 'arctic doctor'],
+  ['map', 'arctic status'],
+]);
+
+/** The counterpart of a habit, or the only command with this verb: `top` for `services top`. */
+function meantBy([first = '', second]: readonly string[], groups: readonly Group[]): string | undefined {
+  const group = findGroup(first, groups);
+  if (group !== undefined) return HABITS.get(`${group.name} ${second}`);
+  const [only, other] = groups
+    .flatMap(({ commands }) => commands)
+    .filter(({ name }) => name.endsWith(` ${first}`));
+  return only !== undefined && other === undefined ? `arctic ${only.name}` : HABITS.get(first);
+}
+
 function unknownCommand(words: readonly string[], groups: readonly Group[]): never {
+  const meant = meantBy(words, groups);
+  const hint = meant === undefined ? undefined : ` Did you mean '${meant}'?`;
   const group = findGroup(words[0], groups);
   if (group === undefined) {
     const nouns = groups.flatMap(spellings);
     throw usageFailure(
-      `unknown command '${words[0]}'.${didYouMean(words[0] ?? '', nouns, 'arctic ')} ` +
+      `unknown command '${words[0]}'.${hint ?? didYouMean(words[0] ?? '', nouns, 'arctic ')} ` +
         `'arctic --help' lists them.`,
     );
   }
@@ -163,7 +188,7 @@ function unknownCommand(words: readonly string[], groups: readonly Group[]): nev
   const prefix = words.slice(0, depth).join(' ');
   const verbs = inner.commands.flatMap((command) => command.name.split(' ')[depth] ?? []);
   throw usageFailure(
-    `unknown command '${prefix} ${words[depth]}'.${didYouMean(words[depth] ?? '', verbs, `arctic ${prefix} `)} ` +
+    `unknown command '${prefix} ${words[depth]}'.${hint ?? didYouMean(words[depth] ?? '', verbs, `arctic ${prefix} `)} ` +
       `'arctic ${prefix} --help' lists them.`,
   );
 }
@@ -173,10 +198,11 @@ function checkArguments(command: Command, words: readonly string[]): void {
   const missing = args.find((arg, at) => arg.required && words[at] === undefined);
   if (missing !== undefined)
     throw usageFailure(`'arctic ${command.name}' needs ${missing.name}: ${missing.summary}`);
+  const named = args.length === 0 && command.flags?.some(({ name }) => name === 'name');
   if (words.length > args.length)
     throw usageFailure(
       `'arctic ${command.name}' takes ${args.length === 0 ? 'no argument' : `no more than ${args.length}`}: ` +
-        `'${words[args.length]}' is too many.`,
+        `'${words[args.length]}' is too many.${named ? ` Did you mean '--name ${words[0]}'?` : ''}`,
     );
   args.forEach((arg, at) => {
     const word = words[at];

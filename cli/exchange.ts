@@ -106,7 +106,7 @@ export class Unreachable extends Error {
   /** What to do about a certificate that is not trusted; undefined where that is not the matter. */
   get trustRemedy(): string | undefined {
     return this.distrusted
-      ? 'Trust it, or its authority, with NODE_EXTRA_CA_CERTS=FILE, and ask by a name or address that it holds.'
+      ? 'Trust it, or its authority, with NODE_EXTRA_CA_CERTS=FILE, and use a name or address that the certificate lists.'
       : undefined;
   }
 }

@@ -98,7 +98,32 @@ export function groupHelp(group: Group, style: Style, width: number): string {
   ].join('\n');
 }
 
-/** The first page. */
+const COMMON = ['setup', 'status', 'doctor', 'peers', 'services', 'routes', 'compose', 'which', 'history'];
+
+/** The answer to `arctic` alone. It fits a screen of 80x24. */
+export function overview(groups: readonly Group[], style: Style, width: number): string {
+  const common = groups.filter(({ name }) => COMMON.includes(name));
+  const others = groups.filter((group) => !common.includes(group));
+  return [
+    'Arctic accelerates TCP between your own Linux hosts.',
+    '',
+    `${style.bold('Usage')}  arctic COMMAND [SUBCOMMAND] [flags]`,
+    '',
+    style.bold('Commands'),
+    pairs(
+      common.map(({ name, summary }) => [name, summary] as const),
+      width,
+    ),
+    '',
+    style.bold('More commands'),
+    fold(others.map(({ name }) => name).join(', '), width, '  '),
+    '',
+    "'arctic --help' describes them all, 'arctic COMMAND --help' one in full.",
+    '',
+  ].join('\n');
+}
+
+/** Every command and the global flags. */
 export function mainHelp(groups: readonly Group[], style: Style, width: number): string {
   const rows = groups.map((group) => [group.name, group.summary] as const);
   return [
@@ -117,7 +142,7 @@ export function mainHelp(groups: readonly Group[], style: Style, width: number):
     ),
     '',
     style.bold('Examples'),
-    '  arctic bootstrap --url http://10.0.0.1:8080 --license-file license.json',
+    '  arctic setup',
     '  arctic peers add 10.0.0.2:8080',
     '  arctic services list',
     '',

@@ -9,8 +9,8 @@ export const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   usage: 'The command line or the request is wrong.',
   configuration: 'The configuration, the license or the state of the agent does not allow it.',
   connection: 'The agent, or a peer it had to reach, does not answer.',
-  authentication: 'No valid credentials, or not the scope that is needed.',
-  partial: 'A part was done and a part failed.',
+  authentication: 'The credentials are invalid or lack the required scope.',
+  partial: 'Some steps succeeded and others failed.',
   different: 'There are differences (drift, diff).',
 };
 

@@ -6,7 +6,7 @@ import { flagsOf, namesOf, parseArguments } from './arguments.ts';
 import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
 import type { Flag } from './flag.ts';
-import { commandHelp, groupHelp, mainHelp } from './help.ts';
+import { commandHelp, groupHelp, mainHelp, overview } from './help.ts';
 import { createInput } from './input.ts';
 import { createStyle } from './style.ts';
 import { GROUPS } from './table.ts';
@@ -60,10 +60,15 @@ function dispatch(command: Command, line: readonly string[], version: string): D
   return { args, options: Object.fromEntries(Object.entries(options).filter(([name]) => said.has(name))) };
 }
 
-function showHelp(topic: Group | Command | undefined, terminal: Terminal, env: Environment): string {
+function showHelp(
+  topic: Group | Command | undefined,
+  brief: boolean,
+  terminal: Terminal,
+  env: Environment,
+): string {
   const style = createStyle(terminal.stdoutIsTerminal && !env['NO_COLOR'] && env['TERM'] !== 'dumb');
   const width = Math.min(terminal.columns ?? 80, 100);
-  if (topic === undefined) return mainHelp(GROUPS, style, width);
+  if (topic === undefined) return (brief ? overview : mainHelp)(GROUPS, style, width);
   return isGroup(topic) ? groupHelp(topic, style, width) : commandHelp(topic, style, width);
 }
 
@@ -75,7 +80,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
     return EXIT.success;
   }
   if (parsed.kind === 'help') {
-    terminal.data(showHelp(parsed.topic, terminal, env));
+    terminal.data(showHelp(parsed.topic, argv.length === 0, terminal, env));
     return EXIT.success;
   }
   if (parsed.kind === 'group') {

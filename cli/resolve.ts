@@ -2,6 +2,7 @@ import { EXIT } from '../events/errors.ts';
 import { didYouMean } from '../events/suggest.ts';
 import type { Client } from './client.ts';
 import type { Config } from './config.ts';
+import type { Context } from './context.ts';
 import { Failure } from './failure.ts';
 import { currentCluster } from './target.ts';
 
@@ -83,6 +84,15 @@ export const peerNames = (client: Client): Promise<ReadonlyMap<string, string>> 
 /** Names of peers and services by id. */
 export async function allNames(client: Client): Promise<ReadonlyMap<string, string>> {
   return new Map([...(await peerNames(client)), ...(await namesOf(client.list('/v1/services', 'services')))]);
+}
+
+/** Names that differ only in case are allowed, and easily confused. */
+export async function noteLookalike(context: Context, client: Client, { name }: Named): Promise<void> {
+  if (!context.terminal.stderrIsTerminal) return;
+  const names = [...(await namesOf(client.list('/v1/services', 'services'))).values()];
+  const other = names.find((one) => one !== name && one.toLowerCase() === name.toLowerCase());
+  if (other !== undefined)
+    context.terminal.note(`Warning: service '${other}' has the same name except for case.`);
 }
 
 async function namesOf(rows: Promise<readonly Named[]>): Promise<ReadonlyMap<string, string>> {

@@ -187,7 +187,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
     async confirm(question) {
       if (input.flag('yes')) return;
       if (!terminal.canAsk)
-        throw usageFailure(`${question} Without a terminal to ask on, say --yes to go on.`);
+        throw usageFailure(`${question} There is no terminal to ask on; add --yes to confirm.`);
       const answer = await terminal.ask(`${question} [y/N] `);
       if (!/^y(es)?$/i.test(answer?.trim() ?? ''))
         throw new Failure(EXIT.general, 'cancelled; nothing was changed.');

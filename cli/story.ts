@@ -40,12 +40,13 @@ export function repairText({ item, desired, observed, by, times }: Repair): stri
 /** The way that new connections of a service take, as its source peer reports it. */
 export function carriageText(service: Omit<Service, 'routes'>): string {
   const { unreachable, carried_by: carriage } = service;
-  if (unreachable) {
-    const fate = service.on_failure === 'reject' ? 'refused' : 'direct and NOT encrypted';
-    return `${fate} since ${utcText(unreachable.since)}: ${unreachable.reason}`;
-  }
+  const fate = service.on_failure === 'reject' ? 'refused' : 'direct and NOT encrypted';
+  const outage = ({ since, reason }: NonNullable<typeof unreachable>) =>
+    `${fate} since ${utcText(since)}: ${reason}`;
+  if (unreachable) return outage(unreachable);
+  const tunnel = service.tunnel?.unreachable;
   const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
   if (stuck !== undefined) return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}`;
   const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
-  return `encrypted over ${carriage?.transport ?? service.transport_type}${delay}`;
+  return `encrypted over ${carriage?.transport ?? service.transport_type}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
 }

@@ -103,7 +103,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
     const size = Number.parseInt(text(block, 124, 12), 8);
     const isFile = text(block, 257, 5) === 'ustar' && text(block, 156, 1) === '0';
     if (!isFile || !Number.isSafeInteger(size) || size < 0)
-      throw new RangeError('this is not an archive of ours');
+      throw new RangeError('the file is not an Arctic archive');
     let left = size;
     async function* content(): AsyncGenerator<Uint8Array> {
       while (left > 0) {

@@ -30,7 +30,7 @@ export function tellChange(log: History, event: AnyEvent, nameOf: NameOf): LifeE
   return lifeEvent(log, event, nameOf, applyChange(fold, event));
 }
 
-const isChange = ({ stream, type }: { readonly stream: string; readonly type: string }): boolean =>
+const isChange = ({ stream, type }: AnyEvent): boolean =>
   stream === 'config'
     ? !type.startsWith('cluster.lock_')
     : type === 'log.restored' || type === 'agent.started';

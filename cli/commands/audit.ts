@@ -213,7 +213,7 @@ export const exportHistory: Run = async (context, input) => {
       terminal.note(`Warning: the export is empty: no event matches${rangeText(range)}.${emptyHint(wanted)}`);
     if (license)
       terminal.note(
-        'Warning: this export contains the license. A host with the license can join a cluster that does not require invitations. --without-license leaves it out.',
+        'Warning: this export contains the license. With it any host can join, unless `arctic cluster close` was run. --without-license leaves it out.',
       );
   } finally {
     source.close();

@@ -138,7 +138,7 @@ export const tail: Run = async (context, input) => {
       const now = first || last === undefined ? position : ((await whereIs(last, client)) ?? position);
       if (now !== position)
         context.terminal.note(
-          `Note: the log was restored, and the last event shown is at position ${now} there; this is what follows it.`,
+          `Note: the log was restored, and the last event shown is at position ${now} there; continuing after it.`,
         );
       position = now;
       const bytes = await client.open('/v1/events', {
@@ -151,7 +151,7 @@ export const tail: Run = async (context, input) => {
         if (typeof row?.hlc !== 'string') continue;
         if (row.position <= position)
           context.terminal.note(
-            `Note: the log ended before position ${position}, as after a restore; this is what it has written since.`,
+            `Note: the log ended before position ${position}, as after a restore; showing the events written since.`,
           );
         position = row.position;
         last = row;

@@ -76,7 +76,7 @@ export const install: Run = async (context, input) => {
   const [ends, endsNow] = [textOf(license, 'expires_at'), before.status === 200 && before.body.expires_at];
   if (ends && endsNow && Date.parse(ends) < Date.parse(endsNow))
     await context.confirm(
-      `This license ends on ${ends.slice(0, 10)}, the one in force on ${endsNow.slice(0, 10)}, and that cannot be put back. Install it?`,
+      `This license ends on ${ends.slice(0, 10)}, the one in force on ${endsNow.slice(0, 10)}, and that one cannot be reinstalled. Install it?`,
     );
   const row = await put({}).catch(async (error: unknown) => {
     if (!(error instanceof Refusal) || error.code !== 'NODE_LIMIT_EXCEEDED') throw error;

@@ -86,7 +86,7 @@ export const verify: Run = async (context, input) => {
   );
   for (const { peerId, position } of found.keyConflicts)
     context.terminal.note(
-      `Warning: the event at position ${position} admits ${peerId} with another key than its events are signed with.`,
+      `Warning: the event at position ${position} admits ${peerId} with a key that does not sign its events.`,
     );
   return EXIT.success;
 };

@@ -6,7 +6,7 @@ import { show, showTime } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
 import { rememberNames } from '../known-names.ts';
 import { type Column, fold, type Output } from '../output.ts';
-import { peerId, peerNames, serviceId } from '../resolve.ts';
+import { noteLookalike, peerId, peerNames, serviceId } from '../resolve.ts';
 import { flagLetters, givenSettings, settingLines } from '../service-settings.ts';
 import { paintStatus, readStatus, statusWord } from '../service-status.ts';
 import { flowEffect, routeColumns } from './routes.ts';
@@ -146,6 +146,7 @@ export const create: Run = async (context, input) => {
   const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
   const body = await givenSettings(input, client);
   const row = await client.post('/v1/services', { body });
+  if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
   await context.output.either(row, () => describe(row, names, context.output));
   return EXIT.success;
@@ -158,6 +159,7 @@ export const update: Run = async (context, input) => {
     throw usageFailure("nothing to change: 'arctic services update --help' lists the settings.");
   const id = await serviceId(input.arg(0), client);
   const row = await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) });
+  if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
   await context.output.either(row, () => describe(row, names, context.output));
   return EXIT.success;

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
+import { utcText } from '../../events/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
@@ -176,8 +177,8 @@ export const top: Run = async (context, input) => {
     await sleep(interval * 1_000);
     try {
       const after = await look(client);
-      const time = show(after, 'at').slice(0, 19).replace('T', ' ');
-      await present(context, names, before, after, live ? `${FROM_THE_TOP}${time} UTC\n\n` : '');
+      const time = utcText(after.at);
+      await present(context, names, before, after, live ? `${FROM_THE_TOP}${time}\n\n` : '');
       before = after;
       silent = false;
     } catch (error) {

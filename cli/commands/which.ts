@@ -23,7 +23,7 @@ function describe(
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${local ?? "the host's own routing applies"}`
-      : `through ${now.route.service} to ${now.route.target_peer}, ${carriageText(service)}`;
+      : `${carriageText(service)} (service ${now.route.service} to ${now.route.target_peer})`;
   return [
     heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
     ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),

@@ -12,7 +12,7 @@ t.test('questions about the past', async (t) => {
   const agent = createHarness(t);
   const home = createHome();
   t.teardown(() => home.remove());
-  const { port } = await agent.api.start();
+  const { port } = await agent.listening();
   const at = (name: string): string => join(home.directory, name);
   const read = (name: string): string => readFileSync(at(name), 'utf8');
   const env: Record<string, string> = {};
@@ -218,4 +218,17 @@ t.test('questions about the past', async (t) => {
       'a pipe gets the rest',
     );
   });
+});
+
+t.test('arctic alone fits a screen, and habits lead to the right command', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const lines = (await home.run([])).stdout.trimEnd().split('\n');
+  t.ok(lines.length <= 23 && lines.every((line) => line.length <= 80));
+  for (const [typed, meant] of [
+    ['top', 'arctic services top'],
+    ['route get 10.2.0.10', 'arctic which ADDRESS'],
+    ['services create web', '--name web'],
+  ] as const)
+    t.match(await home.run(typed.split(' ')), { code: 2, stderr: `Did you mean '${meant}'?` });
 });

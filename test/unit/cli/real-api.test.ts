@@ -106,7 +106,7 @@ t.test('an operator takes a bare agent through its life', async (t) => {
   t.match(await good('cluster', 'lock'), 'not locked');
   t.match(await good('cluster', 'identity', '--json'), agent.identity.peerId);
 
-  t.match(await good('events', 'list', '--type', 'route.added'), /london\/client {2}/);
+  t.match(await good('events', 'list', '--type', 'route.added'), /london\/london-admin {2}/);
   const [newest] = JSON.parse(`[${(await good('events', 'tail', '-n', '1', '--json')).trim()}]`) as {
     id: string;
   }[];
@@ -169,5 +169,5 @@ t.test('a license that would stop members asks first, and names them', async (t)
   agent.clock.advance(1_000);
   writeFileSync(file, JSON.stringify(agent.license({ days: 7 })));
   const shorter = await home.run(['license', 'install', file]);
-  t.match(shorter, { code: 2, stderr: /ends on .*, the one in force on .*cannot be put back/ });
+  t.match(shorter, { code: 2, stderr: /ends on .*, the one in force on .*cannot be reinstalled/ });
 });
