@@ -88,7 +88,7 @@ export const fmt: Run = async (context, input) => {
   if (formatted === undefined) {
     const source = createSource(path === '-' ? '(stdin)' : path, text);
     const parsed = parseFile(source, {});
-    if ('faults' in parsed) throw new InvalidFile(source, parsed.faults);
+    if (parsed.faults.length > 0) throw new InvalidFile(source, parsed.faults);
     throw new Failure(EXIT.general, `${path} cannot be reformatted without changing its meaning.`);
   }
   const changed = formatted !== text;

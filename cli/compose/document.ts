@@ -4,7 +4,10 @@ import type { Variables } from './interpolation.ts';
 import { MOST_FAULTS, type Placed, Reader } from './reader.ts';
 import { type ApiAccess, type FileField, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
 
-/** A compose file as it is written: every value with its place, nothing filled in. */
+/**
+ * A compose file as it is written, every value with its place. A required text that could not be read is empty, so that the rest
+ * of its entry can still be checked.
+ */
 export interface ParsedFile {
   readonly license: Placed<string> | undefined;
   readonly peers: readonly ParsedPeer[];
@@ -21,11 +24,14 @@ export interface ParsedPeer {
 /** A setting that the file omits has its default, placed at the service. Addresses are not checked yet. */
 export type ParsedService = { readonly [Field in keyof ServiceSettings]: Placed<ServiceSettings[Field]> } & {
   readonly at: Range;
+  /** False after a fault in its shape: a value that seems to be absent may only be unreadable. */
+  readonly complete: boolean;
   readonly routes: readonly ParsedRoute[];
 };
 
 export interface ParsedRoute {
   readonly at: Range;
+  readonly complete: boolean;
   readonly priority: number;
   readonly source_cidr: Placed<string> | undefined;
   readonly dest_cidr: Placed<string> | undefined;
@@ -48,11 +54,11 @@ export const MOST_BYTES = 8 * 1_048_576;
 
 const WHOLE_START: Range = { start: 0, end: 1 };
 
-/** Reads a compose file's text. Either it has the right shape, or there are faults. */
+/** Reads a compose file's text. Returns the faults in its shape, and as much of the file as could be read. */
 export function parseFile(
   source: Source,
   variables: Variables,
-): { readonly file: ParsedFile } | { readonly faults: readonly Fault[] } {
+): { readonly file?: ParsedFile | undefined; readonly faults: readonly Fault[] } {
   let document: ReturnType<typeof parseDocument>;
   try {
     // Its own warnings are of JavaScript and go to stderr; what is wrong with a file is said below.
@@ -83,7 +89,7 @@ export function parseFile(
     };
   const reader = new Reader(document, variables);
   const file = readTop(reader, document.contents ?? undefined);
-  return file !== undefined && reader.faults.length === 0 ? { file } : { faults: reader.faults };
+  return { file, faults: reader.faults };
 }
 
 const lowerFirst = (text: string): string => text.slice(0, 1).toLowerCase() + text.slice(1);
@@ -164,8 +170,13 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
     what,
   );
   const access = reader.choice(mapping, 'api_access', what, ['open', 'internal']);
-  if (name === undefined || address === undefined) return undefined;
-  return { at: mapping.at, name, address, api_access: access?.value ?? 'open' };
+  const unread = { value: '', at: mapping.at };
+  return {
+    at: mapping.at,
+    name: name ?? unread,
+    address: address ?? unread,
+    api_access: access?.value ?? 'open',
+  };
 }
 
 function readAddress(
@@ -183,6 +194,7 @@ function readAddress(
 }
 
 function readService(reader: Reader, node: YamlNode, at: Range, what: string): ParsedService | undefined {
+  const faults = reader.faults.length;
   const mapping = reader.mapping(node, what, at, SERVICE_KEYS);
   if (mapping === undefined) return undefined;
   const sections = [...new Set(SERVICE_FIELDS.map(({ section }) => section))];
@@ -190,10 +202,10 @@ function readService(reader: Reader, node: YamlNode, at: Range, what: string): P
   const routes = reader
     .list(mapping.entries.get('routes'), `${what}.routes`)
     .flatMap((item, index) => readRoute(reader, item.node, item.at, `${what}.routes[${index}]`) ?? []);
-  if (settings.some(([, { value }]) => value === undefined)) return undefined;
   return {
     ...(Object.fromEntries(settings) as Pick<ParsedService, keyof ServiceSettings>),
     at: mapping.at,
+    complete: reader.faults.length === faults,
     routes,
   };
 }
@@ -224,7 +236,10 @@ function readSection(reader: Reader, service: MappingOf, section: string | undef
     (one) =>
       [
         one.field,
-        (mapping && placedIn(mapping, one)) ?? { value: one.setting.default, at: service.at },
+        (mapping && placedIn(mapping, one)) ?? {
+          value: one.setting.default === undefined ? '' : one.setting.default,
+          at: service.at,
+        },
       ] as const,
   );
 }
@@ -253,6 +268,7 @@ function readValue(
 }
 
 function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): ParsedRoute | undefined {
+  const faults = reader.faults.length;
   const mapping = reader.mapping(node, what, at, ROUTE_KEYS);
   if (mapping === undefined) return undefined;
   missing(reader, mapping, what, ['priority']);
@@ -262,6 +278,6 @@ function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): Par
   );
   const source = reader.text(mapping, 'source_cidr', what);
   const dest = reader.text(mapping, 'dest_cidr', what);
-  if (priority === undefined) return undefined;
-  return { at: mapping.at, priority: priority.value, source_cidr: source, dest_cidr: dest };
+  const complete = reader.faults.length === faults;
+  return { at: mapping.at, complete, priority: priority?.value ?? 0, source_cidr: source, dest_cidr: dest };
 }

@@ -6,6 +6,7 @@ import type { Input } from '../input.ts';
 import { createSource, type Diagnostic, type Fault, locate, renderFault, type Source } from './diagnostic.ts';
 import { MOST_BYTES, parseFile } from './document.ts';
 import { parseEnvFile, type Variables } from './interpolation.ts';
+import { MOST_FAULTS } from './reader.ts';
 import { checkRules } from './rules.ts';
 import type { ClusterSpec } from './spec.ts';
 
@@ -76,11 +77,15 @@ function readVariables(context: Context, input: Input): Variables {
 /** Reads a compose file's text. Pure. @throws InvalidFile */
 export function readSpec(path: string, text: string, variables: Variables): ClusterSpec {
   const source = createSource(path === '-' ? '(stdin)' : path, text);
-  const parsed = parseFile(source, variables);
-  if ('faults' in parsed) throw new InvalidFile(source, parsed.faults);
-  const checked = checkRules(parsed.file);
-  if ('faults' in checked) throw new InvalidFile(source, checked.faults);
-  return checked.spec;
+  const { file, faults } = parseFile(source, variables);
+  if (file === undefined || faults.length === MOST_FAULTS) throw new InvalidFile(source, faults);
+  const checked = checkRules(file);
+  if ('spec' in checked && faults.length === 0) return checked.spec;
+  const all = [...faults, ...('faults' in checked ? checked.faults : [])];
+  throw new InvalidFile(
+    source,
+    all.sort((a, b) => a.at.start - b.at.start),
+  );
 }
 
 /** The file of a command, read and checked. */

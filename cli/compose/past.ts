@@ -2,23 +2,23 @@ import { EXIT } from '../../events/errors.ts';
 import { ADDED_SETTINGS } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client } from '../client.ts';
-import { Failure } from '../failure.ts';
+import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 import { withPeersRenamed } from './spec.ts';
 
-/** Events that a rollback undoes. */
-const UNDONE_TYPES = [
+/** Events that a rollback undoes and that every agent knows. */
+const RELEASED_TYPES = [
   'service.created',
   'service.updated',
-  ...ADDED_SETTINGS.map(({ added }) => added.event),
   'service.deleted',
   'route.added',
   'route.updated',
   'route.deleted',
   'peer.updated',
 ] as const;
+const UNDONE_TYPES = [...RELEASED_TYPES, ...ADDED_SETTINGS.map(({ added }) => added.event)];
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
 const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
@@ -52,12 +52,21 @@ export const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' &&
 
 const PAGE = 1_000;
 
-export const changesNewestFirst = (client: Client): AsyncIterable<ListedEvent> =>
-  client.pages('/v1/events', 'events', {
-    type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','),
-    order: 'desc',
-    limit: PAGE,
-  });
+export async function* changesNewestFirst(client: Client): AsyncGenerator<ListedEvent> {
+  const read = (types: readonly string[]) =>
+    client.pages('/v1/events', 'events', {
+      type: [...types, ...KEPT_TYPES].join(','),
+      order: 'desc',
+      limit: PAGE,
+    });
+  try {
+    yield* read(UNDONE_TYPES);
+  } catch (error) {
+    // An older agent refuses the first page, because it does not know a type.
+    if (!(error instanceof Refusal) || error.status !== 400) throw error;
+    yield* read(RELEASED_TYPES);
+  }
+}
 
 /** Every event of the newest command or run, newest first. */
 export async function readNewestRun(client: Client): Promise<readonly ListedEvent[]> {
@@ -140,7 +149,7 @@ export function wantedPast(
         if (!names.has(id))
           throw new Failure(
             EXIT.general,
-            `service '${service.name}' cannot be taken back: its peer ${id} is no member of the cluster any more. ` +
+            `service '${service.name}' cannot be restored: its peer ${id} is no longer a member. ` +
               'Nothing was changed.',
           );
       return service;

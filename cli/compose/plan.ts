@@ -171,7 +171,7 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
       throw new Failure(
         EXIT.general,
         `${named.length} peers of the cluster have the name '${peer.name}' (${named.map(({ id }) => id).join(', ')}); ` +
-          'give one another with: arctic peers update ID --name NAME',
+          'rename one with: arctic peers update ID --name NAME',
       );
     const member =
       members.find(({ id }) => id === (peer.id ?? answering)) ??
@@ -182,7 +182,7 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
     if (other !== undefined)
       throw new Failure(
         EXIT.configuration,
-        `the peers '${other}' and '${peer.name}' of the file are one and the same member of the cluster ` +
+        `the peers '${other}' and '${peer.name}' of the file are the same member of the cluster ` +
           `(${member.name}, ${member.address}); check their addresses.`,
       );
     holders.set(member.id, peer.name);
@@ -230,7 +230,7 @@ function matchServices<W extends WantedService, S extends ServiceState>(
       throw new Failure(
         EXIT.general,
         `${named.length} services of the cluster have the name '${service.name}' (${named.map(({ id }) => id).join(', ')}); ` +
-          'give one another with: arctic services update ID --name NAME',
+          'rename one with: arctic services update ID --name NAME',
       );
     const [only] = named;
     if (only === undefined) continue;
@@ -309,9 +309,7 @@ function loopbackWarnings(
         ? change.peer.address
         : String(change.fields.find(({ field }) => field === 'address')?.after ?? '');
     return LOOPBACK.test(address)
-      ? [
-          `${address} leads every host to itself, so peers on other hosts will not find '${change.name}' there`,
-        ]
+      ? [`${address} is a loopback address, so peers on other hosts will not find '${change.name}' there`]
       : [];
   });
 }
@@ -340,8 +338,8 @@ function replacedWarnings(
     if (contact.kind === 'bootstrapped' && contact.peerId === member.id) return [];
     const found = contact.kind === 'bare' ? 'one that is not bootstrapped' : contact.peerId;
     return [
-      `the agent at ${address} is not the peer '${member.name}' of the cluster but ${found}. If its host was set up anew, take the ` +
-        `old peer out ('arctic peers delete ${member.id}') and apply the file again`,
+      `the agent at ${address} is not the peer '${member.name}' of the cluster but ${found}. If its host was reinstalled, delete the ` +
+        `old peer ('arctic peers delete ${member.id}') and apply the file again`,
     ];
   });
 }

@@ -54,7 +54,7 @@ export function openContacts(context: Context, input: Input) {
 export const refuseForwarding = (input: Input): void => {
   if (input.text('peer') !== undefined)
     throw usageFailure(
-      '--peer does not go with compose, which speaks for the whole cluster; name the agent to ask with --url.',
+      '--peer cannot be used with compose, which acts on the whole cluster; name the agent to ask with --url.',
     );
 };
 
@@ -130,7 +130,7 @@ export async function prepare(
                   spec.peers.filter(({ name }) => missing.has(name)),
                   asked,
                 )}: left out` +
-                  (left > 0 ? `, with ${left} service${left === 1 ? '' : 's'} that lead there` : ''),
+                  (left > 0 ? `, with ${left} service${left === 1 ? '' : 's'} to or from there` : ''),
               ]
             : []),
           ...plan.warnings,
@@ -216,7 +216,7 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
   if (unreachable.length > 0)
     throw connectionFailure(
       `nothing was changed, because not every peer can be reached: ${unreachable.join('; ')}. ` +
-        '--ignore-unreachable goes on without.',
+        '--ignore-unreachable continues without those peers.',
     );
   const added = plan.changes.filter(({ kind, action }) => kind === 'peer' && action === 'add').length;
   const more = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'add').length;

@@ -12,7 +12,7 @@ import { routeKey, SERVICE_FIELDS, settingsFrom } from './spec.ts';
 type Refuse = (at: Range, message: string) => undefined;
 
 /**
- * Holds a file of the right shape to the rules of SPEC sections 4 and 7: unique names, references that exist, CIDRs in
+ * Checks the meaning of a file, skipping faults that would only follow from one in its shape: unique names, references that exist, CIDRs in
  * canonical form. The agents hold every change to the same rules; here they are said with their place, before any change.
  */
 export function checkRules(
@@ -39,7 +39,7 @@ function refuseTwice(
   refuse: Refuse,
 ): void {
   const first = seen.get(key);
-  if (first === undefined) seen.set(key, holder);
+  if (first === undefined || key === '') seen.set(key, holder);
   else refuse(at, message(first));
 }
 
@@ -106,8 +106,11 @@ function checkServices(
 }
 
 function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: Refuse): void {
+  // A peer whose name could not be read may be the one that is meant.
+  if (peers.size === 0 || peers.has('')) return;
   for (const { setting, field, label } of SERVICE_FIELDS) {
     const { value, at } = service[field];
+    if (value === '' && !service.complete) continue;
     for (const name of peersIn(setting, value).filter((one) => !peers.has(one)))
       refuse(at, `${label} names '${name}', which is not one of the peers.${didYouMean(name, peers)}`);
   }
@@ -118,9 +121,11 @@ function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: R
 
 function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
   const { name, transport_type, fully_transparent, interface_enabled } = service;
+  const isUnread = !service.complete && interface_enabled.at === service.at;
+  const lacksInterface = !interface_enabled.value && !isUnread;
   const address = ({ value, at }: Placed<string | null>, family: 'ipv4' | 'ipv6'): Cidr | null => {
     if (value === null) return null;
-    if (!interface_enabled.value) {
+    if (lacksInterface) {
       refuse(at, `interface.${family} is the address of the interface, so it needs 'enabled: true'`);
       return null;
     }
@@ -130,9 +135,9 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
   const ipv6 = address(service.interface_ipv6, 'ipv6');
   if (fully_transparent.value && transport_type.value !== 'tcp')
     refuse(fully_transparent.at, 'fully_transparent needs transport_type: tcp');
-  if (fully_transparent.value && !interface_enabled.value)
+  if (fully_transparent.value && lacksInterface)
     refuse(fully_transparent.at, 'fully_transparent needs an enabled interface');
-  if (!interface_enabled.value && service.routes.length === 0)
+  if (service.complete && lacksInterface && service.routes.length === 0)
     refuse(name.at, `service '${name.value}' carries nothing: it needs an enabled interface or a route`);
   return {
     ...settingsFrom(({ field }) => service[field].value),
@@ -152,7 +157,7 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
       source_cidr: network(route.source_cidr),
       dest_cidr: network(route.dest_cidr),
     };
-    if (route.source_cidr === undefined && route.dest_cidr === undefined)
+    if (route.complete && route.source_cidr === undefined && route.dest_cidr === undefined)
       refuse(route.at, 'a route needs a source_cidr, a dest_cidr or both');
     else if (rule.source_cidr !== null && rule.dest_cidr !== null) {
       if (familyOf(rule.source_cidr) !== familyOf(rule.dest_cidr))
@@ -162,7 +167,7 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
         );
     }
     const valid = rule.source_cidr !== null || rule.dest_cidr !== null;
-    if (valid)
+    if (valid && route.complete)
       refuseTwice(
         seen,
         routeKey(rule),

@@ -109,7 +109,9 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
   } finally {
     const giveBack = () => lease.release();
     await (failure === undefined ? patiently(clock, giveBack) : giveBack()).catch((error: unknown) => {
-      note(`Note: the cluster lock could not be given back (${toFailure(error).message}) It ends by itself.`);
+      note(
+        `Note: the cluster lock could not be released (${toFailure(error).message}) It expires within two minutes.`,
+      );
     });
   }
   return { steps: outcomes, failure, peers };
@@ -150,7 +152,9 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
         note(`  FAILED  ${row?.step ?? ''}`);
         const others = own.length - 1;
         if (others > 0)
-          note(`  (and so none of the ${others} change${others === 1 ? '' : 's'} that go with it)`);
+          note(
+            `  (and so none of the ${others} change${others === 1 ? '' : 's'} in its transaction was made)`,
+          );
         return toFailure(error);
       }
     }

@@ -282,7 +282,7 @@ t.test('two operators at once: one wins, the other is told who holds the lock', 
     ...elsewhere,
   );
   t.equal(other.code, 1, other.stderr);
-  t.match(other.stderr, /Error: the cluster is locked by .+@.+ \(compose apply .*one\.yaml, run cor_/);
+  t.match(other.stderr, /Error: the cluster is locked by entry-admin \(compose apply one\.yaml, run cor_/);
   t.same(await configEvents(scene), held, 'the other has changed nothing');
   one.kill('SIGCONT');
   t.equal((await one.ended).code, 0, one.output());

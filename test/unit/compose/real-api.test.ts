@@ -192,3 +192,28 @@ t.test('init, fmt and validate ask nobody', async (t) => {
   t.equal((await home.run(['compose', 'fmt', '-', '--check'], { stdin: 'a:   b\n' })).code, 7);
   t.equal((await home.run(['compose', 'validate', '-'], { stdin: '\u0000' })).code, 3);
 });
+
+t.test('validate reports faults of shape and of meaning in one round, and no consequences', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const stdin = `version: v1
+peers:
+  - { name: london, address: 10.0.0.1 }
+  - { name: paris, adress: "10.0.0.2:8080" }
+services:
+  - nam: web
+    source_peer: lodnon
+    target_peer: paris
+    interface: { enabled: maybe, ipv4: 10.1.0.5/24 }
+    routes:
+      - { priority: high, dest_cidr: 10.1.0.0/33 }
+      - { priority: 1, dest: 10.2.0.0/16 }
+  - { name: db, source_peer: london, target_peer: paris, rotes: [] }
+`;
+  const { errors } = JSON.parse((await home.run(['compose', 'validate', '-', '--json'], { stdin })).stdout);
+  t.same(
+    errors.map(({ line }: { line: number }) => line),
+    [3, 4, 6, 7, 9, 11, 11, 12, 13],
+  );
+  t.match(errors[3], { message: /Did you mean 'london'/ });
+});
