@@ -39,7 +39,7 @@ t.test('a full disk stops neither failover nor return, and leaks nothing', LONG,
     await eventually('the log is full', async () => /disk is full/.test(await rename()), 60_000);
   };
   const switches = async () =>
-    (await call('GET', '/v1/events?limit=500&stream=local')).match(/service\.(un)?reachable/g) ?? [];
+    (await call('GET', '/v1/events?limit=500')).match(/service\.(un)?reachable/g) ?? [];
 
   await fill();
   await member(1).agent.stop();
@@ -72,7 +72,7 @@ for (const FIREWALL_OWNER of ['1', '0'])
       const envOf = (host: string) => ({ FIREWALL_OWNER, ...clocks.get(host)?.env });
       const { lab, members, gives } = await createService(
         t,
-        { on_failure: 'reject', fully_transparent: true },
+        { on_failure: 'reject', requires_interface: true, fully_transparent: true },
         {
           async envOf({ name, directory }) {
             clocks.set(name, await createMovableClock(directory));
@@ -115,13 +115,14 @@ t.test(
         'nft',
         'table inet block { chain in { type filter hook input priority 0; udp dport 4500 drop; }; }',
       ]);
-    // The exit is the server's gateway, and keeps the translation of a flow that it knows.
-    const answered = () => eventually('UDP is answered', async () => /^10\./.test(await ask('udp')), 60_000);
+    const onOldFlow = () => ask('udp', undefined, 'client', 7002);
+    t.equal(await onOldFlow(), CARRIED);
     for (const host of ['exit', 'entry']) {
       await block(host);
       const blockedAt = Date.now();
-      await answered();
+      await gives(DIRECT, 'udp');
       t.comment(`blocked on the ${host}: UDP went directly after ${Date.now() - blockedAt} ms`);
+      t.match(await onOldFlow(), /^10\./, 'a flow that began in the tunnel is answered too');
       t.equal(await ask('tcp'), CARRIED);
       t.match(await prints('services', 'list'), /web .* tcp-only/);
       t.match(

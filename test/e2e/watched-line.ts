@@ -54,14 +54,13 @@ def rounds(host):
         yield
 for _ in zip(*map(rounds, sys.argv[1:])): print(end='.', flush=True); time.sleep(0.03)`;
 
-/** UDP keeps one source port, as a long-lived flow does. */
 const ASK = `
 import errno, socket, sys
-protocol, host = sys.argv[1:]
+protocol, host, port = sys.argv[1:]
 s = socket.socket(socket.AF_INET6 if ':' in host else socket.AF_INET, socket.SOCK_DGRAM if protocol == 'udp' else socket.SOCK_STREAM)
 s.settimeout(1)
 try:
-    if protocol == 'udp': s.bind(('', 7002))
+    s.bind(('', int(port)))
     s.connect((host, 7000))
     if protocol == 'udp': s.send(b'?')
     print(s.recv(100).decode())
@@ -73,8 +72,12 @@ export const SERVER_ROUTES = Object.values(SERVER_NETWORK).map((dest_cidr) => ({
 export async function serve(lab: Lab, host = 'server') {
   const server = lab.spawn(host, ['python3', '-c', SERVER]);
   await eventually('the server starts', async () => server.output().includes('ready'));
-  const ask = async (protocol: 'tcp' | 'udp', address = lab.host(host).address.ipv4, from = 'client') =>
-    (await lab.exec(from, ['python3', '-Sc', ASK, protocol, address])).stdout.trim();
+  const ask = async (
+    protocol: 'tcp' | 'udp',
+    address = lab.host(host).address.ipv4,
+    from = 'client',
+    port = 0,
+  ) => (await lab.exec(from, ['python3', '-Sc', ASK, protocol, address, String(port)])).stdout.trim();
   const gives = (expected: string, ...question: Parameters<typeof ask>) =>
     eventually(
       `${question.join(' ')} gives ${expected}`,
