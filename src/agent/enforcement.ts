@@ -1,5 +1,7 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
+
 import type { PeerId } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover } from '../desired-state/failover.ts';
@@ -32,7 +34,10 @@ export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunne
           : undefined,
     }),
     tunnels: createTunnelWatch({
+      clock,
       engine: tunnel,
+      answersProbes: (exit) =>
+        supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
     }),
     record,
   });

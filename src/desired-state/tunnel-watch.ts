@@ -1,9 +1,16 @@
-/** Detects a tunnel that does not pass. */
+/**
+ * Detects a tunnel that does not pass. Silence alone misses a port that is blocked in one direction, so the entry sends probes
+ * through the tunnel and counts the answers. An exit that is too old to answer is judged by its silence.
+ */
+
 import type { PeerId } from '../../events/brand.ts';
+import type { Clock } from '../../events/clock.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 
 export interface TunnelWatchDeps {
-  readonly engine: Pick<TunnelEngine, 'stats'>;
+  readonly clock: Pick<Clock, 'after'>;
+  readonly engine: Pick<TunnelEngine, 'stats' | 'keepalive'>;
+  readonly answersProbes: (exit: PeerId) => boolean;
 }
 
 export interface TunnelWatch {
@@ -11,32 +18,63 @@ export interface TunnelWatch {
   review(exits: ReadonlySet<PeerId>): (exit: PeerId, tcpIsDown: boolean) => string | null;
 }
 
-/** An idle tunnel carries a keepalive every 25 s. One missing keepalive suffices if TCP is down too. */
+// Times are counted in reviews, so that a pause of this host is not taken for an outage.
+/** Reviews without an answer before the next probe. */
+const PROBE_AFTER = 2;
+/** Reviews without an answer before the tunnel counts as down. */
+const UNANSWERED = 10;
+/** Probes a review once one is missed. All 70 are lost by chance once in 500 million times at 50 % loss each way. */
+const PROBES_IN_DOUBT = 10;
+/** Reviews with an answer before a tunnel that was down is used again. */
+const RECOVERY = 3;
+/** An idle tunnel carries a keepalive every 25 s, and two may be lost. */
+const SILENT = 80;
+/** One missing keepalive suffices if TCP is down too. */
 const SILENT_WITH_TCP_MS = 30_000;
-/** Otherwise two may be lost. Counted in reviews, so that a pause of this host is not taken for silence. */
-const SILENT_REVIEWS = 80;
 
-export function createTunnelWatch({ engine }: TunnelWatchDeps): TunnelWatch {
-  const watched = new Map<PeerId, { readonly signs: number; readonly quiet: number }>();
+interface Watched {
+  /** The engine's count of answers, or of all datagrams for an exit that gives none. */
+  readonly signs: number;
+  /** Reviews since that count changed. */
+  readonly quiet: number;
+  /** Signs of life that the tunnel still needs; 0 while it is up. */
+  readonly owed: number;
+}
+
+function judge(before: Watched | undefined, signs: number, probed: boolean): Watched {
+  if (before?.signs !== signs)
+    return { signs, quiet: 0, owed: probed ? Math.max(0, (before?.owed ?? 0) - 1) : 0 };
+  const quiet = before.quiet + 1;
+  return { signs, quiet, owed: quiet >= (probed ? UNANSWERED : SILENT) ? RECOVERY : before.owed };
+}
+
+function probesFor({ quiet, owed }: Watched): number {
+  if (owed > 0 || quiet === PROBE_AFTER) return 1;
+  return quiet > PROBE_AFTER ? PROBES_IN_DOUBT : 0;
+}
+
+export function createTunnelWatch({ clock, engine, answersProbes }: TunnelWatchDeps): TunnelWatch {
+  const watched = new Map<PeerId, Watched>();
   return {
     review(exits) {
       const { port, peers } = engine.stats();
-      const running = new Map(peers.map((one) => [one.peerId as PeerId, one]));
-      for (const exit of watched.keys()) if (!exits.has(exit) || !running.has(exit)) watched.delete(exit);
-      for (const [exit, { received }] of running) {
-        const before = watched.get(exit);
-        const signs = received.datagrams;
-        if (exits.has(exit))
-          watched.set(exit, { signs, quiet: before?.signs === signs ? before.quiet + 1 : 0 });
+      const running = new Map(
+        peers.map((one) => [one.peerId as PeerId, one] as const).filter(([id]) => exits.has(id)),
+      );
+      for (const exit of watched.keys()) if (!running.has(exit)) watched.delete(exit);
+      for (const [exit, { answers, received }] of running) {
+        const probed = answersProbes(exit);
+        const tunnel = judge(watched.get(exit), probed ? answers : received.datagrams, probed);
+        watched.set(exit, tunnel);
+        const probes = probed ? probesFor(tunnel) : 0;
+        for (let n = 0; n < probes; n += 1) clock.after((n * 1_000) / probes, () => engine.keepalive(exit));
       }
       return (exit, tcpIsDown) => {
         const [tunnel, stats] = [watched.get(exit), running.get(exit)];
         if (tunnel === undefined || stats === undefined) return null;
         const silent = tcpIsDown && (stats.heardAgoMs ?? Number.POSITIVE_INFINITY) >= SILENT_WITH_TCP_MS;
         const host = stats.endpoint?.replace(/:\d+$/, '') ?? 'the exit';
-        return silent || tunnel.quiet >= SILENT_REVIEWS
-          ? `UDP port ${port} of ${host} does not answer`
-          : null;
+        return silent || tunnel.owed > 0 ? `UDP port ${port} of ${host} does not answer` : null;
       };
     },
   };

@@ -14,7 +14,7 @@ const [here, paris, rome] = [peer(1), peer(2), peer(3)];
 const APPLIED = { state: 'applied', reason: null } as const;
 
 /** `web` says direct and `mail` says reject; both lead to paris. */
-function createWorld() {
+function createWorld({ answersProbes = true } = {}) {
   const clock = new VirtualClock();
   const log = new MemoryLog();
   const history = new History();
@@ -28,6 +28,12 @@ function createWorld() {
 
   const down = { tcp: new Set<string>(), udp: new Set<string>() };
   const heardAt = new Map<PeerId, number>();
+  const answers = new Map<string, number>();
+  const line = { probes: 0, passesOneIn: 1 };
+  const keepalive = (exit: string): void => {
+    line.probes += 1;
+    if (!down.udp.has(exit) && line.probes % line.passesOneIn === 0) answers.set(exit, line.probes);
+  };
   const tunnelTo = (peerId: PeerId) => {
     if (!down.udp.has(peerId)) heardAt.set(peerId, clock.monotonic());
     const at = heardAt.get(peerId) ?? 0;
@@ -35,6 +41,7 @@ function createWorld() {
       peerId,
       endpoint: '192.0.2.2:4500',
       heardAgoMs: clock.monotonic() - at,
+      answers: answers.get(peerId) ?? 0,
       received: { datagrams: at },
     };
   };
@@ -45,7 +52,9 @@ function createWorld() {
     projections,
     outages: { review: () => new Map([web, mail].map((id) => [id, tcpFault(paris)])) },
     tunnels: createTunnelWatch({
-      engine: { stats: () => ({ port: 4500, peers: [paris, rome].map(tunnelTo) }) as never },
+      clock,
+      answersProbes: () => answersProbes,
+      engine: { keepalive, stats: () => ({ port: 4500, peers: [paris, rome].map(tunnelTo) }) as never },
     }),
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });
@@ -63,7 +72,7 @@ function createWorld() {
     tcp: desired.part('firewall').services.flatMap(({ rests, service_id }) => (rests ? [service_id] : [])),
     udp: desired.part('iptun').peers.flatMap(({ rests, peer_id }) => (rests ? [peer_id] : [])),
   });
-  return { clock, history, append, web, mail, down, events, desired, stateOf, bypassed };
+  return { clock, history, append, web, mail, down, line, events, desired, stateOf, bypassed };
 }
 
 t.test('an unreachable exit is bypassed, its tunnel only once that is silent too', async (t) => {
@@ -88,8 +97,18 @@ t.test('an unreachable exit is bypassed, its tunnel only once that is silent too
   t.strictSame(events, ['service.reachable', 'service.reachable', 'tunnel.resumed']);
 });
 
+t.test('heavy loss is no outage, but a block in one direction is', async (t) => {
+  const { clock, line, events } = createWorld();
+  line.passesOneIn = 50;
+  await clock.advance(60_000);
+  t.strictSame(events, []);
+  line.passesOneIn = Number.POSITIVE_INFINITY;
+  await clock.advance(11_000);
+  t.strictSame(events, ['tunnel.passed_by'], 'although the exit is still heard');
+});
+
 t.test('the tunnel to an exit that answers no probes may lose two keepalives', async (t) => {
-  const { clock, web, down, stateOf, bypassed } = createWorld();
+  const { clock, web, down, stateOf, bypassed } = createWorld({ answersProbes: false });
   down.udp.add(paris);
   await clock.advance(76_000);
   t.strictSame(bypassed(), { tcp: [], udp: [] });
