@@ -30,14 +30,14 @@ const UNTOLD = new Set([
   'last_seq',
 ]);
 
-const labelOf = (field: string): string =>
+export const labelOf = (field: string): string =>
   LABELS[field] ??
   field
     .replace(/_(id|cidr)$/, '')
     .replace(/_ids$/, 's')
     .replaceAll('_', ' ');
 
-function valueText(field: string, value: unknown, nameOf: NameOf): string {
+export function valueText(field: string, value: unknown, nameOf: NameOf): string {
   if (value == null) return field === 'source_cidr' || field === 'dest_cidr' ? 'anywhere' : 'none';
   if (Array.isArray(value)) return value.map((one) => valueText(field, one, nameOf)).join(', ') || 'none';
   if (typeof value === 'object') return `(${fieldsText(value, nameOf)})`;

@@ -56,7 +56,11 @@ export interface StateDifference {
 export async function compareMoments(
   log: EventSource,
   local: PeerId,
-  moments: { readonly from: Moment; readonly to: Moment; readonly projection?: ProjectionName | undefined },
+  moments: {
+    readonly from: Moment;
+    readonly to: Moment;
+    readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
+  },
   trusts?: Trusts,
 ): Promise<StateDifference> {
   const from = await foldAt(log, moments.from, trusts);

@@ -57,8 +57,12 @@ export async function replay(
   return { ...summary, digest: fold.digest(), state: stateOf(fold, local, projection) };
 }
 
-/** Plain JSON of all projections or one. Secrets' hashes are no configuration anyone has to see. */
-export function stateOf(fold: Fold, local: PeerId, projection?: ProjectionName): ReplayedState {
+/** Plain JSON of all projections or some. Secrets' hashes are no configuration anyone has to see. */
+export function stateOf(
+  fold: Fold,
+  local: PeerId,
+  projection?: ProjectionName | readonly ProjectionName[],
+): ReplayedState {
   const parts: { readonly [N in ProjectionName]: () => unknown } = {
     peers: () => fold.peers.list(),
     services: () => fold.services.list(),
@@ -72,7 +76,7 @@ export function stateOf(fold: Fold, local: PeerId, projection?: ProjectionName):
     tproxy: () => deriveOne('tproxy', fold, local),
     iptun: () => deriveOne('iptun', fold, local),
   };
-  const names = projection === undefined ? PROJECTION_NAMES : [projection];
+  const names = projection === undefined ? PROJECTION_NAMES : [projection].flat();
   return Object.fromEntries(names.map((name) => [name, parts[name]()])) as ReplayedState;
 }
 

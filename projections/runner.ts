@@ -76,7 +76,7 @@ export interface Projections {
   compare(moments: {
     readonly from: Moment;
     readonly to: Moment;
-    readonly projection?: ProjectionName | undefined;
+    readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
   }): Promise<StateDifference>;
   /** Folds the log from zero and compares with what is live. */
   verify(): Promise<Verification>;

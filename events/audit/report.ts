@@ -42,6 +42,9 @@ export function readReportRow(text: string): readonly string[] | undefined {
 /** An apostrophe disarms a formula. Spreadsheets in many locales also start a new cell at a semicolon. */
 const inert = (cell: string): string => printable(cell).replaceAll(/(^|;)(?=[\s"]*[=+\-@])/g, "$1'");
 
+/** One line of CSV in which no cell is a formula. */
+export const spreadsheetRow = (cells: readonly string[]): string => `${rowText(cells.map(inert))}\r\n`;
+
 /** One event as a log or a full export has it. */
 export interface Reported {
   readonly body: EventBody;

@@ -135,6 +135,8 @@ export interface LogReader {
    * an export reads, since the hashed bytes need no writing again.
    */
   rows(filter: ReadFilter): IterableIterator<readonly EventRow[]>;
+  /** Events by type, from after one position up to another. A type may be listed twice. */
+  countTypes(after: Position, until: Position): readonly (readonly [type: string, count: number])[];
   /** Where each chain ends, with the key (base64) pinned for its origin. */
   chains(): readonly PinnedChain[];
   /** Forks this log has learned of, up to a position. */

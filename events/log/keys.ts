@@ -199,6 +199,24 @@ export function countOf(queries: RowQueries, terms: readonly KeyTerm[]): number 
   );
 }
 
+export function countTypes(
+  queries: RowQueries,
+  after: number,
+  until: number,
+): [type: string, count: number][] {
+  const end = keysEnd(queries);
+  const count = (type: string, table: string, low: number, high: number) =>
+    queries.all<[string, number]>(
+      `SELECT ${type}, count(*) FROM ${table} WHERE position > ? AND position <= ? GROUP BY 1`,
+      low,
+      high,
+    );
+  return [
+    ...count('+type', 'event_keys', after, Math.min(until, end)),
+    ...count(row('type'), 'events', Math.max(after, end), until),
+  ];
+}
+
 export interface KeyChecks {
   /** Reads the entries of the events that follow a position. */
   page(after: number, count: number): void;

@@ -14,7 +14,7 @@ import type {
 } from './contract.ts';
 import { damaged } from './errors.ts';
 import { readHeads } from './heads.ts';
-import { countOf, type KeyTerm, type Lookup, lookUp } from './keys.ts';
+import { countOf, countTypes, type KeyTerm, type Lookup, lookUp } from './keys.ts';
 import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from './rows.ts';
 import { createTimes } from './times.ts';
 
@@ -106,6 +106,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
   return {
     pages,
     rows,
+    countTypes: (after, until) => countTypes(queries, after, until),
     chains: () => readHeads(queries),
     read(filter) {
       if (filter.limit === undefined) return [...pages(filter)].flat();

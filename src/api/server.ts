@@ -15,6 +15,7 @@ import { bootstrapEndpoints } from './bootstrap.ts';
 import { changeEndpoints } from './changes.ts';
 import { clusterEndpoints } from './cluster.ts';
 import { limitConnections } from './connections.ts';
+import { consoleEndpoints } from './console.ts';
 import type { ApiContext, App } from './context.ts';
 import { createCredentialUse } from './credential-use.ts';
 import { credentialEndpoints } from './credentials.ts';
@@ -38,7 +39,8 @@ import { replayEndpoints } from './replay.ts';
 import { routeEndpoints } from './routes.ts';
 import { operationOf } from './schemas/operations.ts';
 import { serviceEndpoints } from './services.ts';
-import { trafficEndpoints } from './traffic.ts';
+import { timelineEndpoints } from './timeline/endpoints.ts';
+import { sampleTraffic, trafficEndpoints } from './traffic.ts';
 import { validatorCompiler } from './validation.ts';
 
 /** Is there when the kernel has IPv6 (proc_pid_net(5)). */
@@ -82,6 +84,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   };
   const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });
+  const sampler = sampleTraffic(context);
   const app = createFastify(options, context);
   const admit = createGatekeeper(context);
 
@@ -135,6 +138,8 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     driftEndpoints(routes, context);
     trafficEndpoints(routes, context);
     auditEndpoints(routes, context);
+    timelineEndpoints(routes, context, sampler);
+    consoleEndpoints(routes, context);
     questionEndpoints(routes, context);
     peerSideEndpoints(routes, context);
     // Anybody may ask for it, and to write it takes 20 ms.
@@ -155,11 +160,13 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       } catch (error) {
         throw listenRefusal(options, error);
       }
+      sampler.start();
       const { address, port } = app.server.address() as AddressInfo;
       logger.info({ address, port, tls: options.tls !== undefined }, 'the API is listening');
       return { host: address, port };
     },
     async stop() {
+      sampler.stop();
       const cancel = clock.after(STOP_GRACE_MS, () => app.server.closeAllConnections());
       try {
         await app.close();

@@ -6,28 +6,13 @@ import type { ApiContext, App } from './context.ts';
 import type { TrafficSide, TunnelSide } from './ports.ts';
 import { ServiceParams } from './schemas/services.ts';
 import type { FlowNow, LinksTraffic, SidesTraffic, TunnelNow } from './schemas/traffic.ts';
+import { createSampler, type Sampler } from './traffic-samples.ts';
 
 /** What goes through the engines of this agent, now. Each end of a service sees its own side. */
 export function trafficEndpoints(app: App, context: ApiContext): void {
-  const { traffic, tunnels, views, clock } = context;
+  const { traffic, views } = context;
 
-  app.get('/v1/traffic', () => {
-    const { services, carriers, kcp } = traffic.stats();
-    return {
-      at: isoTime(clock.now()),
-      implementation: 'native' as const,
-      services: Object.entries(services).flatMap(([id, sides]) =>
-        (['entry', 'exit'] as const)
-          .filter((side) => isOurSide(context, id, side) || sides[side].connections > 0)
-          .map((side) => sideOf(id, views.services.get(id as ServiceId)?.name ?? null, side, sides[side])),
-      ),
-      links: [
-        ...Object.entries(carriers).map(linksOf),
-        ...Object.entries(kcp).filter(isUp).map(associationOf),
-      ],
-      tunnels: tunnels.stats().peers.map(tunnelOf),
-    };
-  });
+  app.get('/v1/traffic', () => trafficNow(context));
 
   app.get('/v1/services/:id/flows', { schema: { params: ServiceParams } }, async (request) => {
     const service = requireService(views, request.params.id as ServiceId);
@@ -35,6 +20,35 @@ export function trafficEndpoints(app: App, context: ApiContext): void {
     return { service_id: service.id, flows: flows.map(flowOf) };
   });
 }
+
+function trafficNow(context: ApiContext) {
+  const { traffic, tunnels, views, clock } = context;
+  const { services, carriers, kcp } = traffic.stats();
+  return {
+    at: isoTime(clock.now()),
+    implementation: 'native' as const,
+    services: Object.entries(services).flatMap(([id, sides]) =>
+      (['entry', 'exit'] as const)
+        .filter((side) => isOurSide(context, id, side) || sides[side].connections > 0)
+        .map((side) => sideOf(id, views.services.get(id as ServiceId)?.name ?? null, side, sides[side])),
+    ),
+    links: [...Object.entries(carriers).map(linksOf), ...Object.entries(kcp).filter(isUp).map(associationOf)],
+    tunnels: tunnels.stats().peers.map(tunnelOf),
+  };
+}
+
+export const sampleTraffic = (context: ApiContext): Sampler =>
+  createSampler({
+    clock: context.clock,
+    counters: () => trafficNow(context),
+    otherEnd(id, side) {
+      const service = context.views.services.get(id as ServiceId);
+      return side === 'exit'
+        ? service?.source_peer_id
+        : service && context.serviceState(service).paths?.tcp.exit;
+    },
+    onError: (err) => context.logger.warn({ err }, 'a traffic sample could not be taken'),
+  });
 
 function isOurSide({ views, identity }: ApiContext, id: string, side: 'entry' | 'exit'): boolean {
   const service = views.services.get(id as ServiceId);

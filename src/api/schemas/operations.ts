@@ -16,10 +16,20 @@ import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { Route, RoutesAdded } from './routes.ts';
 import { Service } from './services.ts';
+import {
+  TimelineDifference,
+  TimelineEvents,
+  TimelineHead,
+  TimelineObservations,
+  TimelineState,
+  TimelineSummary,
+  TrafficSamples,
+} from './timeline.ts';
 import { Flows, Traffic } from './traffic.ts';
 
 const health = { scope: 'none', bare: true, suspended: true, internal: true } as const;
 const peerOnly = { scope: 'peer', suspended: true, internal: true } as const;
+const staticFile = { scope: 'none', suspended: true, answers: {} } as const;
 const text = (description: string) => ({ schema: Type.String({ description }) });
 
 /** Every operation of the API. Authorisation, the OpenAPI document, api.md and the CLI's types all come from here. */
@@ -412,6 +422,57 @@ export const OPERATIONS = {
     suspended: true,
     answers: { 200: Reconcilers },
   },
+  'GET /v1/timeline': {
+    id: 'summariseTimeline',
+    summary: 'Count the readable events over time',
+    scope: 'any',
+    answers: { 200: TimelineSummary },
+  },
+  'GET /v1/timeline/head': {
+    id: 'getTimelineHead',
+    summary: 'Show the newest position of the log',
+    scope: 'any',
+    suspended: true,
+    answers: { 200: TimelineHead },
+  },
+  'GET /v1/timeline/events': {
+    id: 'listTimelineEvents',
+    summary: 'List the readable events as sentences',
+    scope: 'any',
+    answers: { 200: TimelineEvents },
+  },
+  'GET /v1/timeline/export': {
+    id: 'exportTimelineEvents',
+    summary: 'Export the readable events for a spreadsheet',
+    scope: 'any',
+    answers: { 200: { content: { 'text/csv': text('RFC 4180, in UTF-8 with a byte order mark.') } } },
+  },
+  'GET /v1/timeline/state': {
+    id: 'getTimelineState',
+    summary: 'Show the readable sites, services and routes at a moment',
+    scope: 'any',
+    answers: { 200: TimelineState },
+  },
+  'GET /v1/timeline/difference': {
+    id: 'getTimelineDifference',
+    summary: 'Compare the readable resources at two moments',
+    scope: 'any',
+    answers: { 200: TimelineDifference },
+  },
+  'GET /v1/timeline/observations': {
+    id: 'getTimelineObservations',
+    summary: 'Show the reachability of readable peers and services at a moment',
+    scope: 'any',
+    answers: { 200: TimelineObservations },
+  },
+  'GET /v1/traffic/samples': {
+    id: 'getTrafficSamples',
+    summary: 'Show the last three hours of traffic of a service or peer',
+    scope: 'services.read',
+    answers: { 200: TrafficSamples },
+  },
+  'GET /console': { id: 'getConsole', summary: 'Open the console', ...staticFile },
+  'GET /console/*': { id: 'getConsoleFile', summary: 'Load a file of the console', ...staticFile },
   'GET /v1/peer/*': { id: 'readAsPeer', summary: 'The protocol between agents', ...peerOnly, answers: {} },
   'POST /v1/peer/*': { id: 'writeAsPeer', summary: 'The protocol between agents', ...peerOnly, answers: {} },
 } as const satisfies Readonly<Record<string, Operation>>;

@@ -54,7 +54,13 @@ t.test('the table and the OpenAPI document name the same routes', async (t) => {
       (method) => `${method.toUpperCase()} ${path.replaceAll(/\{(\w+)\}/g, ':$1')}`,
     ),
   );
-  const hidden = ['GET /v1/openapi.json', 'GET /v1/peer/*', 'POST /v1/peer/*'];
+  const hidden = [
+    'GET /console',
+    'GET /console/*',
+    'GET /v1/openapi.json',
+    'GET /v1/peer/*',
+    'POST /v1/peer/*',
+  ];
   t.same(
     documented.toSorted(),
     Object.keys(OPERATIONS)

@@ -31,6 +31,7 @@ import {
   type LicenseRoot,
 } from '../../../src/identity/license.ts';
 import { createRecoveryToken } from '../../../src/identity/recovery-token.ts';
+import { installedPath } from '../../../src/installation.ts';
 import { newIdentity, openLocalPeer, random, START, type TestClock } from '../local-peer.ts';
 
 const DAY = 86_400_000;
@@ -210,6 +211,7 @@ export function createHarness(
       trustRoots: '/etc/arctic/trust-roots',
       version: '1.5.0',
       hostName: 'host-a',
+      consoleDirectory: installedPath('dist/console'),
     },
     {
       clock,

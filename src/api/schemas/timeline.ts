@@ -1,0 +1,163 @@
+import { Type } from 'typebox';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { listOf, Nullable, strict, Time } from './fields.ts';
+import { Route } from './routes.ts';
+
+const Count = Type.Integer({ minimum: 0 });
+const Fields = Type.Record(Type.String(), Type.Unknown());
+
+export const TimelineHead = Type.Object({ peer_id: PeerIdField, position: Count, now: Time }, strict);
+
+export const TimelineSummary = Type.Object(
+  {
+    since: Time,
+    until: Time,
+    buckets: Type.Array(
+      Type.Object({ change: Count, drift: Count, repair: Count, fault: Count, other: Count }, strict),
+      { description: 'Events of each kind, in equal stretches of time, oldest first.' },
+    ),
+  },
+  strict,
+);
+
+const Author = Type.Object(
+  {
+    position: Count,
+    time: Time,
+    actor: Type.String({ description: 'A name, or the id if the caller may not read that name.' }),
+    address: Nullable(Type.String({ description: 'Source address of the request.' })),
+    host: Type.String({ description: 'The peer that wrote the event.' }),
+  },
+  strict,
+);
+
+export const TimelineEvent = Type.Object(
+  {
+    ...Author.properties,
+    type: Type.String(),
+    kind: Type.Enum(['change', 'drift', 'repair', 'fault', 'other']),
+    text: Type.String(),
+    differences: Type.Array(
+      Type.Object(
+        { item: Type.String(), desired: Nullable(Type.String()), observed: Nullable(Type.String()) },
+        strict,
+      ),
+      { description: 'Of a drift; empty without the scope admin.' },
+    ),
+  },
+  strict,
+);
+export const TimelineEvents = listOf('events', TimelineEvent);
+
+const Reached = Type.Object({ position: Count, time: Time }, strict);
+const { id, priority, source_cidr, dest_cidr } = Route.properties;
+
+export const TimelineState = Type.Object(
+  {
+    ...Reached.properties,
+    places: Type.Integer({ description: 'The number of peers that this log has ever known.' }),
+    sites: Type.Array(
+      Type.Object(
+        {
+          id: PeerIdField,
+          place: Type.Integer({ description: 'Rank by first appearance in this log; it never changes.' }),
+          name: Type.String({ description: 'The id without the scope peers.read.' }),
+          address: Nullable(Type.String()),
+          member: Nullable(Type.Boolean()),
+        },
+        strict,
+      ),
+      { description: 'The members, and the ends of services.' },
+    ),
+    services: Type.Array(
+      Type.Object(
+        {
+          id: ServiceIdField,
+          name: Type.String(),
+          source_peer_id: PeerIdField,
+          target_peer_id: PeerIdField,
+          settings: Type.Array(Type.Object({ label: Type.String(), text: Type.String() }, strict)),
+          route_count: Count,
+          routes: Type.Array(Type.Object({ id, priority, source_cidr, dest_cidr }, strict), {
+            description: 'The first 4; of the service in the query, the first 200 that match.',
+          }),
+        },
+        strict,
+      ),
+    ),
+  },
+  strict,
+);
+
+export const TimelineDifference = Type.Object(
+  {
+    from: Reached,
+    to: Reached,
+    total: Count,
+    changes: Type.Array(
+      Type.Object(
+        {
+          resource: Type.String({ description: 'peers, services, routes or credentials.' }),
+          id: Type.String(),
+          label: Type.String(),
+          kind: Type.Enum(['added', 'removed', 'changed']),
+          before: Nullable(Fields),
+          after: Nullable(Fields),
+          by: Nullable(Author),
+          fields: Type.Array(
+            Type.Object(
+              {
+                field: Type.String(),
+                label: Type.String(),
+                before: Nullable(Type.String()),
+                after: Nullable(Type.String()),
+                by: Nullable(Author),
+              },
+              strict,
+            ),
+            { description: 'The differing fields, in words.' },
+          ),
+        },
+        strict,
+      ),
+      { description: 'The first 200.' },
+    ),
+  },
+  strict,
+);
+
+export const TimelineObservations = Type.Object(
+  {
+    observations: Type.Array(
+      Type.Object(
+        {
+          id: Type.String(),
+          state: Type.Enum(['up', 'degraded', 'down']),
+          reason: Nullable(Type.String()),
+          bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
+        },
+        strict,
+      ),
+      {
+        description:
+          'Of peers, and of the services that enter at this host. Empty while the agent was stopped.',
+      },
+    ),
+  },
+  strict,
+);
+
+const Series = (description: string) => Type.Array(Nullable(Type.Number()), { description });
+
+export const TrafficSamples = Type.Object(
+  {
+    times: Type.Array(Type.Number(), { description: 'Milliseconds since the epoch, oldest first.' }),
+    sent: Series('Bits a second to the other peer: TCP for a service, every protocol for a peer.'),
+    received: Series('Bits a second from the other peer.'),
+    connections: Series('Open connections.'),
+    limit_wait: Series('Milliseconds a second that all connections waited for the bandwidth limit.'),
+    round_trip: Series('Milliseconds, of the links to the other peer.'),
+    loss: Series('Percent of the bytes sent over those links that were sent again.'),
+  },
+  strict,
+);

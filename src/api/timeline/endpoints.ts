@@ -1,0 +1,180 @@
+import { Readable } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
+import { type Static, type TProperties, Type } from 'typebox';
+import type { Position } from '../../../events/brand.ts';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { isoTime } from '../../../events/hlc.ts';
+import type { Span } from '../../../events/moment.ts';
+import { foldAt } from '../../../projections/past.ts';
+import type { ApiContext, App } from '../context.ts';
+import { Moment, momentIn, rangeIn } from '../moment.ts';
+import { limitOf, PagingQuery } from '../paging.ts';
+import { strict } from '../schemas/fields.ts';
+import type { Sampler } from '../traffic-samples.ts';
+import { asCsv, search, summarise } from './events.ts';
+import { observedNow, observedThen } from './observations.ts';
+import { KINDS, readerOf } from './reader.ts';
+import { differenceOf, networkOf, type Reached } from './states.ts';
+
+/** Every token may ask, and a question holds up to two states in memory and takes a part of every turn. */
+const MOST_QUESTIONS = 24;
+
+const query = <P extends TProperties>(properties: P) => ({
+  schema: { querystring: Type.Object(properties, strict) },
+});
+const When = Type.Optional(Moment);
+const Range = { since: When, until: When };
+const Filter = Type.Object({
+  ...Range,
+  kind: Type.Optional(
+    Type.String({
+      pattern: `^((${KINDS.join('|')})(,|$)){1,5}$`,
+      description: `One or several of ${KINDS.join(', ')}, separated by commas.`,
+    }),
+  ),
+  search: Type.Optional(
+    Type.String({
+      maxLength: 200,
+      description: 'Words that the sentence, actor, address, host or type must contain.',
+    }),
+  ),
+  order: Type.Optional(Type.Enum(['asc', 'desc'])),
+});
+
+/** The history for every scope, redacted to that scope's resources. */
+export function timelineEndpoints(app: App, context: ApiContext, sampler: Sampler): void {
+  const { log, clock, views, projections, directory, identity } = context;
+  const readerFor = (request: FastifyRequest) => readerOf(request.caller.scopes, directory.nameOf);
+
+  let running = 0;
+  async function bounded<T>(answer: () => PromiseLike<T>): Promise<T> {
+    if (running >= MOST_QUESTIONS)
+      throw new ArcticError(
+        'UNAVAILABLE',
+        `the agent is already answering ${MOST_QUESTIONS} questions about its history; try again.`,
+      );
+    running += 1;
+    try {
+      return await answer();
+    } finally {
+      running -= 1;
+    }
+  }
+
+  /** A time means the position that this host's log had reached by then. */
+  function reach(text: string | undefined, name: string, edge: keyof Span = 'last'): Reached {
+    const now = clock.now();
+    if (text === undefined) return { position: log.head, time: isoTime(now) };
+    const moment = momentIn(text, name, now);
+    if (!('position' in moment))
+      return { position: log.positionAt(moment[edge]), time: isoTime(Math.min(moment[edge], now)) };
+    const position = Math.min(moment.position, log.head) as Position;
+    return { position, time: isoTime(log.recordedAt(Math.max(position, 1) as Position) ?? now) };
+  }
+  function spanIn({ since = '0', until }: { since?: string; until?: string }): Span {
+    const last = Date.parse(reach(until, 'until').time);
+    return { first: Math.min(last, Date.parse(reach(since, 'since', 'first').time)), last };
+  }
+  const viewsAt = async ({ position }: Reached) =>
+    position === log.head ? views : (await bounded(() => foldAt(projections.history, { position }))).fold;
+
+  function found(request: FastifyRequest, filter: Static<typeof Filter> & { cursor?: string }) {
+    const reverse = filter.order === 'desc';
+    const range = { ...rangeIn(filter, clock.now()) };
+    if (filter.cursor !== undefined && reverse) range.until = (Number(filter.cursor) - 1) as Position;
+    else if (filter.cursor !== undefined) range.after = Number(filter.cursor) as Position;
+    return search(log, readerFor(request), {
+      range,
+      kinds: filter.kind?.split(','),
+      words: filter.search ?? '',
+      reverse,
+    });
+  }
+
+  app.get('/v1/timeline/head', () => ({
+    peer_id: identity.peerId,
+    position: log.head,
+    now: isoTime(clock.now()),
+  }));
+
+  const buckets = Type.Optional(Type.Integer({ minimum: 1, maximum: 500, description: '120 by default.' }));
+  app.get('/v1/timeline', query({ ...Range, buckets }), (request) =>
+    bounded(() => summarise(log, readerFor(request), spanIn(request.query), request.query.buckets ?? 120)),
+  );
+
+  const cursor = Type.Optional(Type.String({ pattern: '^[0-9]{1,15}$' }));
+  app.get(
+    '/v1/timeline/events',
+    query({ ...Filter.properties, limit: PagingQuery.limit, cursor }),
+    (request) =>
+      bounded(async () => {
+        const limit = limitOf(request.query);
+        const events = [];
+        for await (const rows of found(request, request.query))
+          if (events.push(...rows) > limit || request.socket.destroyed) break;
+        return {
+          events: events.slice(0, limit),
+          next_cursor: events.length > limit ? String(events[limit - 1]?.position) : null,
+        };
+      }),
+  );
+
+  app.get('/v1/timeline/export', { ...query(Filter.properties), exposeHeadRoute: false }, (request, reply) =>
+    bounded(async () => {
+      const text = Readable.from(asCsv(found(request, request.query)));
+      await reply
+        .type('text/csv; charset=utf-8; header=present')
+        .header('cache-control', 'no-store')
+        .send(text);
+    }),
+  );
+
+  const route = Type.Optional(
+    Type.String({ maxLength: 64, description: 'Text that a network of the route must contain.' }),
+  );
+  app.get(
+    '/v1/timeline/state',
+    query({ at: When, service: Type.Optional(ServiceIdField), route }),
+    async (request) => {
+      const reached = reach(request.query.at, 'at');
+      return { ...reached, ...networkOf(context, readerFor(request), await viewsAt(reached), request.query) };
+    },
+  );
+
+  app.get('/v1/timeline/difference', query({ from: Moment, to: When }), (request) =>
+    bounded(() =>
+      differenceOf(
+        context,
+        readerFor(request),
+        reach(request.query.from, 'from'),
+        reach(request.query.to, 'to'),
+      ),
+    ),
+  );
+
+  app.get('/v1/timeline/observations', query({ at: When }), async (request) => {
+    const { at } = request.query;
+    const reader = readerFor(request);
+    const reached = reach(at, 'at');
+    const all =
+      at === undefined
+        ? observedNow(context)
+        : observedThen(context, reader, await viewsAt(reached), reached.position);
+    const rateOf = reader.maySee('services') ? sampler.ratesAt(Date.parse(reached.time)) : () => null;
+    return {
+      observations: all
+        .filter(({ id }) => reader.maySee(id))
+        .map((one) => ({ ...one, bits_per_second: rateOf(one.id) })),
+    };
+  });
+
+  app.get(
+    '/v1/traffic/samples',
+    query({ id: Type.Union([ServiceIdField, PeerIdField]), ...Range }),
+    (request) => {
+      const { first, last } = spanIn(request.query);
+      return sampler.series(request.query.id, first, last);
+    },
+  );
+}

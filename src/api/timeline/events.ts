@@ -1,0 +1,110 @@
+/** The events of the timeline: counted, listed and exported. */
+import type { Static } from 'typebox';
+import { spreadsheetRow } from '../../../events/audit/report.ts';
+import type { Position } from '../../../events/brand.ts';
+import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
+import { describeEvent } from '../../../events/describe.ts';
+import type { AnyEvent } from '../../../events/envelope.ts';
+import { happenedAt } from '../../../events/event-time.ts';
+import { isoTime } from '../../../events/hlc.ts';
+import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
+import { type Span, utcText } from '../../../events/moment.ts';
+import { turn } from '../../../projections/past.ts';
+import { SPAN } from '../event-pages.ts';
+import type { TimelineEvent, TimelineSummary } from '../schemas/timeline.ts';
+import { kindOf, type Reader } from './reader.ts';
+
+type Row = Static<typeof TimelineEvent>;
+
+/** Positions searched in one turn: few at first, because most questions want the nearest events; at most some 20 ms. */
+const FIRST_STRIDE = 64;
+const LONGEST_STRIDE = 2_048;
+
+export async function summarise(
+  log: LogReader,
+  reader: Reader,
+  { first, last }: Span,
+  count: number,
+): Promise<Static<typeof TimelineSummary>> {
+  const buckets = Array.from({ length: count }, () => ({
+    change: 0,
+    drift: 0,
+    repair: 0,
+    fault: 0,
+    other: 0,
+  }));
+  let after = log.positionAt(first - 1);
+  for (const [index, bucket] of buckets.entries()) {
+    const end = log.positionAt(Math.round(first + ((last - first) * (index + 1)) / count));
+    do {
+      const until = Math.max(after, Math.min(end, after + SPAN)) as Position;
+      for (const [type, events] of log.countTypes(after, until))
+        if (reader.maySee(type)) bucket[kindOf(type)] += events;
+      after = until;
+      await turn();
+    } while (after < end);
+  }
+  return { since: isoTime(first), until: isoTime(last), buckets };
+}
+
+function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
+  // The sentence of a newer version quotes its data.
+  const isNewer = isKnownType(event.type) && event.version > CATALOGUE[event.type].version;
+  return {
+    ...reader.authorOf({ ...event, time: isoTime(happenedAt(log, event)) }),
+    type: event.type,
+    kind: kindOf(event.type),
+    text: isNewer && !reader.isAdmin ? event.type : describeEvent(event, reader.nameOf),
+    differences: reader.isAdmin && event.type === 'drift.found' ? event.data.differences : [],
+  };
+}
+
+export interface Search {
+  readonly range: ReadFilter;
+  readonly kinds: readonly string[] | undefined;
+  /** Each word must occur in the row as the reader sees it, so a search reveals nothing that is redacted. */
+  readonly words: string;
+  readonly reverse: boolean;
+}
+
+/** The matching events, one batch a turn; a batch may be empty. */
+export async function* search(
+  log: LogReader,
+  reader: Reader,
+  { range, kinds, words, reverse }: Search,
+): AsyncGenerator<readonly Row[]> {
+  const types =
+    kinds && Object.keys(CATALOGUE).filter((type) => kinds.includes(kindOf(type)) && reader.maySee(type));
+  const wanted = words.toLowerCase().split(/\s+/);
+  const matches = ({ text, actor, address, host, type }: Row): boolean => {
+    const all = [text, actor, address, host, type].join(' ').toLowerCase();
+    return wanted.every((word) => all.includes(word));
+  };
+  let low: number = range.after ?? 0;
+  let high = Math.min(range.until ?? log.head, log.head);
+  for (let stride = FIRST_STRIDE; low < high; stride = Math.min(2 * stride, LONGEST_STRIDE)) {
+    const after = (reverse ? Math.max(low, high - stride) : low) as Position;
+    const until = Math.min(high, after + stride) as Position;
+    const [events = []] = log.pages(
+      { ...range, ...(types && { types }), after, until, limit: stride },
+      { reverse },
+    );
+    yield events
+      .filter(({ type }) => reader.maySee(type))
+      .map((event) => rowOf(log, reader, event))
+      .filter(matches);
+    if (reverse) high = after;
+    else low = until;
+    await turn();
+  }
+}
+
+export async function* asCsv(batches: AsyncIterable<readonly Row[]>): AsyncGenerator<string> {
+  yield `\ufeff${spreadsheetRow(['Time', 'Actor', 'Source address', 'Host', 'Event', 'Type', 'Position'])}`;
+  for await (const rows of batches)
+    yield rows
+      .map(({ time, actor, address, host, text, type, position }) =>
+        spreadsheetRow([utcText(time), actor, address ?? '', host, text, type, String(position)]),
+      )
+      .join('');
+}

@@ -1,0 +1,75 @@
+/** Whether this host reaches its peers and the exits of its services: now, or as its log recorded it. */
+import type { Static } from 'typebox';
+import type { Position } from '../../../events/brand.ts';
+import { describeEvent } from '../../../events/describe.ts';
+import type { ReadFilter } from '../../../events/log/contract.ts';
+import type { ServiceView, Views } from '../../../projections/views.ts';
+import { isMember } from '../../commands/peers.ts';
+import type { ApiContext } from '../context.ts';
+import type { TimelineObservations } from '../schemas/timeline.ts';
+import type { Reader } from './reader.ts';
+
+type Observation = Omit<Static<typeof TimelineObservations>['observations'][number], 'bits_per_second'>;
+
+const judged = (id: string, down?: string, degraded?: string): Observation => ({
+  id,
+  state: down !== undefined ? 'down' : degraded !== undefined ? 'degraded' : 'up',
+  reason: down ?? degraded ?? null,
+});
+
+const entering = ({ identity }: ApiContext, views: Views): readonly ServiceView[] =>
+  views.services.list().filter(({ source_peer_id }) => source_peer_id === identity.peerId);
+
+export function observedNow(context: ApiContext): readonly Observation[] {
+  const { views, identity, peerSide } = context;
+  const peers = views.peers
+    .list()
+    .filter(isMember)
+    .map(({ id }) => {
+      if (id === identity.peerId) return judged(id);
+      const { state, reason } = peerSide.observed(id);
+      if (state === 'active') return judged(id);
+      return state === 'pending'
+        ? judged(id, undefined, reason ?? 'no contact yet')
+        : judged(id, reason ?? state);
+    });
+  const services = entering(context, views).map((service) => {
+    const { status, paths } = context.serviceState(service);
+    const failed = Object.values(status).find(({ state }) => state === 'failed');
+    const down = paths === undefined ? 'the service is not running' : paths.tcp.fault?.reason;
+    return judged(service.id, down, failed?.reason ?? (paths?.tcp.skipped[0] ?? paths?.tunnel.fault)?.reason);
+  });
+  return [...peers, ...services];
+}
+
+export function observedThen(
+  context: ApiContext,
+  reader: Reader,
+  then: Views,
+  until: Position,
+): readonly Observation[] {
+  const last = (filter: ReadFilter) => {
+    const [[event] = []] = context.log.pages({ ...filter, until, limit: 1 }, { reverse: true });
+    return event;
+  };
+  const run = last({ types: ['agent.started', 'agent.stopped'] });
+  if (run?.type === 'agent.stopped') return [];
+  // A new run of the agent reports its faults again.
+  const fault = (entity: string, began: string, ended: string) => {
+    const event = last({ entity, types: [began, ended], ...(run && { after: run.position }) });
+    return event?.type === began ? describeEvent(event, reader.nameOf) : undefined;
+  };
+  return [
+    ...then.peers
+      .list()
+      .filter(isMember)
+      .map(({ id }) => judged(id, fault(id, 'peer.unreachable', 'peer.reachable'))),
+    ...entering(context, then).map(({ id, target_peer_id }) =>
+      judged(
+        id,
+        fault(id, 'service.unreachable', 'service.reachable'),
+        fault(target_peer_id, 'tunnel.passed_by', 'tunnel.resumed'),
+      ),
+    ),
+  ];
+}

@@ -1,0 +1,58 @@
+/** The part of the history that a token's scopes allow. Events leave as sentences only, never with their data. */
+import type { Static } from 'typebox';
+import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
+import { actorName, type NameOf } from '../../../events/describe.ts';
+import type { EventMark } from '../../../projections/event-mark.ts';
+import { covers, type Scope } from '../../commands/scopes.ts';
+import type { TimelineEvent } from '../schemas/timeline.ts';
+
+/** By the noun of an event type, the prefix of an id, or the name of a view. All others need `admin`. */
+const NOUNS: readonly (readonly [Scope, readonly string[]])[] = [
+  ['peers.read', ['peer', 'peers', 'handshake', 'clock', 'agent']],
+  ['services.read', ['service', 'services', 'svc', 'route', 'routes', 'rte', 'tunnel', 'reconcile', 'drift']],
+  ['credentials.read', ['credential', 'credentials', 'cli']],
+];
+
+export type Kind = Static<typeof TimelineEvent>['kind'];
+export const KINDS: readonly Kind[] = ['change', 'drift', 'repair', 'fault', 'other'];
+
+export function kindOf(type: string): Kind {
+  if (type === 'drift.found') return 'drift';
+  if (/\.(repaired|reachable|resumed)$/.test(type)) return 'repair';
+  if (/\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped)$/.test(type))
+    return 'fault';
+  const isLocal = isKnownType(type) && CATALOGUE[type].stream === 'local';
+  return isLocal || type.startsWith('cluster.lock_') ? 'other' : 'change';
+}
+
+export interface Reader {
+  readonly isAdmin: boolean;
+  /** Takes an event type, an id or the name of a view. */
+  maySee(thing: string): boolean;
+  /** Knows only the names of things that the reader may see. */
+  readonly nameOf: NameOf;
+  authorOf(
+    event: EventMark,
+  ): Pick<Static<typeof TimelineEvent>, 'position' | 'time' | 'actor' | 'address' | 'host'>;
+}
+
+export function readerOf(scopes: readonly Scope[], names: NameOf): Reader {
+  const isAdmin = covers(scopes, 'admin');
+  const allowed = new Set(NOUNS.flatMap(([scope, nouns]) => (covers(scopes, scope) ? nouns : [])));
+  // The sentence of a newer peer's event type quotes its data.
+  const maySee = (thing: string): boolean =>
+    isAdmin || (allowed.has(thing.split(/[._]/)[0] ?? '') && (!thing.includes('.') || isKnownType(thing)));
+  const nameOf: NameOf = (id) => (maySee(id) ? names(id) : undefined);
+  return {
+    isAdmin,
+    maySee,
+    nameOf,
+    authorOf: ({ position, time, actor, origin }) => ({
+      position,
+      time,
+      actor: actorName(actor, nameOf),
+      address: actor.address,
+      host: nameOf(origin) ?? origin,
+    }),
+  };
+}

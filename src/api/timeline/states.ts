@@ -1,0 +1,144 @@
+/** The network at a position of the log, and the difference between two positions. */
+import type { Static } from 'typebox';
+import type { Position } from '../../../events/brand.ts';
+import { labelOf, valueText } from '../../../events/narration.ts';
+import { isDefault, SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
+import type { ItemChange } from '../../../projections/difference.ts';
+import { namesIn } from '../../../projections/names.ts';
+import type { RouteView, Views } from '../../../projections/views.ts';
+import { isMember } from '../../commands/peers.ts';
+import type { ApiContext } from '../context.ts';
+import type { TimelineDifference, TimelineState } from '../schemas/timeline.ts';
+import type { Reader } from './reader.ts';
+
+const FIRST_ROUTES = 4;
+const MOST_ROWS = 200;
+
+/** The only fields that leave: a field that a view gains later stays private until it is listed here. */
+const SHOWN = {
+  peers: ['name', 'address', 'api_access', 'membership', 'agent_version'],
+  services: SERVICE_FIELDS,
+  routes: ['id', 'service_id', 'source_cidr', 'dest_cidr', 'priority', 'include_local'],
+  credentials: ['name', 'scopes', 'revoked'],
+} as const;
+type Resource = keyof typeof SHOWN;
+
+export interface Reached {
+  readonly position: Position;
+  readonly time: string;
+}
+
+/** Every peer, in the order of its first event in this log. A peer's age would change the order when clusters merge. */
+function placesOf({ log, views }: ApiContext): readonly string[] {
+  return views.peers
+    .list()
+    .map(({ id }) => ({
+      id,
+      first: log.read({ entity: id, stream: 'config', limit: 1 })[0]?.position ?? log.head,
+    }))
+    .sort((a, b) => a.first - b.first)
+    .map(({ id }) => id);
+}
+
+function firstRoutes(routes: Iterable<RouteView>, limit: number, text: string) {
+  const found = [];
+  for (const { id, priority, source_cidr, dest_cidr } of routes) {
+    if (found.length === limit) break;
+    if (source_cidr?.includes(text) || dest_cidr?.includes(text))
+      found.push({ id, priority, source_cidr, dest_cidr });
+  }
+  return found;
+}
+
+export function networkOf(
+  context: ApiContext,
+  reader: Reader,
+  then: Views,
+  focus: { readonly service?: string; readonly route?: string },
+): Omit<Static<typeof TimelineState>, keyof Reached> {
+  const places = placesOf(context);
+  const seesPeers = reader.maySee('peers');
+  const nameOf = (id: string) => (reader.maySee(id) ? namesIn(then)(id) : undefined);
+  const services = reader.maySee('services') ? then.services.list() : [];
+  const ends = new Set(services.flatMap((one) => [one.source_peer_id, one.target_peer_id]));
+  const sites = then.peers
+    .list()
+    .filter((peer) => ends.has(peer.id) || (seesPeers && isMember(peer)))
+    .map((peer) => ({
+      id: peer.id,
+      place: places.indexOf(peer.id),
+      name: nameOf(peer.id) ?? peer.id,
+      address: seesPeers ? peer.address : null,
+      member: seesPeers ? isMember(peer) : null,
+    }));
+  return {
+    places: seesPeers || reader.maySee('services') ? places.length : 0,
+    sites,
+    services: services.map((service) => {
+      const { id, name, source_peer_id, target_peer_id } = service;
+      const routes = then.routes.eachOf(id);
+      return {
+        id,
+        name,
+        source_peer_id,
+        target_peer_id,
+        settings: SETTINGS.filter(
+          (one) =>
+            one.default !== undefined && (one.kind === 'choice' || !isDefault(one, service[one.field])),
+        ).map(({ field }) => ({ label: labelOf(field), text: valueText(field, service[field], nameOf) })),
+        route_count: then.routes.countOf(id),
+        routes:
+          id === focus.service
+            ? firstRoutes(routes, MOST_ROWS, focus.route ?? '')
+            : firstRoutes(routes, FIRST_ROUTES, ''),
+      };
+    }),
+  };
+}
+
+const shownOf = ({ projection }: ItemChange): readonly string[] => SHOWN[projection as Resource];
+
+/** Of a new or deleted thing, the fields that say more than its label and the defaults do. */
+const differingFields = (change: ItemChange): readonly string[] =>
+  shownOf(change).filter((field) => {
+    if (change.kind === 'changed') return change.fields.some((one) => one.field === field);
+    return !['id', 'service_id', 'name'].includes(field) && Boolean((change.before ?? change.after)?.[field]);
+  });
+
+export async function differenceOf(
+  { projections }: ApiContext,
+  reader: Reader,
+  from: Reached,
+  to: Reached,
+): Promise<Static<typeof TimelineDifference>> {
+  const projection = (Object.keys(SHOWN) as Resource[]).filter(reader.maySee);
+  const all = (await projections.compare({ from, to, projection })).changes.filter(
+    (change) => differingFields(change).length > 0,
+  );
+  const changes = all.slice(0, MOST_ROWS).map((change) => {
+    const { projection: resource, item: id, kind, before, after, event } = change;
+    const picked = (row: typeof before) =>
+      row && Object.fromEntries(shownOf(change).map((field) => [field, row[field]]));
+    return {
+      resource,
+      id,
+      kind,
+      label: resource === 'credentials' ? `credential ${reader.nameOf(id) ?? id}` : change.label,
+      before: picked(before),
+      after: picked(after),
+      by: event && reader.authorOf(event),
+      fields: differingFields(change).map((field) => {
+        const writer = change.fields.find((one) => one.field === field)?.event ?? event;
+        const text = (row: typeof before) => row && valueText(field, row[field], reader.nameOf);
+        return {
+          field,
+          label: labelOf(field),
+          before: text(before),
+          after: text(after),
+          by: writer && reader.authorOf(writer),
+        };
+      }),
+    };
+  });
+  return { from, to, total: all.length, changes };
+}
