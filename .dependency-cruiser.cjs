@@ -29,6 +29,8 @@ const ROOMS = {
   'src/settings.ts': ['events'],
   'src/installation.ts': [],
   'src/version.ts': ['src/installation.ts'],
+  // Runs in the browser, as a second client of the API.
+  'src/console': ['events', 'cli/answers.ts', 'cli/shell-word.ts'],
   'src/agent': ['events', 'projections', 'src'],
   cli: [
     'events',
@@ -132,7 +134,7 @@ module.exports = {
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '^(dist|\\.lab|\\.tap)/' },
     enhancedResolveOptions: {
-      extensions: ['.ts', '.js', '.mjs', '.cjs', '.json', '.node'],
+      extensions: ['.ts', '.tsx', '.js', '.mjs', '.cjs', '.json', '.node'],
       exportsFields: ['exports'],
       conditionNames: ['import', 'node', 'default', 'types', 'require'],
     },

@@ -1,11 +1,13 @@
 // Makes the program that is installed: `bundle.mjs DIRECTORY BUILD` writes cli/main.js and its chunks below it. An agent loads
 // some 1,700 modules; looking each up and reading it took most of a start, and a start is how long a host whose agent
 // was restarted goes without its transport. Commands stay chunks of their own, so that one loads no other's code.
+
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { buildConsole } from './console.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const [directory, described] = process.argv.slice(2);
@@ -90,8 +92,10 @@ const { metafile } = await build({
   logLevel: 'warning',
 });
 
+const browser = await buildConsole(ROOT, directory);
+
 // For the list of components in a package.
-const packages = Object.keys(metafile.inputs).flatMap(
+const packages = Object.keys({ ...metafile.inputs, ...browser.metafile.inputs }).flatMap(
   (path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
 );
 writeFileSync(

@@ -34,6 +34,7 @@ const PACKAGES = {
   python3: { apt: 'python3', dnf: 'python3', pacman: 'python', zypper: 'python3', apk: 'python3' },
   ip: { apt: 'iproute2', dnf: 'iproute', pacman: 'iproute2', zypper: 'iproute2', apk: 'iproute2' },
   nft: { apt: 'nftables', dnf: 'nftables', pacman: 'nftables', zypper: 'nftables', apk: 'nftables' },
+  chromium: { apt: 'chromium', dnf: 'chromium', pacman: 'chromium', zypper: 'chromium', apk: 'chromium' },
   curl: { apt: 'curl', dnf: 'curl', pacman: 'curl', zypper: 'curl', apk: 'curl' },
   unshare: {
     apt: 'util-linux',
@@ -60,7 +61,7 @@ export const PROGRAMS_OF_MODE = {
   bundle: [],
   binaries: [],
   build: COMPILER,
-  test: [...COMPILER, ...LAB],
+  test: [...COMPILER, ...LAB, 'chromium'],
   demo: [...COMPILER, ...LAB],
 };
 

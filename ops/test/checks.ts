@@ -48,12 +48,13 @@ function runTool(root: string, script: string, argv: readonly string[]): Promise
 const types: Check = {
   name: 'types',
   async run(root) {
-    const { code, stdout, stderr } = await runTool(root, 'typescript/bin/tsc', [
-      '--noEmit',
-      '--pretty',
-      'false',
-    ]);
-    return { passed: code === 0, report: code === 0 ? 'no errors' : `${stdout}${stderr}`.trim() };
+    // The console has the browser's globals, and no other room may have them.
+    for (const project of ['.', 'src/console'].filter((one) => existsSync(join(root, one)))) {
+      const argv = ['--project', project, '--noEmit', '--pretty', 'false'];
+      const { code, stdout, stderr } = await runTool(root, 'typescript/bin/tsc', argv);
+      if (code !== 0) return { passed: false, report: `${stdout}${stderr}`.trim() };
+    }
+    return { passed: true, report: 'no errors' };
   },
 };
 

@@ -1,0 +1,33 @@
+import type { LogEvent, Network } from './answers.ts';
+
+export const KIND_NAMES: Readonly<Record<LogEvent['kind'], string>> = {
+  change: 'Change',
+  drift: 'Drift',
+  fault: 'Fault',
+  repair: 'Repair',
+  other: 'Routine',
+};
+/** The kinds that the buttons of the timeline stop at and that the plots mark. */
+export const NOTABLE = 'change,drift,fault,repair';
+
+export const rounded = (value: number): string => String(Number(value.toPrecision(3)));
+
+export function rateText(bits: number): string {
+  const power = Math.max(0, Math.min(3, Math.floor(Math.log10(bits) / 3)));
+  return `${rounded(bits / 1_000 ** power)} ${['', 'k', 'M', 'G'][power]}bit/s`;
+}
+
+const NUMBERS = new Intl.NumberFormat('en');
+export const counted = (count: number, noun: string): string =>
+  `${NUMBERS.format(count)} ${noun}${count === 1 ? '' : 's'}`;
+
+/** For SVG, which cannot cut text itself. Ids and numbered names differ at their end, so the middle goes. */
+export function shortened(text: string, length: number): string {
+  const letters = [...text];
+  return letters.length <= length
+    ? text
+    : `${letters.slice(0, length - 6).join('')}…${letters.slice(-5).join('')}`;
+}
+
+export const siteName = ({ sites }: Network, id: string): string =>
+  sites.find((site) => site.id === id)?.name ?? id;

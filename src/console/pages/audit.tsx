@@ -1,0 +1,7 @@
+import { EventList } from '../event-list.tsx';
+
+export const AuditPage = () => (
+  <div class="stack">
+    <EventList title="Events" />
+  </div>
+);

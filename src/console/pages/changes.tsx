@@ -1,0 +1,86 @@
+import { shellWord } from '../../../cli/shell-word.ts';
+import { utcText } from '../../../events/moment.ts';
+import type { Change } from '../answers.ts';
+import type { Query } from '../api.ts';
+import { counted } from '../format.ts';
+import { Author, Badge, Copyable, Empty, Link, Problem } from '../parts.tsx';
+import { useLoad, useSession } from '../session.ts';
+import { undoCommand } from '../undo.ts';
+
+const Signature = ({ by }: { readonly by: Change['by'] }) =>
+  by && (
+    <span class="signature">
+      <Author by={by} /> · <Link to={{ page: 'map', at: String(by.position) }}>{utcText(by.time)}</Link>
+    </span>
+  );
+
+function ChangeCard({ change, undo }: { readonly change: Change; readonly undo: string | undefined }) {
+  return (
+    <li class="card finding" data-tone={change.kind}>
+      <div class="heading">
+        <Badge tone={change.kind} />
+        <h3 class="grow">{change.label}</h3>
+        <Signature by={change.by} />
+      </div>
+      <dl class={change.kind}>
+        {change.fields.map(({ field, label, before, after, by }) => (
+          <div key={field}>
+            <dt>{label}</dt>
+            <dd>
+              {before !== null && <del>{before}</del>}
+              {before !== null && after !== null && ' → '}
+              {after !== null && <ins>{after}</ins>}
+              {by?.position !== change.by?.position && <Signature by={by} />}
+            </dd>
+          </div>
+        ))}
+      </dl>
+      {undo && <Copyable label="Undo" text={undo} />}
+    </li>
+  );
+}
+
+export function ChangesPage() {
+  const { api, place, pulse } = useSession();
+  const { from, at, host } = place;
+  const { data, error, stale } = useLoad([from, at, host], at ?? pulse.head, async () => {
+    const compare = (query: Query) => api.get('/v1/timeline/difference', query, { host });
+    if (from === undefined) return compare({ from: at ?? '1h' });
+    // The marks may have crossed. "Undo" must still lead back in time.
+    const found = await compare({ from, to: at });
+    return found.from.position > found.to.position ? compare({ from: at, to: from }) : found;
+  });
+  if (data === undefined) return <Problem error={error} />;
+  const untilNow = from === undefined || at === undefined;
+  return (
+    <div class="stack" aria-busy={stale}>
+      <Problem error={error} />
+      <div class="heading">
+        <h2>{counted(data.total, 'difference')}</h2>
+        <span class="muted">
+          between {utcText(data.from.time)} and {untilNow ? 'now' : utcText(data.to.time)}
+        </span>
+      </div>
+      {data.total === 0 && (
+        <Empty>Nothing differs. Drag a mark of the timeline to compare other moments.</Empty>
+      )}
+      <ul class="stack">
+        {data.changes.map((change) => (
+          <ChangeCard key={change.id} change={change} undo={undoCommand(change, data.changes)} />
+        ))}
+      </ul>
+      {data.total > data.changes.length && (
+        <Empty>
+          These are the first {data.changes.length}. Move the marks closer together, or run arctic replay
+          --diff-with.
+        </Empty>
+      )}
+      {untilNow && data.total > 0 && data.from.position > 0 && (
+        <Copyable
+          label="Restore all services and routes"
+          text={`arctic compose rollback --to ${shellWord(data.from.time)}`}
+        />
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,80 @@
+import { utcText } from '../../../events/moment.ts';
+import { counted } from '../format.ts';
+import { Badge, Copyable, NeedsScope, Problem, Table } from '../parts.tsx';
+import { useAnswer, useSession } from '../session.ts';
+
+/** A remedy quotes its commands, or ends with one after a colon. */
+const COMMAND =
+  /(?<!\w)'((?:arctic|systemctl|journalctl|sysctl|modprobe|timedatectl|chmod|nft|ip) [^']+)'(?![\w'])|: (arctic .*[^.])$/g;
+
+function Remedy({ text }: { readonly text: string }) {
+  const commands = [...new Set([...text.matchAll(COMMAND)].map(([, quoted, last = '']) => quoted ?? last))];
+  if (commands.length === 0) return <Copyable label="Remedy" text={text} />;
+  return (
+    <>
+      <p class="muted">{text}</p>
+      {commands.map((command) => (
+        <Copyable key={command} label="Run" text={command} />
+      ))}
+    </>
+  );
+}
+
+export function HealthPage() {
+  const { api, place } = useSession();
+  const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
+    measured: true,
+  });
+  if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
+  if (data === undefined) return <Problem error={error} />;
+  return (
+    <div class="stack">
+      <Problem error={error} />
+      <div class="heading">
+        <h2>
+          {data.conditions.length === 0
+            ? 'No condition needs attention'
+            : counted(data.conditions.length, 'condition')}
+        </h2>
+        <span class="muted">
+          Arctic {data.version} · license {data.license_state}
+        </span>
+        {place.at && <Badge tone="past">This page always shows the present</Badge>}
+      </div>
+      <ul class="stack">
+        {data.conditions.map(({ code, subject, severity, text, remedy }) => (
+          <li key={code + text} class="card finding" data-tone={severity}>
+            <div class="heading">
+              <Badge tone={severity} />
+              <h3>{code}</h3>
+              <span class="muted">{subject}</span>
+            </div>
+            <p>{text}</p>
+            <Remedy text={remedy} />
+          </li>
+        ))}
+      </ul>
+      <section class="card events">
+        <h2>Peers</h2>
+        <Table columns={['Name', 'State', 'Address', 'Version', 'Log', 'Last seen']}>
+          {data.peers.map((peer) => (
+            <tr key={peer.id}>
+              <td>
+                <b>{peer.name}</b>
+              </td>
+              <td>
+                <Badge tone={peer.state} />
+              </td>
+              <td>{peer.address}</td>
+              <td>{peer.agent_version}</td>
+              <td>{peer.lag === 0 ? 'up to date' : `${counted(peer.lag, 'event')} behind`}</td>
+              <td>
+                {peer.is_local ? 'this host' : peer.last_seen_at ? utcText(peer.last_seen_at) : 'never'}
+              </td>
+            </tr>
+          ))}
+        </Table>
+      </section>
+    </div>
+  );
+}

@@ -1,0 +1,69 @@
+/** The commands that undo a change. The console only shows them. */
+import { shellWord } from '../../cli/shell-word.ts';
+import { isDefault, SETTINGS } from '../../events/service-settings.ts';
+import type { Change } from './answers.ts';
+
+function flag(name: string, value: unknown): string {
+  if (typeof value === 'boolean') return value ? `--${name}` : `--no-${name}`;
+  const text = String(value ?? '');
+  return `--${name}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`;
+}
+
+/** The old values: of the changed fields, or of all that a deleted thing had. */
+const oldFlags = ({ kind, before, fields }: Change, names: readonly string[]): readonly string[] =>
+  names
+    .filter((name) =>
+      kind === 'removed' ? before?.[name] != null : fields.some(({ field }) => field === name),
+    )
+    .map((name) =>
+      flag(name.replaceAll('_', '-'), before?.[name] ?? (name === 'include_local' ? false : null)),
+    );
+
+const update = (command: string, flags: readonly string[]) => (flags.length === 0 ? [] : [command, ...flags]);
+
+function undoService({ id, kind, before, fields }: Change): readonly string[] {
+  if (before === null) return ['services delete', shellWord(id)];
+  const flags = SETTINGS.filter((one) =>
+    kind === 'removed' ? !isDefault(one, before[one.field]) : fields.some(({ field }) => field === one.field),
+  ).map((one) => flag(one.flag, before[one.field] ?? one.default));
+  return update(kind === 'removed' ? 'services create' : `services update ${shellWord(id)}`, flags);
+}
+
+function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
+  const { id, service_id } = change.after ?? change.before ?? {};
+  const owner = all.find((one) => one.id === service_id);
+  // Deleting the new service deletes its routes. A service that is created again has a new id.
+  if (owner?.kind === 'added') return [];
+  const service = flag('service', owner?.kind === 'removed' ? owner.before?.name : service_id);
+  const flags = oldFlags(change, ['priority', 'source_cidr', 'dest_cidr', 'include_local']);
+  if (change.kind === 'added') return [`routes delete ${Number(id)}`, service];
+  return update(
+    change.kind === 'removed' ? `routes add ${service}` : `routes update ${Number(id)} ${service}`,
+    flags,
+  );
+}
+
+function undoPeer(change: Change): readonly string[] {
+  const [was, is] = [change.before, change.after].map((row) => row?.membership === 'member');
+  if (is && !was) return ['peers delete', shellWord(change.id)];
+  if (was && !is) return ['peers add', shellWord(String(change.before?.address))];
+  return is
+    ? update(`peers update ${shellWord(change.id)}`, oldFlags(change, ['name', 'address', 'api_access']))
+    : [];
+}
+
+const undoCredential = ({ id, kind, after }: Change): readonly string[] =>
+  kind === 'added' && !after?.revoked ? ['credentials revoke', shellWord(id)] : [];
+
+const UNDO: Readonly<Record<string, typeof undoRoute>> = {
+  services: undoService,
+  routes: undoRoute,
+  peers: undoPeer,
+  credentials: undoCredential,
+};
+
+/** Undefined where no command undoes the change, such as a revocation. @param all the changes of the same difference */
+export function undoCommand(change: Change, all: readonly Change[]): string | undefined {
+  const words = UNDO[change.resource]?.(change, all) ?? [];
+  return words.length === 0 ? undefined : ['arctic', ...words].join(' ');
+}

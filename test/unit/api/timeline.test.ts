@@ -1,0 +1,197 @@
+/** The history under read scopes, the samples, and the commands that the console offers. */
+import { execFileSync } from 'node:child_process';
+import t from 'tap';
+import { createSampler } from '../../../src/api/traffic-samples.ts';
+import type { Change } from '../../../src/console/answers.ts';
+import { CARD, pointOf } from '../../../src/console/layout.ts';
+import { undoCommand } from '../../../src/console/undo.ts';
+import { createHome } from '../cli/run-cli.ts';
+import { createHarness } from './harness.ts';
+
+t.setTimeout(180_000);
+
+const agent = createHarness(t);
+const home = createHome();
+t.teardown(() => home.remove());
+const { client_id, client_secret } = await agent.bootstrap();
+const admin = await agent.token(client_id, client_secret);
+const paris = agent.admit('paris');
+const get = (path: string, token = admin) => agent.send('GET', `/v1/timeline${path}`, { token });
+
+/** Runs a line as a shell would split it. */
+async function type(line: string): Promise<void> {
+  const [, ...argv] = execFileSync('sh', ['-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' })
+    .split('\n')
+    .slice(0, -1);
+  const { port } = await agent.listening();
+  const { code, stderr } = await home.run([
+    ...argv,
+    '--yes',
+    '--url',
+    `http://127.0.0.1:${port}`,
+    '--token',
+    admin,
+  ]);
+  if (code !== 0) throw new Error(`${line}: ${stderr}`);
+}
+await type('arctic services create --name webshop --target-peer paris');
+await type('arctic routes add --service webshop --priority 0 --dest-cidr 10.7.0.0/16');
+await type('arctic credentials create --name auditor');
+
+t.test('each scope sees its own resources, and none sees a secret', async (t) => {
+  const { signature } = (await agent.send('GET', '/v1/license', { token: admin })).body;
+  const words = ['paris', 'webshop', '10.7.0.0', 'auditor', 'first-admin', 'lic_', 'sha256', signature];
+  for (const [scope, visible] of Object.entries({
+    'peers.read': ['paris'],
+    'services.read': ['webshop', '10.7.0.0'],
+    'credentials.read': ['auditor', 'first-admin'],
+    'services.write': [],
+    admin: words.slice(0, 6),
+  })) {
+    const token = await agent.token(client_id, client_secret, scope);
+    let all = '';
+    for (const path of [
+      '/events',
+      '/export',
+      '/state',
+      '/difference?from=0',
+      '/observations',
+      '/observations?at=9',
+    ]) {
+      const { status, text } = await get(path, token);
+      t.equal(status, 200, path);
+      all += text;
+    }
+    t.same(
+      words.filter((word) => all.includes(word)),
+      visible,
+      scope,
+    );
+    t.equal(
+      (await get('/events?search=paris', token)).body.events.length > 0,
+      all.includes('paris'),
+      'a search finds no hidden name',
+    );
+    const counts: number[] = (await get('?buckets=7', token)).body.buckets.flatMap(Object.values);
+    t.equal(
+      counts.reduce((sum, count) => sum + count),
+      (await get('/events', token)).body.events.length,
+    );
+  }
+});
+
+t.test('pages, and bad questions', async (t) => {
+  for (const order of ['asc', 'desc']) {
+    const { events, next_cursor } = (await get(`/events?order=${order}&limit=3`)).body;
+    const rest = (await get(`/events?order=${order}&cursor=${next_cursor}`)).body.events;
+    t.same([...events, ...rest], (await get(`/events?order=${order}`)).body.events);
+  }
+  for (const path of ['/state?at=soon', '/events?kind=all', '/export?since=x', '?buckets=0', '/difference'])
+    t.equal((await get(path)).status, 400, path);
+});
+
+t.test('an outage is part of the past', async (t) => {
+  const context = { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' } as const;
+  agent.log.append(
+    [
+      { type: 'peer.unreachable', entity: paris, data: { peer_id: paris, reason: 'timeout' } },
+      { type: 'agent.stopped', entity: 'agent', data: { reason: 'SIGTERM' } },
+    ],
+    context,
+  );
+  const states = async (back: number) =>
+    (await get(`/observations?at=${agent.log.head - back}`)).body.observations.map(
+      ({ state }: { state: string }) => state,
+    );
+  t.same([await states(2), await states(1), await states(0)], [['up', 'up', 'up'], ['up', 'down', 'up'], []]);
+});
+
+t.test('the command to copy undoes its change', async (t) => {
+  const state = async () =>
+    JSON.stringify((await get('/state')).body, (key, value) =>
+      ['id', 'position', 'time'].includes(key) ? undefined : value,
+    );
+  const [{ id }] = (await get('/state')).body.services;
+  await type(`arctic services update ${id} --name="-it's \\$(odd)"`);
+  for (const line of [
+    `services update ${id} --name plain --bandwidth-limit 5 --requires-interface --desired-ipv4 10.8.0.5/24`,
+    `routes update 1 --service ${id} --priority 9 --source-cidr 10.9.0.0/16`,
+    `routes add --service ${id} --priority 1 --dest-cidr 10.10.0.0/16`,
+    `routes delete 1 --service ${id}`,
+    'services create --name other --target-peer paris',
+    'peers update paris --name lyon --address 192.0.2.9:8080',
+    `services delete ${id}`,
+  ]) {
+    const [before, from] = [await state(), agent.log.head];
+    await type(`arctic ${line}`);
+    const changes: Change[] = (await get(`/difference?from=${from}`)).body.changes;
+    for (const change of changes) await type(undoCommand(change, changes) ?? 'no command');
+    t.equal(await state(), before, line);
+  }
+});
+
+t.test(
+  'the console has a strict policy, serves only its files, and is closed on an internal peer',
+  async (t) => {
+    t.match(await agent.send('GET', '/console'), {
+      status: 200,
+      headers: { 'content-security-policy': /^default-src 'none'; script-src 'self';/ },
+    });
+    t.equal((await agent.send('GET', '/console/..%2fbuild.json')).status, 404);
+    await type('arctic peers update first --api-access internal');
+    for (const path of ['/console', '/console/main.js']) t.equal((await agent.send('GET', path)).status, 403);
+  },
+);
+
+t.test('samples are rates, and the ring keeps three hours', async (t) => {
+  let now = 0;
+  let due = () => {};
+  const after = (_ms: number, run: () => void) => {
+    due = run;
+    return () => {};
+  };
+  const sampler = createSampler({
+    clock: { now: () => now, monotonic: () => now, after },
+    counters: () => ({
+      services: [
+        {
+          service_id: 'web',
+          side: 'entry',
+          active: now / 5_000,
+          bytes_in: now,
+          bytes_out: 2 * now,
+          limiter_wait_ms: now / 4,
+        },
+      ],
+      links: [
+        { peer_id: 'far', transport: 'tcp', rtt_ms: 80, bytes_sent: now, bytes_retransmitted: now / 50 },
+      ],
+      tunnels: [{ peer_id: 'far', sent: { bytes: now }, received: { bytes: 0 } }],
+    }),
+    otherEnd: () => 'far',
+    onError: (error) => t.error(error),
+  });
+  sampler.start();
+  for (now = 5_000; now <= 4 * 3_600_000; now += 5_000) due();
+  t.same(sampler.series('web', 0, 3_605_000), {
+    times: [3_605_000],
+    sent: [8_000],
+    received: [16_000],
+    connections: [721],
+    limit_wait: [250],
+    round_trip: [80],
+    loss: [2],
+  });
+  t.same(['far', 'idle'].map(sampler.ratesAt(now)), [32_000, 0]);
+  t.equal(sampler.ratesAt(60_000)('web'), null);
+});
+
+t.test('no two sites of the map overlap', async (t) => {
+  const points = Array.from({ length: 100 }, (_, place) => pointOf(place));
+  t.same(
+    points.filter((a) =>
+      points.some((b) => a !== b && Math.abs(a.x - b.x) < CARD.width && Math.abs(a.y - b.y) < CARD.height),
+    ),
+    [],
+  );
+});
