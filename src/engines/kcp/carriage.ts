@@ -14,7 +14,6 @@ export interface Carriage {
 const WAITING: Readonly<Record<Exclude<PathMeasure['state'], 'up'>, string>> = {
   trying: 'the peer has not answered over UDP yet',
   unreachable: 'the peer does not answer over UDP',
-  unsupported: 'this host has no KCP',
 };
 
 /** `path` is undefined where no KCP association is kept; `choice` only matters for `auto`. */

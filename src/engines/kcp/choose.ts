@@ -6,8 +6,7 @@ export interface Transport {
 
 /** What is known of the path, from the KCP association that is kept for it. */
 export interface PathMeasure {
-  /** `unsupported`: this host's relay has no KCP. */
-  readonly state: 'trying' | 'up' | 'unreachable' | 'unsupported';
+  readonly state: 'trying' | 'up' | 'unreachable';
   readonly roundTripMs: number;
   /** Share of datagrams that do not arrive, of the worse direction; null while it is not known. */
   readonly loss: number | null;
@@ -43,7 +42,6 @@ export function chooseTransport(path: PathMeasure, last: Choice | undefined, now
     reason,
     since: last === undefined || last.transport === transport ? last?.since : now,
   });
-  if (path.state === 'unsupported') return decide('tcp', 'this host has no KCP');
   if (path.state === 'unreachable') return decide('tcp', 'the peer does not answer over UDP');
   if (path.state === 'trying') return decide('tcp', 'the peer has not answered over UDP yet');
   const { loss } = path;

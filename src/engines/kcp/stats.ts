@@ -1,9 +1,9 @@
 /** One peer over KCP, as the side that dials it sees it. */
 export interface KcpStats {
   /**
-   * `unreachable`: nothing answers on UDP; flows go over TCP until something does. `unsupported`: this relay has no KCP.
+   * `unreachable`: nothing answers on UDP; flows go over TCP until something does.
    */
-  readonly state: 'trying' | 'up' | 'unreachable' | 'unsupported';
+  readonly state: 'trying' | 'up' | 'unreachable';
   readonly roundTripMs: number;
   /** Share of datagrams that did not arrive, smoothed, of the worse direction that is known; null while neither is. */
   readonly loss: number | null;
@@ -51,12 +51,4 @@ export function readKcpStats(fields: readonly string[]): KcpStats {
     repeated: number(13),
     repeatedBytes: number(14),
   };
-}
-
-/** What a relay without KCP says of each peer that should be reached so. */
-export function withoutKcp(
-  services: readonly { readonly peerId: string; readonly transport: string }[],
-): Record<string, KcpStats> {
-  const peers = services.filter(({ transport }) => transport !== 'tcp').map(({ peerId }) => peerId);
-  return Object.fromEntries(peers.map((peer) => [peer, { ...readKcpStats([]), state: 'unsupported' }]));
 }

@@ -13,11 +13,11 @@ import {
   type PathMeasure,
 } from '../../../../src/engines/kcp/choose.ts';
 import { createSelection } from '../../../../src/engines/kcp/selection.ts';
-import { readKcpStats, withoutKcp } from '../../../../src/engines/kcp/stats.ts';
+import { readKcpStats } from '../../../../src/engines/kcp/stats.ts';
 import { createVirtualClock } from '../tproxy/virtual-clock.ts';
 
 const path = fc.record({
-  state: fc.constantFrom<PathMeasure['state']>('trying', 'up', 'up', 'up', 'unreachable', 'unsupported'),
+  state: fc.constantFrom<PathMeasure['state']>('trying', 'up', 'up', 'up', 'unreachable'),
   roundTripMs: fc.double({ min: 0, max: 400, noNaN: true }),
   loss: fc.double({ min: 0, max: 0.4, noNaN: true }),
   lossSamples: fc.nat(4 * LEAST_SAMPLES),
@@ -131,12 +131,6 @@ t.test('what is carried now, and why', async (t) => {
   });
   t.match(carriageOf('kcp', up(0), undefined), { transport: 'kcp', reason: 'transport_type is kcp' });
   t.match(carriageOf('tcp', undefined, undefined), { transport: 'tcp', reason: 'transport_type is tcp' });
-  const without = withoutKcp([
-    { peerId: 'a', transport: 'kcp' },
-    { peerId: 'b', transport: 'tcp' },
-  ]);
-  t.strictSame(Object.keys(without), ['a']);
-  t.match(carriageOf('kcp', without['a'], undefined), { transport: 'tcp', reason: 'this host has no KCP' });
 });
 
 t.test('the relay says one line for each peer', async (t) => {

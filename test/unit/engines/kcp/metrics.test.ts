@@ -1,13 +1,13 @@
 import { Registry } from 'prom-client';
 import t from 'tap';
 import { registerKcpMetrics } from '../../../../src/engines/kcp/metrics.ts';
-import { readKcpStats, withoutKcp } from '../../../../src/engines/kcp/stats.ts';
+import { readKcpStats } from '../../../../src/engines/kcp/stats.ts';
 
 t.test('each peer over KCP is shown, and whether it answers', async (t) => {
   const registry = new Registry();
   const kcp = {
     near: readKcpStats('2 1500 20000 300 4 1000000 3 10 11 12 13 14 15 16'.split(' ')),
-    ...withoutKcp([{ peerId: 'far', transport: 'kcp' }]),
+    far: readKcpStats(['3']),
   };
   registerKcpMetrics(registry, { stats: () => ({ kcp }) });
   const text = await registry.metrics();
