@@ -54,6 +54,8 @@ export interface NftSet {
   readonly dataType?: NftSeenType;
   /** NFT_SET_* flags besides MAP; only ever read (another program's set in our table). Writing refuses it. */
   readonly flags?: number;
+  /** Rules fill this set, and each element expires after this long. Its elements are state, not configuration. */
+  readonly timeoutMs?: number;
   readonly elements: readonly NftElement[];
 }
 
@@ -229,6 +231,8 @@ export interface Rtnetlink {
   links(): Promise<readonly Link[]>;
   addresses(linkIndex?: number): Promise<readonly Address[]>;
   routes(filter?: { readonly family?: IpFamily; readonly table?: number }): Promise<readonly Route[]>;
+  /** The route that an unmarked packet of this host takes to the address; undefined if there is none. */
+  routeTo(address: string): Promise<Route | undefined>;
   rules(family?: IpFamily): Promise<readonly PolicyRule[]>;
   /** Creates a MACVLAN of mode `bridge` in LINK_GROUP, sets alias and MAC, leaves it down. */
   createMacvlan(request: MacvlanRequest): Promise<Link>;
@@ -292,6 +296,9 @@ export interface KernelNotice {
   readonly overrun?: true;
 }
 
+/** How a rule queues packets: by nftables' own `queue`, or by the NFQUEUE target of iptables. */
+export type NftQueueKind = 'nftables' | 'xtables';
+
 export interface KernelFeatures {
   /** NFT_MSG_DESTROY* (6.3). */
   readonly nftDestroy: boolean;
@@ -301,6 +308,7 @@ export interface KernelFeatures {
   readonly nftOwner: boolean;
   readonly nftPersist: boolean;
   readonly tproxy: boolean;
+  readonly nftQueue: NftQueueKind | undefined;
   /** Tables of the family `arp` (CONFIG_NF_TABLES_ARP). */
   readonly nftArp: boolean;
   readonly macvlan: boolean;

@@ -83,6 +83,7 @@ const FEATURES: KernelFeatures = {
   nftOwner: true,
   nftPersist: true,
   tproxy: true,
+  nftQueue: 'nftables',
   nftArp: true,
   macvlan: true,
   tun: true,

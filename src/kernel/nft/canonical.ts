@@ -93,6 +93,7 @@ function canonicalSet(set: NftSet): NftSet {
     keyTypes: [...set.keyTypes],
     ...(set.dataType === undefined ? {} : { dataType: set.dataType }),
     ...(set.flags === undefined || set.flags === 0 ? {} : { flags: set.flags }),
+    ...(set.timeoutMs === undefined ? {} : { timeoutMs: set.timeoutMs }),
     elements: canonicalElements(set.elements),
   };
 }

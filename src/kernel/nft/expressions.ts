@@ -163,6 +163,11 @@ export function lookupMap(map: string): NftExpression {
   return expression('lookup', { set: map, sreg: register(0), dreg: register(0) });
 }
 
+/** Adds the key in the first register to a set that has `timeoutMs`. The kernel keeps 65,535 keys at most. */
+export function addToSet(set: string): NftExpression {
+  return expression('dynset', { set, op: 0, sreg: register(0) });
+}
+
 // Deciding.
 
 const VERDICTS = { drop: 0, accept: 1, continue: -1, return: -5 } as const;

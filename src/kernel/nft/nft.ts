@@ -1,10 +1,18 @@
 /** Reading and committing nf_tables, with the generation id as optimistic lock. */
 import type { NativeAddon } from '../../native/addon.ts';
-import { KernelError, type Nft, type NftCommit, type NftTable } from '../contract.ts';
+import {
+  KernelError,
+  type Nft,
+  type NftCommit,
+  type NftExpression,
+  type NftQueueKind,
+  type NftTable,
+} from '../contract.ts';
 import type { Datagram } from '../netlink/datagram.ts';
 import { refusal } from '../netlink/error-text.ts';
 import { type NetlinkSocket, openNetlinkSocket } from '../netlink/socket.ts';
 import { IPPROTO_TCP, matchL4Protocol, tproxyTo } from './expressions.ts';
+import { queueTo } from './queue.ts';
 import { NETLINK_NETFILTER, NFT_MSG } from './schema.ts';
 import {
   compareSnapshot,
@@ -45,6 +53,7 @@ export interface NftService extends Nft {
     owner: boolean;
     persist: boolean;
     tproxy: boolean;
+    queue: NftQueueKind | undefined;
     arp: boolean;
   }>;
   close(): Promise<void>;
@@ -173,10 +182,8 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
       batchEndAck: await hasEndAck(),
       owner: await rehearse(socket, (transaction) => transaction.addTable({ owned: true })),
       persist: await rehearse(socket, (transaction) => transaction.addTable({ owned: true, persist: true })),
-      tproxy: await rehearse(socket, (transaction) => {
-        transaction.addTable({});
-        transaction.addContents(TPROXY_PROBE);
-      }),
+      tproxy: await takesRule(socket, [...matchL4Protocol(IPPROTO_TCP), ...tproxyTo(1)]),
+      queue: await probeQueue(socket),
       arp: await rehearse(
         socket,
         (transaction) => {
@@ -200,18 +207,23 @@ const following = (generation: number): number => (generation === 0xffffffff ? 1
 /** A table that exists only in rehearsals. */
 const PROBE = 'arctic_probe';
 
-const TPROXY_PROBE: NftTable = {
-  family: 'inet',
-  name: PROBE,
-  sets: [],
-  chains: [
-    {
-      name: 'probe',
-      base: { type: 'filter', hook: 'prerouting', priority: -150, policy: 'accept' },
-      rules: [{ comment: '', expressions: [...matchL4Protocol(IPPROTO_TCP), ...tproxyTo(1)] }],
-    },
-  ],
-};
+const takesRule = (socket: NetlinkSocket, expressions: readonly NftExpression[]): Promise<boolean> =>
+  rehearse(socket, (transaction) => {
+    const base = { type: 'filter', hook: 'prerouting', priority: -150, policy: 'accept' } as const;
+    transaction.addTable({});
+    transaction.addContents({
+      family: 'inet',
+      name: PROBE,
+      sets: [],
+      chains: [{ name: 'probe', base, rules: [{ comment: '', expressions }] }],
+    });
+  });
+
+async function probeQueue(socket: NetlinkSocket): Promise<NftQueueKind | undefined> {
+  for (const kind of ['nftables', 'xtables'] as const)
+    if (await takesRule(socket, [queueTo(kind, 0)])) return kind;
+  return undefined;
+}
 
 const ARP_PROBE: NftTable = {
   family: 'arp',

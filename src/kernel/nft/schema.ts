@@ -33,6 +33,8 @@ export const NFT_TABLE_F_PERSIST = 4;
 export const NFT_SET_ANONYMOUS = 0x1;
 export const NFT_SET_CONSTANT = 0x2;
 export const NFT_SET_MAP = 0x8;
+/** NFT_SET_TIMEOUT and NFT_SET_EVAL. */
+export const NFT_SET_DYNAMIC = 0x30;
 
 export const batchSchema = { generation: [1, 'be32'] } as const satisfies Schema;
 
@@ -70,6 +72,13 @@ const dataSchema = {
   verdict: [2, 'nest', { code: [1, 'sbe32'], chain: [2, 'str'] }],
 } as const satisfies Schema;
 
+/** A match or target of iptables-nft; `info` is its C structure. */
+const extensionSchema = {
+  name: [1, 'str'],
+  revision: [2, 'be32'],
+  info: [3, 'hex'],
+} as const satisfies Schema;
+
 /** Attributes of each expression we build or expect to meet, by the kernel's name of the expression. */
 const expressionSchemas = {
   bitwise: {
@@ -85,6 +94,7 @@ const expressionSchemas = {
   cmp: { sreg: [1, 'be32'], op: [2, 'be32'], data: [3, 'nest', dataSchema] },
   counter: { bytes: [1, 'be64'], packets: [2, 'be64'] },
   ct: { dreg: [1, 'be32'], key: [2, 'be32'], direction: [3, 'u8'], sreg: [4, 'be32'] },
+  dynset: { set: [1, 'str'], op: [3, 'be32'], sreg: [4, 'be32'] },
   exthdr: {
     dreg: [1, 'be32'],
     type: [2, 'u8'],
@@ -106,6 +116,7 @@ const expressionSchemas = {
   },
   lookup: { set: [1, 'str'], sreg: [2, 'be32'], dreg: [3, 'be32'], setId: [4, 'be32'], flags: [5, 'be32'] },
   masq: { flags: [1, 'be32'], minimumPort: [2, 'be32'], maximumPort: [3, 'be32'] },
+  match: extensionSchema,
   meta: { dreg: [1, 'be32'], key: [2, 'be32'], sreg: [3, 'be32'] },
   nat: {
     type: [1, 'be32'],
@@ -117,6 +128,7 @@ const expressionSchemas = {
     flags: [7, 'be32'],
   },
   notrack: {},
+  objref: { type: [1, 'be32'] },
   payload: {
     dreg: [1, 'be32'],
     base: [2, 'be32'],
@@ -127,10 +139,12 @@ const expressionSchemas = {
     checksumOffset: [7, 'be32'],
     checksumFlags: [8, 'be32'],
   },
+  queue: { number: [1, 'be16'], total: [2, 'be16'], flags: [3, 'be16'] },
   range: { sreg: [1, 'be32'], op: [2, 'be32'], from: [3, 'nest', dataSchema], to: [4, 'nest', dataSchema] },
   reject: { type: [1, 'be32'], icmpCode: [2, 'u8'] },
   rt: { dreg: [1, 'be32'], key: [2, 'be32'] },
   socket: { key: [1, 'be32'], dreg: [2, 'be32'], level: [3, 'be32'] },
+  target: extensionSchema,
   tproxy: { family: [1, 'be32'], regAddr: [2, 'be32'], regPort: [3, 'be32'] },
 } as const satisfies Readonly<Record<string, Schema>>;
 

@@ -24,6 +24,7 @@ import {
   NFT_MSG,
   NFT_SET_ANONYMOUS,
   NFT_SET_CONSTANT,
+  NFT_SET_DYNAMIC,
   NFT_SET_MAP,
   NFT_TABLE_F_OWNER,
   NFT_TABLE_F_PERSIST,
@@ -95,6 +96,7 @@ export async function compareSnapshot(
   const { generation, result } = await consistently(socket, family, name, async () => {
     const deviations: NftDeviation[] = [];
     const table = await readOnce(socket, family, name, async (source) => {
+      if (setOf(source.head, []).timeoutMs !== undefined) return [];
       const wanted = expected.get(source.head.name ?? '');
       if (wanted === undefined || !isSameKind(setOf(source.head, []), wanted)) return readAll(source);
       const deviation = await compareElementsOf(source, wanted);
@@ -258,7 +260,9 @@ function setOf(set: Of<typeof setSchema>, elements: readonly NftElement[]): NftS
     name: set.name ?? '',
     keyTypes: keyTypeNames(set.keyType ?? 0),
     ...(set.dataType === undefined ? {} : { dataType: dataTypeName(set.dataType) }),
-    ...(flags === 0 ? {} : { flags }),
+    ...(flags === NFT_SET_DYNAMIC && set.timeout !== undefined
+      ? { timeoutMs: Number(set.timeout) }
+      : flags !== 0 && { flags }),
     elements,
   };
 }

@@ -30,6 +30,7 @@ import {
   NFNL_MSG_BATCH_END,
   NFNL_SUBSYS_NFTABLES,
   NFT_MSG,
+  NFT_SET_DYNAMIC,
   NFT_SET_MAP,
   NFT_TABLE_F_OWNER,
   NFT_TABLE_F_PERSIST,
@@ -140,7 +141,8 @@ export class Transaction {
     this.#push(NFT_MSG.newSet, NLM_F_CREATE, `add set ${set.name}`, setSchema, {
       table: this.#table,
       name: set.name,
-      flags: data === undefined ? 0 : NFT_SET_MAP,
+      flags: (data === undefined ? 0 : NFT_SET_MAP) | (set.timeoutMs === undefined ? 0 : NFT_SET_DYNAMIC),
+      timeout: set.timeoutMs === undefined ? undefined : BigInt(set.timeoutMs),
       keyType: key.type,
       keyLength: key.length,
       dataType: data?.id,

@@ -53,12 +53,18 @@ export function readAddress(
   };
 }
 
-export function readRoute(
+/** Leaves out the kernel's cached routes. */
+export const readRoute = (value: Of<typeof routeSchema>, message: ReceivedMessage): Route | undefined =>
+  (readHost32(message.bytes, message.start + 8) & RTM_F_CLONED) === 0
+    ? readAnyRoute(value, message)
+    : undefined;
+
+export function readAnyRoute(
   value: Of<typeof routeSchema>,
   { bytes, start }: ReceivedMessage,
 ): Route | undefined {
   const family = familyOf(bytes.readUInt8(start));
-  if (family === undefined || (readHost32(bytes, start + 8) & RTM_F_CLONED) !== 0) return undefined;
+  if (family === undefined) return undefined;
   const type = bytes.readUInt8(start + 7);
   const names = Object.keys(ROUTE_TYPES) as (keyof typeof ROUTE_TYPES)[];
   return {

@@ -115,6 +115,15 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
             (filter.table === undefined || route.table === filter.table),
         );
       },
+      routeTo: async (address) => {
+        message(`find the route to ${address}`);
+        const length = ({ destination }: Route): number => parseCidr(destination).prefixLength;
+        // The fake follows no policy rules: only the main table counts.
+        return routes
+          .filter(({ table, family }) => table === 254 && (family === 'ipv6') === address.includes(':'))
+          .filter((route) => networkOf(`${address}/${length(route)}`) === route.destination)
+          .sort((a, b) => length(b) - length(a) || a.metric - b.metric)[0];
+      },
       rules: async (family) => {
         for (const each of families(family)) message(`list rules of ${each}`);
         return rules

@@ -22,8 +22,8 @@ import {
   NLM_F_REPLACE,
 } from '../netlink/datagram.ts';
 import { openNetlinkSocket, type ReceivedMessage } from '../netlink/socket.ts';
-import { familyNumber, parseCidr } from './cidr.ts';
-import { readAddress, readLink, readRoute, readRule } from './decode.ts';
+import { familyNumber, hexOfAddress, parseCidr } from './cidr.ts';
+import { readAddress, readAnyRoute, readLink, readRoute, readRule } from './decode.ts';
 import {
   addressHeader,
   eightBytes,
@@ -144,6 +144,31 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
       found.push(...part.filter((route) => filter.table === undefined || route.table === filter.table));
     }
     return found;
+  }
+
+  async function routeTo(address: string): Promise<Route | undefined> {
+    const destination = hexOfAddress(address);
+    const header = eightBytes(familyNumber(address.includes(':') ? 'ipv6' : 'ipv4'), destination.length * 4);
+    const datagram = new Datagram(256);
+    datagram.add(
+      { type: RTM.getRoute, flags: NLM_F_ACK, header, subject: `find the route to ${address}` },
+      routeSchema,
+      { destination },
+    );
+    // No route, or one of the types unreachable, prohibit and blackhole.
+    const [route] = await emptyWhere(['ENETUNREACH', 'EHOSTUNREACH', 'EACCES', 'EINVAL'], async () => {
+      const found: (Route | undefined)[] = [];
+      await socket.request(datagram, (message) => {
+        found.push(
+          readAnyRoute(
+            decodeAttributes(routeSchema, message.bytes, message.start + header.length, message.end),
+            message,
+          ),
+        );
+      });
+      return found;
+    });
+    return route;
   }
 
   async function rules(family?: IpFamily): Promise<PolicyRule[]> {
@@ -272,6 +297,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     links,
     addresses,
     routes,
+    routeTo,
     rules,
     createMacvlan,
     setLink,
