@@ -78,7 +78,7 @@ const TABLE = {
     key: 'fully_transparent',
     title: 'Transparent',
     letter: 'T',
-    help: "Let the destination see the client's address (needs tcp and an interface).",
+    help: "Let the destination see the client's address, for TCP only (needs transport tcp and an interface).",
   },
   requires_interface: {
     kind: 'boolean',

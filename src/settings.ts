@@ -16,6 +16,8 @@ export interface Settings {
   readonly tproxyServiceConnections: number | undefined;
   /** Seconds after which a connection that nothing moves on is reset; 0 is never. */
   readonly tproxyIdleSeconds: number;
+  /** Seconds after which a client or server that answers nothing, not even probes, is reset; 0 sends no probes. */
+  readonly tproxyKeepaliveSeconds: number;
   readonly dataDir: string;
   readonly configDir: string;
   readonly logLevel: 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal';
@@ -47,6 +49,7 @@ export const SETTING_NAMES = [
   'TPROXY_CONNECTIONS',
   'TPROXY_SERVICE_CONNECTIONS',
   'TPROXY_IDLE_SECONDS',
+  'TPROXY_KEEPALIVE_SECONDS',
   'DATA_DIR',
   'CONFIG_DIR',
   'LOG_LEVEL',
@@ -145,6 +148,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     tproxyConnections: integer(env, 'TPROXY_CONNECTIONS', 8_192, 1, 500_000),
     tproxyServiceConnections: integer(env, 'TPROXY_SERVICE_CONNECTIONS', 0, 0, 500_000) || undefined,
     tproxyIdleSeconds: integer(env, 'TPROXY_IDLE_SECONDS', 0, 0, 604_800),
+    tproxyKeepaliveSeconds: integer(env, 'TPROXY_KEEPALIVE_SECONDS', 90, 0, 43_200),
     dataDir: directory(env, 'DATA_DIR', '/opt/tillered'),
     configDir: directory(env, 'CONFIG_DIR', '/etc/arctic'),
     logLevel: oneOf(env, 'LOG_LEVEL', 'info', ['trace', 'debug', 'info', 'warn', 'error', 'fatal']),

@@ -136,6 +136,8 @@ export const MARK = {
   arrived: 0x41e0_0000,
   /** Under this mask `own` is `arrived` too. */
   ownMask: 0xffe0_0000,
+  /** The TCP engine's verdict on a connection that its destination refused (`kRefusedMark` of the relay). */
+  refused: 0x41a0_0000,
   /** Traffic for a peer's tunnel. */
   tunnel: 0x4120_0000,
   /** Of a connection, never of a packet: it went directly, past a service that rested. */

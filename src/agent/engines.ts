@@ -5,6 +5,8 @@ import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
 import { createTproxyEngine } from '../engines/tproxy/engine.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
+import { createOwnServices } from '../host/own-services.ts';
+import { legacyTables } from '../kernel/xtables.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
 
@@ -16,7 +18,7 @@ const FILE_LIMIT = 1_048_576;
 export type Engines = Awaited<ReturnType<typeof startEngines>>;
 
 export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
-  const { settings, logger, undo, clock, addon, relay, registry, views } = core;
+  const { settings, logger, undo, clock, addon, relay, kernel, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
   const engine = createTproxyEngine(
     {
@@ -26,12 +28,14 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
         ? {}
         : { mostServiceFlows: settings.tproxyServiceConnections }),
       flowIdleTimeout: settings.tproxyIdleSeconds * 1_000,
+      keepalive: settings.tproxyKeepaliveSeconds * 1_000,
       sockets: { ownMark: MARK.own, aegis: settings.tunnelAegis },
     },
     {
       addon,
       relay,
       keys: gossip.keys,
+      ownServices: createOwnServices({ kernel, clock, legacyTables: () => legacyTables(addon, undefined) }),
       clock,
       logger: logger.child({ engine: 'tproxy' }),
     },

@@ -74,7 +74,11 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
         {
           passable: passable(
             createFirewallReconciler(
-              { listenPort: () => engine.listenPort, firewallOwner: settings.firewallOwner },
+              {
+                listenPort: () => engine.listenPort,
+                holdsSyns: engine.holdsSyns,
+                firewallOwner: settings.firewallOwner,
+              },
               {
                 kernel,
                 desired: () => desired.part('firewall'),

@@ -44,6 +44,8 @@ import { type IpFamilies, readIpFamilies } from './ip-families.ts';
 export interface FirewallOptions {
   /** Port of the engine's transparent listener, asked for at each pass (it may be chosen at start). */
   readonly listenPort: () => number;
+  /** Whether the engine serves the packet queue with that number. Default true. */
+  readonly holdsSyns?: boolean;
   /** Claim the kernel's owner flag: nobody else can change the table, and it goes with the agent. Default false. */
   readonly firewallOwner?: boolean;
 }
@@ -82,7 +84,7 @@ export interface FirewallPlan extends Plan {
 const TABLES = [TABLE, GUARD_TABLE] as const;
 /** The guard alone needs no policy routing and no kernel parameters. */
 const captures = (frames: readonly TableFrame[]): boolean => frames.some(({ name }) => name === TABLE.name);
-type Ownership = Pick<RulesetOptions, 'owned' | 'persists'>;
+type Features = Pick<RulesetOptions, 'owned' | 'persists' | 'queue'>;
 
 /** Our nftables tables, the policy routing that delivers what they mark, and the kernel parameters both need. */
 export function createFirewallReconciler(
@@ -91,8 +93,8 @@ export function createFirewallReconciler(
 ): Reconciler<DesiredFirewall, ObservedFirewall, FirewallPlan> {
   const { kernel, memory, pause = async () => undefined } = deps;
   const maps = new RouteMaps();
-  /** Whether the owner flag is claimed, and for which tables it can be; asked once, since a kernel does not learn it. */
-  let ownership: Ownership | undefined;
+  /** The kernel features that the tables use; asked for once. */
+  let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
   let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked'> = {};
   /** What the kernel holds, after a pass that applied or found everything in place; undefined while that is not known. */
@@ -107,7 +109,7 @@ export function createFirewallReconciler(
     const rulesetOptions = {
       listenPort: options.listenPort(),
       owned: false,
-      ...ownership,
+      ...features,
       ...host,
     };
     const heads = desired.classes.map((one) => [one.family, one.source_length, one.dest_length]);
@@ -117,10 +119,10 @@ export function createFirewallReconciler(
     return compiled.frames;
   }
 
-  async function askOwnership(): Promise<Ownership> {
-    if (options.firewallOwner !== true) return { owned: false };
-    const { nftOwner, nftPersist } = await kernel.features();
-    return { owned: nftOwner, persists: nftPersist };
+  async function askFeatures(): Promise<Features> {
+    const { nftOwner, nftPersist, nftQueue } = await kernel.features();
+    const queue = options.holdsSyns === false ? undefined : nftQueue;
+    return { owned: options.firewallOwner === true && nftOwner, persists: nftPersist, queue };
   }
 
   /** Whether nobody else can have changed them. */
@@ -128,7 +130,7 @@ export function createFirewallReconciler(
     frames.length > 0 && frames.every((frame) => frame.owned === true);
 
   async function look(): Promise<IpFamilies> {
-    ownership ??= await askOwnership();
+    features ??= await askFeatures();
     const families = await readIpFamilies(kernel);
     host = {
       ipv4Only: !families.enabled.includes('ipv6'),

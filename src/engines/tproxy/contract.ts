@@ -16,6 +16,8 @@ export interface TproxyService {
   readonly mark: number;
   /** The other end. */
   readonly peerId: string;
+  /** Entry only: the service's other exits. Links to them stay warm, and flows through them outlive a change of `peerId`. */
+  readonly standbyPeerIds?: readonly string[];
   readonly transport: TransportSetting;
   readonly fullyTransparent: boolean;
   /** Bits a second in each direction; 0 is unlimited. */
@@ -38,6 +40,24 @@ export interface TproxyConfig {
   readonly entries: readonly TproxyService[];
   readonly exits: readonly TproxyExit[];
   readonly peers: readonly TproxyPeer[];
+}
+
+/** The chain of this host's firewall that keeps a client from a port of this host; undefined if the port is open to it. */
+export type OwnServices = (
+  dial: Pick<FlowView, 'client' | 'destination'> & { readonly entryAddress: string | undefined },
+) => Promise<
+  { readonly verdict: 'drop' | 'refuse' | 'prohibit' | 'unknown'; readonly chain: string } | undefined
+>;
+
+/** Dials of a service that timed out, with no answer from any destination since. */
+export interface DialTimeouts {
+  readonly count: number;
+  /** Of the last one. */
+  readonly destination: string;
+  readonly agoMs: number;
+  /** Since the engine started. */
+  readonly everConnected: boolean;
+  readonly transparent: boolean;
 }
 
 /** Keys of pairs, from the handshake. Secrets stay in memory. */
@@ -101,6 +121,8 @@ export interface FlowDetail {
   /** Until the destination was connected. By bucket, not cumulative; one more than OPEN_BOUNDS. */
   readonly opened: readonly number[];
   readonly openMs: number;
+  /** Dials that timed out since a destination last answered. */
+  readonly unanswered: number;
 }
 
 /** One flow as it is now. */
@@ -145,8 +167,9 @@ export interface TproxyStats {
       {
         readonly entry: FlowCounters & { readonly detail?: FlowDetail };
         readonly exit: FlowCounters & { readonly detail?: FlowDetail };
-        /** The last connection that a limit turned away: which, and how long ago. */
+        /** The last connection that a limit turned away: which (`the exit` for any limit there), and how long ago. */
         readonly full?: { readonly limit: string; readonly agoMs: number };
+        readonly timeouts?: DialTimeouts;
       }
     >
   >;
@@ -160,6 +183,8 @@ export interface TproxyStats {
         readonly accepted: number;
         readonly reused: number;
         readonly failed: number;
+        /** Of the failed links, those for which either host had no room. */
+        readonly turnedAway: number;
         /** This side's sending, sampled: seconds behind. */
         readonly path?: {
           readonly rttMs: number;
@@ -194,4 +219,6 @@ export interface TproxyEngine {
   silentOverKcp(): readonly { readonly peerId: string; readonly port: number }[];
   /** Port of the local transparent listener that the firewall names in `tproxy to`. */
   readonly listenPort: number;
+  /** Whether the engine serves the packet queue with the number `listenPort`, in which captured SYNs wait. */
+  readonly holdsSyns: boolean;
 }

@@ -4,14 +4,14 @@
  * Bytes, frames and flows are the thread's (`src/native/relay`).
  */
 import { lookup } from 'node:dns/promises';
-import { type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
+import { errnoName, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
 import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
-import type { CarrierKeys, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
+import type { CarrierKeys, OwnServices, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
 import type { EngineClock, EngineLogger } from './dependencies.ts';
 import {
   type ChosenService,
@@ -19,7 +19,9 @@ import {
   encodeLimits,
   encodeListen,
   encodeListenDatagrams,
+  encodeListenSyns,
   encodeNoSession,
+  encodeOwnVerdict,
   encodeResetAll,
   encodeRetire,
   encodeSampleFlows,
@@ -30,6 +32,7 @@ import {
 import { createEventLog } from './native-events.ts';
 import { createFlowViews } from './native-flows.ts';
 import { NO_FLOWS, parseStats } from './native-stats.ts';
+import { ownVerdict } from './own-verdict.ts';
 import { type PathSeen, SHORT_RTT_MS } from './path-kind.ts';
 import { createPathKinds } from './path-kinds.ts';
 import { createPeerAddresses } from './peer-addresses.ts';
@@ -44,6 +47,7 @@ export interface TproxyEngineDependencies {
   readonly addon: NativeAddon;
   readonly relay: RelayAddon;
   readonly keys: CarrierKeys;
+  readonly ownServices: OwnServices;
   readonly clock: EngineClock;
   readonly logger: EngineLogger;
 }
@@ -61,7 +65,7 @@ export function createTproxyEngine(
   options: TproxyEngineOptions,
   deps: TproxyEngineDependencies,
 ): TproxyEngine {
-  const { addon, relay, keys, clock, logger } = deps;
+  const { addon, relay, keys, ownServices, clock, logger } = deps;
   const chosen = completeOptions(options);
   const carrier = completeTuning(options.sockets);
   const warnSeldom = createWarnSeldom(logger, clock);
@@ -69,6 +73,7 @@ export function createTproxyEngine(
   let config: TproxyConfig = EMPTY;
   let slot: number | undefined;
   let poll = -1;
+  let holdsSyns = false;
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
   const counters = () => parseStats(slot === undefined ? '' : relay.relayStats(slot));
@@ -95,6 +100,8 @@ export function createTproxyEngine(
   });
   /** By service: the last connection for which there was no room. */
   const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
+  /** By service: the last dial that timed out. */
+  const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
   /** Peers the thread has had a session of; it asks for the first of each. */
   const known = new Set<string>();
 
@@ -128,6 +135,16 @@ export function createTproxyEngine(
     if (session !== undefined) handOver(session.sessionId);
   }
 
+  async function answerOwn(question: string, clientPort: number): Promise<void> {
+    const resolved = { exits: config.exits, peers: addresses.resolve(config.peers) };
+    command(
+      encodeOwnVerdict(
+        question,
+        await ownVerdict(question, clientPort, resolved, { ownServices, warnSeldom }),
+      ),
+    );
+  }
+
   function drainEvents(): void {
     if (slot === undefined) return;
     for (const line of relay.relayEvents(slot).split('\n')) {
@@ -135,9 +152,13 @@ export function createTproxyEngine(
       if (kind === 'session') handOver(subject);
       else if (kind === 'want') handOverCurrent(subject);
       else if (kind === 'flows') views.ready(Number(subject));
+      else if (kind === 'path') pathKinds.review();
+      else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
       else if (kind !== '') {
         logEvent(kind, subject, rest);
         if (kind === 'full') turnedAway.set(rest[0] ?? '', { limit: subject, at: clock.monotonic() });
+        if (kind === 'exit-full') turnedAway.set(subject, { limit: 'the exit', at: clock.monotonic() });
+        if (kind === 'timeout') timedOut.set(subject, { destination: rest[0] ?? '', at: clock.monotonic() });
         const peer = kind === 'dial' && config.peers.find(({ peerId }) => peerId === subject);
         if (peer) addresses.unreachable(peer.host);
       }
@@ -177,6 +198,17 @@ export function createTproxyEngine(
       systemCall('listen', addon.listen(fd, BACKLOG), portInWords(port));
       command(encodeListen(fd, captured, port));
     }
+  }
+
+  function handQueue(): void {
+    const fd = relay.relayBindQueue(listenPort);
+    holdsSyns = fd >= 0;
+    if (holdsSyns) command(encodeListenSyns(fd, listenPort));
+    else
+      logger.warn(
+        { queue: listenPort, error: errnoName(-fd) },
+        'cannot bind the packet queue, so a closed port looks open at first; load nfnetlink_queue, or free that queue number',
+      );
   }
 
   function bindAll(): { captured: readonly BoundListener[]; carriers: readonly BoundListener[] } {
@@ -226,6 +258,7 @@ export function createTproxyEngine(
       selection.start();
       pathKinds.start();
       listenPort = captured[0]?.port ?? chosen.listenPort;
+      handQueue();
       handListeners(carriers, false);
       handListeners(captured, true);
     },
@@ -273,16 +306,34 @@ export function createTproxyEngine(
       const { flows: _, ...stats } = counters();
       // A configured service has counters, also when nothing has happened yet.
       const services = { ...stats.services };
-      for (const { serviceId } of [...config.entries, ...config.exits]) {
+      for (const { serviceId, fullyTransparent } of [...config.entries, ...config.exits]) {
         const full = turnedAway.get(serviceId);
+        const sides: TproxyStats['services'][string] = services[serviceId] ?? {
+          entry: NO_FLOWS,
+          exit: NO_FLOWS,
+        };
+        const { unanswered = 0, openMs = 0 } = sides.entry.detail ?? sides.exit.detail ?? {};
+        const last = unanswered > 0 ? timedOut.get(serviceId) : undefined;
         services[serviceId] = {
-          ...(services[serviceId] ?? { entry: NO_FLOWS, exit: NO_FLOWS }),
+          ...sides,
+          ...(last && {
+            timeouts: {
+              count: unanswered,
+              destination: last.destination,
+              agoMs: clock.monotonic() - last.at,
+              everConnected: openMs > 0,
+              transparent: fullyTransparent,
+            },
+          }),
           ...(full && { full: { limit: full.limit, agoMs: clock.monotonic() - full.at } }),
         };
       }
       return { ...stats, services };
     },
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
+    get holdsSyns() {
+      return holdsSyns;
+    },
     get listenPort() {
       return listenPort;
     },

@@ -15,6 +15,8 @@ const COMMAND = {
   listenDatagrams: 9,
   sampleFlows: 10,
   setPath: 11,
+  listenSyns: 12,
+  ownVerdict: 13,
 } as const;
 
 /** In the order of `struct Limits`. Milliseconds and bytes. */
@@ -50,6 +52,7 @@ export interface NativeLimits {
   readonly shortPath: number;
   readonly shortLowWater: number;
   readonly unread: number;
+  readonly keepalive: number;
   readonly congestionControl: string;
   readonly shortCongestionControl: string;
 }
@@ -146,6 +149,7 @@ export function encodeLimits(limits: NativeLimits): Buffer {
     limits.shortPath,
     limits.shortLowWater,
     limits.unread,
+    limits.keepalive,
   ]) {
     out.u32(value);
   }
@@ -177,6 +181,8 @@ export function encodeConfigure(config: {
         .u64(service.limitBitsPerSecond)
         .u32(service.allowed?.length ?? 0);
       for (const rule of service.allowed ?? []) out.prefix(rule.source).prefix(rule.destination);
+      out.u8(service.standbyPeerIds?.length ?? 0);
+      for (const peerId of service.standbyPeerIds ?? []) out.text(peerId);
     }
   };
   services(config.entries);
@@ -214,6 +220,13 @@ export const encodeListen = (fd: number, captured: boolean, port: number): Buffe
 /** The relay opens its UDP sockets itself. */
 export const encodeListenDatagrams = (port: number): Buffer =>
   new Writer().u8(COMMAND.listenDatagrams).u16(port).done();
+
+/** The relay owns `fd` from then on. */
+export const encodeListenSyns = (fd: number, queue: number): Buffer =>
+  new Writer().u8(COMMAND.listenSyns).u32(fd).u16(queue).done();
+
+export const encodeOwnVerdict = (question: string, errno: number): Buffer =>
+  new Writer().u8(COMMAND.ownVerdict).text(question).u16(errno).done();
 
 export const encodeSampleFlows = (token: number, serviceId: string): Buffer =>
   new Writer().u8(COMMAND.sampleFlows).u32(token).text(serviceId).done();

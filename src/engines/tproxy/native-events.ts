@@ -24,6 +24,20 @@ export function createEventLog(logger: EngineLogger, warnSeldom: WarnSeldom): Lo
           'connection refused: a limit is reached',
         );
         return;
+      case 'exit-full':
+        warnSeldom(
+          `exit-full ${first}`,
+          { service: subject, peer: first },
+          'connection refused: the exit is full',
+        );
+        return;
+      case 'timeout':
+        warnSeldom(
+          `timeout ${subject}`,
+          { service: subject, destination: first },
+          'the exit timed out dialing a destination',
+        );
+        return;
       case 'budget':
         warnSeldom(
           'budget',

@@ -50,6 +50,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
             limiterWaitMs: number(11) / 1_000,
             openMs: number(12) / 1_000,
             opened: Array.from({ length: OPEN_BOUNDS.length + 1 }, (_, bucket) => number(13 + bucket)),
+            unanswered: number(14 + OPEN_BOUNDS.length),
           },
         };
         break;
@@ -65,6 +66,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
           accepted: number(4),
           reused: number(5),
           failed: number(6),
+          turnedAway: number(11),
           path: {
             rttMs: number(7) / 1_000,
             leastRttMs: number(10) / 1_000,

@@ -37,6 +37,7 @@ const LASTING = 10;
 interface Standing {
   dialed: number;
   failed: number;
+  turnedAway: number;
   /** When links could first not be had, none having come since; and the same of links that can. */
   failsSince: number | undefined;
   failedAt: number;
@@ -49,13 +50,17 @@ interface Standing {
 export function createOutages({ clock, engine, sessionFault }: OutagesDependencies): Outages {
   const peers = new Map<string, Standing>();
 
-  function judge(peerId: string, links: { idle: number; dialed: number; failed: number }): boolean {
+  function judge(
+    peerId: string,
+    links: { idle: number; dialed: number; failed: number; turnedAway: number },
+  ): boolean {
     const now = clock.monotonic();
     let peer = peers.get(peerId);
     if (peer === undefined) {
       peer = {
         dialed: links.dialed,
         failed: links.failed,
+        turnedAway: links.turnedAway,
         failsSince: undefined,
         failedAt: Number.NEGATIVE_INFINITY,
         answersSince: undefined,
@@ -68,10 +73,12 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
     // Where all links are in use and none is being dialed, nothing is learnt.
     const wanting = links.failed > peer.failed || sessionFault(peerId) !== undefined;
     const standing = links.idle > 0 && !wanting && now - peer.failedAt >= FORGOTTEN;
-    const answers = links.dialed > peer.dialed || standing;
+    // A full host is not down: load must never send traffic past the exit, unencrypted.
+    const answers = links.dialed > peer.dialed || links.turnedAway > peer.turnedAway || standing;
     const fails = wanting && !answers;
     peer.dialed = links.dialed;
     peer.failed = links.failed;
+    peer.turnedAway = links.turnedAway;
     if (answers) {
       peer.failsSince = undefined;
       peer.answersSince ??= now;
@@ -99,7 +106,7 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
       for (const peerId of peers.keys()) if (!served.has(peerId)) peers.delete(peerId);
       const reasons = new Map<string, string | null>();
       for (const peerId of served) {
-        const isOut = judge(peerId, carriers[peerId] ?? { idle: 0, dialed: 0, failed: 0 });
+        const isOut = judge(peerId, carriers[peerId] ?? { idle: 0, dialed: 0, failed: 0, turnedAway: 0 });
         const at = known.find((peer) => peer.peerId === peerId);
         const reason = sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached`;
         reasons.set(peerId, isOut ? reason : null);

@@ -18,7 +18,7 @@ export interface PathKinds {
   review(): void;
 }
 
-/** Milliseconds between looks; the relay samples its links every five seconds while they send. */
+/** Milliseconds between looks; the relay asks for one at once when a short path has become long. */
 const LOOK_EVERY = 3_000;
 
 export function createPathKinds({ clock, paths, changed }: PathKindsDependencies): PathKinds {

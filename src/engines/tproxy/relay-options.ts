@@ -50,6 +50,8 @@ export interface RelayOptions {
   readonly unread?: number;
   /** Milliseconds after which a flow that nothing moves on is reset. Default 0: never. */
   readonly flowIdleTimeout?: number;
+  /** Milliseconds after which a client or server that answers nothing, not even probes, is reset. Default 90,000; 0: no probes. */
+  readonly keepalive?: number;
   /** Accepted carriers that have not proved themselves yet. Default 512. */
   readonly mostHandshakes?: number;
   /** Of them those from one address. Default 256: a busy acceptor has yet to read the proof of many that a dialer is through with. */
@@ -96,6 +98,7 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
     mostPeerFlows: options.mostPeerFlows ?? most,
     unread: Math.min(options.unread ?? Math.floor(totalmem() / 32), 2 ** 32 - 1),
     flowIdleTimeout: options.flowIdleTimeout ?? 0,
+    keepalive: options.keepalive ?? 90_000,
     mostHandshakes: options.mostHandshakes ?? 512,
     mostSourceHandshakes: options.mostSourceHandshakes ?? 256,
     renewalGrace: options.renewalGrace ?? 5_000,

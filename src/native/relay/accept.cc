@@ -1,7 +1,5 @@
 // Connections that arrive: captured ones at the entry, carriers at the exit.
 #include <errno.h>
-#include <ifaddrs.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
@@ -12,24 +10,40 @@ namespace {
 
 constexpr int kAcceptBatch = 64;
 constexpr int64_t kOutOfDescriptorsUs = 100 * 1000;
-
-bool IsLocal(const Address& address) {
-  ifaddrs* all = nullptr;
-  if (getifaddrs(&all) != 0) return false;
-  bool found = false;
-  for (const ifaddrs* one = all; one != nullptr && !found; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr) continue;
-    if (one->ifa_addr->sa_family == AF_INET && address.width == 4) {
-      found = memcmp(&reinterpret_cast<sockaddr_in*>(one->ifa_addr)->sin_addr, address.bytes, 4) == 0;
-    } else if (one->ifa_addr->sa_family == AF_INET6 && address.width == 16) {
-      found = memcmp(&reinterpret_cast<sockaddr_in6*>(one->ifa_addr)->sin6_addr, address.bytes, 16) == 0;
-    }
-  }
-  freeifaddrs(all);
-  return found;
-}
+// Dials for waiting SYNs: at most this many, and a quarter of the flows, because a SYN does not prove its sender.
+constexpr size_t kMostHeld = 1024;
 
 }  // namespace
+
+void Loop::Obey(const ListenSyns& listen) {
+  admission_ = std::make_unique<Admission>(listen.fd, listen.queue, &now_us_);
+  syns_.fd = listen.fd;
+  Watch(&syns_);
+}
+
+void Loop::OnSyns() {
+  const size_t flows = std::min<size_t>({limits_.most_flows, limits_.most_service_flows, descriptors_ / 2});
+  const size_t most_held = std::clamp<size_t>(flows / 4, 1, kMostHeld);
+  for (Syn& syn : admission_->queue().Read()) {
+    const auto found = by_mark_.find(syn.mark & kServiceBits);
+    if (found == by_mark_.end()) {
+      admission_->queue().Accept(syn);
+      continue;
+    }
+    const Service& service = found->second->service;
+    syn.open.service = service.id;
+    if (!admission_->NeedsDial(syn, service, most_held)) continue;
+    if (TurnsAway(*found->second)) {
+      admission_->queue().Fail(syn, ENOBUFS);
+      continue;
+    }
+    Flow* flow = BeginFlow(-1, Side::kEntry, found->second);
+    flow->open = syn.open;
+    flow->held = true;
+    admission_->Hold(syn, service, flow);
+    Lease(PeerOf(service.peer), flow);
+  }
+}
 
 void Loop::Accept(Listener* listener) {
   for (int batch = 0; batch < kAcceptBatch; batch += 1) {
@@ -67,7 +81,7 @@ void Loop::AcceptCaptured(int fd, const sockaddr_storage& from, uint16_t listen_
   FromSockaddr(to, &open.destination, &open.destination_port);
   const auto found = mark == 0 ? by_mark_.end() : by_mark_.find(mark & kServiceBits);
   // Someone who dials the listener itself would be sent round in circles.
-  const bool looped = open.destination_port == listen_port && IsLocal(open.destination);
+  const bool looped = open.destination_port == listen_port && own_host_.Has(open.destination);
   if (found == by_mark_.end() || looped) {
     shared().stray_connections += 1;
     shared().Emit("stray\t" + AddressText(open.source) + '\t' + std::to_string(mark));
@@ -75,15 +89,24 @@ void Loop::AcceptCaptured(int fd, const sockaddr_storage& from, uint16_t listen_
     return;
   }
   const std::shared_ptr<ServiceState> service = found->second;
-  if (const char* full = Full(*service)) {
-    service->counters->refused += 1;
-    shared().Emit(std::string("full\t") + full + '\t' + service->service.id);
+  open.service = service->service.id;
+  if (Flow* flow = admission_ == nullptr ? nullptr : admission_->Take(open)) {
+    flow->held = false;
+    flow->fd = fd;
+    flow->readable = flow->writable = true;
+    if (flow->connected) flow->timer.Cancel();
+    Watch(flow);
+    Queue(flow);
+    // The server may have spoken first.
+    if (flow->link != nullptr) Queue(flow->link);
+    return;
+  }
+  if (TurnsAway(*service)) {
     ResetAndClose(fd);
     return;
   }
   Flow* flow = BeginFlow(fd, Side::kEntry, service);
   flow->open = std::move(open);
-  flow->open.service = service->service.id;
   // Tried at once; the first EAGAIN says otherwise.
   flow->readable = flow->writable = true;
   Watch(flow);
@@ -94,11 +117,11 @@ void Loop::AcceptCarrier(int fd, const sockaddr_storage& from) {
   Address address;
   uint16_t port = 0;
   FromSockaddr(from, &address, &port);
-  std::string source(reinterpret_cast<const char*>(address.bytes), address.width);
+  std::string source = KeyOf(address);
   size_t& of_source = handshakes_by_source_[source];
   // One source must not keep the others out.
   if (handshakes_ >= limits_.most_handshakes || of_source >= limits_.most_source_handshakes ||
-      Descriptors() >= descriptors_) {
+      Descriptors() >= link_descriptors_) {
     if (of_source == 0) handshakes_by_source_.erase(source);
     shared().refused_carriers += 1;
     close(fd);

@@ -5,6 +5,8 @@ import { loadBinary } from '../addon.ts';
 export interface RelayAddon {
   /** Starts a relay's thread; answers its slot. */
   relayStart(): number;
+  /** Binds a packet queue of the kernel (NFQUEUE); answers its descriptor. */
+  relayBindQueue(number: number): number;
   /** Readable when there are events. Owned by the relay: poll it, do not close it. */
   relayEventFd(slot: number): number;
   /** One command as `native-commands.ts` encodes it; -EINVAL when it does not decode. */

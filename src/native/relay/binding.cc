@@ -8,6 +8,7 @@
 
 #include "../napi.h"
 #include "relay.h"
+#include "syn_queue.h"
 
 namespace {
 
@@ -56,6 +57,13 @@ napi_value RelayStart(napi_env env, napi_callback_info) {
   }
   napi_add_env_cleanup_hook(env, OnEnvironmentEnd, reinterpret_cast<void*>(static_cast<intptr_t>(slot)));
   return Number(env, slot);
+}
+
+napi_value RelayBindQueue(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  const auto number = static_cast<uint16_t>(args.Int(0));
+  if (!args.ok()) return nullptr;
+  return Number(env, arctic::relay::SynQueue::Bind(number));
 }
 
 napi_value RelayEventFd(napi_env env, napi_callback_info info) {
@@ -115,6 +123,7 @@ napi_value RelayStop(napi_env env, napi_callback_info info) {
 
 NAPI_MODULE_INIT() {
   arctic::Export(env, exports, "relayStart", RelayStart);
+  arctic::Export(env, exports, "relayBindQueue", RelayBindQueue);
   arctic::Export(env, exports, "relayEventFd", RelayEventFd);
   arctic::Export(env, exports, "relayCommand", RelayCommand);
   arctic::Export(env, exports, "relayEvents", RelayEvents);

@@ -99,6 +99,7 @@ std::vector<Service> ReadServices(Reader& in) {
       rule.destination = ReadPrefix(in);
       service.rules.push_back(std::move(rule));
     }
+    for (uint8_t peers = in.U8(); peers > 0 && in.ok(); peers -= 1) service.standby.push_back(in.Text());
     services.push_back(std::move(service));
   }
   return services;
@@ -126,7 +127,7 @@ Limits ReadLimits(Reader& in) {
         &limits.most_flows, &limits.most_handshakes, &limits.renewal_grace, &limits.silence_timeout, &limits.own_mark,
         &limits.carrier_buffer, &limits.not_sent_low_water, &limits.user_timeout, &limits.training, &limits.trained_links,
         &limits.most_service_flows, &limits.most_peer_flows, &limits.most_source_handshakes, &limits.flow_idle_timeout,
-        &limits.aegis, &limits.short_path_us, &limits.short_low_water, &limits.unread}) {
+        &limits.aegis, &limits.short_path_us, &limits.short_low_water, &limits.unread, &limits.keepalive}) {
     *value = in.U32();
   }
   limits.congestion_control = in.Text();
@@ -144,8 +145,8 @@ SetSession ReadSession(Reader& in) {
   return session;
 }
 
-// This host or nobody: a rule has to name them, `0.0.0.0/0` does not mean the exit's loopback. Length of the special
-// prefix the address lies in, or -1.
+}  // namespace
+
 int SpecialPrefix(const Address& address) {
   const uint8_t first = address.bytes[0];
   if (address.width == 4) {
@@ -158,8 +159,6 @@ int SpecialPrefix(const Address& address) {
   }
   return address.bytes[15] <= 1 ? 128 : -1;
 }
-
-}  // namespace
 
 bool Prefix::Contains(const Address& other) const {
   if (other.width != address.width) return false;
@@ -249,6 +248,12 @@ std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length) {
       command = path;
       break;
     }
+    case 12:
+      command = ListenSyns{static_cast<int>(in.U32()), in.U16()};
+      break;
+    case 13:
+      command = OwnVerdict{in.Text(), in.U16()};
+      break;
     default:
       return std::nullopt;
   }

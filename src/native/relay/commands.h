@@ -17,6 +17,10 @@ struct Prefix {
   bool Contains(const Address& other) const;
 };
 
+// For loopback, unspecified and multicast addresses the length of their prefix, else -1. A rule has to name these: `0.0.0.0/0`
+// does not include the exit's loopback.
+int SpecialPrefix(const Address& address);
+
 struct Rule {
   std::optional<Prefix> source, destination;
 };
@@ -33,8 +37,11 @@ struct Service {
   uint64_t bits_per_second = 0;
   // Exit only.
   std::vector<Rule> rules;
+  // Entry only: further exits of the service, to which links are kept warm.
+  std::vector<std::string> standby;
 
-  // As src/engines/tproxy/exit-policy.ts.
+  bool HasExit(const std::string& one) const { return one == peer || std::count(standby.begin(), standby.end(), one) > 0; }
+  // The configuration alone decides which dials an exit allows; nothing that a peer sends widens it.
   bool Allows(const std::string& from_peer, const Open& open) const;
 };
 
@@ -50,7 +57,7 @@ struct Limits {
            handshake_timeout = 0, rekey_frames = 0, rekey_after = 0, connect_timeout = 0, most_flows = 0, most_handshakes = 0,
            renewal_grace = 0, silence_timeout = 0, own_mark = 0, carrier_buffer = 0, not_sent_low_water = 0, user_timeout = 0, training = 0, trained_links = 0,
            most_service_flows = 0, most_peer_flows = 0, most_source_handshakes = 0, flow_idle_timeout = 0, aegis = 0,
-           short_path_us = 0, short_low_water = 0, unread = 0;
+           short_path_us = 0, short_low_water = 0, unread = 0, keepalive = 0;
   std::string congestion_control, short_congestion;
 };
 
@@ -85,6 +92,16 @@ struct Listen {
 struct ListenDatagrams {
   uint16_t port = 0;
 };
+// A socket of SynQueue::Bind.
+struct ListenSyns {
+  int fd = -1;
+  uint16_t queue = 0;
+};
+// Answers the event `own`; see OwnHost.
+struct OwnVerdict {
+  std::string question;
+  int error = 0;
+};
 struct StopAccepting {};
 struct ResetAll {};
 // Of the path to a peer; unknown: each link goes by the round trip of its handshake.
@@ -101,7 +118,7 @@ struct SampleFlows {
 };
 
 using Command = std::variant<Limits, Configure, SetSession, NoSession, Retire, Listen, StopAccepting, ResetAll, ListenDatagrams,
-                             SampleFlows, SetPath>;
+                             SampleFlows, SetPath, ListenSyns, OwnVerdict>;
 
 // Nothing for bytes that are not exactly one command.
 std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length);

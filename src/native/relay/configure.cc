@@ -32,6 +32,7 @@ void Loop::Obey(const Limits& limits) {
   rlimit files{};
   if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur != RLIM_INFINITY) {
     descriptors_ = files.rlim_cur > 2 * kReserve ? files.rlim_cur - kReserve : files.rlim_cur / 2;
+    link_descriptors_ = (descriptors_ + files.rlim_cur) / 2;
     // A flow is a connection and a link.
     if (descriptors_ / 2 < limits.most_flows) {
       shared().Emit("budget\t" + std::to_string(descriptors_ / 2) + '\t' + std::to_string(limits.most_flows));
@@ -42,11 +43,16 @@ void Loop::Obey(const Limits& limits) {
   if (!fairness_.armed()) ShareFairly();
 }
 
-const char* Loop::Full(const ServiceState& service) const {
-  if (flows_.size() >= limits_.most_flows) return "all services together";
-  if (service.counters->active >= limits_.most_service_flows) return "one service";
-  if (Descriptors() >= descriptors_) return "the process's file descriptors";
-  return nullptr;
+bool Loop::TurnsAway(const ServiceState& service, const Peer* from) {
+  const char* limit = nullptr;
+  if (Descriptors() >= descriptors_) limit = "the process's file descriptors";
+  if (service.counters->active >= limits_.most_service_flows) limit = "one service";
+  if (flows_.size() >= limits_.most_flows) limit = "all services together";
+  if (from != nullptr && from->exit_flows >= limits_.most_peer_flows) limit = "one peer";
+  if (limit == nullptr) return false;
+  service.counters->refused += 1;
+  shared().Emit(std::string("full\t") + limit + '\t' + service.service.id);
+  return true;
 }
 
 void Loop::Update(std::unordered_map<std::string, std::shared_ptr<ServiceState>>* states, const std::vector<Service>& services,
@@ -55,9 +61,9 @@ void Loop::Update(std::unordered_map<std::string, std::shared_ptr<ServiceState>>
   std::unordered_map<std::string, std::shared_ptr<ServiceState>> next;
   for (const Service& service : services) {
     auto found = states->find(service.id);
-    // A service that moved to another peer is another service as far as its flows are concerned. So is one that is no longer
+    // A service that has dropped its peer is another service as far as its flows are concerned. So is one that is no longer
     // transparent: replies to its open connections have the client's address, and nothing delivers those to us any more.
-    if (found != states->end() && (found->second->service.peer != service.peer ||
+    if (found != states->end() && (!service.HasExit(found->second->service.peer) ||
                                    (found->second->service.transparent && !service.transparent))) {
       shared().ForgetService(service.id, name);
       found = states->end();
@@ -69,7 +75,20 @@ void Loop::Update(std::unordered_map<std::string, std::shared_ptr<ServiceState>>
       state->bucket.SetRate(service.bits_per_second, now_us_);
       if (!state->waiting.empty()) Grant(state.get());
     }
-    state->service = service;
+    const std::string before = std::exchange(state->service, service).peer;
+    if (!fresh && before != service.peer) {
+      // Flows that still wait for a link follow the service to its other exit.
+      Peer* left = PeerOf(before);
+      for (Flow* flow : std::exchange(left->waiting, {})) {
+        flow->waiting_link = flow->service != state;
+        if (flow->waiting_link) {
+          left->waiting.push_back(flow);
+        } else {
+          flow->timer.Cancel();
+          Lease(PeerOf(service.peer), flow);
+        }
+      }
+    }
     next.emplace(service.id, std::move(state));
   }
   for (const auto& [id, state] : *states) {
@@ -110,6 +129,7 @@ void Loop::Obey(const Configure& config) {
   for (const auto& [id, state] : entries_) {
     Peer* peer = PeerOf(state->service.peer);
     peer->warm = peer->configured;
+    for (const std::string& standby : state->service.standby) PeerOf(standby)->warm = PeerOf(standby)->configured;
   }
   WantLines();
   ServeEarly();
@@ -207,8 +227,10 @@ void Loop::Obey(const StopAccepting&) {
   }
   const std::vector<Flow*> flows(flows_.begin(), flows_.end());
   for (Flow* flow : flows) {
-    if (!flow->dead && flow->waiting_link) AbandonWaiting(flow, nullptr);
+    if (flow->waiting_link || flow->held) ResetFlow(flow, ECONNABORTED);
   }
+  syns_.dead = true;
+  admission_.reset();
 }
 
 void Loop::Obey(const ResetAll&) {

@@ -7,6 +7,12 @@
 #include "loop.h"
 
 namespace arctic::relay {
+namespace {
+
+// A least round trip that grows by this factor, to at least this length, is that of another path. A queue adds less.
+constexpr uint32_t kLongerPath = 3, kLongPathUs = 2000;
+
+}  // namespace
 
 // A socket begins with the short path's choice: what BBR sets up for its pacing stays with a socket it is taken from.
 void Loop::SetCongestion(int fd, bool short_path) {
@@ -27,6 +33,19 @@ void Loop::ChooseCongestion(Link* link) {
   if (short_path == link->short_path) return;
   link->short_path = short_path;
   SetCongestion(link->fd, short_path);
+}
+
+// The kernel forgets a link's least round trip after net.ipv4.tcp_min_rtt_wlen, but only when the link sends whole segments. So
+// only a value that has just changed describes the path as it is now.
+void Loop::FollowPath(Link* link) {
+  PathSample path;
+  if (!SamplePath(link->fd, &path) || path.min_rtt_us == link->least_rtt_us) return;
+  const uint32_t before = std::exchange(link->least_rtt_us, path.min_rtt_us);
+  link->peer->counters->least_rtt_us = path.min_rtt_us;
+  if (before == 0 || path.min_rtt_us < std::max(kLongerPath * before, kLongPathUs)) return;
+  // BBR has sized its window by the old round trip.
+  if (path.bbr) RestartBbr(link->fd);
+  if (link->short_path) shared().Emit("path");
 }
 
 void Loop::Obey(const SetPath& given) {

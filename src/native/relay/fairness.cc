@@ -30,6 +30,7 @@ void Loop::ShareFairly() {
   fairness_.Set(&timers_, now_us_ + kEveryUs, [this] { ShareFairly(); });
   std::unordered_map<Peer*, std::vector<Link*>> senders;
   for (Link* link : links_) {
+    if (link->sending && link->sent_at > 0 && (!link->writable || now_us_ - link->sent_at < kSearchUs)) FollowPath(link);
     if (link->dead || link->flow == nullptr) continue;
     const bool backlogged = !link->writable;
     if (backlogged || link->in_flow - std::min(link->looked_at_bytes, link->in_flow) >= kBulk) senders[link->peer].push_back(link);

@@ -1,4 +1,4 @@
-// Flows: a local TCP connection joined with a leased link. The model is src/engines/tproxy/flow.ts.
+// Flows: a local TCP connection joined with a leased link.
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <string.h>
@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kLeastSegment = 536;
 // What a fresh connection takes at once, whether the server reads or not: the first send buffer (tcp_wmem).
 constexpr uint64_t kTakenAtOnce = 16 * 1024;
+// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
+constexpr int64_t kHandshakeUs = 4000 * 1000;
 
 }  // namespace
 
@@ -95,13 +97,16 @@ bool Loop::OnFlowFrame(Flow* flow, FrameType type, const uint8_t* payload, size_
       return true;
     case FrameType::kOpened:
       if (flow->side != Side::kEntry || Load32(payload) != number) return false;
-      if (flow->open_us == 0) NoteOpened(flow);
+      if (flow->connected) return true;
+      NoteOpened(flow);
       flow->connected = true;
+      if (flow->held) flow->timer.Set(&timers_, now_us_ + kHandshakeUs, [this, flow] { ResetFlow(flow, ECONNRESET); });
+      if (admission_ != nullptr) admission_->Connected(flow->open, flow->service->service, now_us_ - flow->begun_at);
       return true;
     case FrameType::kFinish:
       if (Load32(payload) != number || flow->received != Ended::kNo) return false;
       flow->received = Ended::kFinished;
-      // Everything before it has been written: `Blocked` holds FINISH back, too. The close at the end says it as well.
+      // Everything before it has been written: `Delays` holds FINISH back, too. The close at the end says it as well.
       if (flow->fd >= 0 && flow->sent == Ended::kNo) shutdown(flow->fd, SHUT_WR);
       ReleaseWhenDone(flow);
       return true;
@@ -111,6 +116,8 @@ bool Loop::OnFlowFrame(Flow* flow, FrameType type, const uint8_t* payload, size_
       if (of < number) return true;
       if (of != number || flow->received == Ended::kReset) return false;
       flow->received = Ended::kReset;
+      const int error = Load16(payload + 4);
+      CloseLocal(flow, error == 0 ? ECONNRESET : error);
       Link* link = flow->link;
       if (flow->sent == Ended::kNo) {
         flow->sent = Ended::kReset;
@@ -120,8 +127,6 @@ bool Loop::OnFlowFrame(Flow* flow, FrameType type, const uint8_t* payload, size_
         Append(link, FrameType::kReset, answer, sizeof answer);
         if (!link->dead) Flush(link);
       }
-      if (flow->dead) return true;
-      CloseLocal(flow, true);
       ReleaseWhenDone(flow);
       return true;
     }
@@ -187,6 +192,7 @@ void Loop::ReadAndFlush(Flow* flow) {
 void Loop::WriteLocal(Flow* flow, const uint8_t* bytes, size_t length) {
   flow->service->counters->bytes_out += length;
   flow->bytes_out += length;
+  if (flow->alive_at == 0) flow->alive_at = now_us_;
   flow->moved_at = now_us_;
   // Nagle's algorithm has nothing against a first write that fits any segment. An accepted connection has it from its listener.
   if (flow->side == Side::kExit && !flow->no_delay && (flow->bytes_out > length || length > kLeastSegment)) {
@@ -237,7 +243,7 @@ void Loop::FlushLocal(Flow* flow) {
 // Tells the peer that this side is gone, and lets go of the local connection with RST.
 void Loop::ResetFlow(Flow* flow, int error) {
   if (flow->dead) return;
-  CloseLocal(flow, true);
+  CloseLocal(flow, error);
   Link* link = flow->link;
   if (link == nullptr) {
     if (flow->waiting_link) {
@@ -274,13 +280,17 @@ void Loop::AbandonWaiting(Flow* flow, const char* why) {
   peer->waiting.erase(std::remove(peer->waiting.begin(), peer->waiting.end(), flow), peer->waiting.end());
   flow->waiting_link = false;
   if (why != nullptr) shared().Emit(std::string(why) + '\t' + peer->id + '\t' + flow->service->service.id);
-  CloseLocal(flow, true);
+  CloseLocal(flow, peer->full_at >= flow->begun_at ? ENOBUFS : ECONNRESET);
   EndFlow(flow);
 }
 
-void Loop::CloseLocal(Flow* flow, bool reset) {
-  if (flow->fd < 0) return;
-  if (reset) {
+void Loop::CloseLocal(Flow* flow, int error) {
+  if (flow->fd < 0 && !flow->held) return;
+  if (!flow->connected) NoteFailed(flow, error);
+  if (flow->held) {
+    flow->held = false;
+    admission_->Release(flow->open, error);
+  } else if (error != 0) {
     ResetAndClose(flow->fd);
   } else {
     if (!flow->connecting) SetResetOnClose(flow->fd, false);
@@ -304,13 +314,13 @@ void Loop::ReleaseWhenDone(Flow* flow) {
   Link* link = flow->link;
   NoteWorth(link, flow);
   CapRate(link, 0);
-  CloseLocal(flow, flow->sent == Ended::kReset || flow->received == Ended::kReset);
+  CloseLocal(flow, flow->sent == Ended::kReset || flow->received == Ended::kReset ? ECONNRESET : 0);
   // A server that has ended its direction may read the other slowly or not at all: the next flow would wait behind that.
-  const bool held = flow->side == Side::kEntry && flow->received == Ended::kFinished && flow->bytes_in > kTakenAtOnce;
-  if (held && link->stream == nullptr && AwaitsReader(flow)) return;
+  const bool unread = flow->side == Side::kEntry && flow->received == Ended::kFinished && flow->bytes_in > kTakenAtOnce;
+  if (unread && link->stream == nullptr && AwaitsReader(flow)) return;
   flow->link = nullptr;
   link->flow = nullptr;
-  const bool lost = held && flow->sent == Ended::kReset;
+  const bool lost = unread && flow->sent == Ended::kReset;
   EndFlow(flow);
   // A conversation serves no other flow, so nobody waits for it; but a RESET must not wait for the server, either.
   if (lost && link->stream != nullptr) {

@@ -10,7 +10,7 @@ struct Range {
   uint32_t least, most;
 };
 
-// Indexed by type; what TypeScript calls LENGTHS.
+// Indexed by type.
 constexpr Range kLengths[] = {
     {1, 0},                                  // 0 is no type
     {1, kMaxPayload},                        // DATA

@@ -1,4 +1,4 @@
-// The carrier's frames (ops/docs/carrier-format.md). Pure; the TypeScript twin is src/engines/tproxy/frames.ts.
+// The carrier's frames (ops/docs/carrier-format.md). Pure.
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// The beginning of a link: its socket, HELLO and WELCOME, and the proof of both sides. The model is src/engines/tproxy/link.ts.
+// The beginning of a link: its socket, HELLO and WELCOME, and the proof of both sides.
 #include <netinet/tcp.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
@@ -11,6 +11,8 @@ namespace {
 
 // TCP_RTO_MAX_MS of linux/tcp.h, since Linux 6.15.
 constexpr int kLongestRetryOption = 44;
+// Links without a flow that a peer may have at a full exit: twice its warm links.
+constexpr size_t kSpareLinks = 16;
 
 }  // namespace
 
@@ -69,6 +71,10 @@ void Loop::ContinueHello(Link* link, std::shared_ptr<Session> session) {
     CloseLink(link, "the peer has dialed too many links");
     return;
   }
+  if (Descriptors() > descriptors_ && link->peer->accepted + link->peer->answered >= link->peer->exit_flows + kSpareLinks) {
+    CloseLink(link, "this host is at its limit of open files");
+    return;
+  }
   Nonce nonce;
   RAND_bytes(nonce.data(), static_cast<int>(nonce.size()));
   const bool awaited = link->stage == Link::Stage::kAwaitSession;
@@ -102,12 +108,14 @@ bool Loop::Confirmed(Link* link, const uint8_t* payload) {
   ChooseCongestion(link);
   NoteCongestionControl(link->fd);
   CountPath(link);
+  FollowPath(link);
   if (link->dialer) {
     Append(link, FrameType::kConfirm, link->transcript.data(), link->transcript.size());
     link->stage = Link::Stage::kEstablished;
     Peer* peer = link->peer;
     peer->dialing -= 1;
     peer->counters->dialed += 1;
+    peer->dialed_at = now_us_;
     if (link->session->retired) link->retiring = true;
     Flush(link);
     if (!link->dead) Offer(link);

@@ -1,4 +1,4 @@
-// Links: sealing, and the frames that arrive. The model is src/engines/tproxy/link.ts.
+// Links: sealing, and the frames that arrive.
 #include <errno.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -162,8 +162,7 @@ bool Loop::Step(Link* link, size_t* budget, bool* progress) {
   const size_t length = kHeaderLength + header.length + kTagLength;
   if (have < length) return true;
   // Only delayed on the word of the header, which the tag covers: it is not believed before.
-  if (link->flow != nullptr && Blocked(link->flow) &&
-      (header.type == FrameType::kData || header.type == FrameType::kFinish)) {
+  if (link->flow != nullptr && link->flow->Delays(header.type)) {
     link->stalled = true;
     return true;
   }
@@ -371,14 +370,22 @@ void Loop::CloseLink(Link* link, const char* reason) {
   Flow* flow = link->flow;
   link->flow = nullptr;
   const bool established = link->stage == Link::Stage::kEstablished;
+  // Only OPEN has left, so another link can take the flow. Data is never sent twice: the destination may have acted on it.
+  const bool retry = reason != nullptr && link->dialer && accepting_ && flow != nullptr && !flow->retried && !flow->connected &&
+                     flow->bytes_in == 0 && flow->sent == Ended::kNo && flow->received == Ended::kNo;
   if (reason != nullptr) {
-    const char* how = flow != nullptr ? "lost" : established ? "idle" : "handshake";
+    const char* how = flow != nullptr && !retry ? "lost" : established ? "idle" : "handshake";
     shared().Emit(std::string(how) + '\t' + (link->peer == nullptr ? "" : link->peer->id) + '\t' + reason);
   }
   Peer* peer = link->peer;
   if (link->dialer) {
     if (!established) {
       peer->dialing -= 1;
+      // A peer that keeps our other links and closes a new one is full, not down.
+      if (link->stage == Link::Stage::kWelcome && link->hangup && peer->leased + peer->idle.size() > 0) {
+        peer->full_at = now_us_;
+        peer->counters->turned_away += 1;
+      }
       peer->counters->failed += 1;
       BackOff(peer);
     } else if (flow != nullptr) {
@@ -399,8 +406,13 @@ void Loop::CloseLink(Link* link, const char* reason) {
   }
   if (flow != nullptr) {
     flow->link = nullptr;
-    CloseLocal(flow, true);
-    EndFlow(flow);
+    if (retry) {
+      flow->retried = true;
+      Lease(PeerOf(flow->service->service.peer), flow);
+    } else {
+      CloseLocal(flow, ECONNRESET);
+      EndFlow(flow);
+    }
   }
   if (link->dialer && !relay_->quit_) Refill(peer);
 }

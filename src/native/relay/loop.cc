@@ -1,6 +1,5 @@
 #include "loop.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/crypto.h>
 #include <string.h>
@@ -19,54 +18,6 @@ constexpr int kCrowd = 4;
 
 Session::~Session() { OPENSSL_cleanse(key.data(), key.size()); }
 
-void SetInt(int fd, int level, int option, int value) { setsockopt(fd, level, option, &value, sizeof value); }
-
-void SetResetOnClose(int fd, bool reset) {
-  const linger at_once{reset ? 1 : 0, 0};
-  setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
-}
-
-void ResetAndClose(int fd) {
-  SetResetOnClose(fd, true);
-  close(fd);
-}
-
-int PendingError(int fd) {
-  int error = 0;
-  socklen_t length = sizeof error;
-  return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length) < 0 ? errno : error;
-}
-
-socklen_t ToSockaddr(const Address& address, uint16_t port, sockaddr_storage* out) {
-  memset(out, 0, sizeof *out);
-  if (address.width == 4) {
-    auto* four = reinterpret_cast<sockaddr_in*>(out);
-    four->sin_family = AF_INET;
-    four->sin_port = htons(port);
-    memcpy(&four->sin_addr, address.bytes, 4);
-    return sizeof *four;
-  }
-  auto* six = reinterpret_cast<sockaddr_in6*>(out);
-  six->sin6_family = AF_INET6;
-  six->sin6_port = htons(port);
-  memcpy(&six->sin6_addr, address.bytes, 16);
-  return sizeof *six;
-}
-
-void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port) {
-  if (from.ss_family == AF_INET) {
-    const auto& four = reinterpret_cast<const sockaddr_in&>(from);
-    address->width = 4;
-    memcpy(address->bytes, &four.sin_addr, 4);
-    *port = ntohs(four.sin_port);
-    return;
-  }
-  const auto& six = reinterpret_cast<const sockaddr_in6&>(from);
-  address->width = 16;
-  memcpy(address->bytes, &six.sin6_addr, 16);
-  *port = ntohs(six.sin6_port);
-}
-
 std::string KeyOf(const SessionId& id) { return std::string(reinterpret_cast<const char*>(id.data()), id.size()); }
 
 Loop::Loop(Relay* relay) : relay_(relay) {
@@ -84,7 +35,7 @@ Loop::~Loop() {
   while (!links_.empty()) CloseLink(*links_.begin(), nullptr);
   while (!flows_.empty()) {
     Flow* flow = *flows_.begin();
-    CloseLocal(flow, true);
+    CloseLocal(flow, ECONNABORTED);
     EndFlow(flow);
   }
   endpoint_.reset();
@@ -94,6 +45,7 @@ Loop::~Loop() {
   const std::lock_guard<std::mutex> lock(relay_->mutex_);
   for (const Command& command : relay_->commands_) {
     if (const auto* listen = std::get_if<Listen>(&command)) close(listen->fd);
+    if (const auto* listen = std::get_if<ListenSyns>(&command)) close(listen->fd);
   }
   relay_->commands_.clear();
   close(epoll_);
@@ -154,6 +106,9 @@ void Loop::Dispatch(Pollable* one, uint32_t events) {
     case Pollable::Kind::kListener:
       Accept(static_cast<Listener*>(one));
       return;
+    case Pollable::Kind::kSyns:
+      OnSyns();
+      return;
     case Pollable::Kind::kLink:
       OnLink(static_cast<Link*>(one), events);
       return;
@@ -168,7 +123,7 @@ void Loop::Dispatch(Pollable* one, uint32_t events) {
 
 void Loop::Watch(Pollable* one) {
   epoll_event event{};
-  const bool level = one->kind == Pollable::Kind::kListener || one->kind == Pollable::Kind::kDatagrams;
+  const bool level = one->kind != Pollable::Kind::kLink && one->kind != Pollable::Kind::kFlow;
   event.events = level ? EPOLLIN : EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLRDHUP | EPOLLET;
   event.data.ptr = one;
   epoll_ctl(epoll_, EPOLL_CTL_ADD, one->fd, &event);
@@ -191,7 +146,8 @@ void Loop::Maintain() {
   const int64_t grace = static_cast<int64_t>(limits_.renewal_grace) * 1000;
   const int64_t idle_flow = limits_.flow_idle_timeout == 0 ? INT64_MAX : static_cast<int64_t>(limits_.flow_idle_timeout) * 1000;
   const int64_t unanswered = static_cast<int64_t>(limits_.user_timeout) * 1000;
-  const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6});
+  const int64_t keepalive = limits_.keepalive == 0 ? INT64_MAX : static_cast<int64_t>(limits_.keepalive) * 1000;
+  const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6, keepalive / 8});
   maintenance_.Set(&timers_, now_us_ + std::max<int64_t>(100000, every), [this] { Maintain(); });
   CheckFlows();
   const std::vector<Link*> links(links_.begin(), links_.end());

@@ -1,9 +1,6 @@
 // The relay's thread: epoll loop, links, flows and pools. Everything here belongs to that one thread.
 #pragma once
 
-#include <netinet/in.h>
-#include <sys/socket.h>
-
 #include <deque>
 #include <memory>
 #include <string>
@@ -13,11 +10,15 @@
 
 #include "../kcp/endpoint.h"
 #include "../short_sleeps.h"
+#include "admission.h"
 #include "buffer_pool.h"
+#include "dialer.h"
 #include "link_keys.h"
+#include "own_host.h"
 #include "path.h"
 #include "relay.h"
 #include "session.h"
+#include "sockets.h"
 #include "timers.h"
 #include "token_bucket.h"
 
@@ -31,7 +32,7 @@ constexpr uint32_t kServiceBits = 0xff003fff;
 
 // Something epoll watches, edge-triggered but for listeners. `readable` and `writable` stay until a call says EAGAIN.
 struct Pollable {
-  enum class Kind { kWake, kListener, kLink, kFlow, kDatagrams };
+  enum class Kind { kWake, kListener, kLink, kFlow, kDatagrams, kSyns };
   explicit Pollable(Kind of) : kind(of) {}
   virtual ~Pollable() = default;
 
@@ -89,6 +90,8 @@ struct Peer {
   // Trainings begun since `trained_at`.
   uint32_t trained = 0;
   int64_t trained_at = 0;
+  // When a dialed link was last established, and when the peer last had no room for one.
+  int64_t dialed_at = 0, full_at = 0;
   int64_t backoff_us = 0;
   Timer backoff;
   std::shared_ptr<PeerCounters> counters;
@@ -145,6 +148,10 @@ struct Link : Pollable {
   uint64_t counted_sent = 0, counted_retransmitted = 0;
   // When the peer last owed no acknowledgement, or gave one.
   int64_t answered_at = 0;
+  // Since when newer links are known to work while this one is silent (pool.cc).
+  int64_t doubted_at = 0;
+  // The least round trip at the last look (congestion.cc).
+  uint32_t least_rtt_us = 0;
   // Received and not yet taken: in[begin, end). Only there while needed.
   BufferPool::Buffer in;
   size_t begin = 0, end = 0;
@@ -189,7 +196,11 @@ struct Flow : Pollable {
   bool connected = false;
   // Entry: this end reset it, so that OPENED is not waited for.
   bool left = false;
+  // Entry: dialed for a SYN, and without a socket until the client completes its handshake.
+  bool held = false;
   bool waiting_link = false;
+  // It has lost one link already.
+  bool retried = false;
   bool throttled = false;
   bool granted = false;
   // Our direction and the peer's.
@@ -203,6 +214,8 @@ struct Flow : Pollable {
   uint64_t bytes_in = 0, bytes_out = 0;
   // Written, and not acknowledged by the local side when that was last looked at.
   int untaken = 0;
+  // The last time that the local side owed no acknowledgement; 0 while it has acknowledged everything.
+  int64_t alive_at = 0;
   // Whether a PING has gone behind all that was said, which `asked_behind` tells, and has been answered.
   bool asked = false, answered = false;
   uint64_t asked_behind = 0;
@@ -218,8 +231,14 @@ struct Flow : Pollable {
   bool no_delay = false;
   // It delays its acknowledgements until its first data has left.
   bool ack_held = false;
-  // Waiting for a link, connecting, or discarding after our reset.
+  // Waiting for a link or for the client's handshake, connecting, or discarding after our reset.
   Timer timer;
+
+  // Whether a frame of this type has to wait for the local connection.
+  bool Delays(FrameType type) const {
+    if (type == FrameType::kReset) return held && connected;
+    return (type == FrameType::kData || type == FrameType::kFinish) && (held || connecting || !parked.empty());
+  }
 };
 
 class Loop : private kcp::Owner {
@@ -262,6 +281,8 @@ class Loop : private kcp::Owner {
   void Obey(const Retire& retire);
   void Obey(const Listen& listen);
   void Obey(const ListenDatagrams& listen);
+  void Obey(const ListenSyns& listen);
+  void Obey(const OwnVerdict& verdict);
   void Obey(const StopAccepting&);
   void Obey(const ResetAll&);
   void Obey(const SampleFlows& sample);
@@ -269,11 +290,12 @@ class Loop : private kcp::Owner {
   void Update(std::unordered_map<std::string, std::shared_ptr<ServiceState>>* states, const std::vector<Service>& services,
               Side side);
 
-  // Why another flow of this service cannot be had now, or nullptr.
-  const char* Full(const ServiceState& service) const;
+  // Counts and reports the refusal if there is no room for another flow. `from` is the entry, at the exit.
+  bool TurnsAway(const ServiceState& service, const Peer* from = nullptr);
 
   // observe.cc
   void NoteOpened(Flow* flow);
+  void NoteFailed(Flow* flow, int error);
   void CountPath(Link* link);
   void CheckFlows();
   int64_t MovedAt(Flow* flow);
@@ -281,6 +303,7 @@ class Loop : private kcp::Owner {
   std::string DescribeFlow(const Flow& flow) const;
 
   // accept.cc
+  void OnSyns();
   void Accept(Listener* listener);
   void AcceptCaptured(int fd, const sockaddr_storage& from, uint16_t listen_port);
   void AcceptCarrier(int fd, const sockaddr_storage& from);
@@ -345,6 +368,7 @@ class Loop : private kcp::Owner {
   // congestion.cc
   void SetCongestion(int fd, bool short_path);
   void ChooseCongestion(Link* link);
+  void FollowPath(Link* link);
 
   // path.cc
   void RenewEstimate(Link* link);
@@ -364,14 +388,13 @@ class Loop : private kcp::Owner {
 
   // dial.cc
   bool HandleOpen(Link* link, const uint8_t* payload, size_t length);
+  bool Allowed(const Link* link, const Open& open) const;
   bool ServeOpen(Link* link, Open* open);
   void ServeEarly();
   std::unique_ptr<Open> TakeEarly(Link* link);
   void RefuseOpen(Link* link, const Open& open);
   void Refuse(Link* link, int error);
   bool DataFollows(const Link* link) const;
-  int DialDestination(const Service& service, const Open& open, bool data_follows, int* fd);
-  int TryDial(const Service& service, const Open& open, bool data_follows, uint16_t port, int* fd);
   void FinishConnect(Flow* flow);
   void SendOpened(Flow* flow);
 
@@ -384,10 +407,10 @@ class Loop : private kcp::Owner {
   void ReadAndFlush(Flow* flow);
   void WriteLocal(Flow* flow, const uint8_t* bytes, size_t length);
   void FlushLocal(Flow* flow);
-  bool Blocked(const Flow* flow) const { return flow->connecting || !flow->parked.empty(); }
   void ResetFlow(Flow* flow, int error);
   void AbandonWaiting(Flow* flow, const char* why);
-  void CloseLocal(Flow* flow, bool reset);
+  // With FIN if `error` is 0, else with RST. A client whose SYN still waits gets the error itself.
+  void CloseLocal(Flow* flow, int error);
   void ReleaseWhenDone(Flow* flow);
   // The flow is over on both sides.
   void EndFlow(Flow* flow);
@@ -400,7 +423,7 @@ class Loop : private kcp::Owner {
   Relay* relay_;
   Limits limits_;
   int epoll_ = -1;
-  Pollable wake_{Pollable::Kind::kWake};
+  Pollable wake_{Pollable::Kind::kWake}, syns_{Pollable::Kind::kSyns};
   int64_t now_us_ = 0;
   // Before everything that owns a buffer or a Timer: destroyed last.
   BufferPool buffers_{kInput};
@@ -421,7 +444,10 @@ class Loop : private kcp::Owner {
   std::unordered_set<Flow*> flows_;
   // `ends` of the exit's flows.
   std::unordered_set<std::string> dialed_;
-  int64_t ports_scarce_until_ = 0;
+  Dialer dialer_;
+  OwnHost own_host_;
+  // Absent on a kernel without packet queues.
+  std::unique_ptr<Admission> admission_;
   size_t handshakes_ = 0;
   // Most flows since memory was given back.
   size_t peak_flows_ = 0;
@@ -429,6 +455,8 @@ class Loop : private kcp::Owner {
   // Descriptors that links and flows may take together.
   size_t Descriptors() const { return flows_.size() + links_.size() - stream_links_; }
   size_t descriptors_ = SIZE_MAX;
+  // Accepted links may go up to here, so that a full exit can still tell every peer that it is full.
+  size_t link_descriptors_ = SIZE_MAX;
   bool accepting_ = true;
   // The last wait has brought many events at once.
   bool crowded_ = false;
@@ -438,18 +466,6 @@ class Loop : private kcp::Owner {
   std::unique_ptr<uint8_t[]> scratch_{new uint8_t[kMaxFrame]}, stream_scratch_{new uint8_t[kMaxFrame]};
 };
 
-// Shared by the parts.
-// A connection of a flow is reset when its descriptor is closed, also by a process that is killed: a FIN would tell a client or a
-// server that what it has is all there is. Taken back before a close in order.
-void SetResetOnClose(int fd, bool reset);
-// With RST, whatever the listener it came from was told (src/engines/tproxy/local-sockets.ts tells it both).
-void ResetAndClose(int fd);
-int PendingError(int fd);
-void SetInt(int fd, int level, int option, int value);
-// Past the kernel's bounds where it allows that; 0 leaves the buffer alone.
-void SetBuffer(int fd, int force, int ordinary, uint32_t bytes);
-socklen_t ToSockaddr(const Address& address, uint16_t port, sockaddr_storage* out);
-void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port);
 std::string KeyOf(const SessionId& id);
 std::string Hex(const SessionId& id);
 

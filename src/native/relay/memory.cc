@@ -16,12 +16,6 @@ constexpr uint32_t kLeast = 512 * 1024;
 
 }  // namespace
 
-void SetBuffer(int fd, int force, int ordinary, uint32_t bytes) {
-  if (bytes == 0) return;
-  const int value = static_cast<int>(bytes);
-  if (setsockopt(fd, SOL_SOCKET, force, &value, sizeof value) < 0) SetInt(fd, SOL_SOCKET, ordinary, value);
-}
-
 void Loop::ShareMemory() {
   sharing_.Set(&timers_, now_us_ + kEveryUs, [this] { ShareMemory(); });
   uint64_t unread = 0;

@@ -17,10 +17,28 @@ namespace {
 constexpr size_t kMostDescribed = 1000;
 // When so many flows have gone, what their buffers took is given back to the system.
 constexpr size_t kCrowd = 512;
-// Local connections that are older are probed, so that a host that has vanished does not stay for ever. How long it may be away is
-// the kernel's to say (net.ipv4.tcp_keepalive_intvl and _probes, eleven minutes together).
-constexpr int64_t kKeepAliveUs = 60ll * 1000 * 1000;
-constexpr int kProbeSeconds = 60;
+constexpr int kKeepAliveProbes = 5;
+
+// The kernel probes an idle client or server after half of `patience_us`, and gives up at its end.
+void KeepAlive(int fd, int64_t patience_us) {
+  const int seconds = static_cast<int>(patience_us / 1000000), every = std::max(1, seconds / 2 / kKeepAliveProbes);
+  const int probes = std::clamp(seconds / 2, 1, kKeepAliveProbes);
+  SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  SetInt(fd, IPPROTO_TCP, TCP_KEEPINTVL, every);
+  SetInt(fd, IPPROTO_TCP, TCP_KEEPCNT, probes);
+  // Comes last: only then does the silence so far count.
+  SetInt(fd, IPPROTO_TCP, TCP_KEEPIDLE, std::max(1, seconds - probes * every));
+}
+
+// The kernel sends no keepalive behind unacknowledged data, and TCP_USER_TIMEOUT would also end a reader that only pauses.
+bool HasVanished(Flow* flow, int64_t now_us, int64_t patience_us) {
+  PathSample path;
+  if (flow->alive_at == 0 || !SamplePath(flow->fd, &path)) return false;
+  // Probes of a zero window are up to two minutes apart, so one lost probe proves nothing.
+  const int64_t silent = path.Owed() && path.probes != 1 ? static_cast<int64_t>(path.heard_ms) * 1000 : 0;
+  flow->alive_at = path.UnderWay() ? std::max(flow->alive_at, now_us - silent) : 0;
+  return flow->alive_at != 0 && now_us - flow->alive_at >= patience_us;
+}
 
 void Field(std::string* line, const std::string& value) {
   *line += '\t';
@@ -66,6 +84,27 @@ void Loop::NoteOpened(Flow* flow) {
   const auto* bound = std::lower_bound(std::begin(kOpenBounds), std::end(kOpenBounds), flow->open_us);
   counters.opened[bound - std::begin(kOpenBounds)] += 1;
   counters.open_us += flow->open_us;
+  counters.unanswered = 0;
+}
+
+// The flow ends before its destination has accepted it.
+void Loop::NoteFailed(Flow* flow, int error) {
+  const Service& service = flow->service->service;
+  if (error == ECONNREFUSED) flow->service->counters->unanswered = 0;
+  // An exit gives the same error at once for a port that its own firewall drops.
+  if (error == ETIMEDOUT && now_us_ - flow->begun_at >= static_cast<int64_t>(limits_.connect_timeout) * 1000 / 2) {
+    flow->service->counters->unanswered += 1;
+    shared().Emit("timeout\t" + service.id + '\t' + AddressText(flow->open.destination) + " port " +
+                  std::to_string(flow->open.destination_port));
+  }
+  if (flow->side == Side::kExit) return;
+  if (error == ENOBUFS || error == EMFILE || error == ENFILE) shared().Emit("exit-full\t" + service.id + '\t' + service.peer);
+  if (admission_ != nullptr && admission_->in_use()) {
+    admission_->Failed(flow->open, service);
+  } else if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH) {
+    // Without a queue the firewall remembers an RST with this mark, and refuses the client's next SYN.
+    SetInt(flow->fd, SOL_SOCKET, SO_MARK, kRefusedMark);
+  }
 }
 
 void Loop::CountPath(Link* link) {
@@ -79,7 +118,6 @@ void Loop::CountPath(Link* link) {
   counters.sent += path.bytes_sent - link->counted_sent;
   counters.retransmitted += path.bytes_retransmitted - link->counted_retransmitted;
   counters.rtt_us = path.rtt_us;
-  counters.least_rtt_us = path.min_rtt_us;
   link->counted_sent = path.bytes_sent;
   link->counted_retransmitted = path.bytes_retransmitted;
 }
@@ -125,9 +163,13 @@ void Loop::CheckFlows() {
 #endif
   }
   const int64_t idle = static_cast<int64_t>(limits_.flow_idle_timeout) * 1000;
+  const int64_t keepalive = static_cast<int64_t>(limits_.keepalive) * 1000;
+  const int64_t longest_dial = (int64_t{limits_.wait_timeout} + limits_.connect_timeout + limits_.user_timeout) * 1000;
   const std::vector<Flow*> flows(flows_.begin(), flows_.end());
   for (Flow* flow : flows) {
-    if (flow->dead || flow->waiting_link || flow->connecting) continue;
+    // No client can end a held flow, and an exit that hangs never answers it.
+    if (flow->held && now_us_ - flow->begun_at >= longest_dial) ResetFlow(flow, ECONNABORTED);
+    if (flow->dead || flow->held || flow->waiting_link || flow->connecting) continue;
     // Not read while its link is full: recv does not tell of a reset.
     if (flow->hangup && flow->sent == Ended::kNo && flow->link != nullptr && !flow->link->writable) {
       const int error = PendingError(flow->fd);
@@ -139,10 +181,10 @@ void Loop::CheckFlows() {
     if (idle > 0 && now_us_ - flow->moved_at >= idle && now_us_ - MovedAt(flow) >= idle && !AwaitsReader(flow)) {
       flow->service->counters->timed_out += 1;
       ResetFlow(flow, ETIMEDOUT);
-    } else if (!flow->kept_alive && flow->fd >= 0 && now_us_ - flow->begun_at >= kKeepAliveUs) {
-      flow->kept_alive = true;
-      SetInt(flow->fd, IPPROTO_TCP, TCP_KEEPIDLE, kProbeSeconds);
-      SetInt(flow->fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+    } else if (keepalive > 0 && flow->fd >= 0 && now_us_ - flow->begun_at >= keepalive / 4) {
+      // Most connections end earlier, and are spared these system calls.
+      if (!std::exchange(flow->kept_alive, true)) KeepAlive(flow->fd, keepalive);
+      if (HasVanished(flow, now_us_, keepalive)) ResetFlow(flow, ETIMEDOUT);
     }
   }
 }

@@ -1,4 +1,4 @@
-// Warm links to one peer, dialed ahead of need. The model is src/engines/tproxy/link-pool.ts.
+// Warm links to one peer, dialed ahead of need.
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
@@ -119,6 +119,7 @@ void Loop::Dial(Peer* peer) {
     }
   }
   if (error != 0) {
+    if (error == EMFILE || error == ENFILE) peer->counters->turned_away += 1;
     peer->counters->failed += 1;
     shared().Emit("dial\t" + peer->id + '\t' + std::to_string(error));
     BackOff(peer);
@@ -146,8 +147,8 @@ void Loop::CloseIdle(Peer* peer, bool retiring_only) {
   }
 }
 
-// A firewall on the way that was restarted drops what belongs to connections it does not know, without a word. One flow finds that
-// out; those after it get links dialed since.
+// A firewall that has lost its state silently drops the packets of existing links. When an OPEN stays unacknowledged, the idle
+// links are replaced. The link itself is closed once a newer link works and one more retransmission has gone unanswered.
 void Loop::DoubtIdle() {
   bool again = false;
   const std::vector<Link*> links(links_.begin(), links_.end());
@@ -162,8 +163,15 @@ void Loop::DoubtIdle() {
     for (Link* one : idle) {
       if (!one->dead && one->heard_at < since) CloseLink(one, nullptr);
     }
+    // While no link works the path is down, and the flow may outlast that.
+    if (link->peer->dialed_at <= since) continue;
+    if (link->doubted_at <= since) link->doubted_at = now_us_;
+    const int64_t unanswered = static_cast<int64_t>(path.sent_ms) * 1000;
+    if (now_us_ - unanswered > link->doubted_at && unanswered > kDoubtUs / 8 + 2 * path.rtt_us) {
+      CloseLink(link, "the link is dead, although newer links to the peer work");
+    }
   }
-  if (again) doubting_.Set(&timers_, now_us_ + kDoubtUs / 2, [this] { DoubtIdle(); });
+  if (again) doubting_.Set(&timers_, now_us_ + kDoubtUs / 4, [this] { DoubtIdle(); });
 }
 
 }  // namespace arctic::relay

@@ -104,13 +104,14 @@ std::string Shared::Stats() const {
       Field(&text, *value);
     }
     for (const auto& value : counters->opened) Field(&text, value);
+    Field(&text, counters->unanswered);
     text += '\n';
   }
   for (const auto& [id, counters] : peers_) {
     text += "peer\t" + id;
     for (const auto* value :
          {&counters->idle, &counters->leased, &counters->dialed, &counters->accepted, &counters->reused, &counters->failed,
-          &counters->rtt_us, &counters->sent, &counters->retransmitted, &counters->least_rtt_us}) {
+          &counters->rtt_us, &counters->sent, &counters->retransmitted, &counters->least_rtt_us, &counters->turned_away}) {
       Field(&text, *value);
     }
     text += '\n';

@@ -1,5 +1,5 @@
 // The native relay: one thread with its own epoll that accepts, carries and dials TCP flows. It knows nothing of
-// V8; TypeScript posts commands, drains events and reads counters. The model is src/engines/tproxy/relay.ts.
+// V8; TypeScript posts commands, drains events and reads counters.
 #pragma once
 
 #include <atomic>
@@ -24,12 +24,16 @@ constexpr size_t kOpenBuckets = sizeof kOpenBounds / sizeof kOpenBounds[0] + 1;
 struct ServiceCounters {
   std::atomic<uint64_t> connections{0}, active{0}, bytes_in{0}, bytes_out{0}, refused{0}, failed{0}, reused{0}, timed_out{0},
       limiter_waits{0}, limiter_wait_us{0}, open_us{0};
+  // Dials that timed out since a destination last answered.
+  std::atomic<uint64_t> unanswered{0};
   std::atomic<uint64_t> opened[kOpenBuckets]{};
 };
 
 // The bytes are those of this side's sending, retransmitted ones counted again; sampled, seconds behind.
 struct PeerCounters {
   std::atomic<uint64_t> idle{0}, leased{0}, dialed{0}, accepted{0}, reused{0}, failed{0}, rtt_us{0}, sent{0}, retransmitted{0}, least_rtt_us{0};
+  // Of the failed links, those for which either host had no room.
+  std::atomic<uint64_t> turned_away{0};
 };
 
 // One peer over KCP; see src/engines/tproxy/native-stats.ts.
@@ -50,7 +54,7 @@ class Shared {
   // A line of tab-separated fields for TypeScript. Dropped, and counted, when nobody drains them.
   void Emit(std::string line);
   std::string DrainEvents();
-  // Lines of tab-separated fields; see src/engines/tproxy/native-relay.ts.
+  // Lines of tab-separated fields; see src/engines/tproxy/native-stats.ts.
   std::string Stats() const;
   // What a SampleFlows asked for; kept until it is taken, the last few only.
   void PutSample(uint32_t token, std::string text);

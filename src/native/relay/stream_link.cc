@@ -78,7 +78,7 @@ void Loop::WantLines() {
     bool wanted = false, probed = false;
     for (const auto& [name, state] : entries_) {
       const Service& service = state->service;
-      if (!peer->configured || service.peer != id) continue;
+      if (!peer->configured || !service.HasExit(id)) continue;
       wanted = wanted || service.kcp || service.probed;
       probed = probed || service.probed;
     }
@@ -213,9 +213,9 @@ void Loop::ReadStream(Link* link) {
 size_t Loop::ParseStream(Link* link, const uint8_t* bytes, size_t length) {
   size_t at = 0;
   while (at < length && !link->dead && link->early == nullptr) {
-    const bool blocked = link->flow != nullptr && Blocked(link->flow);
+    const auto waits = [link](FrameType type) { return link->flow != nullptr && link->flow->Delays(type); };
     if (link->data_left > 0) {
-      if (blocked) break;
+      if (waits(FrameType::kData)) break;
       const size_t part = std::min<size_t>(link->data_left, length - at);
       link->data_left -= static_cast<uint32_t>(part);
       const bool allowed = OnFrame(link, FrameType::kData, bytes + at, part);
@@ -223,8 +223,7 @@ size_t Loop::ParseStream(Link* link, const uint8_t* bytes, size_t length) {
       if (!allowed && !link->dead) CloseLink(link, "a frame that the format does not allow");
       continue;
     }
-    const bool waits = bytes[at] == static_cast<uint8_t>(FrameType::kData) || bytes[at] == static_cast<uint8_t>(FrameType::kFinish);
-    if (blocked && link->head.empty() && waits) break;
+    if (link->head.empty() && waits(static_cast<FrameType>(bytes[at]))) break;
     Header header;
     size_t wanted = kHeaderLength;
     if (link->head.size() >= kHeaderLength && DecodeHeader(link->head.data(), &header)) wanted += header.length;
@@ -271,7 +270,7 @@ void Loop::CloseStream(Link* link, bool orderly) {
   link->flow = nullptr;
   if (flow == nullptr) return;
   flow->link = nullptr;
-  CloseLocal(flow, true);
+  CloseLocal(flow, ECONNRESET);
   EndFlow(flow);
 }
 

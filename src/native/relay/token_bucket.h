@@ -1,4 +1,4 @@
-// Token bucket of one service and direction; the model is src/engines/tproxy/token-bucket.ts.
+// Token bucket of one service and direction.
 #pragma once
 
 #include <algorithm>

@@ -1,16 +1,16 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import type { NftChain, NftRule } from '../../kernel/contract.ts';
+import type { NftChain, NftQueueKind, NftRule } from '../../kernel/contract.ts';
 import {
   bitwise,
   compare,
   goTo,
   hostWord,
   IPPROTO_TCP,
+  jumpTo,
   loadCt,
   loadImmediate,
   loadMeta,
-  loadPayload,
   loadSocket,
   lookupMap,
   maskRegister,
@@ -20,12 +20,13 @@ import {
   matchLocalDestination,
   matchLocalSource,
   matchMark,
-  portBytes,
   setMark,
   storeCtMark,
   storeMeta,
   tproxyTo,
+  verdict,
 } from '../../kernel/nft/expressions.ts';
+import { compileAdmission, cookieRule, forgetCaptureRule } from './admission.ts';
 import { GUARD_TABLE, guardChains, REFUSED } from './guard.ts';
 import { BEHIND_FILTERS, BEHIND_NAT, base, FIRST, PRIORITY } from './hooks.ts';
 import {
@@ -65,7 +66,7 @@ import type { TableFrame } from './table-frame.ts';
  *   input       service mark -> own mark: the engine's accepted socket inherits it (tcp_fwmark_accept), so that its replies
  *               are neither captured nor looked up in the local-delivery table, and still name the service. What came in by
  *               the interface of a service gets the arrived mark, for the `ip rule` that has its replies leave by it. Others'
- *               marks end here.
+ *               marks end here. Last of all, a captured SYN waits for its destination (admission.ts).
  *   output      a SYN of the host's own that a route claims -> service mark -> rerouted to `lo`, where `capture` meets it.
  *               Its conntrack entry keeps the mark for the packets that follow. A transparent exit's own connections to servers
  *               on its host keep the divert mark there, so that the answers find the engine's socket.
@@ -81,6 +82,8 @@ export const TABLE = { family: 'inet', name: 'arctic' } as const;
 export interface RulesetOptions {
   /** Port of the engine's transparent listener. */
   readonly listenPort: number;
+  /** How captured SYNs reach the queue with the number `listenPort`; undefined where they cannot. */
+  readonly queue?: NftQueueKind | undefined;
   /** Claim the owner flag, so that a foreign `flush ruleset` passes the table by and a dead agent leaves none. */
   readonly owned: boolean;
   /** The kernel lets an owned table outlive its owner, which the guard has to. Without it the guard has no owner. Default false. */
@@ -103,14 +106,20 @@ export function compileRuleset(
   const refused = desired.services.filter((service) => service.on_failure === 'reject');
   const resting = desired.services.filter((service) => service.rests === true);
   const arrivalMaps = interfaces.length === 0 ? [] : [interfacesMap(interfaces, ({ mark }) => mark)];
+  const admission = compileAdmission(options.queue, options.listenPort);
   const main: TableFrame = {
     ...TABLE,
     ...(options.owned ? { owned: true } : {}),
-    sets: [...arrivalMaps, ...(resting.length === 0 ? [] : [restingSet(marksOf(resting))])],
+    sets: [
+      ...arrivalMaps,
+      ...admission.sets,
+      ...(resting.length === 0 ? [] : [restingSet(marksOf(resting))]),
+    ],
     chains: [
       ...preroutingChains(options, interfaces.length > 0),
       { name: 'input', base: base('filter', 'input'), rules: [INPUT_RULE] },
       outputChain(options, desired.transparent_exit, resting.length > 0),
+      ...admission.chains,
       translatedChain,
       ...selectChains(classes, notToSelf),
       applyChain(options.listenPort, resting.length > 0),
@@ -134,9 +143,6 @@ export function compileRuleset(
 const marksOf = (services: DesiredFirewall['services']): readonly number[] =>
   services.map(({ mark }) => mark);
 
-/** Offset in a TCP header. */
-const TCP_DESTINATION_PORT = 2;
-
 /** Marked, it would meet no route to the local stack, and the kernel drops what has a socket and is to be forwarded. */
 const notDelivered = ({ ipv4Only = false }: RulesetOptions): readonly NftRule[] =>
   ipv4Only
@@ -154,6 +160,7 @@ function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): read
         onlyTcp,
         { comment: 'packets of open connections', expressions: [...matchSyn('!='), goTo('open')] },
         loopback,
+        forgetCaptureRule,
         ...notDelivered(options),
         ...(hasInterfaces ? [arrivals(accept)] : []),
         ...byFamily,
@@ -169,8 +176,9 @@ function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): read
       rules: [
         {
           comment: 'transparent sockets',
-          expressions: [loadSocket('transparent'), compare('==', '01'), goTo('ours')],
+          expressions: [loadSocket('transparent'), compare('==', '01'), jumpTo('ours')],
         },
+        cookieRule,
       ],
     },
     {
@@ -188,15 +196,12 @@ function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): read
         loopback,
         { comment: 'addressed to this host', expressions: [...matchLocalDestination(), accept] },
         {
-          // A half-open or closing flow has no full socket to ask whether it is bound to every address. The listener
-          // itself, which is, must not claim strangers' flows to its port number.
-          comment: 'opening and closing flows of our sockets',
-          expressions: [
-            loadPayload('transport', TCP_DESTINATION_PORT, 2),
-            compare('!=', portBytes(options.listenPort)),
-            ...divert,
-          ],
+          // The listener is found for any packet to its port number, also for those of connections that go directly.
+          comment: 'only the listener',
+          expressions: [loadSocket('wildcard'), compare('==', '01'), verdict('return')],
         },
+        // These have no full socket, so neither test of `wildcard` matches them.
+        { comment: 'opening and closing flows of our sockets', expressions: divert },
       ],
     },
   ];

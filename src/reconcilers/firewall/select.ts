@@ -61,7 +61,7 @@ export const byFamily: readonly NftRule[] = (['ipv4', 'ipv6'] as const).map((fam
 }));
 
 /** Source and destination in the network header: offset and length (RFC 791, RFC 8200). */
-const ADDRESSES = {
+export const ADDRESSES = {
   ipv4: { length: 4, source: 12, dest: 16 },
   ipv6: { length: 16, source: 8, dest: 24 },
 } as const;

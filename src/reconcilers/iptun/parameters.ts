@@ -13,6 +13,11 @@ const FORWARD_IPV4 = 'net.ipv4.ip_forward';
 const FORWARD_IPV6 = 'net.ipv6.conf.all.forwarding';
 const REDIRECTS = 'net.ipv4.conf.all.accept_redirects';
 const SEND_REDIRECTS = '.send_redirects';
+/**
+ * Seconds for which a TCP connection remembers its least round trip; the kernel's default is 300. BBR sizes its window by that value,
+ * so links would stay slow for minutes on a path that has become longer. No socket option resets it, and both ends of a service need it.
+ */
+const RTT_MEMORY: Parameter = { key: 'net.ipv4.tcp_min_rtt_wlen', value: '5', passing: false };
 const KEPT = 'iptun.parameters';
 const BOOT = 'iptun.boot';
 const memoryKey = (key: string): string => `iptun.before.${key}`;
@@ -39,7 +44,7 @@ export async function neededParameters(
     readonly arrivals: readonly string[];
   },
 ): Promise<readonly Parameter[]> {
-  const parameters: Parameter[] = [{ key: FORWARD_IPV4, value: '1', passing: false }];
+  const parameters: Parameter[] = [{ key: FORWARD_IPV4, value: '1', passing: false }, RTT_MEMORY];
   // Sent where either `all` or the interface's own says so.
   for (const name of needs.arrivals.length === 0 ? [] : ['all', ...needs.arrivals.map(keyName)])
     parameters.push({ key: `net.ipv4.conf.${name}${SEND_REDIRECTS}`, value: '0', passing: false });
@@ -141,8 +146,9 @@ export async function restoreParameters(
   const isNeeded = (await kernel.rt.links()).some((link) => link.kind === 'bridge');
   for (const key of keptKeys(memory).reverse()) {
     const before = memory.get(memoryKey(key)) ?? '';
-    const ours = key.endsWith('.accept_ra') ? '2' : before === '0' ? '1' : '0';
-    const stays = isNeeded && !key.endsWith(SEND_REDIRECTS);
+    const isTcp = key === RTT_MEMORY.key;
+    const ours = isTcp ? RTT_MEMORY.value : key.endsWith('.accept_ra') ? '2' : before === '0' ? '1' : '0';
+    const stays = isNeeded && !isTcp && !key.endsWith(SEND_REDIRECTS);
     if (before !== '' && !stays && (await kernel.sysctl.read(key)) === ours)
       await kernel.sysctl.write(key, before);
   }

@@ -31,7 +31,9 @@ const below = (folder: string, leave: readonly string[] = []): string[] =>
 
 /** What the decoders alone need. */
 export const DECODERS = [
-  ...['commands', 'frames', 'link_keys'].map((name) => join(NATIVE, 'relay', `${name}.cc`)),
+  ...['commands', 'frames', 'link_keys', 'sockets', 'syn_queue'].map((name) =>
+    join(NATIVE, 'relay', `${name}.cc`),
+  ),
   join(NATIVE, 'tunnel', 'aegis128l.cc'),
 ];
 /** Associations of KCP, without their sockets. */

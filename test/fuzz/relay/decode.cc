@@ -8,6 +8,7 @@
 #include "../../../src/native/relay/commands.h"
 #include "../../../src/native/relay/frames.h"
 #include "../../../src/native/relay/link_keys.h"
+#include "../../../src/native/relay/syn_queue.h"
 
 using namespace arctic::relay;
 
@@ -54,6 +55,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Require(memcmp(again, bytes.data(), sizeof again) == 0);
   }
   DecodeCommand(bytes.data(), size);
+  Syn syn;
+  if (DecodeSyn(bytes.data(), size, &syn) && syn.mark != 0) Require(syn.quoted >= 40 && syn.quoted <= sizeof syn.quote);
   if (size >= kHeaderLength + kTagLength && size <= kMaxFrame) {
     // A forged frame never opens.
     for (const Suite one : {Suite::kAes256Gcm, Suite::kAegis128L}) {

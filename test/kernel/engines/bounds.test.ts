@@ -3,7 +3,12 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import type { FlowCounters, FlowDetail, FlowView } from '../../../src/engines/tproxy/contract.ts';
+import type {
+  FlowCounters,
+  FlowDetail,
+  FlowView,
+  TproxyConfig,
+} from '../../../src/engines/tproxy/contract.ts';
 import { failure, readAll, resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { LARGE, pour } from './compliance-stalls.ts';
 import { CLIENT, type EngineHost, SERVER, SERVICES, startLab } from './lab.ts';
@@ -91,6 +96,10 @@ t.test('one peer cannot take all of an exit', async (t) => {
   const taken = [await established(), await established()];
   t.equal(await failure(lab.dial(SERVER.v4, 5_000)), 'ECONNRESET');
   t.equal((await countersOf(lab.exit, 'exit')).refused, 1);
+  await until(
+    async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.full?.limit === 'the exit',
+    'the entry knows why',
+  );
   for (const socket of taken) resetSocket(socket);
   await whenEmpty();
   resetSocket(await established());
@@ -100,9 +109,16 @@ t.test('one peer cannot take all of an exit', async (t) => {
 t.test('connections that have just ended leave their ports to new ones', async (t) => {
   await lab.restart('entry', {});
   await lab.restart('exit', {});
-  await lab.spaces.exit.exec('sysctl', '-qw', 'net.ipv4.ip_local_port_range=40000 40009');
+  await lab.spaces.exit.exec(
+    'sysctl',
+    '-qw',
+    'net.ipv4.ip_local_port_range=40000 40019',
+    'net.ipv4.ip_local_reserved_ports=40010-40019',
+  );
+  const ports: number[] = [];
+  await lab.serve(4, 5_001, (socket) => ports.push(socket.pipe(socket).remotePort ?? 0));
   for (let count = 0; count < 30; count += 1) {
-    const client = await established();
+    const client = await established(5_001);
     // The client ends first, so its connection is the one that stays in TIME_WAIT.
     client.end();
     await readAll(client);
@@ -110,6 +126,11 @@ t.test('connections that have just ended leave their ports to new ones', async (
   await lab.spaces.exit.exec('sysctl', '-qw', 'net.ipv4.ip_local_port_range=32768 60999');
   const { failed, connections } = await countersOf(lab.exit, 'exit');
   t.same([connections, failed], [30, 0]);
+  t.same(
+    ports.filter((port) => port >= 40_010),
+    [],
+    'reserved ports stay free',
+  );
   await whenEmpty();
 });
 
@@ -140,6 +161,43 @@ t.test('a flow that nothing moves on is reset on both ends, one that moves is no
   resetSocket(busy);
   await whenEmpty();
   await lab.restart('entry', {});
+});
+
+t.test('a vanished client is noticed, with or without data on its way; a quiet one stays', async (t) => {
+  await lab.restart('entry', { keepalive: 2_000 });
+  const servers: Socket[] = [];
+  await lab.serve(4, 5_002, (socket) => servers.push(socket.pipe(socket)));
+  const quiet = await established();
+  const gone = [await established(5_002), await established(5_002)];
+  await lab.spaces.client.exec(
+    'nft',
+    'table inet gone { chain drops { type filter hook input priority filter; tcp sport 5002 drop; }; }',
+  );
+  servers[0]?.write('never acknowledged');
+  t.same(await Promise.all(servers.map(failure)), ['ECONNRESET', 'ECONNRESET']);
+  t.equal(String(await readAll(quiet.end('still here'))), 'still here');
+  for (const socket of gone) resetSocket(socket);
+  await whenEmpty();
+});
+
+t.test('open flows outlive a change of exit, and waiting flows follow it', async (t) => {
+  const config = (await lab.entry.call({ verb: 'configured' })) as TproxyConfig;
+  const carryBy = (peerId: string, standby: string) =>
+    lab.entry.call({
+      verb: 'configure',
+      config: {
+        ...config,
+        entries: config.entries.map((one) => ({ ...one, peerId, standbyPeerIds: [standby] })),
+      },
+    });
+  const open = await established();
+  await carryBy('absent', 'exit');
+  const waiting = readAll(lab.dial(SERVER.v4, 5_000).end('waiting'));
+  await until(async () => (await flowsOf(lab.entry)).some(({ state }) => state === 'waiting'), 'it waits');
+  t.equal(String(await readAll(open.end('open'))), 'open');
+  await carryBy('exit', 'absent');
+  t.equal(String(await waiting), 'waiting');
+  await whenEmpty();
 });
 
 t.test('a connection at rest outlives a path that loses two packets of three', async (t) => {

@@ -6,7 +6,7 @@ import type { Test } from 'tap';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { failure, readAll, resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { type Lab, SERVER, SERVICES } from './lab.ts';
-import { whenQuiet } from './quiet.ts';
+import { whenQuiet, whenWarm } from './quiet.ts';
 
 /** The last of all: both engines are gone after it. */
 export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
@@ -53,6 +53,7 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
       await lab.retire('entry', old, 'renewed');
       await whenQuiet(lab);
       await lab.restart('entry', {});
+      await whenWarm(lab);
       listener.close();
     },
   );
@@ -130,6 +131,7 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
     t.equal(String(await readAll(client)), 'b');
     await stopped;
     await lab.restart('entry', {});
+    await whenWarm(lab);
     listener.close();
   });
 

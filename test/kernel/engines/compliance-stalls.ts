@@ -147,7 +147,8 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
 
   if (transport === 'tcp')
     await t.test('when the way forgets its links, later connections get new ones', async (t) => {
-      await lab.restart('entry', { link: { userTimeout: 3 * PATIENCE } });
+      // Longer than this test may take: the dead links must be found without it.
+      await lab.restart('entry', { link: { userTimeout: 300_000 } });
       const listener = await lab.serve(4, 5_105, (socket) => socket.pipe(socket));
       const dial = (): Socket => lab.dial(SERVER.v4, 5_105);
       await until(async () => ((await lab.entry.stats()).carriers['exit']?.idle ?? 0) > 1, 'links are warm');
@@ -155,6 +156,9 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
       const first = dial();
       const lost = failure(first);
       first.write('x');
+      const greeter = await lab.serve(4, 5_106, (socket) => socket.end('hello'));
+      const silent = lab.dial(SERVER.v4, 5_106);
+      const greeting = readAll(silent);
       await sleep(2 * PATIENCE);
       const later = Array.from({ length: 6 }, async () => {
         const client = dial();
@@ -163,6 +167,9 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
       });
       t.same(await Promise.all(later), Array(6).fill('later'));
       t.equal(await lost, 'ECONNRESET');
+      t.equal(String(await greeting), 'hello', 'a flow that has sent nothing moves to another link');
+      silent.end();
+      greeter.close();
       await remember();
       await whenQuiet(lab);
       listener.close();

@@ -10,7 +10,7 @@ import { runLifeCompliance } from './compliance-life.ts';
 import { runMemberCompliance } from './compliance-members.ts';
 import { runStallCompliance } from './compliance-stalls.ts';
 import { type EngineHost, LIMIT_BITS, SERVER, startLab, type Transport } from './lab.ts';
-import { whenQuiet } from './quiet.ts';
+import { whenQuiet, whenWarm } from './quiet.ts';
 
 /** Whole numbers below a bound, the same ones in each run (mulberry32). */
 function createRandom(seed: number): (below: number) => number {
@@ -26,7 +26,7 @@ function createRandom(seed: number): (below: number) => number {
 export async function runCompliance(t: Test, transport: Transport = 'tcp'): Promise<void> {
   const lab = await startLab(transport);
   t.teardown(() => lab.stop());
-  await until(async () => ((await lab.entry.stats()).carriers['exit']?.idle ?? 0) >= 8, 'links are warm');
+  await whenWarm(lab);
   if (transport === 'kcp') {
     await until(
       async () => (await lab.entry.stats()).kcp['exit']?.state === 'up',

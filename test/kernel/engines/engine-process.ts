@@ -69,6 +69,8 @@ function create(options: RelayOptions): TproxyEngine {
       addon: loadAddon(),
       relay: loadRelayAddon(process.env['ARCTIC_RELAY_ADDON']),
       keys,
+      // The lab's exit has no firewall.
+      ownServices: async () => undefined,
       clock: systemClock,
       logger,
     },

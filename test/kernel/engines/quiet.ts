@@ -14,3 +14,6 @@ async function activeFlows(lab: Lab): Promise<number> {
 
 export const whenQuiet = (lab: Lab): Promise<void> =>
   until(async () => (await activeFlows(lab)) === 0, 'no flow is left');
+
+export const whenWarm = (lab: Lab): Promise<void> =>
+  until(async () => ((await lab.entry.stats()).carriers['exit']?.idle ?? 0) >= 8, 'links are warm');

@@ -51,7 +51,7 @@ const measured = {
   sent: { ...tunnel.sent, wireBytes: 700 },
   received: { ...tunnel.received, wireBytes: 1_000 },
 };
-const links = { dialed: 9, accepted: 0, reused: 2, failed: 0 };
+const links = { dialed: 9, accepted: 0, turnedAway: 0, reused: 2, failed: 0 };
 
 t.test('traffic tells how each tunnel stands', async (t) => {
   const { admin, send } = createHarness(t, {
@@ -100,6 +100,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
               detail: {
                 reused: 2,
                 timedOut: 0,
+                unanswered: 0,
                 limiterWaits: 0,
                 limiterWaitMs: 0,
                 opened: [0, 2, 0, 1],

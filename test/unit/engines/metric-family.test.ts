@@ -17,6 +17,7 @@ function faults(text: string): readonly string[] {
 const detail: FlowDetail = {
   reused: 3,
   timedOut: 0,
+  unanswered: 0,
   limiterWaits: 2,
   limiterWaitMs: 1_500,
   opened: OPEN_BOUNDS.map((_, bucket) => (bucket < 2 ? bucket + 1 : 0)).concat(4),

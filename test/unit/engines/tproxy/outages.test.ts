@@ -6,7 +6,7 @@ import { createVirtualClock } from './virtual-clock.ts';
 /** One peer with a service of each kind; the test says how its links fare. */
 function world() {
   const clock = createVirtualClock();
-  const links = { idle: 8, dialed: 8, failed: 0 };
+  const links = { idle: 8, dialed: 8, failed: 0, turnedAway: 0 };
   const state = { session: true, kcp: false };
   const service = (serviceId: string, transport: 'tcp' | 'kcp') => ({
     serviceId,
@@ -126,4 +126,15 @@ t.test('links that are all in use say nothing; no session, or KCP, does', async 
   t.equal(outages.review().get('over tcp'), 'the peer announced that it stops');
   state.kcp = true;
   t.equal(outages.review().get('over kcp'), null, 'carried by what has another kind of links');
+});
+
+t.test('an exit that turns links away because it is full is not out of reach', async (t) => {
+  const { outages, links, pass } = world();
+  links.idle = 0;
+  for (let second = 0; second < 30; second += 1) {
+    links.failed += 1;
+    links.turnedAway += 1;
+    pass(1);
+  }
+  t.equal(outages.review().get('over tcp'), null);
 });

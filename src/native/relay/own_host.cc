@@ -1,0 +1,58 @@
+#include "own_host.h"
+
+#include <linux/rtnetlink.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "relay.h"
+
+namespace arctic::relay {
+namespace {
+
+// An answer, or an open question, serves further connections of that client to that port for this long.
+constexpr int64_t kHoldsUs = 100 * 1000;
+
+}  // namespace
+
+OwnHost::OwnHost() : routes_(socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE)) {}
+
+OwnHost::~OwnHost() { close(routes_); }
+
+bool OwnHost::Has(const Address& address) const {
+  struct {
+    nlmsghdr head;
+    rtmsg route;
+    rtattr attribute;
+    uint8_t address[16];
+  } message{};
+  message.head.nlmsg_len = static_cast<uint32_t>(sizeof message - sizeof message.address + address.width);
+  message.head.nlmsg_type = RTM_GETROUTE;
+  message.head.nlmsg_flags = NLM_F_REQUEST;
+  message.route.rtm_family = address.width == 4 ? AF_INET : AF_INET6;
+  message.attribute = {static_cast<uint16_t>(RTA_LENGTH(address.width)), RTA_DST};
+  memcpy(message.address, address.bytes, address.width);
+  // The kernel answers within send(2).
+  if (send(routes_, &message, message.head.nlmsg_len, 0) < 0 || recv(routes_, &message, sizeof message, 0) < 0) return true;
+  return message.head.nlmsg_type == RTM_NEWROUTE && (message.route.rtm_type == RTN_LOCAL || message.route.rtm_type == RTN_ANYCAST);
+}
+
+std::optional<int> OwnHost::Verdict(const Open& open, int64_t now_us, Shared* shared) {
+  // Loopback itself is allowed only by a route that names it.
+  if (SpecialPrefix(open.destination) >= 0 || !Has(open.destination)) return 0;
+  const std::string question = open.service + ' ' + AddressText(open.source) + ' ' + AddressText(open.destination) + ' ' +
+                               std::to_string(open.destination_port);
+  Answer& answer = answers_[question];
+  if (now_us >= answer.until) {
+    answer = {std::nullopt, now_us + kHoldsUs};
+    shared->Emit("own\t" + question + '\t' + std::to_string(open.source_port));
+  }
+  return answer.error;
+}
+
+void OwnHost::Note(const OwnVerdict& verdict, int64_t now_us) {
+  for (auto one = answers_.begin(); one != answers_.end();) one = one->second.until <= now_us ? answers_.erase(one) : std::next(one);
+  answers_[verdict.question] = {verdict.error, now_us + kHoldsUs};
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,38 @@
+// Guards the exit's own services. A dial to this host goes over loopback, which firewalls trust. So the relay first asks
+// TypeScript how the firewall would treat the client itself (src/host/own-services.ts).
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "commands.h"
+
+namespace arctic::relay {
+
+class Shared;
+
+class OwnHost {
+ public:
+  OwnHost();
+  ~OwnHost();
+  OwnHost(const OwnHost&) = delete;
+  OwnHost& operator=(const OwnHost&) = delete;
+
+  // Whether the kernel routes the address to this host. True if it cannot be asked.
+  bool Has(const Address& address) const;
+  // 0 if the destination may be dialed, else the errno for the client. Nothing until `Note` has the answer.
+  std::optional<int> Verdict(const Open& open, int64_t now_us, Shared* shared);
+  void Note(const OwnVerdict& verdict, int64_t now_us);
+
+ private:
+  struct Answer {
+    std::optional<int> error;
+    int64_t until = 0;
+  };
+
+  const int routes_;
+  std::unordered_map<std::string, Answer> answers_;
+};
+
+}  // namespace arctic::relay

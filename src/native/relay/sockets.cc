@@ -1,0 +1,68 @@
+#include "sockets.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+namespace arctic::relay {
+
+void SetBuffer(int fd, int force, int ordinary, uint32_t bytes) {
+  if (bytes == 0) return;
+  const int value = static_cast<int>(bytes);
+  if (setsockopt(fd, SOL_SOCKET, force, &value, sizeof value) < 0) SetInt(fd, SOL_SOCKET, ordinary, value);
+}
+
+void SetInt(int fd, int level, int option, int value) { setsockopt(fd, level, option, &value, sizeof value); }
+
+void SetResetOnClose(int fd, bool reset) {
+  const linger at_once{reset ? 1 : 0, 0};
+  setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
+void ResetAndClose(int fd) {
+  SetResetOnClose(fd, true);
+  close(fd);
+}
+
+int PendingError(int fd) {
+  int error = 0;
+  socklen_t length = sizeof error;
+  return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length) < 0 ? errno : error;
+}
+
+socklen_t ToSockaddr(const Address& address, uint16_t port, sockaddr_storage* out) {
+  memset(out, 0, sizeof *out);
+  if (address.width == 4) {
+    auto* four = reinterpret_cast<sockaddr_in*>(out);
+    four->sin_family = AF_INET;
+    four->sin_port = htons(port);
+    memcpy(&four->sin_addr, address.bytes, 4);
+    return sizeof *four;
+  }
+  auto* six = reinterpret_cast<sockaddr_in6*>(out);
+  six->sin6_family = AF_INET6;
+  six->sin6_port = htons(port);
+  memcpy(&six->sin6_addr, address.bytes, 16);
+  return sizeof *six;
+}
+
+void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port) {
+  if (from.ss_family == AF_INET) {
+    const auto& four = reinterpret_cast<const sockaddr_in&>(from);
+    address->width = 4;
+    memcpy(address->bytes, &four.sin_addr, 4);
+    *port = ntohs(four.sin_port);
+    return;
+  }
+  const auto& six = reinterpret_cast<const sockaddr_in6&>(from);
+  address->width = 16;
+  memcpy(address->bytes, &six.sin6_addr, 16);
+  *port = ntohs(six.sin6_port);
+}
+
+std::string KeyOf(const Address& address, uint16_t port) {
+  std::string key{static_cast<char>(address.width), static_cast<char>(port >> 8), static_cast<char>(port)};
+  return key.append(reinterpret_cast<const char*>(address.bytes), address.width);
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,141 @@
+/**
+ * The handshake of a captured connection. Pure.
+ *
+ * A captured SYN waits in a queue until the TCP engine knows the destination's answer (src/native/relay/admission.h). The queue
+ * comes after the host's own input filters, so a SYN that they drop causes no dial. On a kernel without a queue the engine accepts
+ * every SYN, and the kernel remembers for a while which connections the destination then refused.
+ */
+import { MARK } from '../../../projections/desired/contract.ts';
+import type { NftChain, NftExpression, NftQueueKind, NftRule, NftTable } from '../../kernel/contract.ts';
+import {
+  addToSet,
+  bitwise,
+  compare,
+  hostWord,
+  IPPROTO_TCP,
+  loadCt,
+  loadImmediate,
+  loadMeta,
+  loadPayload,
+  lookupSet,
+  maskRegister,
+  matchFamily,
+  matchL4Protocol,
+  matchMark,
+  rejectWithReset,
+  setMark,
+  storeCtMark,
+  storeMeta,
+} from '../../kernel/nft/expressions.ts';
+import { queueTo } from '../../kernel/nft/queue.ts';
+import { BEHIND_FILTERS, base, PRIORITY } from './hooks.ts';
+import { matchLoopback, onlySyn, onlyTcp } from './packets.ts';
+import { ADDRESSES } from './select.ts';
+
+/** A server that has come back is still refused for at most this long. */
+const REFUSAL_MS = 10_000;
+const FAMILIES = ['ipv4', 'ipv6'] as const;
+type Family = (typeof FAMILIES)[number];
+
+/** Matches the mark of an accepted socket. The agent's other sockets have no service number. */
+const matchAccepted = (load: NftExpression): readonly NftExpression[] => [
+  load,
+  maskRegister(hostWord(MARK.ownMask)),
+  compare('==', hostWord(MARK.arrived)),
+  load,
+  maskRegister(hostWord(MARK.numberMask)),
+  compare('!=', hostWord(0)),
+];
+const captured = matchAccepted(loadMeta('mark'));
+
+const refusals = (family: Family): string => `refusals_${family}`;
+
+/** Loads client, server and server port. */
+function loadEnds(family: Family, from: 'client' | 'server'): readonly NftExpression[] {
+  const { length, source, dest } = ADDRESSES[family];
+  const [client, server, port] = from === 'client' ? [source, dest, 2] : [dest, source, 0];
+  return [
+    ...matchFamily(family),
+    ...matchL4Protocol(IPPROTO_TCP),
+    loadPayload('network', client, length),
+    loadPayload('network', server, length, length / 4),
+    loadPayload('transport', port, 2, length / 2),
+  ];
+}
+
+const admitChain = (decide: readonly NftRule[]): NftChain => ({
+  name: 'admit',
+  base: base('filter', 'input', BEHIND_FILTERS + 1),
+  rules: [
+    onlyTcp,
+    onlySyn,
+    {
+      // A firewall that restores marks from conntrack then gives the replies the mark that they have anyway.
+      comment: 'note the service for a SYN cookie',
+      expressions: [...captured, loadCt('mark'), compare('==', hostWord(0)), loadMeta('mark'), storeCtMark()],
+    },
+    ...decide,
+  ],
+});
+
+/** The engine marks the RST with which it passes a refusal on. */
+const rememberChain: NftChain = {
+  name: 'remember',
+  base: base('filter', 'output', PRIORITY - 2),
+  rules: FAMILIES.map((family) => ({
+    comment: `remember a refusal, ${family}`,
+    expressions: [
+      ...matchMark(MARK.refused),
+      ...loadEnds(family, 'server'),
+      addToSet(refusals(family)),
+      ...setMark(MARK.own),
+    ],
+  })),
+};
+
+export function compileAdmission(
+  queue: NftQueueKind | undefined,
+  number: number,
+): Pick<NftTable, 'sets' | 'chains'> {
+  if (queue !== undefined) {
+    const refuse = {
+      comment: 'the destination refused',
+      expressions: [...matchMark(MARK.refused), rejectWithReset()],
+    };
+    const wait = { comment: 'wait for the destination', expressions: [...captured, queueTo(queue, number)] };
+    return { sets: [], chains: [admitChain([refuse, wait])] };
+  }
+  const refuse = FAMILIES.map((family) => ({
+    comment: `the destination refused lately, ${family}`,
+    expressions: [...captured, ...loadEnds(family, 'client'), lookupSet(refusals(family)), rejectWithReset()],
+  }));
+  return {
+    sets: FAMILIES.map((family) => ({
+      name: refusals(family),
+      keyTypes: [`${family}_addr`, `${family}_addr`, 'inet_service'],
+      timeoutMs: REFUSAL_MS,
+      elements: [],
+    })),
+    chains: [admitChain(refuse), rememberChain],
+  };
+}
+
+/** The ACK that returns a SYN cookie has no socket yet. It is captured as its SYN was, so that the listener sees it. */
+export const cookieRule: NftRule = {
+  comment: 'answers to SYN cookies',
+  expressions: [
+    ...matchAccepted(loadCt('mark')),
+    ...matchLoopback('!='),
+    loadCt('direction'),
+    compare('==', '00'),
+    loadCt('mark'),
+    bitwise(hostWord(MARK.numberMask), hostWord(MARK.service)),
+    storeMeta('mark'),
+  ],
+};
+
+/** A SYN may reuse the conntrack entry of a captured connection, and go directly. */
+export const forgetCaptureRule: NftRule = {
+  comment: 'a SYN is classified anew',
+  expressions: [...matchAccepted(loadCt('mark')), loadImmediate(hostWord(0)), storeCtMark()],
+};
