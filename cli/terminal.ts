@@ -1,3 +1,4 @@
+import { fdatasyncSync, fstatSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 
 /** The way to the person: stdout for data, stderr for everything else, and a question when there is a terminal. */
@@ -10,6 +11,8 @@ export interface Terminal {
   readonly columns: number | undefined;
   /** Data, to stdout. */
   data(text: string): void;
+  /** Waits until all data has left this process, and is on disk where stdout is a file. */
+  flush(): Promise<void>;
   /** Notes, warnings, progress and errors, to stderr, with a line end. */
   note(text: string): void;
   /** One line that is replaced by the next; nothing without a terminal. */
@@ -43,6 +46,12 @@ export function processTerminal(env: Environment): Terminal {
     data(text) {
       clearStatus();
       process.stdout.write(text);
+    },
+    async flush() {
+      await new Promise<void>((resolve, reject) =>
+        process.stdout.write('', (error) => (error ? reject(error) : resolve())),
+      );
+      if (fstatSync(process.stdout.fd).isFile()) fdatasyncSync(process.stdout.fd);
     },
     note(text) {
       clearStatus();

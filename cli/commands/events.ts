@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { containsLicense } from '../../events/audit/selection.ts';
 import { EXIT } from '../../events/errors.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { openCursor } from '../event-cursor.ts';
 import { eventFields, eventLine } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
@@ -105,6 +107,9 @@ async function whereIs(row: ListedEvent, client: Client): Promise<number | undef
   return status === 404 ? undefined : body.position;
 }
 
+const withoutLicense = (row: ListedEvent): ListedEvent =>
+  containsLicense(JSON.stringify(row.data)) ? { ...row, data: { license_withheld: true } } : row;
+
 export const tail: Run = async (context, input) => {
   const lines = input.number('lines') ?? DEFAULT_LINES;
   if (lines < 0) throw usageFailure('--lines must not be negative.');
@@ -115,27 +120,37 @@ export const tail: Run = async (context, input) => {
   const since = readBound(context, input, 'since');
   const client = await context.hostClient();
   const filters = { ...(await filtersOf(context, input, client)), since };
-  const print = await printer(context, client);
-  let position = after ?? 0;
+  const write = await printer(context, client);
+  const cursorFile = input.text('cursor-file');
+  const cursor = cursorFile === undefined ? undefined : openCursor(cursorFile, client, context.terminal);
+  const from = (await cursor?.resume()) ?? after;
+  let position = from ?? 0;
   let last: ListedEvent | undefined;
-  if (after === undefined && (since === undefined || input.number('lines') !== undefined)) {
+  const print: Print = async (row) => {
+    await write(input.flag('without-license') ? withoutLicense(row) : row);
+    await cursor?.passed(row);
+    position = row.position;
+    last = row;
+  };
+  if (from === undefined && (since === undefined || input.number('lines') !== undefined)) {
     const { rows, head } = await newest(client, filters, lines);
+    position = rows[0] === undefined ? head : rows[0].position - 1;
+    await cursor?.begin(position);
     for (const row of rows) await print(row);
-    position = head;
-    last = rows.at(-1);
   } else {
-    for await (const row of client.pages('/v1/events', 'events', { ...filters, after })) {
+    await cursor?.begin(position);
+    for await (const row of client.pages('/v1/events', 'events', { ...filters, after: from }))
       await print(row);
-      position = row.position;
-      last = row;
-    }
   }
-  if (last === undefined && lines > 0 && !input.flag('follow')) noteEmpty(context, filters);
+  await cursor?.save();
+  if (!cursor && last === undefined && lines > 0 && !input.flag('follow')) noteEmpty(context, filters);
   /** An outage is told once, however long it lasts. */
   let silent = false;
   for (let first = true; input.flag('follow'); first = false) {
     try {
-      const now = first || last === undefined ? position : ((await whereIs(last, client)) ?? position);
+      position = (await cursor?.resume()) ?? position;
+      const now =
+        first || cursor || last === undefined ? position : ((await whereIs(last, client)) ?? position);
       if (now !== position)
         context.terminal.note(
           `Note: the log was restored, and the last event shown is at position ${now} there; continuing after it.`,
@@ -146,15 +161,13 @@ export const tail: Run = async (context, input) => {
         headers: { accept: 'text/event-stream' },
       });
       silent = false;
-      for await (const event of readServerSentEvents(bytes)) {
+      for await (const event of readServerSentEvents(cursor?.savingBetween(bytes) ?? bytes)) {
         const row: ListedEvent | null = JSON.parse(event.data);
         if (typeof row?.hlc !== 'string') continue;
         if (row.position <= position)
           context.terminal.note(
             `Note: the log ended before position ${position}, as after a restore; showing the events written since.`,
           );
-        position = row.position;
-        last = row;
         await print(row);
       }
       context.terminal.note('Note: the agent ended the stream; asking it again.');

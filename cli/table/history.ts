@@ -120,12 +120,29 @@ export const EVENTS: Group = {
           summary: 'Start after this position, to resume an earlier tail.',
         },
         SINCE,
+        {
+          name: 'cursor-file',
+          type: 'text',
+          value: 'FILE',
+          completes: 'file',
+          summary:
+            'Continue after the event recorded in FILE, and record the progress there. Once FILE has a cursor, --after and --lines have no effect.',
+        },
+        {
+          name: 'without-license',
+          type: 'boolean',
+          summary: 'Withhold the data of events that contain the license.',
+        },
         ...FILTERS,
       ],
       examples: [
         { line: 'arctic events tail -f', says: 'watch what happens' },
         { line: 'arctic events tail -f --after 4711', says: 'resume after the last line shown' },
         { line: 'arctic events tail -n 5 --type reconcile.failed', says: 'the last five failures' },
+        {
+          line: 'arctic events tail -f --json --without-license --cursor-file cursor',
+          says: 'feed a log system without a gap',
+        },
       ],
       json: { lines: { api: 'ListedEvent' } },
       load: async () => (await import('../commands/events.ts')).tail,

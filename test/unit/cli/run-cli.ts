@@ -80,6 +80,7 @@ async function runHere(args: readonly string[], home: string, options: RunOption
       const answer = answers.shift();
       return typeof answer === 'function' ? answer() : answer;
     },
+    flush: async () => {},
     readAll: async () => options.stdin ?? '',
   };
   const code = await main(args, { HOME: home, XDG_CONFIG_HOME: home, ...options.env }, terminal);
