@@ -6,6 +6,7 @@ import {
 } from 'node:http';
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
 import { isIP } from 'node:net';
+import { lookupAnyFamily } from './lookup.ts';
 import { isThisHost } from './this-host.ts';
 
 /** One request as it goes out. */
@@ -48,6 +49,7 @@ export function openConnector(connectTimeoutMs: number, trusting = false): Conne
     const options = {
       method,
       headers: { ...headers, ...length },
+      lookup: lookupAnyFamily,
       agent: isSecure ? secure : plain,
       // Nobody stands between this host and itself, and few certificates hold 'localhost'.
       ...(isSecure && (trusting || isThisHost(url)) ? { rejectUnauthorized: false } : {}),

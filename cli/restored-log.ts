@@ -1,11 +1,11 @@
 /** The part of `arctic restore` that opens the event log of the backup. */
 import { lookup } from 'node:dns/promises';
+import { formatAddress, parseAddress } from '../events/address.ts';
 import { type Clock, systemRandom } from '../events/clock.ts';
 import { createIds, newCorrelationId } from '../events/ids.ts';
 import { openLog } from '../events/log/log.ts';
 import { Fold } from '../projections/fold.ts';
 import type { Identity } from '../src/identity/contract.ts';
-import { formatAddress, parseAddress } from './address.ts';
 import type { AgentSettings } from './agent-settings.ts';
 import { isThisHost } from './this-host.ts';
 

@@ -1,3 +1,4 @@
+import { hasValidAddress } from '../events/address.ts';
 import type { Config, ConfigCluster } from './config.ts';
 import { usageFailure } from './failure.ts';
 
@@ -25,7 +26,7 @@ const baseOf = (url: URL): string => url.origin + url.pathname.replace(/\/+$/, '
 export function normaliseUrl(text: string, name: string): string {
   const bare = !/^[a-z]+:\/\//i.test(text);
   const full = bare ? `http://${text}` : text;
-  const url = URL.canParse(full) ? new URL(full) : undefined;
+  const url = URL.canParse(full) && hasValidAddress(full) ? new URL(full) : undefined;
   if (bare && url?.port === '' && !/:80(\/|$)/.test(text)) url.port = '8080';
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.search !== '')
     throw usageFailure(`${name} must be an address such as http://10.0.0.1:8080, not '${text}'.`);

@@ -19,6 +19,7 @@ import {
 import { askLegacyFirewalls } from '../doctor/legacy-firewall.ts';
 import { type PeerPorts, tryPeers } from '../doctor/peer-facts.ts';
 import { type Report, renderReport, report } from '../doctor/report.ts';
+import { servedCertificate } from '../doctor/served-certificate.ts';
 import { toFailure } from '../failure.ts';
 import { currentCluster } from '../target.ts';
 import { isThisHost } from '../this-host.ts';
@@ -132,6 +133,8 @@ export async function examine(
     ...(ports === undefined ? {} : { ports }),
     agent,
   };
+  const certificate = facts.api?.tls ? await servedCertificate(url) : undefined;
+  if (facts.api && certificate) facts = { ...facts, api: { ...facts.api, certificate } };
   let reported: Parameters<typeof report>[1] = [];
   if (agent.silence !== undefined) {
     const peers = await rememberedPeers(context, peerPorts);

@@ -1,12 +1,7 @@
+import { ADDRESS_FORM, formatAddress } from '../../events/address.ts';
 import { EXIT } from '../../events/errors.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
-import {
-  formatAddress,
-  INCOMPLETE_INVITATION,
-  looksLikeInvitation,
-  parseJoin,
-  parseMember,
-} from '../address.ts';
+import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../address.ts';
 import type { Peer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { ago } from '../duration.ts';
@@ -82,8 +77,7 @@ export const get: Run = async (context, input) => {
 /** `HOST:PORT` as typed; a scheme and a trailing slash, as copied from a URL, are taken off. */
 function readAddress(text: string): string {
   const address = parseMember(text);
-  if (address === undefined)
-    throw usageFailure(`'${text}' is not HOST:PORT, such as 10.0.0.2:8080 or [2001:db8::2]:8080.`);
+  if (address === undefined) throw usageFailure(`'${text}' is not ${ADDRESS_FORM}.`);
   return formatAddress(address);
 }
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
-import { parseAddress } from '../address.ts';
+import { parseTyped } from '../address.ts';
 import { readAgentSettings, requireAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Peer, Service } from '../answers.ts';
 import type { Run } from '../command.ts';
@@ -119,7 +119,7 @@ const metricsOf = (context: Context, url: string): Promise<string> =>
   });
 
 async function prove(context: Context, url: string, service: Service, address: string): Promise<Proof> {
-  const target = parseAddress(address);
+  const target = parseTyped(address);
   if (target === undefined) throw new TypeError(`'${address}' was checked before`);
   const id = show(service, 'id');
   const count = async () => flowCounts(await metricsOf(context, url), id);

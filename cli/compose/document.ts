@@ -1,4 +1,5 @@
 import { parseDocument } from 'yaml';
+import { parseAddress } from '../../events/address.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { MOST_FAULTS, type Placed, Reader } from './reader.ts';
@@ -47,7 +48,6 @@ export const MOST_PRIORITY = 65_535;
 const NAME_LENGTH = 63;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
 const CONTROL = /[\u0000-\u001f\u007f]/;
-const ADDRESS = /^(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})$/;
 
 /** Larger than any cluster the product is made for, and small enough to be parsed at once. */
 export const MOST_BYTES = 8 * 1_048_576;
@@ -185,10 +185,9 @@ function readAddress(
   what: string,
 ): Placed<string> | undefined {
   if (address === undefined) return undefined;
-  const port = Number(ADDRESS.exec(address.value)?.[1] ?? 0);
-  if (port >= 1 && port <= 65_535 && address.value.length <= 261) return address;
+  if (parseAddress(address.value) !== undefined) return address;
   const bare = address.value.replace(/^https?:\/\//i, '').replace(/\/$/, '');
-  const better = ADDRESS.test(bare) ? bare : ADDRESS.test(`${bare}:8080`) ? `${bare}:8080` : undefined;
+  const better = [bare, `${bare}:8080`].find(parseAddress);
   const hint = better === undefined ? 'such as 10.0.0.2:8080 or [2001:db8::2]:8080' : `so write ${better}`;
   return reader.refuse(address.at, `${what}.address must be HOST:PORT, ${hint}`);
 }

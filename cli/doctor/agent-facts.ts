@@ -77,9 +77,9 @@ export async function askAgent(
   const tried = await tryPeers(
     context,
     remote.map((row) => {
-      const [first] = row.endpoints;
+      // Traffic goes to the address; the endpoints may be older.
       const address = show(row, 'address');
-      return { address, base: first !== undefined && URL.canParse(first) ? first : `http://${address}` };
+      return { address, base: `${schemeOf(row.endpoints)}://${address}` };
     }),
     ports,
   );

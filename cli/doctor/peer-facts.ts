@@ -23,7 +23,8 @@ export interface Tried {
   readonly clockSkewMs: number | null;
 }
 
-const hostOf = (base: string): string => new URL(base).hostname.replace(/^\[|\]$/g, '');
+const hostOf = (base: string): string =>
+  URL.canParse(base) ? new URL(base).hostname.replace(/^\[|\]$/g, '') : base;
 
 async function resolves(host: string): Promise<boolean> {
   if (isIP(host) !== 0) return true;

@@ -6,7 +6,7 @@ import { checkNetwork } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { type License, parseLicense, verifyLicense } from '../../src/identity/license.ts';
 import { loadTrustRoots, parsePublicRoot, type TrustRoot } from '../../src/identity/trust-roots.ts';
-import { parseAddress } from '../address.ts';
+import { parseTyped } from '../address.ts';
 import { systemReason } from '../failure.ts';
 
 /** What is wrong with an answer, in words; undefined when it holds. */
@@ -34,7 +34,7 @@ export function cidrFault(text: string): Fault {
 
 /** Whether an address to connect to lies behind a route. */
 export function insideFault(text: string, cidr: string): Fault {
-  const address = parseAddress(text);
+  const address = parseTyped(text);
   if (address === undefined || isIP(address.host) === 0)
     return 'An IP address and a port, such as 192.168.100.10:443.';
   const [network, bits] = ipaddr.parseCIDR(cidr);

@@ -1,10 +1,12 @@
 /** Wires the REST API to the parts that it reports on. */
 import { hostname } from 'node:os';
+import { Server as TlsServer } from 'node:tls';
 import { Agent as HttpAgent } from 'undici';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { hostFacts } from '../health/host.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
+import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
 import type { Decisions } from './decisions.ts';
 import type { Enforcement } from './enforcement.ts';
@@ -14,7 +16,7 @@ import type { Peering } from './peering.ts';
 
 export function wireApi(
   core: Core,
-  { gossip, advertise, sockets }: Peering,
+  { gossip, advertise, announceCertificate, sockets }: Peering,
   { engine, tunnel }: Engines,
   { reconcilers, serviceState }: Enforcement,
   { executor }: Decisions,
@@ -35,11 +37,12 @@ export function wireApi(
   // The API has ended by then, so nobody waits for the answers, which a peer that hangs would owe for a minute.
   undo.add('forwarding', () => dispatcher.destroy());
   const logLevel = createLogLevel(logger, settings.logLevel, clock);
-  return createApi(
+  const tls = settings.tls && { ...settings.tls };
+  const api = createApi(
     {
       host: settings.apiBind,
       port: settings.apiPort,
-      tls: settings.tls,
+      tls,
       trustRoots: rootsPath,
       version,
       hostName: hostname(),
@@ -69,4 +72,16 @@ export function wireApi(
       registry,
     },
   );
+  const { server } = api.app;
+  if (tls !== undefined && server instanceof TlsServer)
+    undo.add(
+      'certificate',
+      watchCertificate(tls, core, (renewed) => {
+        server.setSecureContext({ ...renewed, minVersion: 'TLSv1.2' });
+        // The API's health conditions read it there.
+        Object.assign(tls, renewed);
+        announceCertificate(renewed.cert);
+      }),
+    );
+  return api;
 }

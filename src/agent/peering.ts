@@ -32,7 +32,8 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
   };
 
   const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
-  const certificate = settings.tls && new X509Certificate(settings.tls.cert).fingerprint256;
+  const fingerprintOf = (pem: Buffer) => new X509Certificate(pem).fingerprint256;
+  let certificate = settings.tls && fingerprintOf(settings.tls.cert);
   const sockets = { addon, mark: MARK.own, timeoutMs: 5_000 };
   const tunnelPort = createTunnelPort(
     { port: settings.tunnelPort, mark: MARK.own },
@@ -115,6 +116,11 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     advertise,
     scheme,
     sockets,
+    /** Members trust the certificate that this host named in its last handshake. */
+    announceCertificate(pem: Buffer): void {
+      certificate = fingerprintOf(pem);
+      gossip.renewSessions();
+    },
     async start(): Promise<void> {
       await gossip.start();
       undo.add('gossip', async () => {

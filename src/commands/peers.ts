@@ -1,3 +1,4 @@
+import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Scheme } from '../../events/endpoint.ts';
@@ -53,6 +54,7 @@ export function decideInvitePeer(
   context: DecisionContext,
 ): Decision<null> {
   const license = requireChangeable(views, context);
+  requireAddress(command.address);
   const known = views.peers.list().find((peer) => isMember(peer) && peer.address === command.address);
   if (known !== undefined) {
     const who = known.id === context.localPeer ? 'this agent itself' : `${known.name} (${known.id})`;
@@ -132,8 +134,11 @@ export function decideUpdatePeer(
     refuseTakenName(views, command.name, id);
     data.name = command.name;
   }
-  if (command.address !== undefined && command.address !== peer.address) data.address = command.address;
+  if (command.address !== undefined && command.address !== peer.address)
+    data.address = requireAddress(command.address);
   if (command.endpoints !== undefined && !sameValue(command.endpoints, peer.endpoints)) {
+    const invalid = command.endpoints.find((endpoint) => !hasValidAddress(endpoint));
+    if (invalid !== undefined) throw invalidAddress('/endpoints', invalid);
     data.endpoints = [...command.endpoints];
   }
   if (command.api_access !== undefined && command.api_access !== peer.api_access) {
@@ -235,6 +240,15 @@ export function requirePeer(views: Views, id: PeerId): PeerView {
   return peer;
 }
 
+function requireAddress(address: string): string {
+  if (parseAddress(address) === undefined) throw invalidAddress('/address', address);
+  return address;
+}
+
+const invalidAddress = (pointer: string, text: string) =>
+  new ArcticError('INVALID_REQUEST', `${JSON.stringify(text)} is not a valid address.`, [
+    { pointer, message: `needs ${ADDRESS_FORM}` },
+  ]);
 const alreadyMember = (details: readonly ErrorDetail[] = []) =>
   new ArcticError('ALREADY_EXISTS', 'peer already exists in cluster', details);
 const nodeLimit = () => new ArcticError('NODE_LIMIT_EXCEEDED', 'handshake failed: node limit exceeded');

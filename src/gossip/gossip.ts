@@ -57,6 +57,8 @@ export interface GossipService extends Gossip {
   readonly keys: Pick<Sessions, 'current' | 'byId' | 'onCurrent' | 'onRetired'>;
   /** Tunnel keys of the newest session with a peer for an epoch; undefined before a handshake. */
   tunnelKeys(peer: PeerId, epoch: number): TunnelKeys | undefined;
+  /** Repeats the handshake with every peer, so that each gets this host's current profile. */
+  renewSessions(): void;
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
@@ -131,6 +133,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
         );
       }),
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
+    renewSessions: machine.renewSessions,
     resume: machine.resume,
     observed: (peer) => machine.observed(peer),
     allowance: (path, head) => allowanceOf(machine.sessions, path, head),

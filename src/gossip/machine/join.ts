@@ -1,3 +1,4 @@
+import { splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
@@ -94,8 +95,8 @@ function blockedWay(
   address: string,
   dataPorts: readonly DataPort[],
 ): readonly ErrorDetail[] {
+  const { host, port } = splitAddress(address);
   if (failure.text === transportFailure('not_found').text) {
-    const host = address.replace(/:\d+$/, '');
     return [
       {
         pointer: '/address',
@@ -103,9 +104,8 @@ function blockedWay(
       },
     ];
   }
-  const port = /:(\d+)$/.exec(address)?.[1];
   const silent = NO_ANSWER.some((fault) => transportFailure(fault).text === failure.text);
-  if (!silent || port === undefined) return [];
+  if (!silent) return [];
   return [
     {
       pointer: '/address',
@@ -257,7 +257,7 @@ export function join(
       }
       if (link.inboundAt === undefined) {
         const own = deps.machine.profile().address;
-        const port = /:(\d+)$/.exec(own)?.[1] ?? 'of the API';
+        const { port } = splitAddress(own);
         link.oneWay = true;
         link.reason =
           `only one direction works: this agent reaches the peer, but the peer's connections to this agent (${own}) do not arrive; ` +

@@ -35,6 +35,8 @@ export interface Link {
   certificate: string | undefined;
   /** A handshake of ours is under way. */
   shaking: boolean;
+  /** A handshake is due although the session is still good. */
+  renew: boolean;
   tries: number;
   /** Monotonic time before which no handshake is started. */
   nextTryAt: number;
@@ -84,6 +86,7 @@ export const createLink = (peer: PeerId): Link => ({
   provenKey: undefined,
   certificate: undefined,
   shaking: false,
+  renew: false,
   tries: 0,
   nextTryAt: 0,
   attempted: false,

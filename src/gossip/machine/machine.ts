@@ -57,6 +57,7 @@ export interface Machine {
   /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
   holdReason(): string | undefined;
   resume: OwnHistory['resume'];
+  renewSessions(): void;
 }
 
 const NEVER_SEEN: PeerObservation = {
@@ -363,5 +364,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
     holdReason: appendReason,
     resume: ownHistory.resume,
+    renewSessions() {
+      for (const link of links.values()) link.renew = true;
+    },
   };
 }

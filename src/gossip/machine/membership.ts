@@ -208,6 +208,7 @@ export function createMembership(
     // The view's own text, where there is one: a thousand links need no thousand copies.
     link.provenKey = viewOf(link)?.public_key ?? party.public_key;
     link.certificate = credentials.certificate;
+    link.renew = false;
     if (initiator) dropStale(link);
     link.tries = 0;
     link.lastEndpoint = endpoint ?? link.lastEndpoint;
@@ -380,7 +381,7 @@ export function createMembership(
           continue;
         }
         const session = live(link);
-        const due = session === undefined || renewalDue(session);
+        const due = session === undefined || link.renew || renewalDue(session);
         // A host that starts into a large cluster spreads its handshakes and first comparisons: while it lacks what was written
         // meanwhile, each of those brings all that the other side holds.
         const room = greetings < GREETINGS;

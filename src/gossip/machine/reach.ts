@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import type { ClosedPort, DataPlaneTry, DataPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
@@ -25,7 +26,7 @@ export interface ReachDeps {
 }
 
 const hostOf = (address: string | undefined): string | undefined =>
-  address === undefined ? undefined : /^\[?(.+?)\]?:\d+$/.exec(address)?.[1];
+  address === undefined ? undefined : splitAddress(address).host;
 
 /** `out: "udp 61000"`: of the peer, and `in`: of this host. */
 const named = (closed: readonly ClosedPort[]): Readonly<Record<string, string>> =>

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { formatAddress, splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import { schemeOf } from '../../../events/endpoint.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
@@ -80,10 +81,9 @@ function observedEndpoint(
   { address, endpoints }: Pick<Profile, 'address' | 'endpoints'>,
 ): string | undefined {
   const plain = remoteAddress.replace(/^::ffff:/i, '');
-  const port = /:(\d{1,5})$/.exec(address)?.[1];
-  if (port === undefined || isIP(plain) === 0) return undefined;
-  const host = isIP(plain) === 6 ? `[${plain}]` : plain;
-  return address === `${host}:${port}` ? undefined : `${schemeOf(endpoints)}://${host}:${port}`;
+  if (isIP(plain) === 0) return undefined;
+  const observed = formatAddress({ ...splitAddress(address), host: plain });
+  return observed === address ? undefined : `${schemeOf(endpoints)}://${observed}`;
 }
 
 export function createReception(deps: ReceptionDeps): Reception {

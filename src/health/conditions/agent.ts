@@ -169,8 +169,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `the certificate of the API expired on ${dayOf(expiresAt)}; clients refuse it.`,
-            remedy:
-              'Put a new one in the place of API_TLS_CERT and API_TLS_KEY, then: systemctl restart arctic',
+            remedy: 'Renew the files API_TLS_CERT and API_TLS_KEY; the agent serves them within 30 s.',
           },
     ),
   },
@@ -186,8 +185,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `the certificate of the API expires on ${dayOf(expiresAt)}.`,
-            remedy:
-              'Put a new one in the place of API_TLS_CERT and API_TLS_KEY, then: systemctl restart arctic',
+            remedy: 'Renew the files API_TLS_CERT and API_TLS_KEY; the agent serves them within 30 s.',
           },
     ),
   },

@@ -1,3 +1,4 @@
+import { splitAddress } from '../../../events/address.ts';
 import { MAX_SKEW_MS } from '../../../events/hlc.ts';
 import { portsReason } from '../closed-ports.ts';
 import type { Condition, Instance } from '../contract.ts';
@@ -149,7 +150,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `the address of ${name}, ${address}, does not resolve on this host.`,
-            remedy: `Check the resolvers ('nslookup ${address.replace(/:\d+$/, '')}'), or set ADVERTISE_ADDRESS on that peer to an IP address and restart its agent.`,
+            remedy: `Check the resolvers ('nslookup ${splitAddress(address).host}'), or set ADVERTISE_ADDRESS on that peer to an IP address and restart its agent.`,
           },
     ),
   },

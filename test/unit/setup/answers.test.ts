@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
-import { parseAddress, parseMember } from '../../../cli/address.ts';
+import { parseMember, parseTyped } from '../../../cli/address.ts';
 import { clusterYaml, equivalentCommands, planLines } from '../../../cli/setup/answers.ts';
 import { freeName } from '../../../cli/setup/carry-out.ts';
 import { cidrFault, customerFault, insideFault, nameFault } from '../../../cli/setup/checks.ts';
@@ -19,9 +19,8 @@ t.test('answers are checked, and the fault says what would do', async (t) => {
   t.equal(cidrFault('2001:db8::/32'), undefined);
   t.equal(cidrFault('10.1.2.3/8'), '10.1.2.3/8 has host bits set; the network is 10.0.0.0/8.');
   for (const bad of ['', '10.0.0.0', '10.0.0.0/33', 'x/8', '1/8']) t.ok(cidrFault(bad), bad);
-  t.same(parseAddress('http://[2001:db8::1]:8080/'), { host: '2001:db8::1', port: 8080 });
-  for (const bad of ['host', 'host:0', 'host:70000', ':1', 'a b:1'])
-    t.equal(parseAddress(bad), undefined, bad);
+  t.same(parseTyped('http://[2001:db8::1]:8080/'), { host: '2001:db8::1', port: 8080 });
+  for (const bad of ['host', 'host:0', 'host:70000', ':1', 'a b:1']) t.equal(parseTyped(bad), undefined, bad);
   t.same(
     ['10.0.0.2', 'http://10.0.0.2/', '2001:db8::1', 'host:81', 'host:0', 'a b'].map(
       (text) => parseMember(text)?.port,

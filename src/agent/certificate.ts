@@ -1,0 +1,40 @@
+import type { Logger } from 'pino';
+import type { Clock } from '../../events/clock.ts';
+import { readTlsFiles, type TlsFiles } from '../settings.ts';
+
+const POLL_MS = 15_000;
+
+const isSame = (a: TlsFiles, b: TlsFiles): boolean => a.cert.equals(b.cert) && a.key.equals(b.key);
+
+/**
+ * Calls `renew` when the files hold another valid pair at two polls in a row: a tool may still be appending the chain at the
+ * first. Polling also sees a replaced symbolic link or mount. The result stops the watch.
+ */
+export function watchCertificate(
+  initial: TlsFiles,
+  { clock, logger }: { readonly clock: Pick<Clock, 'after'>; readonly logger: Pick<Logger, 'info' | 'warn'> },
+  renew: (tls: TlsFiles) => void,
+): () => void {
+  let [served, seen] = [initial, initial];
+  let fault: string | undefined;
+  let cancel = clock.after(POLL_MS, poll);
+
+  function poll(): void {
+    cancel = clock.after(POLL_MS, poll);
+    try {
+      const before = seen;
+      seen = readTlsFiles(initial.certPath, initial.keyPath);
+      fault = undefined;
+      if (isSame(seen, served) || !isSame(seen, before)) return;
+      renew(seen);
+      served = seen;
+      logger.info({ path: served.certPath }, 'the API serves the renewed certificate');
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      if (reason !== fault)
+        logger.warn({ reason }, 'cannot load the certificate; the API keeps the previous one');
+      fault = reason;
+    }
+  }
+  return () => cancel();
+}
