@@ -44,6 +44,7 @@ import {
   PeerAdmitted,
   PeerForked,
   PeerLeft,
+  PeerMoved,
   PeerRegistered,
   PeerRemoved,
   PeerUpdated,
@@ -99,6 +100,7 @@ export const CATALOGUE = {
   'peer.registered': row('config', 1, PeerRegistered, 'A peer described itself, at its bootstrap.'),
   'peer.admitted': row('config', 1, PeerAdmitted, 'A member admitted a peer after a handshake.'),
   'peer.updated': row('config', 1, PeerUpdated, 'Settings of a peer changed.'),
+  'peer.moved': row('config', 1, PeerMoved, 'An agent followed its host to a new address.'),
   'peer.left': row('config', 1, PeerLeft, 'A peer left the cluster by its own decision.'),
   'peer.removed': row('config', 1, PeerRemoved, 'A member removed a peer.'),
   'peer.forked': row(

@@ -57,6 +57,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,
   'peer.admitted': (d, _, name) => `peer ${d.name ?? name(d.peer_id)} admitted at ${d.address}`,
   'peer.updated': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
+  'peer.moved': (d, entity, name) => `peer ${name(entity)} moved from ${d.from} to ${d.to}`,
   'peer.left': (d, _, name) => `peer ${name(d.peer_id)} left the cluster`,
   'peer.removed': (d, _, name) =>
     d.extends === undefined

@@ -1,5 +1,8 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
+import { ADDRESS_FORM, parseAddress } from '../events/address.ts';
 import { ArcticError } from '../events/errors.ts';
 
 /** Everything an operator can set (SPEC section 3). Read once at start; a fault names its variable. */
@@ -34,7 +37,14 @@ export interface Settings {
   readonly observeOnly: boolean;
   /** `host:port` given to other peers; undefined: derived from the parent interface and the API port. */
   readonly advertiseAddress: string | undefined;
-  readonly tls: { readonly cert: Buffer; readonly key: Buffer } | undefined;
+  readonly tls: TlsFiles | undefined;
+}
+
+export interface TlsFiles {
+  readonly certPath: string;
+  readonly keyPath: string;
+  readonly cert: Buffer;
+  readonly key: Buffer;
 }
 
 /** The variables that are read: the one list of them, which the compiler holds `readSettings` to. */
@@ -94,7 +104,12 @@ function directory(env: Environment, name: SettingName, fallback: string): strin
   return raw.startsWith('/') ? raw : refuse(name, raw, 'an absolute path');
 }
 
-function pattern(env: Environment, name: SettingName, shape: RegExp, wants: string): string | undefined {
+function pattern(
+  env: Environment,
+  name: SettingName,
+  shape: Pick<RegExp, 'test'>,
+  wants: string,
+): string | undefined {
   const raw = env[name];
   if (raw === undefined || raw === '') return undefined;
   return shape.test(raw) ? raw : refuse(name, raw, wants);
@@ -106,7 +121,11 @@ function tlsFiles(env: Environment, isHere: boolean): Settings['tls'] {
   if (!cert && !key) return undefined;
   if (!cert) return refuse('API_TLS_CERT', '', 'set together with API_TLS_KEY');
   if (!key) return refuse('API_TLS_KEY', '', 'set together with API_TLS_CERT');
-  if (!isHere) return undefined;
+  return isHere ? readTlsFiles(cert, key) : undefined;
+}
+
+/** @throws ArcticError unless the files hold a certificate and its key */
+export function readTlsFiles(cert: string, key: string): TlsFiles {
   const read = (name: SettingName, path: string): Buffer => {
     try {
       return readFileSync(path);
@@ -122,6 +141,9 @@ function tlsFiles(env: Environment, isHere: boolean): Settings['tls'] {
   }
   try {
     createSecureContext(tls);
+    // OpenSSL compares the two only when they have the same type.
+    if (!new X509Certificate(tls.cert).checkPrivateKey(createPrivateKey(tls.key)))
+      throw new Error('key type mismatch');
   } catch (error) {
     return refuse(
       'API_TLS_KEY',
@@ -129,7 +151,7 @@ function tlsFiles(env: Environment, isHere: boolean): Settings['tls'] {
       `the key of the certificate in API_TLS_CERT, in PEM and without a passphrase (${reasonOf(error)})`,
     );
   }
-  return tls;
+  return { ...tls, certPath: cert, keyPath: key };
 }
 
 const reasonOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
@@ -141,7 +163,8 @@ const reasonOf = (error: unknown): string => (error instanceof Error ? error.mes
 export function readSettings(env: Environment, isHere = true): Settings {
   return {
     apiPort: integer(env, 'API_PORT', 8080, 1, 65_535),
-    apiBind: pattern(env, 'API_BIND', /^[0-9A-Fa-f:.]+$/, 'an IP address to listen on') ?? '::',
+    apiBind:
+      pattern(env, 'API_BIND', { test: (text) => isIP(text) !== 0 }, 'an IP address to listen on') ?? '::',
     tunnelPort: integer(env, 'TUNNEL_PORT', 51_840, 1, 65_535),
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
     tproxyPort: integer(env, 'TPROXY_PORT', 61_000, 1, 65_535),
@@ -167,8 +190,8 @@ export function readSettings(env: Environment, isHere = true): Settings {
     advertiseAddress: pattern(
       env,
       'ADVERTISE_ADDRESS',
-      /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):[0-9]{1,5}$/,
-      'host:port, as other peers reach this agent',
+      { test: (text) => parseAddress(text) !== undefined },
+      `this agent's ${ADDRESS_FORM}`,
     ),
     tls: tlsFiles(env, isHere),
   };

@@ -59,6 +59,12 @@ export const PeerUpdated = Type.Object(
   { additionalProperties: false },
 );
 
+/** Written beside the `peer.updated` that sets the address, when the agent itself found it on its host. */
+export const PeerMoved = Type.Object(
+  { from: AddressField, to: AddressField },
+  { additionalProperties: false },
+);
+
 export const PeerLeft = Type.Object({ peer_id: PeerIdField }, { additionalProperties: false });
 
 /** One of two events under one number: with `body` (the hashed bytes) and the origin's signature over its hash it proves itself. */

@@ -8,7 +8,7 @@ import type { Peering } from './peering.ts';
 
 export type Decisions = ReturnType<typeof wireDecisions>;
 
-export function wireDecisions(core: Core, { gossip, scheme, advertise }: Peering) {
+export function wireDecisions(core: Core, { gossip, location, scheme, advertise }: Peering) {
   const { settings, logger, undo, clock, random, ids, version } = core;
   const { identity, log, projections, views, licenseTrust } = core;
   const executor = createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId });
@@ -34,7 +34,7 @@ export function wireDecisions(core: Core, { gossip, scheme, advertise }: Peering
       log,
       views,
       executor: appending,
-      isActive: (peer) => gossip.observed(peer).state === 'active',
+      isActive: (peer) => location.isConfirmed() && gossip.observed(peer).state === 'active',
       onError: (error) =>
         logger.error({ err: error }, 'could not announce the address and version of this host'),
     },

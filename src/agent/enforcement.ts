@@ -17,7 +17,11 @@ import { createReconciliation } from './reconciliation.ts';
 
 export type Enforcement = ReturnType<typeof wireEnforcement>;
 
-export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunnel }: Engines) {
+export function wireEnforcement(
+  core: Core,
+  { gossip, location: { isClone } }: Peering,
+  { engine, tunnel }: Engines,
+) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
   const { record, stop } = createBacklog({ clock, append: core.record, logger });
   undo.add('backlog', stop);
@@ -42,7 +46,7 @@ export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunne
     record,
   });
   const { detours } = failover;
-  const desired = createDesired({ clock, log, projections, detours });
+  const desired = createDesired({ isClone, clock, log, projections, detours });
   const reconcilers = createReconciliation(settings, {
     clock,
     random,
@@ -80,7 +84,7 @@ export function wireEnforcement(core: Core, { gossip }: Peering, { engine, tunne
     reconcilers,
     failover,
     serviceState: (service: ServiceView) =>
-      serviceState({ clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
+      serviceState({ isClone, clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
     async start(): Promise<void> {
       await reconcilers.start();
       undo.add('reconcilers', async () => {

@@ -14,20 +14,18 @@ import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
 import { createHttpTransport } from '../gossip/transport.ts';
-import { followOwnAddress } from '../host/address.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import type { Core } from './core.ts';
+import { createLocation, type Location } from './location.ts';
 
 export type Peering = Awaited<ReturnType<typeof wirePeering>>;
 
 export async function wirePeering(core: Core, protocols: readonly number[] | undefined) {
   const { settings, logger, undo, clock, random, version, addon, kernel } = core;
   const { identity, log, projections, views, licenseTrust } = core;
-  const ownAddress = await followOwnAddress(settings, { rt: kernel.rt, clock, logger });
-  undo.add('address', () => ownAddress.stop());
   const scheme: 'http' | 'https' = settings.tls === undefined ? 'http' : 'https';
   const advertise = () => {
-    const address = ownAddress.current();
+    const address = location.address();
     return { address, endpoints: [`${scheme}://${address}`] };
   };
 
@@ -100,6 +98,9 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     },
   );
 
+  const location: Location = await createLocation(core, gossip);
+  await location.checkAtStart();
+
   const membership = createMembershipWatch({
     views,
     localPeer: identity.peerId,
@@ -112,6 +113,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
 
   return {
     gossip,
+    location,
     tunnel,
     advertise,
     scheme,
@@ -127,6 +129,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
         await gossip.leave();
         await gossip.stop();
       });
+      await undo.start('location', location);
     },
   };
 }

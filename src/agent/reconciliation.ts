@@ -1,3 +1,4 @@
+import { splitAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -126,6 +127,6 @@ function hostEndpoint(
   address: string | undefined,
   port: number,
 ): { readonly host: string; readonly port: number } | undefined {
-  const host = address === undefined ? undefined : /^\[?(.+?)\]?:\d+$/.exec(address)?.[1];
+  const host = address === undefined ? undefined : splitAddress(address).host;
   return host === undefined ? undefined : { host, port };
 }

@@ -157,7 +157,7 @@ export interface OwnProfile {
 }
 
 /** Of `Endpoint` lists in the catalogue. */
-const MOST_ENDPOINTS = 16;
+export const MOST_ENDPOINTS = 16;
 
 /** What a peer last said of itself. */
 export interface Announced {

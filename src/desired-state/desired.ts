@@ -13,6 +13,8 @@ export interface DesiredDeps {
   readonly log: Pick<Log, 'subscribe'>;
   readonly projections: Pick<Projections, 'desired' | 'firewallChanges' | 'views' | 'bus'>;
   readonly detours: Observed<Detours>;
+  /** A clone stops its services, as a suspended license does. */
+  readonly isClone?: Observed<boolean>;
 }
 
 export function isSuspended(views: Pick<Views, 'license'>, now: number): boolean {
@@ -28,11 +30,14 @@ interface Made<N extends DesiredName> {
 }
 
 /** The configured state of the projections, adjusted to the license and to this host's observations. */
-export function createDesired({ clock, log, projections, detours }: DesiredDeps): Desired {
+export function createDesired({ clock, log, projections, detours, isClone }: DesiredDeps): Desired {
   const cache = new Map<DesiredName, Made<DesiredName>>();
 
   function current<N extends DesiredName>(name: N): Made<N> {
-    const now = { suspended: isSuspended(projections.views, clock.now()), detours: detours.current() };
+    const now = {
+      suspended: isClone?.current() || isSuspended(projections.views, clock.now()),
+      detours: detours.current(),
+    };
     const inputs = [projections.desired(name), now.suspended, now.detours];
     const known = cache.get(name) as Made<N> | undefined;
     if (known?.inputs.every((input, at) => input === inputs[at])) return known;
@@ -57,12 +62,13 @@ export function createDesired({ clock, log, projections, detours }: DesiredDeps)
       const ends = [
         () => projections.bus.off('changed', listener),
         detours.onChanged(allChanged),
+        isClone?.onChanged(allChanged),
         log.subscribe((events) => {
           if (events.some(({ type }) => type === 'license.state_changed')) allChanged();
         }),
       ];
       return () => {
-        for (const end of ends) end();
+        for (const end of ends) end?.();
       };
     },
   };

@@ -11,6 +11,7 @@ export interface ServiceStateDeps {
   readonly clock: Pick<Clock, 'now'>;
   readonly views: Views;
   readonly localPeer: PeerId;
+  readonly isClone?: Observed<boolean>;
   readonly reconcilers: Pick<Reconcilers, 'serviceStatus'>;
   readonly detours: Pick<Observed<Detours>, 'current'>;
 }
@@ -32,6 +33,7 @@ export function serviceState(deps: ServiceStateDeps, service: ServiceView): Serv
     .map((id) => views.peers.get(id))
     .find((peer) => !isMember(peer));
   if (absent !== undefined) return stopped(`${absent.name} ${absenceOf(views, absent)}`);
+  if (deps.isClone?.current()) return stopped('this host is a clone');
   if (isSuspended(views, clock.now())) return stopped('the license is suspended');
 
   const status = reconcilers.serviceStatus(service.id);

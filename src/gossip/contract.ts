@@ -22,6 +22,7 @@ export interface Gossip {
   resume(context: { readonly actor: Actor; readonly correlationId: string }): boolean;
   /** One round with everybody, now: handshakes that are due, digests, pulls. Resolves when done or after `timeoutMs`. */
   sync(timeoutMs?: number): Promise<void>;
+  clones(): CloneReport;
   /** What this host observes of a peer. */
   observed(peer: PeerId): PeerObservation;
   /** What of a message to this path, beginning with these bytes, is worth reading: the rest need not enter memory. */
@@ -30,6 +31,14 @@ export interface Gossip {
   handle(request: PeerRequest): Promise<PeerResponse>;
   /** Tells the peers we go, before `stop`. */
   leave(): Promise<void>;
+}
+
+/** Other agents that run with this peer's key. */
+export interface CloneReport {
+  /** `host:port` of the original, if this host is the clone. */
+  readonly original: string | undefined;
+  /** IP address of a running clone, if this host is the original. */
+  readonly clone: string | undefined;
 }
 
 export interface PeerObservation {

@@ -57,6 +57,10 @@ export interface GossipService extends Gossip {
   readonly keys: Pick<Sessions, 'current' | 'byId' | 'onCurrent' | 'onRetired'>;
   /** Tunnel keys of the newest session with a peer for an epoch; undefined before a handshake. */
   tunnelKeys(peer: PeerId, epoch: number): TunnelKeys | undefined;
+  /** Whether another agent with this peer's key answers at its recorded address. If so, gossip stops for good. */
+  findOriginal(limitMs: number): Promise<boolean>;
+  /** Drops all connections, which hang once their source address is gone. */
+  reconnect(): void;
   /** Repeats the handshake with every peer, so that each gets this host's current profile. */
   renewSessions(): void;
   /** Why `config` events must not be appended here now; undefined while they may. */
@@ -118,9 +122,18 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       flow(() => done());
     });
 
+  const cloneReason = (): string | undefined => {
+    const { original } = machine.clones.report();
+    return original && `this host is a clone of the peer at ${original}; see 'arctic doctor'`;
+  };
+  const holdReason = () => cloneReason() ?? machine.holdReason();
+  const refuseFor = (reason: string | undefined): void => {
+    if (reason !== undefined) throw cannotChange(reason);
+  };
+
   return {
     async start() {
-      machine.start();
+      if (cloneReason() === undefined) machine.start();
     },
     async stop() {
       machine.stop();
@@ -128,12 +141,22 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     addPeer: (address, name, context, invitation) =>
       new Promise((resolve, reject) => {
+        refuseFor(cloneReason());
         machine.join({ address, name, context, invitation }, (result) =>
           result instanceof ArcticError ? reject(result) : resolve(result),
         );
       }),
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
+    async findOriginal(limitMs) {
+      await within(limitMs, machine.clones.findOriginal);
+      if (cloneReason() === undefined) return false;
+      // Without a farewell, which members would take for the original's.
+      machine.stop();
+      return true;
+    },
+    clones: machine.clones.report,
+    reconnect: () => transport.reconnect(),
     resume: machine.resume,
     observed: (peer) => machine.observed(peer),
     allowance: (path, head) => allowanceOf(machine.sessions, path, head),
@@ -142,10 +165,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     leave: () => within(LEAVE_LIMIT, (done) => clock.after(0, () => machine.farewell(done))),
     keys: machine.sessions,
     tunnelKeys: (peer, epoch) => machine.sessions.tunnel(peer, epoch),
-    holdReason: () => machine.holdReason(),
-    requireAppendable() {
-      const reason = machine.holdReason();
-      if (reason !== undefined) throw cannotChange(reason);
-    },
+    holdReason,
+    requireAppendable: () => refuseFor(holdReason()),
   };
 }

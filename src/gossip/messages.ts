@@ -49,6 +49,8 @@ export const Hello = Type.Object({
   ephemeral: Bytes32,
   time: Time,
   from: Party,
+  /** In the probe of a clone (machine/clones.ts): a signature by the receiver's own key. */
+  clone_proof: Type.Optional(Signature),
 });
 export type Hello = Static<typeof Hello>;
 

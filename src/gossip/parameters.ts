@@ -150,3 +150,5 @@ export const LAST_WAIT = 18_000;
 export const JOIN_LIMIT = 30_000;
 /** Refused joins that become events each minute. Further ones reach only the agent's log, so a stranger cannot fill the disk. */
 export const REFUSALS_A_MINUTE = 10;
+/** How long a host reports a clone after its last probe, ms; a clone probes every 30 s. */
+export const CLONE_REPORTED_FOR = 90_000;

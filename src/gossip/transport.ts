@@ -6,6 +6,8 @@ import { MAX_BODY } from './parameters.ts';
 export interface HttpTransport extends Transport {
   /** Closes every connection; requests under way fail. */
   close(): Promise<void>;
+  /** The same, but later requests open new connections. */
+  reconnect(): void;
 }
 
 /** Connections to one endpoint: a long pull must not hold up heartbeats and pushes. */
@@ -54,14 +56,16 @@ export function createHttpTransport(
     /** Another way to open connections, such as one that marks its sockets. */ readonly connect?: buildConnector.connector;
   } = {},
 ): HttpTransport {
-  const agent = new Agent({
-    connections: CONNECTIONS,
-    keepAliveTimeout: KEEP_ALIVE,
-    keepAliveMaxTimeout: KEEP_ALIVE,
-    maxResponseSize: MAX_BODY,
-    // Who answers is proved by the handshake and the sealed answers, not by a certificate's name.
-    connect: options.connect ?? { rejectUnauthorized: false, timeout: 5_000 },
-  });
+  const createAgent = () =>
+    new Agent({
+      connections: CONNECTIONS,
+      keepAliveTimeout: KEEP_ALIVE,
+      keepAliveMaxTimeout: KEEP_ALIVE,
+      maxResponseSize: MAX_BODY,
+      // Who answers is proved by the handshake and the sealed answers, not by a certificate's name.
+      connect: options.connect ?? { rejectUnauthorized: false, timeout: 5_000 },
+    });
+  let agent = createAgent();
 
   const postOnce = async (
     endpoint: string,
@@ -83,12 +87,13 @@ export function createHttpTransport(
   };
 
   const post = async (options: Parameters<Transport['post']>[0]): Promise<PostOutcome> => {
+    const pool = agent;
     const dead = new Set<string>();
     let first: PostOutcome | undefined;
     for (const endpoint of options.endpoints) {
       if (dead.has(authority(endpoint))) continue;
       const outcome = await postOnce(endpoint, options);
-      if (outcome.kind === 'answer') return outcome;
+      if (outcome.kind === 'answer' || pool.destroyed) return outcome;
       if (BELOW_HTTP.has(outcome.fault)) dead.add(authority(endpoint));
       first ??= outcome;
     }
@@ -98,6 +103,10 @@ export function createHttpTransport(
   return {
     post(options, done) {
       void post(options).then(done);
+    },
+    reconnect() {
+      void agent.destroy();
+      agent = createAgent();
     },
     async close() {
       await agent.destroy();

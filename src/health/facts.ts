@@ -1,4 +1,5 @@
 import type { Scheme } from '../../events/endpoint.ts';
+import type { CloneReport } from '../gossip/contract.ts';
 import type { ClosedPort } from './closed-ports.ts';
 
 /**
@@ -21,6 +22,7 @@ export interface Facts {
   readonly membership?: MembershipFacts;
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
+  readonly clones?: CloneReport;
   readonly peers?: readonly PeerFacts[];
   readonly reconcilers?: readonly ReconcilerFacts[];
   readonly drift?: readonly DriftFacts[];

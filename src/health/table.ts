@@ -1,5 +1,6 @@
 import { ADMISSION_CONDITIONS } from './conditions/admission.ts';
 import { AGENT_CONDITIONS } from './conditions/agent.ts';
+import { CLONE_CONDITIONS } from './conditions/clones.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
@@ -10,6 +11,7 @@ import type { Condition } from './contract.ts';
 export const CONDITIONS: readonly Condition[] = [
   ...HOST_CONDITIONS,
   ...AGENT_CONDITIONS,
+  ...CLONE_CONDITIONS,
   ...PEER_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,

@@ -1,12 +1,6 @@
 /** Where other peers reach this host. */
 import { isIPv6 } from 'node:net';
-import { hostname } from 'node:os';
-import type { Clock } from '../../events/clock.ts';
-import type { Address, Rtnetlink } from '../kernel/contract.ts';
-import type { Settings } from '../settings.ts';
-
-/** How often the address of the parent interface is looked up again. */
-const REFRESH_MS = 30_000;
+import type { Rtnetlink } from '../kernel/contract.ts';
 
 /** The interface of the default route, IPv4 before IPv6, the lowest metric first; undefined when there is none. */
 export async function defaultInterface(rt: Rtnetlink): Promise<string | undefined> {
@@ -19,63 +13,51 @@ export async function defaultInterface(rt: Rtnetlink): Promise<string | undefine
   return (await rt.links()).find((link) => link.index === best.oif)?.name;
 }
 
-/** Not the host's own business only: neither link-local nor loopback (RFC 4291, RFC 3927). */
-const routable = (address: Address): boolean => !/^(127\.|169\.254\.|::1\/|fe[89ab])/i.test(address.cidr);
+export interface HostAddress {
+  readonly host: string;
+  readonly device: string;
+}
 
-type AddressSettings = Pick<Settings, 'advertiseAddress' | 'apiPort' | 'parentInterface'>;
+export interface HostAddresses {
+  /** Without loopback and link-local ones (RFC 4291, RFC 3927). */
+  readonly all: readonly HostAddress[];
+  /** Those of the parent interface, or of the default route's if it has none; IPv4 first. */
+  readonly uplink: readonly HostAddress[];
+}
+
+export async function readAddresses(rt: Rtnetlink, parent: string | undefined): Promise<HostAddresses> {
+  const names = new Map((await rt.links()).map(({ index, name }) => [index, name]));
+  const all = (await rt.addresses())
+    .filter(({ cidr, duplicate }) => !duplicate && !/^(127\.|169\.254\.|::1\/|fe[89ab])/i.test(cidr))
+    .sort((a, b) => a.family.localeCompare(b.family))
+    .map(({ cidr, linkIndex }) => ({ host: cidr.replace(/\/\d+$/, ''), device: names.get(linkIndex) ?? '' }));
+  const uplink = all.some(({ device }) => device === parent) ? parent : await defaultInterface(rt);
+  return { all, uplink: all.filter(({ device }) => device === uplink) };
+}
+
+/** Undefined for a name, or for an address that the host does not have. */
+export function findAddress({ all }: HostAddresses, host: string): HostAddress | undefined {
+  const canonical = (text: string) => (isIPv6(text) ? new URL(`http://[${text}]`).host : text);
+  return all.find((one) => canonical(one.host) === canonical(host));
+}
 
 /**
- * `host:port` that other peers are given: what the operator set, else the first routable address of the parent
- * interface, IPv4 before IPv6. Undefined when there is neither.
+ * The address that a host should be known by. `home` is the one that it had before any substitute: an address of another
+ * interface or family, which some members may not reach.
  */
-async function findAddress(settings: AddressSettings, rt: Rtnetlink): Promise<string | undefined> {
-  if (settings.advertiseAddress !== undefined) return settings.advertiseAddress;
-  const name = settings.parentInterface ?? (await defaultInterface(rt));
-  const link = (await rt.links()).find((one) => one.name === name);
-  if (link === undefined) return undefined;
-  const addresses = (await rt.addresses(link.index)).filter(routable);
-  const chosen = addresses.find((one) => one.family === 'ipv4') ?? addresses[0];
-  const host = chosen?.cidr.split('/')[0];
-  if (host === undefined) return undefined;
-  return isIPv6(host) ? `[${host}]:${settings.apiPort}` : `${host}:${settings.apiPort}`;
-}
-
-export interface OwnAddress {
-  /** `host:port`; by the name of the host while no address is found. */
-  current(): string;
-  stop(): void;
-}
-
-/** Follows the address, which DHCP may change. */
-export async function followOwnAddress(
-  settings: AddressSettings,
-  deps: {
-    readonly rt: Rtnetlink;
-    readonly clock: Pick<Clock, 'after'>;
-    readonly logger: { warn(fields: object, text: string): void };
-  },
-): Promise<OwnAddress> {
-  const { rt, clock, logger } = deps;
-  let found = await findAddress(settings, rt);
-  let stopped = false;
-  let cancel = (): void => {};
-  const refresh = async (): Promise<void> => {
-    try {
-      found = (await findAddress(settings, rt)) ?? found;
-    } catch (error) {
-      logger.warn({ err: error }, 'could not read the address of the parent interface');
-    }
-    wait();
-  };
-  const wait = (): void => {
-    if (!stopped) cancel = clock.after(REFRESH_MS, () => void refresh());
-  };
-  wait();
-  return {
-    current: () => found ?? `${hostname()}:${settings.apiPort}`,
-    stop() {
-      stopped = true;
-      cancel();
-    },
-  };
+export function chooseAddress(
+  addresses: HostAddresses,
+  recorded: string,
+  home: HostAddress,
+): { readonly address: HostAddress; readonly isSubstitute: boolean } | undefined {
+  const hasFamily = (one: HostAddress | undefined) =>
+    one !== undefined && isIPv6(one.host) === isIPv6(home.host);
+  const isAlike = (one: HostAddress) => hasFamily(one) && one.device === home.device;
+  const candidates = [
+    findAddress(addresses, recorded),
+    ...addresses.all.filter(isAlike),
+    ...addresses.uplink,
+  ];
+  const address = findAddress(addresses, home.host) ?? candidates.find(hasFamily) ?? candidates.find(Boolean);
+  return address && { address, isSubstitute: address.host !== home.host && !isAlike(address) };
 }

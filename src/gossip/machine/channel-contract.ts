@@ -4,7 +4,13 @@ import type { Reply, Request } from '../messages.ts';
 import type { Session } from '../sessions.ts';
 
 export type CallResult =
-  | { readonly ok: true; readonly reply: Reply; readonly session: Session; readonly skew: number }
+  | {
+      readonly ok: true;
+      readonly reply: Reply;
+      readonly session: Session;
+      readonly skew: number;
+      readonly endpoint?: string;
+    }
   /** `no_session`: there is none, or the peer no longer knows it; a handshake is due. */
   | {
       readonly ok: false;

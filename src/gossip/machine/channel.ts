@@ -59,7 +59,7 @@ export function createChannel(deps: MachineDeps, sessions: Sessions): Channel {
           const reply = opened === undefined ? undefined : readReply(opened.value);
           if (reply === undefined) return done({ ok: false, fault: 'invalid', session });
           const skew = header.time - (sentAt + (deps.clock.monotonic() - startedAt) / 2);
-          done({ ok: true, reply, session, skew });
+          done({ ok: true, reply, session, skew, endpoint: outcome.endpoint });
         },
       );
     },

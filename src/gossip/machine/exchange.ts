@@ -342,7 +342,9 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       });
       const large = all.length > deps.pushAllLimit;
       // In a small cluster the origin tells everybody itself; its pushes need no echo.
-      if (source !== undefined && source.peer === first.origin && receivingBy === 'push' && !large) return;
+      // A move is the exception: two hosts that move at once know only each other's old address.
+      const echoes = large || config.some(({ type }) => type === 'peer.moved');
+      if (source?.peer === first.origin && receivingBy === 'push' && !echoes) return;
       // A removed peer is told so, in the last message it gets; and who leaves has no partners any more, but tells them that.
       const gone = config.flatMap((event) => {
         if (event.type === 'peer.left' && event.entity === identity.peerId) return [...links.values()];

@@ -14,6 +14,7 @@ import {
 } from '../parameters.ts';
 import { createSessions, type Sessions } from '../sessions.ts';
 import { type CallResult, createChannel } from './channel.ts';
+import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
@@ -45,6 +46,7 @@ export interface MachineOptions {
 /** The whole peer-to-peer protocol of one host. Whatever it needs of the world comes in through `MachineDeps`. */
 export interface Machine {
   readonly sessions: Sessions;
+  readonly clones: Clones;
   start(): void;
   stop(): void;
   join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
@@ -81,6 +83,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   const sessions =
     deps.security?.sessions ?? createSessions({ local: identity.peerId, monotonic: () => clock.monotonic() });
   const channel = deps.security?.channel ?? createChannel(deps, sessions);
+  const clones = createClones(deps);
   const links = new Map<PeerId, Link>();
   const joining = new Set<PeerId>();
   const aheadReported = new Set<PeerId>();
@@ -203,6 +206,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     machine: deps,
     ids,
     channel,
+    clones,
     exchange,
     membership,
     witnessing,
@@ -273,6 +277,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
 
   return {
     sessions,
+    clones,
     start() {
       running = true;
       leaving = false;

@@ -158,6 +158,7 @@ export function createMembership(
 
   const observe: Membership['observe'] = (link, result) => {
     if (result.ok) {
+      link.lastEndpoint = result.endpoint ?? link.lastEndpoint;
       detection.answered();
       return heard(link, result.skew);
     }

@@ -20,6 +20,7 @@ import {
 } from '../messages.ts';
 import { JOIN_LIMIT, MAX_BODY, REFUSALS_A_MINUTE } from '../parameters.ts';
 import type { CallResult, Channel } from './channel.ts';
+import type { Clones } from './clones.ts';
 import type { MachineDeps, Profile } from './core.ts';
 import type { Exchange } from './exchange.ts';
 import {
@@ -41,6 +42,7 @@ export interface ReceptionDeps {
   readonly machine: MachineDeps;
   readonly ids: Ids;
   readonly channel: Channel;
+  readonly clones: Clones;
   readonly exchange: Exchange;
   readonly membership: Membership;
   readonly witnessing: Witnessing;
@@ -93,11 +95,13 @@ export function createReception(deps: ReceptionDeps): Reception {
 
   const onHello = (hello: Hello, remoteAddress: string): PeerResponse => {
     if (!pending.admits(remoteAddress)) return refusal(FAILURES.busy);
+    if (deps.clones.isOwnProbe(hello)) return refusal(FAILURES.self);
     const result = answerHello(hello, remoteAddress, machine);
     if ('failure' in result) {
       report('info', result.failure.text, { peer: hello.from.peer_id, address: remoteAddress });
       return refusal(result.failure);
     }
+    deps.clones.notice(hello, remoteAddress);
     pending.add(result.pending);
     return respond(200, result.answer);
   };

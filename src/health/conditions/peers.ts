@@ -110,7 +110,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'Nothing can be changed on this host now.',
     symptoms: ['Nothing can be changed on this host'],
-    dependsOn: ['left-cluster', 'own-history-forked'],
+    dependsOn: ['left-cluster', 'own-history-forked', 'host-is-clone'],
     detect: ({ membership }) =>
       membership &&
       (membership.hold === undefined
@@ -189,7 +189,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer has not shaken hands yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
-    dependsOn: ['peer-name-unresolved', 'left-cluster'],
+    dependsOn: ['host-is-clone', 'peer-name-unresolved', 'left-cluster'],
     detect: ofPeers((peer) => {
       const { name, address, state, reason } = peer;
       if (state !== 'pending') return undefined;

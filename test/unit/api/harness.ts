@@ -136,6 +136,7 @@ export function createHarness(
   let handshakeFailure: Error | undefined;
   const peerSide: PeerSide = {
     resume: () => false,
+    clones: () => ({ original: undefined, clone: undefined }),
     addPeer: async (address, name) => {
       if (handshakeFailure !== undefined) throw handshakeFailure;
       return admit(name ?? address.split(':')[0] ?? 'peer');

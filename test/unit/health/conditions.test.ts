@@ -72,6 +72,7 @@ const WELL = {
   trust: { directory: '/etc/arctic/trust-roots', roots: 1, fault: undefined },
   membership: { local: 'member', setAside: [] },
   admission: { closed: true, tooOld: [] },
+  clones: { original: undefined, clone: undefined },
   peers: [
     {
       id: 'peer_2',
@@ -242,6 +243,8 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'peer-kcp-silent': peer({ kcpSilent: 61_000 }),
   'peer-carrier-closed': peer({ tried: { ...PEER.tried, carrier: 'connection refused' } }),
   'peer-tunnel-closed': peer({ tried: { ...PEER.tried, tunnel: 'connection refused' } }),
+  'host-is-clone': { clones: { original: '10.0.0.1:8080', clone: undefined } },
+  'host-has-clone': { clones: { original: undefined, clone: '10.0.0.9' } },
   'cluster-open': { admission: { closed: false, tooOld: [] } },
   'peer-ignores-invitations': { admission: { closed: true, tooOld: ['New York'] } },
   'peer-unwritable': peer({ unwritable: true }),

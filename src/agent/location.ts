@@ -1,0 +1,208 @@
+/** Keeps the recorded address of this peer true: announces a move, and recognises a clone. */
+import { hostname } from 'node:os';
+import { formatAddress, splitAddress } from '../../events/address.ts';
+import { ArcticError } from '../../events/errors.ts';
+import type { PeerView } from '../../projections/views.ts';
+import { decideMove } from '../commands/move.ts';
+import { isMember } from '../commands/peers.ts';
+import type { Observed } from '../desired-state/contract.ts';
+import { observed } from '../desired-state/observed.ts';
+import type { GossipService } from '../gossip/gossip.ts';
+import { chooseAddress, findAddress, type HostAddress, readAddresses } from '../host/address.ts';
+import type { Core } from './core.ts';
+
+/** Lets a burst of kernel notices end. */
+const SETTLE_MS = 100;
+/** Doubles with each review that cannot finish. */
+const RETRY_MS = 250;
+const REVIEW_MS = 30_000;
+/** Wait for an answer from the recorded address or from a member: three round trips of a satellite link. */
+const ANSWER_MS = 2_000;
+/** A DHCP client or a restarting VPN usually brings an address back sooner. */
+const SUBSTITUTE_AFTER_MS = 5_000;
+
+/** Kept in the database, so backups and clones have it too. */
+interface Memory {
+  /** The recorded address when it was last found on this host. */
+  readonly own?: string;
+  /** See `chooseAddress`. */
+  readonly home?: HostAddress;
+  /** The `situation` in which no other agent answered at the recorded address; spares a host behind a NAT the wait at a start. */
+  readonly checked?: string;
+}
+const MEMORY_KEY = 'own_address';
+
+export interface Location {
+  /** `host:port` for bootstrap and for new peers; the host's name while it has no address. */
+  address(): string;
+  /** Once true it stays true until a restart, so a reboot of the original does not hand its identity over. */
+  readonly isClone: Observed<boolean>;
+  /** False while this host may still turn out to be a clone. */
+  isConfirmed(): boolean;
+  /** Looks for the original before the agent touches the kernel or greets a member. */
+  checkAtStart(): Promise<void>;
+  start(): void;
+  stop(): void;
+}
+
+export async function createLocation(core: Core, gossip: GossipService): Promise<Location> {
+  const { settings, logger, clock, kernel, identity, log, projections, views } = core;
+  const isClone = observed(false);
+  let addresses = await readAddresses(kernel.rt, settings.parentInterface);
+  let memory: Memory = JSON.parse(log.meta.get(MEMORY_KEY) ?? '{}');
+  let confirmed: string | undefined;
+  let ownSeenAt = clock.monotonic();
+  let retryMs = RETRY_MS;
+  let stopped = false;
+  let reviews = Promise.resolve();
+  let woken = false;
+  let cancel = (): void => {};
+  let unwatch = (): void => {};
+
+  const self = () => views.peers.get(identity.peerId);
+  const recorded = () => self()?.address ?? '';
+  const recordedHere = () => findAddress(addresses, splitAddress(recorded()).host);
+  const sources = () => `${recordedHere()?.host} ${addresses.uplink[0]?.host}`;
+  const situation = () => `${recorded()} ${sources()}`;
+
+  function remember(more: Memory): void {
+    const before = JSON.stringify(memory);
+    memory = { ...memory, ...more };
+    try {
+      if (JSON.stringify(memory) !== before) log.meta.set(MEMORY_KEY, JSON.stringify(memory));
+    } catch (error) {
+      logger.warn({ err: error }, 'could not save the address of this host');
+    }
+  }
+
+  /** A DNS name or a NAT address never was. */
+  function wasOwn({ id, address }: PeerView): boolean {
+    if (memory.own === address) return true;
+    const [last] =
+      log.pages({ entity: id, types: ['peer.moved'], limit: 1 }, { reverse: true }).next().value ?? [];
+    return last?.type === 'peer.moved' && last.data.to === address;
+  }
+
+  async function findOriginal(): Promise<void> {
+    if (!(await gossip.findOriginal(ANSWER_MS)) || stopped || isClone.current()) return;
+    logger.error(
+      { address: recorded() },
+      "this host is a clone of a running peer and stays inactive; see 'arctic doctor'",
+    );
+    remember({ checked: '' });
+    isClone.set(true);
+  }
+
+  /** Silence at the recorded address counts only if a member answers meanwhile: the network may not be up yet. */
+  async function confirm(): Promise<boolean> {
+    const [asked, since] = [situation(), clock.now()];
+    await Promise.all([findOriginal(), confirmed === asked || gossip.sync(ANSWER_MS)]);
+    if (stopped || isClone.current()) return false;
+    const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== identity.peerId);
+    if (
+      others.length === 0 ||
+      others.some(({ id }) => Date.parse(gossip.observed(id).last_seen_at ?? '') >= since)
+    ) {
+      confirmed = asked;
+      remember({ checked: asked });
+    }
+    return confirmed === situation();
+  }
+
+  /** False: to be repeated soon. */
+  async function review(): Promise<boolean> {
+    const before = sources();
+    if (recordedHere() !== undefined) ownSeenAt = clock.monotonic();
+    addresses = await readAddresses(kernel.rt, settings.parentInterface);
+    if (stopped || !isMember(self())) return true;
+    if (sources() !== before) gossip.reconnect();
+    // A clone keeps asking, so that the original keeps reporting it.
+    if ((isClone.current() || recordedHere() === undefined) && !(await confirm())) return isClone.current();
+
+    const peer = self();
+    const { home } = memory;
+    if (peer === undefined || home === undefined || settings.advertiseAddress !== undefined || !wasOwn(peer))
+      return true;
+    const next = chooseAddress(addresses, splitAddress(peer.address).host, home);
+    if (next === undefined) return false;
+    if (next.address === recordedHere()) return true;
+    if (next.isSubstitute && clock.monotonic() - ownSeenAt < SUBSTITUTE_AFTER_MS) return false;
+    if (gossip.holdReason() !== undefined) return false;
+    core.record(decideMove(peer, next.address.host).events);
+    remember({ own: recorded(), home: next.isSubstitute ? home : next.address });
+    logger.info({ from: peer.address, to: recorded() }, 'announced the new address of this host');
+    void gossip.sync();
+    return true;
+  }
+
+  function noteOwn(): void {
+    const here = recordedHere();
+    if (here !== undefined && memory.own !== recorded()) remember({ own: recorded(), home: here });
+  }
+
+  async function reviewAndWait(): Promise<void> {
+    woken = false;
+    if (stopped) return;
+    const finished = await review().catch((error: unknown) => {
+      const cause = error instanceof ArcticError ? { reason: error.message } : { err: error };
+      if (!stopped) logger.warn(cause, 'could not follow the address of this host');
+      return false;
+    });
+    if (stopped) return;
+    noteOwn();
+    if (woken) return;
+    retryMs = finished ? RETRY_MS : Math.min(REVIEW_MS, 2 * retryMs);
+    schedule(finished ? REVIEW_MS : retryMs);
+  }
+
+  function schedule(ms: number): void {
+    cancel();
+    cancel = clock.after(ms, () => {
+      reviews = reviews.then(reviewAndWait);
+    });
+  }
+
+  function wake(): void {
+    if (woken) return;
+    woken = true;
+    retryMs = RETRY_MS;
+    schedule(SETTLE_MS);
+  }
+
+  let known = recorded();
+  function onChanged(name: string): void {
+    if (name !== 'peers' || recorded() === known) return;
+    known = recorded();
+    noteOwn();
+    wake();
+  }
+
+  return {
+    isClone,
+    address: () =>
+      settings.advertiseAddress ??
+      formatAddress({
+        host: (recordedHere() ?? addresses.uplink[0])?.host ?? hostname(),
+        port: settings.apiPort,
+      }),
+    isConfirmed: () => recordedHere() !== undefined || confirmed === situation(),
+    async checkAtStart() {
+      if (isMember(self()) && recordedHere() === undefined && memory.checked !== situation())
+        await findOriginal();
+    },
+    start() {
+      unwatch = kernel.watch(({ subsystem, overrun }) => {
+        if (subsystem === 'address' || overrun) wake();
+      });
+      projections.bus.on('changed', onChanged);
+      noteOwn();
+      wake();
+    },
+    stop() {
+      stopped = true;
+      cancel();
+      unwatch();
+      projections.bus.off('changed', onChanged);
+    },
+  };
+}

@@ -1,0 +1,22 @@
+import { formatAddress, splitAddress } from '../../events/address.ts';
+import { schemeOf } from '../../events/endpoint.ts';
+import type { PeerView } from '../../projections/views.ts';
+import type { Decision } from './decision.ts';
+import { MOST_ENDPOINTS } from './peers.ts';
+
+/** Moves this peer to another address of its host. The old endpoint goes, because another host may get that address. */
+export function decideMove(self: PeerView, host: string): Decision<null> {
+  const address = formatAddress({ ...splitAddress(self.address), host });
+  const others = self.endpoints.filter((endpoint) => !endpoint.endsWith(`//${self.address}`));
+  const endpoints = [...new Set([`${schemeOf(self.endpoints)}://${address}`, ...others])].slice(
+    0,
+    MOST_ENDPOINTS,
+  );
+  return {
+    events: [
+      { type: 'peer.updated', entity: self.id, data: { address, endpoints } },
+      { type: 'peer.moved', entity: self.id, data: { from: self.address, to: address } },
+    ],
+    result: null,
+  };
+}
