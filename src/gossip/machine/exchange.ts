@@ -334,6 +334,13 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       const first = config[0];
       if (first === undefined) return;
       unwritable = false;
+      // A peer that misses this push cannot pull it from the old address, so the next comparison delivers it.
+      if (
+        config.some(
+          (event) => event.type === 'peer.updated' && event.entity === identity.peerId && event.data.address,
+        )
+      )
+        for (const link of links.values()) link.inboundAt = undefined;
       const source = receivingFrom;
       const all = partnersNow();
       const active = all.flatMap((view) => {

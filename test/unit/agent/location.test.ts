@@ -1,4 +1,6 @@
 import t from 'tap';
+import { decideMove } from '../../../src/commands/move.ts';
+import { requirePeer } from '../../../src/commands/peers.ts';
 import { chooseAddress, type HostAddress } from '../../../src/host/address.ts';
 import { type Node, World } from '../../simulation/world.ts';
 
@@ -52,4 +54,15 @@ t.test('only another agent with the same key counts as the original', async (t) 
   world.time.advance(90_000);
   b.append({ type: 'peer.updated', entity: b.peerId, data: { address: a.address } });
   t.same([probe(b), a.running.clones.report()], [none, none], 'another member has got the address');
+});
+
+t.test('a member that missed the announcement of a move still learns it', async (t) => {
+  const world = new World(1);
+  const [a, b] = world.cluster(2) as [Node, Node];
+  world.groups = (node) => node.index;
+  Object.assign(b, { address: '10.9.9.9:8080' });
+  b.append(...decideMove(requirePeer(b.views, b.peerId), '10.9.9.9').events);
+  world.time.advance(1_000);
+  world.groups = undefined;
+  t.ok(world.until(() => a.views.peers.get(b.peerId)?.address === b.address, 10_000));
 });
