@@ -174,6 +174,7 @@ export function factsOf(context: ApiContext): Facts {
           ? {}
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
         full: traffic.services[service.id]?.full ?? null,
+        timeouts: traffic.services[service.id]?.timeouts,
         ...(service.source_peer_id === identity.peerId ? { neighbours: ledAway(service.id) } : {}),
         tunnelFault: paths?.tunnel.fault
           ? { reason: paths.tunnel.fault.reason, port: tunnelPort, onFailure: service.on_failure }

@@ -1,3 +1,4 @@
+import type { DialTimeouts } from '../engines/tproxy/contract.ts';
 import type { Scheme } from '../../events/endpoint.ts';
 import type { CloneReport } from '../gossip/contract.ts';
 import type { ClosedPort } from './closed-ports.ts';
@@ -236,6 +237,7 @@ export interface ServiceFacts {
    * was. Only the agent can tell.
    */
   readonly full?: { readonly limit: string; readonly agoMs: number } | null;
+  readonly timeouts?: DialTimeouts | undefined;
   /** Null while the IP tunnel to its exit works. Only the agent can tell. */
   readonly tunnelFault?: {
     readonly reason: string;

@@ -1,9 +1,6 @@
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 
-/** The warning outlasts the peak, because the next peak will hit the limit again. */
-const FULL_NOTICE_MS = 10 * 60_000;
-
 const ofServices =
   (select: (service: ServiceFacts) => Instance | undefined) =>
   ({ services }: Facts) =>
@@ -143,24 +140,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
                   remedy: `Where neighbours are missed, name the networks at the other end instead: 'arctic routes list --service ${id}'.`,
                 },
           )(facts),
-  },
-  {
-    code: 'service-full',
-    severity: 'warning',
-    area: 'services',
-    summary: 'A service refuses connections: this host has reached a connection limit.',
-    symptoms: ['Traffic is not being routed'],
-    dependsOn: [],
-    detect: ofServicesWith('full', (full, { id, name }) =>
-      full === null || full.agoMs > FULL_NOTICE_MS
-        ? undefined
-        : {
-            text: `service ${name} refused a connection ${Math.round(full.agoMs / 1_000)} s ago: the limit of ${full.limit} is reached on this host.`,
-            remedy:
-              `'arctic services flows ${id}' lists the open connections. If the load is expected, raise TPROXY_CONNECTIONS or ` +
-              'TPROXY_SERVICE_CONNECTIONS here (for file descriptors LimitNOFILE of the unit), and restart the agent.',
-          },
-    ),
   },
   {
     code: 'tunnel-one-way',

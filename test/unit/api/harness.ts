@@ -197,7 +197,7 @@ export function createHarness(
   };
 
   const traffic: TrafficSide = {
-    stats: () => ({ implementation: 'typescript', services: {}, carriers: {}, kcp: {} }),
+    stats: () => ({ services: {}, carriers: {}, kcp: {} }),
     flows: async () => [],
     carriage: () => undefined,
     silentOverKcp: () => [],

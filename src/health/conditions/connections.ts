@@ -1,0 +1,65 @@
+import type { Condition, Instance } from '../contract.ts';
+import type { Facts, ServiceFacts } from '../facts.ts';
+
+/** A failure is reported for this long: it will happen again under the same traffic. */
+const NOTICE_MS = 10 * 60_000;
+/** Timeouts in a row before a service that has worked is reported: one filtered port is no fault. */
+const TIMEOUTS = 3;
+
+const ago = (ms: number): string => `${Math.round(ms / 1_000)} s ago`;
+
+/** Only the agent has these facts. */
+const ofConnections =
+  (select: (service: ServiceFacts) => Instance | undefined) =>
+  ({ services }: Facts) =>
+    services?.every(({ full }) => full !== undefined)
+      ? services.flatMap((service) => {
+          const instance = select(service);
+          return instance === undefined ? [] : [{ subject: service.name, ...instance }];
+        })
+      : undefined;
+
+/** Connections that the TCP engine cannot carry. */
+export const CONNECTION_CONDITIONS: readonly Condition[] = [
+  {
+    code: 'service-full',
+    severity: 'warning',
+    area: 'services',
+    summary: 'A service refuses connections: this host or its exit is at a limit.',
+    symptoms: ['Traffic is not being routed'],
+    dependsOn: [],
+    detect: ofConnections(({ id, name, full }) => {
+      if (full == null || full.agoMs > NOTICE_MS) return undefined;
+      const [why, where] =
+        full.limit === 'the exit'
+          ? ['its exit is full', "on the exit, where 'arctic doctor' names the limit"]
+          : [`the limit of ${full.limit} is reached on this host`, 'on this host'];
+      return {
+        text: `service ${name} refused a connection ${ago(full.agoMs)}: ${why}.`,
+        remedy:
+          `'arctic services flows ${id}' lists the open connections. To allow more, raise TPROXY_CONNECTIONS, ` +
+          `TPROXY_SERVICE_CONNECTIONS or the unit's LimitNOFILE ${where}. Then restart that agent.`,
+      };
+    }),
+  },
+  {
+    code: 'service-dials-time-out',
+    severity: 'warning',
+    area: 'services',
+    summary: 'The exit of a service gets no answer from any destination.',
+    symptoms: ['Traffic is not being routed'],
+    dependsOn: [],
+    detect: ofConnections(({ id, name, timeouts }) =>
+      timeouts === undefined ||
+      timeouts.agoMs > NOTICE_MS ||
+      (timeouts.everConnected && timeouts.count < TIMEOUTS)
+        ? undefined
+        : {
+            text: `every recent dial of service ${name} timed out at its exit (${timeouts.count} in a row); the last was to ${timeouts.destination}, ${ago(timeouts.agoMs)}.`,
+            remedy: timeouts.transparent
+              ? `The service is fully_transparent, so servers reply to the client's address. Route the clients' networks back through the exit, or run 'arctic services update ${id} --no-fully-transparent'.`
+              : 'Connect to that destination from the exit itself, and check the routes and firewalls between the two.',
+          },
+    ),
+  },
+];
