@@ -25,6 +25,8 @@ export const backup: Run = async (context, input) => {
     ['Events', String(manifest.head)],
     ['Holds', files.map(({ name }) => name).join(', ')],
   ]);
-  context.terminal.note('It holds the private key of this peer: keep it as secret as the host itself.');
+  context.terminal.note(
+    'The backup holds the private key of this peer: keep it as secret as the host itself.',
+  );
   return EXIT.success;
 };

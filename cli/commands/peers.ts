@@ -51,7 +51,7 @@ function fieldsOf(row: Peer): readonly (readonly [string, string])[] {
 
 export const list: Run = async (context, input) => {
   if (input.flag('local') && input.flag('remote'))
-    throw usageFailure('--local and --remote leave nothing together; give one of them.');
+    throw usageFailure('--local and --remote exclude each other; give one of them.');
   const client = await context.client();
   const all = await client.list('/v1/peers', 'peers');
   await rememberPeers(context, client, all);
@@ -128,13 +128,13 @@ export const remove: Run = async (context, input) => {
     row,
     () =>
       `Peer ${label} removed.\n` +
-      (revoked === '-' ? '' : `Revoked with it, because they were made on its host: ${revoked}\n`),
+      (revoked === '-' ? '' : `Revoked the credentials created on its host: ${revoked}\n`),
   );
   const kept = textOf(row, 'kept_credential');
   if (kept !== undefined)
     context.terminal.note(
-      `Warning: ${kept}, which this command used, was made on that host, too, and still works for whoever has it there. ` +
-        `Make another one with 'arctic credentials create', use it, and then: arctic credentials revoke ${kept}`,
+      `Warning: ${kept}, which this command used, was also created on that host and still works there. ` +
+        `Create another one with 'arctic credentials create', use it, and then: arctic credentials revoke ${kept}`,
     );
   return EXIT.success;
 };

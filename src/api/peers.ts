@@ -65,7 +65,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     executor.execute(commandOf(request, context.identity.peerId), (now, at) => decideLeave(now, at));
     // The others should hear it from us while we still speak to them; the event stands whether they do or not.
     await peerSide.sync(5_000).catch((error: unknown) => {
-      context.logger.warn({ err: error }, 'the other peers were not told that this one left');
+      context.logger.warn({ err: error }, 'could not notify the other peers that this peer left');
     });
     return reply.code(204).send();
   });

@@ -88,7 +88,7 @@ export function decideReleaseLock(
   if (!broken && context.fence !== live.fence) {
     throw new ArcticError(
       'NOT_FOUND',
-      `lease ${context.fence} of the cluster lock has ended, so there is nothing to give back; ${live.holder} (${live.purpose}) ` +
+      `lease ${context.fence} of the cluster lock has ended, so it cannot be released; ${live.holder} (${live.purpose}) ` +
         'holds the lock now. To break it, send no X-Arctic-Fence, or use: arctic cluster unlock',
     );
   }

@@ -28,7 +28,7 @@ export function requireWritable(views: Views, context: DecisionContext): License
     case 'read_only':
       throw new ArcticError(
         'LICENSE_READ_ONLY',
-        `license ${license.license_id} expired on ${license.expires_at} and its grace is over, so nothing can be changed; ` +
+        `license ${license.license_id} expired on ${license.expires_at} and its grace period is over, so changes are refused; ` +
           'install a new one with: arctic license install FILE',
       );
     case 'suspended':
@@ -69,7 +69,7 @@ function requireBelonging(views: Views, context: DecisionContext): void {
   if (departure === undefined) return;
   throw new ArcticError(
     'FORBIDDEN',
-    `${departure}, so no member takes what is changed here; add it again from a member with: arctic peers add HOST:PORT, or bootstrap it anew`,
+    `${departure}, so members ignore its changes; add it again from a member with: arctic peers add HOST:PORT, or bootstrap it anew`,
   );
 }
 

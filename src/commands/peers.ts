@@ -81,7 +81,7 @@ export function decideAdmitPeer(
     throw new ArcticError('HANDSHAKE_FAILED', 'handshake failed: invalid signature', [
       {
         pointer: '/public_key',
-        message: `${candidate.peer_id} was known by another key; bootstrap that agent again, so that it gets an identity of its own`,
+        message: `${candidate.peer_id} has a different key on record; bootstrap that agent again, so that it gets an identity of its own`,
       },
     ]);
   }

@@ -21,8 +21,8 @@ export function portsReason(closed: readonly ClosedPort[]): string | null {
     return first === undefined ? [] : [words(listed(ports), first.host)];
   };
   const parts = [
-    ...part('out', (ports, host) => `${ports} of the peer (${host}) for what this host sends`),
-    ...part('in', (ports, host) => `${ports} of this host (${host}) for what the peer sends`),
+    ...part('out', (ports, host) => `${ports} of the peer (${host}) for traffic from this host`),
+    ...part('in', (ports, host) => `${ports} of this host (${host}) for traffic from the peer`),
   ];
   return parts.length === 0 ? null : `ports are closed: ${parts.join('; ')}`;
 }

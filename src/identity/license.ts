@@ -38,7 +38,7 @@ export function createLicenseRoot(random: Random): LicenseRoot {
 }
 
 export const formatRootKey = (root: LicenseRoot): string =>
-  `# Arctic license root (Ed25519 seed). Whoever has this can issue licenses.\n${Buffer.from(root.seed).toString('base64')}\n`;
+  `# Arctic license root (Ed25519 seed). This key issues licenses.\n${Buffer.from(root.seed).toString('base64')}\n`;
 
 /** The root in the text of a `root.key` file. */
 export function parseRootKey(text: string, path: string): LicenseRoot {
@@ -46,7 +46,7 @@ export function parseRootKey(text: string, path: string): LicenseRoot {
   if (isPublicRoot(text, path)) {
     throw new ArcticError(
       'INVALID_REQUEST',
-      `${path} is the public half of a license root, which hosts check licenses with; to issue one takes its secret half, root.key.`,
+      `${path} is the public half of a license root and only verifies licenses; to issue one, use the secret half, root.key.`,
     );
   }
   const seed = Buffer.from(keyIn(text) ?? '', 'base64');

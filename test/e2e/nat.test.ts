@@ -76,14 +76,14 @@ t.test(
       t.equal(row.address, `${PUBLIC.south}:8080`, 'the address given is the one used');
       t.equal(
         portsReason(row.closed_ports),
-        `ports are closed: UDP port 51840 of the peer (${PUBLIC.south}) for what this host sends; ` +
-          'TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.20.1) for what the peer sends',
+        `ports are closed: UDP port 51840 of the peer (${PUBLIC.south}) for traffic from this host; ` +
+          'TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.20.1) for traffic from the peer',
         'no route leads to the address that north goes by; of the ports of south one is not forwarded',
       );
       t.equal(
         await eventually('the other side knows as well', () => closed(south, north)),
-        'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of the peer (10.91.20.1) for what this host sends; ' +
-          `UDP port 51840 of this host (${PUBLIC.south}) for what the peer sends`,
+        'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of the peer (10.91.20.1) for traffic from this host; ' +
+          `UDP port 51840 of this host (${PUBLIC.south}) for traffic from the peer`,
       );
       const seen = await seenBy(south, north);
       t.ok(seen?.endpoints.includes(`http://${PUBLIC.north}:8080`), 'the observed address is learned');
@@ -134,7 +134,7 @@ t.test(
       );
       t.equal(
         portsReason(row?.closed_ports ?? []),
-        'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.22.1) for what the peer sends',
+        'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.22.1) for traffic from the peer',
       );
       await eventually('but what is written arrives', async () => {
         const peers = await status(west);

@@ -206,7 +206,7 @@ clusters:
       await world.later('third', 5 + 14 + 1);
       return third(world, 'peers', 'update', 'third', '--name', 'renamed', '--trace');
     },
-    says: /its grace is over, so nothing can be changed; install a new one with: arctic license install FILE/,
+    says: /its grace period is over, so changes are refused; install a new one with: arctic license install FILE/,
   },
   LICENSE_SUSPENDED: {
     async refused(world) {

@@ -43,7 +43,7 @@ export const Peer = Type.Object(
     forked_at: Nullable(
       Type.Integer({
         minimum: 1,
-        description: 'Its key signed two histories: from its event of this number on nothing of it counts.',
+        description: 'Its key signed two histories: all hosts ignore its events from this number on.',
       }),
     ),
     closed_ports: Type.Array(ClosedPort, {

@@ -116,7 +116,7 @@ export function createForks(deps: ForksDeps): Forks {
     ]);
     report(
       'warn',
-      'two different events were signed under one sequence number; nothing of their origin counts from there on',
+      'two different events were signed under one sequence number; the events of their origin are ignored from there on',
       {
         origin,
         seq,
@@ -124,7 +124,7 @@ export function createForks(deps: ForksDeps): Forks {
         second: second.id,
         remedy:
           "find out who else holds that host's key or restored its database, remove the peer with `arctic peers delete`, " +
-          'bootstrap the host again (it comes back under a new id), and repeat what it had changed since then',
+          'bootstrap the host again (it comes back under a new id), and repeat its changes since the fork',
       },
     );
   };

@@ -28,6 +28,6 @@ export function clockHoldReason(
   return (
     `its clock is ${seconds} s ahead of that of ${names.join(', ')}${more}, so a change made now would be dated in the future, ` +
     "and held back by the others until then. Set the clock that is wrong ('timedatectl', 'chronyc tracking') and make the change " +
-    'again; a peer whose agent is stopped has no say'
+    'again; the clocks of stopped agents are ignored'
   );
 }

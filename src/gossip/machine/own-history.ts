@@ -86,7 +86,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     if (missing === undefined) return undefined;
     const { seq } = missing;
     if (own >= seq) {
-      report('info', 'the events this host had forgotten are back', { seq });
+      report('info', 'this host has fetched its missing events', { seq });
       missing = undefined;
       save();
       return undefined;

@@ -43,16 +43,16 @@ function handshakeRemedy(reason: string, peer: Pick<PeerFacts, 'id' | 'address' 
   // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
   if (isOtherKey(reason))
     return (
-      `The agent there has another key than this peer. If it was bootstrapped again since: 'arctic peers delete ${id}', then ` +
+      `The agent there has another key. If it was bootstrapped again, run 'arctic peers delete ${id}', then ` +
       `'arctic peers add ${address}'. If not, its key was replaced or is damaged: re-bootstrap it.`
     );
   if (reason.includes('is not bootstrapped'))
     return (
-      `The host there was set up anew, or its database is gone. Put a backup back there ('arctic restore FILE'), or take the old peer ` +
-      `out ('arctic peers delete ${id}'), bootstrap the agent there, and 'arctic peers add ${address}'.`
+      `The host there was set up anew, or its database is gone. Restore a backup there ('arctic restore FILE'), or remove the old peer ` +
+      `('arctic peers delete ${id}'), bootstrap the agent there, and 'arctic peers add ${address}'.`
     );
   if (reason.includes('has removed this host'))
-    return "If that was meant, take the agent off this host: 'arctic agent uninstall'.";
+    return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";
   if (reason.includes('node limit'))
     return "Remove peers that are not used ('arctic peers list'), or install a license with a higher cap.";
   if (reason.includes('timeout'))
@@ -67,7 +67,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'left-cluster',
     severity: 'critical',
     area: 'peers',
-    summary: 'This host is no member of its cluster any more.',
+    summary: 'This host is no longer a member of its cluster.',
     symptoms: ['Peers cannot communicate'],
     dependsOn: [],
     detect: ({ membership }) =>
@@ -75,7 +75,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       (membership.local === 'left' || membership.local === 'removed'
         ? [
             {
-              text: `this host ${membership.local === 'left' ? 'left' : 'was removed from'} its cluster: no member takes its changes, and its services rest.`,
+              text: `this host ${membership.local === 'left' ? 'left' : 'was removed from'} its cluster: members ignore its changes, and its services are stopped.`,
               remedy:
                 "Add it again from a member ('arctic peers add HOST:PORT'), or re-bootstrap it: stop, remove the database, start, bootstrap.",
             },
@@ -96,10 +96,10 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         : [
             {
               text:
-                `this host's key signed two histories: from its event ${membership.forkedAt} on nothing of it counts on any host, ` +
-                'and nothing can be changed here.',
+                `this host's key signed two histories: all hosts ignore its events from number ${membership.forkedAt} on, ` +
+                'and this host refuses changes.',
               remedy:
-                'Find out who else holds its key (a cloned machine?) or which copy of its database was restored; then ' +
+                'Find the cloned machine or the restored database that has its key. Then run ' +
                 "'arctic peers delete PEER_ID' on another member, bootstrap this host again, and add it.",
             },
           ]),
@@ -108,7 +108,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'changes-refused',
     severity: 'warning',
     area: 'peers',
-    summary: 'Nothing can be changed on this host now.',
+    summary: 'This host refuses changes.',
     symptoms: ['Nothing can be changed on this host'],
     dependsOn: ['left-cluster', 'own-history-forked', 'host-is-clone'],
     detect: ({ membership }) =>
@@ -119,7 +119,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             {
               text: `nothing can be changed on this host now: ${membership.hold}.`,
               remedy:
-                'Do what it says, or wait where it says nothing. Every other member can be changed meanwhile.',
+                'Follow the step that the message names, or wait if it names none. Other members still accept changes.',
             },
           ]),
   },
@@ -175,7 +175,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (successor !== undefined)
         return {
           text: `peer ${name} (${address}) is gone: ${successor} answers there now.`,
-          remedy: `'arctic peers delete ${id}' takes the old peer out; ${successor} stays as it is.`,
+          remedy: `'arctic peers delete ${id}' removes the old peer; ${successor} is not affected.`,
         };
       return {
         text: `peer ${name} (${address}) is unreachable: ${why}.`,
@@ -187,15 +187,15 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-pending',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer has not shaken hands yet.',
+    summary: 'A peer has not completed a handshake yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
     dependsOn: ['host-is-clone', 'peer-name-unresolved', 'left-cluster'],
     detect: ofPeers((peer) => {
       const { name, address, state, reason } = peer;
       if (state !== 'pending') return undefined;
       return {
-        text: `peer ${name} (${address}) has not shaken hands with this host yet${reason === null ? '' : `: ${reason}`}.`,
-        remedy: `Wait for the next heartbeat, or 'arctic cluster sync'. If it stays so: ${handshakeRemedy(reason ?? '', peer)}`,
+        text: `peer ${name} (${address}) has not completed a handshake with this host yet${reason === null ? '' : `: ${reason}`}.`,
+        remedy: `Wait for the next heartbeat, or run 'arctic cluster sync'. If that does not help: ${handshakeRemedy(reason ?? '', peer)}`,
       };
     }),
   },
@@ -211,8 +211,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? {
             text: `peer ${name} (${address}) ${reason}.`,
             remedy:
-              'Find out who else holds its key (a cloned machine?) or which copy of its database was restored, then ' +
-              `'arctic peers delete ${id}', bootstrap that host again, add it, and repeat what it had changed since.`,
+              'Find the cloned machine or the restored database that has its key. Then run ' +
+              `'arctic peers delete ${id}', bootstrap that host again, add it, and repeat its changes since the fork.`,
           }
         : undefined,
     ),
@@ -229,10 +229,10 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text:
-              `peer ${name} (${address}) signed a checkpoint over its first ${rewrote.size} events that are not those it sent ` +
+              `peer ${name} (${address}) signed a checkpoint over its first ${rewrote.size} events that contradicts the events it sent ` +
               `this host: it changed its past. The evidence is in event ${rewrote.event}.`,
             remedy:
-              "Its database was altered, or somebody else holds its key: 'arctic log verify' there, then " +
+              "Its database was altered, or its key was copied. Run 'arctic log verify' there, then " +
               `'arctic peers delete ${id}', and bootstrap that host again.`,
           },
     ),
@@ -241,7 +241,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-one-sided',
     severity: 'warning',
     area: 'peers',
-    summary: 'A peer is reached in one direction only, or only by way of others.',
+    summary: 'A peer is reached in one direction only, or only through other members.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['peer-name-unresolved'],
     detect: ofPeers((peer) => {
@@ -267,8 +267,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         : {
             text: `peer ${name} (${address}): ${closed}.`,
             remedy:
-              'Open what is named, or forward it on the NAT, in the direction named: TCP and UDP of TPROXY_PORT carry connections ' +
-              '(UDP over KCP), UDP of TUNNEL_PORT the rest. It is tried again by itself, every six heartbeats.',
+              'Open these ports in the stated direction, or forward them on the NAT. TCP and UDP of TPROXY_PORT carry connections ' +
+              '(UDP over KCP), UDP of TUNNEL_PORT other protocols. The agent probes them again every six heartbeats.',
           };
     }),
   },
@@ -308,15 +308,15 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-tunnel-closed',
     severity: 'warning',
     area: 'peers',
-    summary: 'The tunnel port of a peer refuses.',
+    summary: 'The tunnel port of a peer is closed.',
     symptoms: ['Peers cannot communicate', 'IP tunnel not applying config'],
     dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
     detect: ofPeers(({ name, tried }) =>
       tried?.tunnel === undefined || !tried.resolves
         ? undefined
         : {
-            text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; what is not TCP does not pass.`,
-            remedy: `Open UDP ${tried.tunnelPort} between the hosts, and set TUNNEL_PORT alike on both; 'ss -ulnp' there shows who listens.`,
+            text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; only TCP is carried.`,
+            remedy: `Open UDP ${tried.tunnelPort} between the hosts, and use the same TUNNEL_PORT on both; 'ss -ulnp' there shows the listening program.`,
           },
     ),
   },
@@ -364,7 +364,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `peer ${name} lacks ${lag} events.`,
-            remedy: "'arctic cluster sync' starts a round; if it stays, look at its log.",
+            remedy: "'arctic cluster sync' starts a gossip round; if the lag remains, read the peer's log.",
           },
     ),
   },
@@ -372,7 +372,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-clock-skew',
     severity: 'critical',
     area: 'clock',
-    summary: "A peer's clock is more than 60 s away; its changes are held back.",
+    summary: "A peer's clock is off by more than 60 s; its changes are held back.",
     symptoms: ['Peers cannot communicate'],
     dependsOn: [],
     detect: ofPeers(({ name, clockSkewMs }) =>
@@ -380,7 +380,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's; changes from the one ahead are held back.`,
-            remedy: "Set the wrong one ('timedatectl', 'chronyc tracking') and keep both in step by NTP.",
+            remedy:
+              "Correct the wrong clock ('timedatectl', 'chronyc tracking') and synchronise both with NTP.",
           },
     ),
   },
@@ -395,9 +396,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       changesHeldUntil === undefined
         ? undefined
         : {
-            text: `the newest changes made on ${name} are dated in the future, so they are held back here until ${changesHeldUntil}, and with them all that is changed there until then.`,
+            text: `the newest changes made on ${name} are dated in the future, so they are held back here until ${changesHeldUntil}, together with its later changes.`,
             remedy:
-              'Make changes on another member until then. If that is too long, take it out and set it up anew: ' +
+              'Make changes on another member until then. If that is too long, replace the peer: run ' +
               `'arctic peers delete ${id}', bootstrap that host again, and add it.`,
           },
     ),
@@ -406,7 +407,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-clock-off',
     severity: 'warning',
     area: 'clock',
-    summary: "A peer's clock is more than 5 s away.",
+    summary: "A peer's clock is off by more than 5 s.",
     symptoms: [],
     dependsOn: ['peer-clock-skew'],
     detect: ofPeers(({ name, clockSkewMs }) =>
@@ -414,7 +415,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's.`,
-            remedy: 'Keep both in step by NTP; beyond 60 s changes are held back.',
+            remedy: 'Synchronise both clocks with NTP; beyond 60 s changes are held back.',
           },
     ),
   },

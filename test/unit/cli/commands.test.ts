@@ -297,11 +297,8 @@ t.test('removing a peer names the credentials that go with it, and the one that 
   const [home, api] = await scene(t, { [`DELETE /v1/peers/${OTHER}`]: { status: 200, body } });
   writeConfig(home, [api.url]);
   const done = await home.run(['peers', 'delete', OTHER, '--yes']);
-  t.equal(
-    done.stdout,
-    `Peer ${OTHER} removed.\nRevoked with it, because they were made on its host: ${first}\n`,
-  );
-  t.match(done.stderr, `Warning: ${second}, which this command used, was made on that host, too`);
+  t.equal(done.stdout, `Peer ${OTHER} removed.\nRevoked the credentials created on its host: ${first}\n`);
+  t.match(done.stderr, `Warning: ${second}, which this command used, was also created on that host`);
   t.same(JSON.parse((await home.run(['peers', 'delete', OTHER, '--yes', '--json'])).stdout), body);
 });
 

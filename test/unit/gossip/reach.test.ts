@@ -87,16 +87,16 @@ t.test('what is closed is said on both sides, with its direction, until it is op
     t,
     a,
     b,
-    'UDP port 61000 of the peer (10.0.0.1) for what this host sends; ' +
-      'TCP port 61000 and UDP port 51840 of this host (10.0.0.0) for what the peer sends',
+    'UDP port 61000 of the peer (10.0.0.1) for traffic from this host; ' +
+      'TCP port 61000 and UDP port 51840 of this host (10.0.0.0) for traffic from the peer',
   );
   world.time.advance(1_000);
   says(
     t,
     b,
     a,
-    'TCP port 61000 and UDP port 51840 of the peer (10.0.0.0) for what this host sends; ' +
-      'UDP port 61000 of this host (10.0.0.1) for what the peer sends',
+    'TCP port 61000 and UDP port 51840 of the peer (10.0.0.0) for traffic from this host; ' +
+      'UDP port 61000 of this host (10.0.0.1) for traffic from the peer',
   );
   t.equal(a.running.observed(b.peerId).state, 'active', 'a member all the same');
   t.ok(a.reports.some((line) => line.startsWith('ports that the traffic needs are closed')));
@@ -128,7 +128,7 @@ t.test('an agent that knows nothing of it: only the own way is tried', async (t)
   network.close(a, b, CARRIER);
   network.close(a, b, TUNNEL);
   world.join(a, b);
-  says(t, a, b, 'TCP port 61000 of the peer (10.0.0.1) for what this host sends');
+  says(t, a, b, 'TCP port 61000 of the peer (10.0.0.1) for traffic from this host');
   says(t, b, a, null);
   t.equal(network.underWay, 0);
 });

@@ -371,11 +371,11 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
     remedy: /^'arctic peers delete peer_old'/,
   });
   t.match(remedyOf([{ ...old, address: '10.0.0.1:8080' }]), { text: /is gone: this host answers there now/ });
-  t.match(remedyOf([old]), { remedy: /If it was bootstrapped again since: 'arctic peers delete peer_old'/ });
+  t.match(remedyOf([old]), { remedy: /If it was bootstrapped again, run 'arctic peers delete peer_old'/ });
   const unwanted =
     'handshake failed: the remote agent has removed this host from its cluster; add this host there';
   t.match(remedyOf([{ ...old, reason: unwanted }]), {
-    remedy: /If that was meant.*'arctic agent uninstall'/,
+    remedy: /If the removal was intended.*'arctic agent uninstall'/,
   });
   const bare =
     'handshake failed: the remote agent is not bootstrapped; run `arctic bootstrap` against it first';
