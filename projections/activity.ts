@@ -4,14 +4,12 @@ import type { NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
 import { isoTime } from '../events/hlc.ts';
-import type { LogReader, ReadFilter } from '../events/log/contract.ts';
+import type { ReadFilter } from '../events/log/contract.ts';
 import { applyChange } from './change.ts';
 import { eachEvent } from './directory.ts';
 import type { Culprit } from './drift-history.ts';
 import { Fold } from './fold.ts';
-import { type LifeEvent, lifeEvent } from './life.ts';
-
-type History = Pick<LogReader, 'pages' | 'read' | 'recordedAt' | 'forks'>;
+import { type History, type LifeEvent, lifeEvent } from './life.ts';
 
 /** Entries of each list. */
 const MOST = 50;

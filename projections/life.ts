@@ -18,7 +18,7 @@ import { Fold } from './fold.ts';
 import { turn } from './past.ts';
 import type { Views } from './views.ts';
 
-type History = Pick<LogReader, 'pages' | 'read' | 'recordedAt' | 'forks'>;
+export type History = Pick<LogReader, 'head' | 'pages' | 'read' | 'recordedAt' | 'forks'>;
 
 export type LifeEvent = EventSummary & { readonly origin_name: string };
 
@@ -67,6 +67,8 @@ const MEMBERSHIP = [
 ];
 /** Events or routes handled between two turns of the event loop: about 10 ms. */
 const STEPS_A_TURN = 200;
+/** Looking one entity up in the index takes about as long as reading so many rows in sequence. */
+const ROWS_A_LOOKUP = 20;
 
 export const lifeEvent = (
   log: History,
@@ -102,16 +104,18 @@ export function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath |
   };
 }
 
-/** Folds only the events that concern the question, so the cost does not grow with the rest of the log. */
+/** Folds only the events that concern the question, and yields to other work meanwhile. */
 export async function lifeOf(log: History, nameOf: NameOf, question: LifeQuestion): Promise<Life> {
   const { of, since, until, limit } = question;
   const { entities, routesOf } = await concerned(log, of);
   // The outages of a service belong to its own life, not to that of its routes and networks.
   const own = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
-  const filters: ReadFilter[] = [...entities].map((entity) => ({
-    entity,
-    ...(!own.has(entity) && { stream: 'config' }),
-  }));
+  const matters = ({ type, stream, entity }: AnyEvent): boolean =>
+    MEMBERSHIP.includes(type) || (!ROUTINE.has(type) && (stream === 'config' ? entities : own).has(entity));
+  const filters: readonly ReadFilter[] =
+    entities.size * ROWS_A_LOOKUP > log.head
+      ? [{}]
+      : [{ types: MEMBERSHIP }, ...[...entities].map((entity) => ({ entity }))];
   const fold = new Fold(log.forks());
   const events: LifeEvent[] = [];
   const periods: Access[] = [];
@@ -132,7 +136,7 @@ export async function lifeOf(log: History, nameOf: NameOf, question: LifeQuestio
     periods.push(period);
   };
 
-  for (const position of await inOrderOfTime(log, [{ types: MEMBERSHIP }, ...filters])) {
+  for (const position of await inOrderOfTime(log, filters, matters)) {
     if (++steps % STEPS_A_TURN === 0) await turn();
     const [event] = log.read({ after: (position - 1) as Position, limit: 1 });
     if (event === undefined) continue;
@@ -194,11 +198,15 @@ async function concerned(log: History, of: LifeQuestion['of']) {
 }
 
 /** Positions, not events: a long life must fit into memory. After a partition the order of arrival is not the order of time. */
-async function inOrderOfTime(log: History, filters: readonly ReadFilter[]): Promise<readonly number[]> {
+async function inOrderOfTime(
+  log: History,
+  filters: readonly ReadFilter[],
+  matters: (event: AnyEvent) => boolean,
+): Promise<readonly number[]> {
   const times = new Map<number, number>();
   for (const filter of filters)
     for await (const event of eachEvent(log.pages(filter)))
-      if (!ROUTINE.has(event.type)) times.set(event.position, happenedAt(log, event));
+      if (matters(event)) times.set(event.position, happenedAt(log, event));
   return [...times.keys()].sort((a, b) => (times.get(a) ?? 0) - (times.get(b) ?? 0) || a - b);
 }
 
