@@ -3,6 +3,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
+import { utcText } from '../../events/moment.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import { parseTyped } from '../address.ts';
@@ -14,12 +15,19 @@ import { patiently } from '../compose/patience.ts';
 import type { Context } from '../context.ts';
 import { clockSynchronised, installFacts, portFacts } from '../doctor/host-facts.ts';
 import { report } from '../doctor/report.ts';
-import { createExchange, type Exchange } from '../exchange.ts';
+import { createExchange, type Exchange, secured } from '../exchange.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { fold } from '../output.ts';
-import { type Answers, clusterYaml, equivalentCommands, pathOfLicense, planLines } from '../setup/answers.ts';
+import {
+  type Answers,
+  clusterYaml,
+  equivalentCommands,
+  pathOfLicense,
+  settingsOf,
+  stillOpen,
+} from '../setup/answers.ts';
 import { createAsker, interrupted } from '../setup/ask.ts';
 import {
   answers as agentAnswers,
@@ -34,7 +42,8 @@ import {
   startAgent,
   type Work,
 } from '../setup/carry-out.ts';
-import { askProof, askService, interview, type World } from '../setup/interview.ts';
+import { agreeOnHost, agreeOnService } from '../setup/dialogue.ts';
+import type { World } from '../setup/interview.ts';
 import { flowCounts, judge, type Proof, speak } from '../setup/prove.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
 import { systemdRuns } from '../setup/systemd.ts';
@@ -85,7 +94,7 @@ async function checkHost(context: Context, running: boolean): Promise<Inspection
       context.terminal.note(fold(`- ${text} Fix: ${remedy}`, context.output.width, '  '));
   if (findings.some(({ severity }) => severity === 'critical'))
     throw configurationFailure(
-      "this host is not ready for an agent; mend the above and run 'arctic setup' again.",
+      "this host is not ready for an agent; fix the above and run 'arctic setup' again.",
     );
   return inspected;
 }
@@ -153,25 +162,25 @@ const note = (context: Context) => (text: string) =>
 export const setup: Run = async (context, input) => {
   const read = readAgentSettings(context.env);
   const statePath = join(read.configDir, 'setup.json');
-  const url = urlHere(read.settings);
   const canAsk = context.terminal.canAsk && !input.flag('yes');
   if (!canAsk && !input.flag('yes'))
-    throw usageFailure('setup asks on a terminal; without one, say --yes and give the answers as flags.');
+    throw usageFailure('setup asks on a terminal; without one, add --yes and give the answers as flags.');
 
-  const probe = await context.clientFor(url);
+  const probe = await context.clientFor(urlHere(read.settings));
   const running = await agentAnswers(probe);
   const inspected = await checkHost(context, running);
   const standing = await (running ? standingOf(probe) : standingInLog(read.dataDir));
-  const colours = context.output.style.bold('x') !== 'x';
   const world: World = {
     input,
-    asker: canAsk ? await createAsker(colours) : undefined,
+    asker: canAsk ? await createAsker(context.output) : undefined,
     interfaces: inspected.interfaces,
     parentInterface: read.settings?.parentInterface,
     configDir: read.configDir,
     rootDirectory: join(context.env['HOME'] || homedir(), 'arctic-root'),
     now: context.clock.now(),
     standing,
+    running,
+    hasTls: read.settings?.tls !== undefined,
     contactOf: (address) =>
       asking(
         context,
@@ -179,28 +188,24 @@ export const setup: Run = async (context, input) => {
       ),
   };
   if (input.flag('restart')) forgetState(statePath);
-  const saved = readState(statePath);
+  const found = readState(statePath);
+  // The state of a finished host is void once the host has been wiped.
+  const saved = standing === undefined && found?.answers.license === undefined ? undefined : found;
   if (saved !== undefined)
-    context.terminal.note(
-      `Going on with the setup of ${saved.startedAt.slice(0, 16).replace('T', ' ')} UTC (--restart begins anew).`,
-    );
+    context.terminal.note(`Resuming the setup of ${utcText(saved.startedAt)} (--restart discards it).`);
+  if (canAsk)
+    context.terminal.note('Esc returns to the previous question. Ctrl-C stops and keeps the answers.');
   const startedAt = saved?.startedAt ?? new Date(context.clock.now()).toISOString();
   const save = (answers: Answers) => writeState(statePath, { startedAt, answers });
 
-  let answers = await interview(world, saved?.answers ?? {}, save);
   const unit = chooseUnit(input);
-  if (answers.agreed === undefined) {
-    context.terminal.note('\nThe plan:');
-    const plan = planLines({ ...read, answers, unit, running, standing });
-    for (const line of plan) context.terminal.note(fold(line, context.output.width, '  '));
-    if (world.asker !== undefined && !(await world.asker.confirm('Go ahead?', true)))
-      throw new Failure(
-        EXIT.general,
-        "nothing was changed; the answers are kept, 'arctic setup --restart' begins anew.",
-      );
-    answers = { ...answers, agreed: true };
-    save(answers);
-  }
+  let answers = await agreeOnHost({ context, world, save }, saved?.answers ?? {}, {
+    ...read,
+    unit,
+    running,
+    standing,
+  });
+  const url = answers.tls ? secured(urlHere(read.settings)) : urlHere(read.settings);
 
   const did: string[] = [];
   const tell = note(context);
@@ -213,7 +218,7 @@ export const setup: Run = async (context, input) => {
     env: {
       ...context.env,
       ...read.env,
-      PARENT_INTERFACE: answers.parent,
+      ...settingsOf(answers, read.configDir),
       // The operator's, not the agent's.
       ARCTIC_TOKEN: undefined,
       ARCTIC_RECOVERY_TOKEN: undefined,
@@ -246,26 +251,14 @@ export const setup: Run = async (context, input) => {
     process.off('SIGINT', onInterrupt);
   }
 
-  if (answers.service === undefined || input.text('dest-cidr') !== undefined) {
-    const others = peers
-      .filter((row) => row['is_local'] !== true)
-      .map((row) => ({
-        id: show(row, 'id'),
-        name: show(row, 'name'),
-        reachable: row['state'] !== 'unreachable',
-      }));
-    const self = peers.find((row) => row['is_local'] === true);
-    answers = { ...answers, service: await askService(world, self ? show(self, 'name') : 'service', others) };
-    save(answers);
-  }
+  const saveOpen = (all: Answers) => save(stillOpen(all));
+  saveOpen(answers);
+  const around = { peers, services: await client.list('/v1/services', 'services') };
+  answers = await agreeOnService({ context, world, save: saveOpen }, answers, around);
   let proof: Proof | undefined;
   let service: Service | undefined;
   const wanted = answers.service;
   if (wanted) {
-    if (answers.prove === undefined || input.text('prove') !== undefined) {
-      answers = { ...answers, prove: await askProof(world, wanted) };
-      save(answers);
-    }
     process.on('SIGINT', onInterrupt);
     try {
       service = await patiently(context.clock, () => makeService(work, client, wanted));

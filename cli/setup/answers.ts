@@ -3,12 +3,14 @@ import type { PeerRow, ServiceRow } from '../compose/cluster-state.ts';
 import { membersByAddress, readState } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
 import { shellWord } from '../shell-word.ts';
+import { type TlsAnswer, tlsFiles } from './certificate.ts';
 
 /** What setup was told. Written to the state file after every answer, without the invitation. */
 export interface Answers {
   readonly license?: LicenseAnswer;
   readonly name?: string;
   readonly parent?: string;
+  readonly tls?: TlsAnswer | null;
   /** HOST:PORT of a member; null: this is the first peer. */
   readonly join?: string | null;
   /** The secret of that member's invitation. */
@@ -35,7 +37,35 @@ export interface ServiceAnswer {
   readonly target: string;
   readonly targetName: string;
   readonly destination: string;
+  readonly onFailure?: 'direct' | 'reject';
+  /** Only the route is new. */
+  readonly existed?: true;
 }
+
+/** The settings of the agent that follow from the answers. */
+export function settingsOf({ parent, tls }: Answers, configDir: string): Readonly<Record<string, string>> {
+  const files = tls && tlsFiles(tls, configDir);
+  return {
+    PARENT_INTERFACE: parent ?? '',
+    ...(files && { API_TLS_CERT: files.cert, API_TLS_KEY: files.key }),
+  };
+}
+
+/** Drops the newest answer about the host, so that its question is asked again. */
+export function withoutLast(answers: Answers): Answers {
+  const last = (['join', 'tls', 'parent', 'name', 'license'] as const).find(
+    (key) => answers[key] !== undefined,
+  );
+  return last === undefined ? answers : { ...answers, [last]: undefined };
+}
+
+/** The answers to save once the host is set up. A later run must not restore a peer, trust root or setting that was since removed. */
+export const stillOpen = ({ agreed, service, prove }: Answers): Answers => ({
+  join: null,
+  ...(agreed && { agreed }),
+  ...(service !== undefined && { service }),
+  ...(prove !== undefined && { prove }),
+});
 
 /** Where the license is, or will be once it is issued. */
 export const pathOfLicense = (license: LicenseAnswer, configDir: string): string =>
@@ -74,13 +104,17 @@ export function planLines(input: PlanInput): readonly string[] {
     if (license.rootFile !== undefined) lines.push(`Trust           ${license.rootFile}`);
   }
   lines.push(`Settings        ${configDir}/arctic.env (PARENT_INTERFACE=${parent})`);
+  if (answers.tls)
+    lines.push(
+      `TLS             ${tlsFiles(answers.tls, configDir).cert}${answers.tls === 'self-signed' ? ' (self-signed)' : ''}`,
+    );
   lines.push(`Event log       ${dataDir}`);
   lines.push(
     running
       ? 'Agent           runs already'
       : unit
-        ? 'Agent           systemd unit arctic.service, enabled and started'
-        : 'Agent           started in the background, without a unit',
+        ? 'Agent           systemd unit arctic.service: starts now and at every boot'
+        : 'Agent           started in the background; does not start at boot',
   );
   lines.push(standing === undefined ? `Bootstrap       as ${name}` : 'Bootstrap       done already');
   const { others } = standing ?? { others: 0 };
@@ -98,7 +132,7 @@ export function equivalentCommands(
   configDir: string,
   unit: boolean,
 ): readonly string[] {
-  const { license, name, parent, join, service } = answers;
+  const { license, name, join, service } = answers;
   const commands: string[] = [];
   if (license?.kind === 'issue') {
     const { directory, customer } = license;
@@ -110,8 +144,12 @@ export function equivalentCommands(
   } else if (license?.rootFile !== undefined) {
     commands.push(`install -D -m 0644 ${shellWord(license.rootFile)} ${configDir}/trust-roots/root.pub`);
   }
-  const setting = `PARENT_INTERFACE=${shellWord(parent ?? '')}`;
-  commands.push(unit ? `arctic agent install --set ${setting}` : `${setting} arctic agent &`);
+  const settings = Object.entries(settingsOf(answers, configDir)).map(
+    ([key, value]) => `${key}=${shellWord(value)}`,
+  );
+  commands.push(
+    unit ? `arctic agent install --set ${settings.join(' --set ')}` : `${settings.join(' ')} arctic agent &`,
+  );
   if (license !== undefined)
     commands.push(
       `arctic bootstrap --url ${url} --license-file ${shellWord(pathOfLicense(license, configDir))} --name ${shellWord(name ?? '')}`,
@@ -120,8 +158,12 @@ export function equivalentCommands(
   if (answers.closed) commands.push('arctic cluster close');
   if (service) {
     const { name: serviceName, targetName, destination } = service;
+    const reject = service.onFailure === 'reject' ? ' --on-failure reject' : '';
+    if (!service.existed)
+      commands.push(
+        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${reject}`,
+      );
     commands.push(
-      `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}`,
       `arctic routes add --service ${shellWord(serviceName)} --priority 100 --dest-cidr ${destination}`,
     );
   }

@@ -1,28 +1,89 @@
-import { createInterface } from 'node:readline';
+import { createInterface, type Key } from 'node:readline';
 import { EXIT } from '../../events/errors.ts';
 import { Failure } from '../failure.ts';
+import { fold, type Output } from '../output.ts';
 
-/** A question about one answer. `check` gives what is wrong with it, in words. */
-export interface TextQuestion {
+interface Question<T> {
   readonly message: string;
-  readonly fallback?: string;
-  readonly check: (text: string) => string | undefined | Promise<string | undefined>;
-}
-
-export interface Choice<T> {
-  readonly name: string;
-  readonly value: T;
+  /** Explains the words of the question; printed above it. */
+  readonly help?: string;
+  readonly fallback?: T | undefined;
 }
 
 export interface Asker {
-  text(question: TextQuestion): Promise<string>;
-  choose<T extends string>(message: string, choices: readonly Choice<T>[], fallback?: T): Promise<T>;
-  confirm(message: string, fallback: boolean): Promise<boolean>;
+  /** `check` returns the fault of an answer. */
+  text(
+    question: Question<string> & {
+      readonly check: (text: string) => string | undefined | Promise<string | undefined>;
+    },
+  ): Promise<string>;
+  choose(
+    question: Question<string> & {
+      readonly choices: readonly { readonly name: string; readonly value: string }[];
+    },
+  ): Promise<string>;
+  confirm(question: Question<boolean>): Promise<boolean>;
   /** Lines until they make a JSON document, or an empty one. */
-  document(message: string): Promise<string>;
+  document(question: Question<string>): Promise<string>;
 }
 
-const INTERRUPTED = "interrupted; nothing more was changed. 'arctic setup' goes on from here.";
+/** The person pressed Esc. */
+class WentBack extends Error {}
+
+/**
+ * Runs a series of questions in which Esc returns to the previous one. The series then runs again from its start, and the earlier
+ * questions get their answers from memory; so it must be safe to repeat.
+ * @param beforeFirst called for Esc at the first question
+ */
+export async function withWayBack<T>(
+  asker: Asker | undefined,
+  series: (asker: Asker | undefined) => Promise<T>,
+  beforeFirst?: () => void,
+): Promise<T> {
+  if (asker === undefined) return series(undefined);
+  const given: { readonly message: string; readonly answer: unknown }[] = [];
+  let undone: (typeof given)[number] | undefined;
+  let at = 0;
+  const remembering =
+    <Q extends Question<unknown>, A>(ask: (question: Q) => Promise<A>) =>
+    async (question: Q): Promise<A> => {
+      const { message } = question;
+      if (given[at]?.message !== message) {
+        given.length = at;
+        const answer = await ask(
+          undone?.message === message ? { ...question, fallback: undone.answer } : question,
+        );
+        given.push({ message, answer });
+      }
+      return given[at++]?.answer as A;
+    };
+  const { text, choose, confirm, document } = asker;
+  for (; ; at = 0) {
+    try {
+      return await series({
+        text: remembering(text),
+        choose: remembering(choose),
+        confirm: remembering(confirm),
+        document: remembering(document),
+      });
+    } catch (error) {
+      if (!(error instanceof WentBack)) throw error;
+      undone = given.pop();
+      if (undone === undefined) beforeFirst?.();
+    }
+  }
+}
+
+/** Returns the function that stops listening. */
+function onEscape(listener: () => void): () => void {
+  const onKey = (_text: unknown, key: Key | undefined): void => {
+    if (key?.name === 'escape') listener();
+  };
+  process.stdin.on('keypress', onKey);
+  return () => process.stdin.off('keypress', onKey);
+}
+
+const INTERRUPTED = "interrupted; nothing more was changed. 'arctic setup' resumes here.";
 export const interrupted = (): Failure => new Failure(EXIT.general, INTERRUPTED);
 
 const plain = (text: string): string => text;
@@ -47,12 +108,16 @@ const PLAIN_THEME = {
 };
 
 /** Questions on the terminal, by inquirer, on stderr like every other conversation. */
-export async function createAsker(colours: boolean): Promise<Asker> {
+export async function createAsker({ style, width }: Pick<Output, 'style' | 'width'>): Promise<Asker> {
   const { createPromptModule } = await import('inquirer');
-  const prompt = createPromptModule({ input: process.stdin, output: process.stderr });
-  const theme = colours ? {} : { theme: PLAIN_THEME };
+  const theme = style.bold('x') === 'x' ? { theme: PLAIN_THEME } : {};
 
-  async function ask<T>(question: Record<string, unknown>): Promise<T> {
+  async function ask<T>({ message, help, fallback }: Question<T>, kind: Record<string, unknown>): Promise<T> {
+    if (help !== undefined) process.stderr.write(`\n${style.dim(fold(help, width, '  '))}\n`);
+    const question = { ...kind, message, ...(fallback === undefined ? {} : { default: fallback }) };
+    const back = new AbortController();
+    const prompt = createPromptModule({ input: process.stdin, output: process.stderr, signal: back.signal });
+    const stopListening = onEscape(() => back.abort());
     // Ctrl-D closes the input, and a question without one is never answered: nothing is left to wait for.
     let closed = (): void => {};
     const unanswerable = new Promise<never>((_, reject) => {
@@ -69,31 +134,25 @@ export async function createAsker(colours: boolean): Promise<Asker> {
       ]);
       return (answers as { answer: T }).answer;
     } catch (error) {
+      if (back.signal.aborted) throw new WentBack();
       if (error instanceof Error && /^(ExitPromptError|AbortPromptError|CancelPromptError)$/.test(error.name))
         throw interrupted();
       throw error;
     } finally {
+      stopListening();
       process.off('beforeExit', closed);
     }
   }
 
   return {
-    text: ({ message, fallback, check }) =>
-      ask<string>({
+    text: (question) =>
+      ask(question, {
         type: 'input',
-        message,
-        ...(fallback === undefined ? {} : { default: fallback }),
-        validate: async (value: string) => (await check(value.trim())) ?? true,
+        validate: async (value: string) => (await question.check(value.trim())) ?? true,
       }).then((text) => text.trim()),
-    choose: (message, choices, fallback) =>
-      ask({
-        type: 'select',
-        message,
-        choices: [...choices],
-        ...(fallback === undefined ? {} : { default: fallback }),
-      }),
-    confirm: (message, fallback) => ask({ type: 'confirm', message, default: fallback }),
-    document(message) {
+    choose: (question) => ask(question, { type: 'select', choices: [...question.choices] }),
+    confirm: (question) => ask(question, { type: 'confirm' }),
+    document({ message }) {
       process.stderr.write(`? ${message}\n`);
       const lines = createInterface({
         input: process.stdin,
@@ -119,7 +178,12 @@ export async function createAsker(colours: boolean): Promise<Asker> {
           if (text.trim() !== '' && (empty >= enough || isDocument(text))) finish();
         });
         lines.on('SIGINT', () => lines.close());
+        const stopListening = onEscape(() => {
+          reject(new WentBack());
+          lines.close();
+        });
         lines.once('close', () => {
+          stopListening();
           if (!done) reject(interrupted());
         });
       });

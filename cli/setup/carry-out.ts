@@ -6,13 +6,16 @@ import { createIds } from '../../events/ids.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
+import { parseMember } from '../address.ts';
 import type { Answer, Peer, Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';
+import { proveWritable } from '../config-file.ts';
 import type { Context } from '../context.ts';
 import { Failure, toFailure } from '../failure.ts';
 import { isRow, show, textOf } from '../fields.ts';
 import { rememberPeers } from '../known-peers.ts';
+import { saveOrPrint } from '../new-secret.ts';
 import { overallStatus, readStatus } from '../service-status.ts';
 import {
   type Answers,
@@ -20,8 +23,10 @@ import {
   type LicenseAnswer,
   type ServiceAnswer,
   type Standing,
+  settingsOf,
 } from './answers.ts';
 import { startInBackground, untilTrue } from './background.ts';
+import { selfSign, tlsFiles } from './certificate.ts';
 import { installAgent, installFiles, RESTART_NOTE, systemctl, unitIsActive } from './install.ts';
 import { UNIT_NAME } from './unit.ts';
 
@@ -48,7 +53,14 @@ export interface Work {
 /** Every step looks first whether it was done already, so that a second run only does what is left. */
 export async function installHost(work: Work, answers: Answers): Promise<void> {
   const { context, settings, did } = work;
-  const options = { root: '', settings: { ...settings, PARENT_INTERFACE: answers.parent ?? '' } };
+  if (answers.tls === 'self-signed') {
+    const files = tlsFiles(answers.tls, work.configDir);
+    if (selfSign(files, parseMember(work.env['ADVERTISE_ADDRESS'] ?? '')?.host))
+      did(
+        `made the certificate ${files.cert}; a CLI on another host trusts a copy of it with NODE_EXTRA_CA_CERTS=FILE`,
+      );
+  }
+  const options = { root: '', settings: { ...settings, ...settingsOf(answers, work.configDir) } };
   const steps = work.unit
     ? installAgent({ ...options, manPage: await context.manPage() })
     : installFiles(options);
@@ -170,30 +182,33 @@ async function recoverCredentials(
 ): Promise<void> {
   const path = join(work.configDir, 'recovery.token');
   const token = readFileSync(path, 'utf8').trim();
+  const license = await client.get('/v1/license', { open: true, headers: { 'x-arctic-recovery': token } });
+  await proveWritable(work.context.configPath);
   const made = await client.post('/v1/credentials', {
     open: true,
     body: { scopes: ['admin'] },
     headers: { 'x-arctic-recovery': token },
   });
-  const license = await client.get('/v1/license', { open: true, headers: { 'x-arctic-recovery': token } });
   const clusterId = show(identity, 'cluster_id');
   const peerId = show(identity, 'peer_id');
-  await work.context.changeConfig((config) => ({
-    ...config,
-    current_cluster: clusterId,
-    clusters: {
-      ...config.clusters,
-      [clusterId]: {
-        cluster_id: clusterId,
-        customer_id: show(license, 'customer_id'),
-        client_id: show(made, 'client_id'),
-        client_secret: show(made, 'client_secret'),
-        peers: [{ peer_id: peerId, name, endpoints: [work.url] }],
-        default_peer: peerId,
-        name,
+  await saveOrPrint(work.context, made, () =>
+    work.context.changeConfig((config) => ({
+      ...config,
+      current_cluster: clusterId,
+      clusters: {
+        ...config.clusters,
+        [clusterId]: {
+          cluster_id: clusterId,
+          customer_id: show(license, 'customer_id'),
+          client_id: show(made, 'client_id'),
+          client_secret: show(made, 'client_secret'),
+          peers: [{ peer_id: peerId, name, endpoints: [work.url] }],
+          default_peer: peerId,
+          name,
+        },
       },
-    },
-  }));
+    })),
+  );
 }
 
 const isMember = (row: Peer): boolean => row['state'] !== 'left' && row['state'] !== 'removed';
@@ -223,7 +238,7 @@ export async function joinCluster(
     did(`joined the cluster of ${show(row, 'name')} (${address})`);
   }
   context.terminal.status('waiting for the cluster ...');
-  await untilTrue('the cluster did not become one', JOIN_LIMIT_MS, async () =>
+  await untilTrue('the joined peer did not become active', JOIN_LIMIT_MS, async () =>
     (await peersOf(client)).some((row) => row['address'] === address && row['state'] === 'active'),
   );
   context.terminal.status('');
@@ -298,7 +313,9 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
   const { name, target, targetName, destination } = service;
   let row = await serviceNamed(client, name);
   if (row === undefined) {
-    row = await client.post('/v1/services', { body: { name, target_peer_id: target } });
+    row = await client.post('/v1/services', {
+      body: { name, target_peer_id: target, on_failure: service.onFailure },
+    });
     did(`made service ${name} to ${targetName}`);
   }
   const id = show(row, 'id');
@@ -306,7 +323,7 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
   if (!routes.some((route) => route['dest_cidr'] === destination)) {
     const body = { routes: [{ priority: 100, dest_cidr: destination }] };
     await client.post(`/v1/services/${id}/routes`, { body });
-    did(`routed ${destination} into it`);
+    did(`routed ${destination} into ${service.existed ? `the existing service ${name}` : 'it'}`);
   }
   context.terminal.status('waiting for the kernel ...');
   const state = async (forwarded?: string): Promise<string> => {

@@ -8,30 +8,10 @@ import { INTERNAL } from '../compose/contact.ts';
 import type { Contact } from '../compose/plan.ts';
 import { usageFailure } from '../failure.ts';
 import type { Input } from '../input.ts';
-import {
-  type Answers,
-  issuedLicense,
-  type LicenseAnswer,
-  type ServiceAnswer,
-  type Standing,
-} from './answers.ts';
+import { type Answers, issuedLicense, type LicenseAnswer, type Standing } from './answers.ts';
 import type { Asker } from './ask.ts';
-import {
-  checkLicense,
-  cidrFault,
-  customerFault,
-  customerId,
-  type Fault,
-  insideFault,
-  lacksRoot,
-  nameFault,
-} from './checks.ts';
-
-export interface Peer {
-  readonly id: string;
-  readonly name: string;
-  readonly reachable: boolean;
-}
+import { canSelfSign, certificateFault, type TlsAnswer } from './certificate.ts';
+import { checkLicense, customerFault, customerId, type Fault, lacksRoot, nameFault } from './checks.ts';
 
 /** What the questions are asked against. */
 export interface World {
@@ -44,25 +24,30 @@ export interface World {
   readonly configDir: string;
   readonly rootDirectory: string;
   readonly now: number;
+  readonly running: boolean;
+  /** The settings name a certificate already. */
+  readonly hasTls: boolean;
   /** Undefined: this host is to be bootstrapped. */
   readonly standing: Standing | undefined;
   /** Who answers at `host:port`. */
   readonly contactOf: (address: string) => Promise<Contact>;
 }
 
-const refuseFlag = (flag: string, fault: string): never => {
+export const refuseFlag = (flag: string, fault: string): never => {
   throw usageFailure(`--${flag}: ${fault}`);
 };
 
-const missing = (what: string, flags: string): never => {
+export const missing = (what: string, flags: string): never => {
   throw usageFailure(`setup needs ${what}: give ${flags}, or run it on a terminal without --yes.`);
 };
 
 const trustDirectory = (world: World): string => join(world.configDir, 'trust-roots');
 
-/** An answer may be used by a later run, from another directory. No shell has looked at it, so `~` is still there. */
+/** An answer may be used by a later run, from another directory. No shell has looked at it, so `~` and quotes are still there. */
 const pathOf = <T extends string | undefined>(text: T) =>
-  (text === undefined ? text : resolve(text.replace(/^~(?=\/)/, homedir()))) as T;
+  (text === undefined
+    ? text
+    : resolve(text.replace(/^(['"])(.*)\1$/, '$2').replace(/^~(?=\/)/, homedir()))) as T;
 
 /** Where the license comes from. A pasted one is kept in the configuration directory. */
 async function askLicense(world: World): Promise<LicenseAnswer> {
@@ -85,14 +70,19 @@ async function askLicense(world: World): Promise<LicenseAnswer> {
   }
   if (asker === undefined) return missing('a license', '--license-file FILE or --customer ID');
 
-  const kind = await asker.choose('License', [
-    { name: 'a license file on this host', value: 'file' },
-    { name: 'paste a license', value: 'paste' },
-    { name: 'make a license root here and issue one', value: 'issue' },
-  ]);
+  const kind = await asker.choose({
+    message: 'License',
+    help: 'All hosts of a cluster share one license. On the first host you can issue it yourself, with a new signing key: the license root.',
+    choices: [
+      { name: 'a license file on this host', value: 'file' },
+      { name: 'paste a license', value: 'paste' },
+      { name: 'issue a new license here', value: 'issue' },
+    ],
+  });
   if (kind === 'issue') {
     const answer = await asker.text({
-      message: 'Customer id (the name of your organisation)',
+      message: 'Customer id',
+      help: 'A short name of your organisation, without spaces, such as acme.',
       check: customerFault,
     });
     return { kind: 'issue', customer: customerId(answer), directory };
@@ -119,7 +109,7 @@ async function askPasted(world: World, asker: Asker): Promise<LicenseAnswer> {
   const path = issuedLicense(world.configDir);
   mkdirSync(world.configDir, { recursive: true, mode: 0o700 });
   for (let message = 'Paste the license, then an empty line:'; ; ) {
-    writePrivateFile(path, await asker.document(message), { replace: true });
+    writePrivateFile(path, await asker.document({ message }), { replace: true });
     const fault = fileFault(world, path);
     if (fault === undefined) return withRoot(world, asker, path);
     message = `${fault.replace(`${path} is`, 'This is')}\n  Paste the license again, then an empty line:`;
@@ -131,7 +121,9 @@ async function withRoot(world: World, asker: Asker, path: string): Promise<Licen
   if (found.fault === undefined)
     return { kind: 'file', path, ...(found.rootFile === undefined ? {} : { rootFile: found.rootFile }) };
   const rootFile = await asker.text({
-    message: 'Public root of its issuer (root.pub)',
+    message: 'Public key of its issuer',
+    help: 'This host does not trust the issuer of the license yet. The file root.pub is on the issuing host, by default in ~/arctic-root.',
+    fallback: 'root.pub',
     check: (text) => checkLicense(path, trustDirectory(world), world.now, pathOf(text)).fault,
   });
   return { kind: 'file', path, rootFile: pathOf(rootFile) };
@@ -145,7 +137,8 @@ async function askName({ input, asker }: World): Promise<string> {
     return given;
   }
   const fallback = hostname().split('.')[0] ?? 'peer';
-  return asker?.text({ message: 'Name of this peer', fallback, check: nameFault }) ?? fallback;
+  const help = 'A peer is a host that runs an Arctic agent. Commands refer to it by this name.';
+  return asker?.text({ message: 'Name of this peer', help, fallback, check: nameFault }) ?? fallback;
 }
 
 async function askParent({ input, asker, interfaces, parentInterface }: World): Promise<string> {
@@ -167,7 +160,11 @@ async function askParent({ input, asker, interfaces, parentInterface }: World): 
     name: addresses.length === 0 ? name : `${name}  ${addresses[0]}`,
     value: name,
   }));
-  return asker.choose('Parent interface', choices, first.name);
+  return asker.choose({
+    message: 'Parent interface',
+    help: 'Other peers reach this host at the address of this interface. A service with an interface of its own attaches it here.',
+    choices,
+  });
 }
 
 async function memberFault({ contactOf }: World, text: string): Promise<Fault> {
@@ -177,7 +174,7 @@ async function memberFault({ contactOf }: World, text: string): Promise<Fault> {
   const contact = await contactOf(member.address);
   if (contact.kind === 'bare') return "the agent there is in no cluster yet: run 'arctic setup' there first.";
   return contact.kind === 'unreachable' && contact.reason !== INTERNAL
-    ? `no member answers there: ${contact.reason}.`
+    ? `no peer answers there: ${contact.reason}.`
     : undefined;
 }
 
@@ -189,7 +186,10 @@ async function askCluster(world: World): Promise<Answers> {
   const member = parseJoin((await askJoin(world)) ?? '');
   if (member !== undefined) return { join: member.address, invitation: member.secret, closed: false };
   const question = 'Require an invitation from new hosts? Otherwise the license is enough.';
-  return { join: null, closed: input.flag('closed') || (await asker?.confirm(question, true)) === true };
+  return {
+    join: null,
+    closed: input.flag('closed') || (await asker?.confirm({ message: question, fallback: true })) === true,
+  };
 }
 
 /** The member to join or its invitation, as typed; null for the first peer. */
@@ -203,83 +203,57 @@ async function askJoin(world: World): Promise<string | null> {
     return given;
   }
   if (asker === undefined || input.flag('first') || input.flag('closed')) return null;
-  const choice = await asker.choose('Cluster', [
-    { name: 'a new one: this is its first peer', value: 'first' },
-    { name: 'join an existing one', value: 'join' },
-  ]);
-  if (choice === 'first') return null;
-  return asker.text({ message: 'Address of a member (HOST:PORT), or its invitation', check });
-}
-
-/** The first service; null for none. It starts here and needs another peer to end at. */
-export async function askService(
-  { input, asker }: World,
-  ownName: string,
-  peers: readonly Peer[],
-): Promise<ServiceAnswer | null> {
-  const cidr = input.text('dest-cidr');
-  const wanted = input.text('target-peer');
-  const [only] = peers;
-  if (cidr === undefined && (asker === undefined || input.toggle('service') === false)) return null;
-  if (only === undefined) {
-    if (cidr !== undefined) refuseFlag('dest-cidr', 'a service needs another peer; use --join.');
-    return null;
-  }
-  if (cidr === undefined && !(await asker?.confirm('Make a first service from this peer now?', true)))
-    return null;
-
-  let target = peers.length === 1 ? only : undefined;
-  if (wanted !== undefined) {
-    target = peers.find(({ id, name }) => id === wanted || name === wanted);
-    if (target === undefined)
-      refuseFlag(
-        'target-peer',
-        `there is no peer ${wanted}, only ${peers.map(({ name }) => name).join(', ')}.`,
-      );
-  }
-  if (target === undefined && asker === undefined)
-    missing('the peer the service goes to', '--target-peer PEER');
-  if (target === undefined && asker !== undefined) {
-    const id = await asker.choose(
-      'The service goes to',
-      peers.map(({ id, name, reachable }) => ({
-        name: reachable ? name : `${name}  (unreachable)`,
-        value: id,
-      })),
-    );
-    target = peers.find((peer) => peer.id === id);
-  }
-  const { id, name } = target ?? only;
-  if (cidr !== undefined) {
-    const fault = cidrFault(cidr);
-    if (fault !== undefined) refuseFlag('dest-cidr', fault);
-  }
-  const destination =
-    cidr ??
-    (await asker?.text({ message: `Network behind ${name} to accelerate (CIDR)`, check: cidrFault })) ??
-    '';
-  return {
-    name: input.text('service-name') ?? `${ownName}-${name}`.slice(0, 63),
-    target: id,
-    targetName: name,
-    destination,
-  };
-}
-
-/** An address behind the service to prove it with; null for none. */
-export async function askProof({ input, asker }: World, service: ServiceAnswer): Promise<string | null> {
-  const given = input.text('prove');
-  const check = (text: string): Fault => (text === '' ? undefined : insideFault(text, service.destination));
-  if (given !== undefined) {
-    const fault = insideFault(given, service.destination);
-    if (fault !== undefined) refuseFlag('prove', fault);
-    return given;
-  }
-  const answer = await asker?.text({
-    message: 'Prove it with a connection to (ADDRESS:PORT, empty to skip)',
-    check,
+  const choice = await asker.choose({
+    message: 'Cluster',
+    help: 'The peers of a cluster share one configuration and carry traffic for each other.',
+    choices: [
+      { name: 'a new one: this is its first peer', value: 'first' },
+      { name: 'join an existing one', value: 'join' },
+    ],
   });
-  return answer === undefined || answer === '' ? null : answer;
+  if (choice === 'first') return null;
+  return asker.text({ message: 'Invitation, or HOST:PORT of a peer', check });
+}
+
+/** Null: plain HTTP, or TLS as it is configured already. */
+async function askTls({ input, asker, running, hasTls }: World): Promise<TlsAnswer | null> {
+  const [cert, key] = [pathOf(input.text('tls-cert')), pathOf(input.text('tls-key'))];
+  const files = (cert ?? key) !== undefined;
+  if (files || input.flag('tls-self-signed')) {
+    const flag = files ? 'tls-cert' : 'tls-self-signed';
+    if (running && !hasTls)
+      refuseFlag(flag, 'the agent is running without TLS; stop it, then run setup again.');
+    if (!files)
+      return canSelfSign() ? 'self-signed' : refuseFlag(flag, 'the program openssl is not installed.');
+    if (cert === undefined || key === undefined || input.flag('tls-self-signed'))
+      throw usageFailure('give both --tls-cert and --tls-key, or --tls-self-signed alone.');
+    const fault = certificateFault(cert, key);
+    return fault === undefined ? { cert, key } : refuseFlag(flag, fault);
+  }
+  if (asker === undefined || running || hasTls) return null;
+  const choice = await asker.choose({
+    message: 'TLS for the API',
+    help: "Traffic between peers is encrypted anyway. TLS protects operators' secrets on their way to this agent.",
+    choices: [
+      ...(canSelfSign()
+        ? [{ name: 'a self-signed certificate (clients on other hosts must trust it)', value: 'self-signed' }]
+        : []),
+      { name: 'a certificate and key on this host', value: 'files' },
+      { name: 'none: plain HTTP', value: 'none' },
+    ],
+  });
+  if (choice !== 'files') return choice === 'self-signed' ? choice : null;
+  const certFile = pathOf(
+    await asker.text({
+      message: 'Certificate file, in PEM',
+      check: (text) => certificateFault(pathOf(text)),
+    }),
+  );
+  const keyFile = await asker.text({
+    message: 'Key file, in PEM',
+    check: (text) => certificateFault(certFile, pathOf(text)),
+  });
+  return { cert: certFile, key: pathOf(keyFile) };
 }
 
 /** Every answer that can be had before anything is done. `save` is called after each, so that none is asked twice. */
@@ -303,6 +277,12 @@ export async function interview(
     if (answers.name === undefined || given('name')) keep({ name: await askName(world) });
   } else if (standing.name !== undefined) keep({ name: standing.name });
   if (answers.parent === undefined || given('parent-interface')) keep({ parent: await askParent(world) });
+  if (
+    given('tls-cert', 'tls-key') ||
+    input.flag('tls-self-signed') ||
+    (answers.tls === undefined && !answers.agreed && standing === undefined)
+  )
+    keep({ tls: await askTls(world) });
   if (
     given('join') ||
     input.flag('first') ||

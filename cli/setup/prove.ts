@@ -77,18 +77,18 @@ export function judge(
   if (!captured)
     return {
       proved: false,
-      text: `the connection to ${address} did not go through service ${service}: the kernel did not hand it over. 'arctic doctor' looks for the cause.`,
+      text: `the connection to ${address} did not go through service ${service}: the kernel did not capture it. 'arctic doctor' looks for the cause.`,
     };
   if (spoken.refusal !== undefined || after.failed > before.failed)
     return {
       proved: false,
-      text: `service ${service} took the connection to ${address}, but it failed behind the exit (${spoken.refusal ?? 'no way on'}). Check that something listens there and that the exit reaches it.`,
+      text: `service ${service} took the connection to ${address}, but it failed behind the exit (${spoken.refusal ?? 'no route'}). Check that something listens there and that the exit reaches it.`,
     };
   return {
     proved: true,
     text:
       spoken.bytes > 0
         ? `a connection to ${address} went through service ${service}: ${spoken.bytes} bytes came back.`
-        : `a connection to ${address} went through service ${service}; it was accepted there and nothing was said.`,
+        : `a connection to ${address} went through service ${service}; the server accepted it and sent nothing.`,
   };
 }

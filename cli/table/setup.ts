@@ -2,16 +2,16 @@ import type { Group } from '../command.ts';
 
 export const SETUP: Group = {
   name: 'setup',
-  summary: 'Take this host to a working peer, step by step.',
+  summary: 'Set up this host as a peer, step by step.',
   commands: [
     {
       name: 'setup',
-      summary: 'Take this host to a working peer, step by step.',
+      summary: 'Set up this host as a peer, step by step.',
       description:
-        'Checks the host, asks for a license, a name, the parent interface and whether to join a cluster, shows the plan, ' +
-        'installs and starts the agent, bootstraps and joins, offers a first service and proves it with a real ' +
-        'connection. Every answer has a flag; with --yes nothing is asked. Interrupted, it goes on where it was. Exit ' +
-        'code 6 when everything was made but the connection did not go through.',
+        'Checks the host and asks for a license, a name, an interface, TLS and the cluster. After showing the plan it ' +
+        'installs and starts the agent, offers a service and tests it with a real connection. Esc returns to the ' +
+        'previous question, and an interrupted setup resumes. Every answer has a flag; with --yes nothing is asked. ' +
+        'Exit code 6 if only the test connection failed.',
       flags: [
         {
           name: 'license-file',
@@ -24,7 +24,7 @@ export const SETUP: Group = {
           name: 'trust-root',
           type: 'text',
           value: 'FILE',
-          summary: 'Public root of its issuer (default: root.pub beside it), if it is not trusted here yet.',
+          summary: 'Public key of its issuer (default: root.pub beside it), if it is not trusted here yet.',
           completes: 'file',
         },
         {
@@ -38,7 +38,7 @@ export const SETUP: Group = {
           type: 'text',
           value: 'DIR',
           summary:
-            'Directory of the license root to issue with, made when it is empty (default ~/arctic-root).',
+            'Directory of the license root (the signing key), which is created if missing (default ~/arctic-root).',
           completes: 'directory',
         },
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name of this peer (default: its host name).' },
@@ -47,6 +47,25 @@ export const SETUP: Group = {
           type: 'text',
           value: 'NAME',
           summary: 'Parent of service interfaces (default: that of the default route).',
+        },
+        {
+          name: 'tls-self-signed',
+          type: 'boolean',
+          summary: 'Serve the API with a new self-signed certificate; needs openssl.',
+        },
+        {
+          name: 'tls-cert',
+          type: 'text',
+          value: 'FILE',
+          summary: 'Serve the API with this certificate (PEM).',
+          completes: 'file',
+        },
+        {
+          name: 'tls-key',
+          type: 'text',
+          value: 'FILE',
+          summary: 'The key of --tls-cert (PEM).',
+          completes: 'file',
         },
         { name: 'first', type: 'boolean', summary: 'This is the first peer of a new cluster.' },
         { name: 'closed', type: 'boolean', summary: 'Require invitations in the new cluster.' },
@@ -60,13 +79,13 @@ export const SETUP: Group = {
           name: 'dest-cidr',
           type: 'text',
           value: 'CIDR',
-          summary: 'Make a first service for this network.',
+          summary: 'Create a service for this network.',
         },
         {
           name: 'target-peer',
           type: 'text',
           value: 'PEER',
-          summary: 'Where the service ends; needed when there is a choice.',
+          summary: 'The exit of the service; needed if there are several peers.',
           completes: 'peer',
         },
         {
@@ -74,6 +93,13 @@ export const SETUP: Group = {
           type: 'text',
           value: 'NAME',
           summary: 'Name of the service (default NAME-PEER).',
+        },
+        {
+          name: 'on-failure',
+          type: 'text',
+          value: 'ACTION',
+          choices: ['direct', 'reject'],
+          summary: 'While the exit is unreachable: send traffic unencrypted (default), or refuse it.',
         },
         { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer a service.' },
         {

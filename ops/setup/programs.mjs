@@ -35,6 +35,7 @@ const PACKAGES = {
   ip: { apt: 'iproute2', dnf: 'iproute', pacman: 'iproute2', zypper: 'iproute2', apk: 'iproute2' },
   nft: { apt: 'nftables', dnf: 'nftables', pacman: 'nftables', zypper: 'nftables', apk: 'nftables' },
   chromium: { apt: 'chromium', dnf: 'chromium', pacman: 'chromium', zypper: 'chromium', apk: 'chromium' },
+  openssl: { apt: 'openssl', dnf: 'openssl', pacman: 'openssl', zypper: 'openssl', apk: 'openssl' },
   curl: { apt: 'curl', dnf: 'curl', pacman: 'curl', zypper: 'curl', apk: 'curl' },
   unshare: {
     apt: 'util-linux',
@@ -61,7 +62,7 @@ export const PROGRAMS_OF_MODE = {
   bundle: [],
   binaries: [],
   build: COMPILER,
-  test: [...COMPILER, ...LAB, 'chromium'],
+  test: [...COMPILER, ...LAB, 'openssl', 'chromium'],
   demo: [...COMPILER, ...LAB],
 };
 

@@ -50,9 +50,9 @@ interface Question {
 const settled = (screen: string, place: string): string =>
   screen
     .replaceAll(place, '#'.repeat(place.length))
-    .replace(/\d{4}-\d{2}-\d{2} \d{2}:\d{2} UTC/g, '####-##-## ##:## UTC')
+    .replace(/\d{4}-\d{2}-\d{2} \d{2}:\d{2}:\d{2} UTC/g, '####-##-## ##:##:## UTC')
     // Which areas are well, and what the host is called, is up to the machine.
-    .replace(/^Host: [\s\S]*?(?=^(\? |\* |Going on))/m, 'Host: {areas}\n')
+    .replace(/^Host: [\s\S]*?(?=^(Esc |Resuming))/m, 'Host: {areas}\n')
     .replace(`(${hostname().split('.')[0] ?? 'peer'})`, '({host})')
     .trimEnd();
 
@@ -111,7 +111,7 @@ t.test(
       },
       {
         screen: '03-public-root',
-        asks: /\? Public root of its issuer/,
+        asks: /\? Public key of its issuer/,
         wrong: [[license, /one Ed25519 public key in base64/]],
         act: typing(root),
         again: 0,
@@ -123,31 +123,33 @@ t.test(
         act: typing('entry'),
       },
       { screen: '05-parent', asks: /\? Parent interface\n/, act: enter },
-      { screen: '06-cluster', asks: /\? Cluster\n/, act: (person) => person.press('down', 'enter') },
+      { screen: '06-tls', asks: /\? TLS for the API\n/, act: enter },
+      { screen: '07-cluster', asks: /\? Cluster\n/, act: (person) => person.press('down', 'enter') },
       {
-        screen: '07-member',
-        asks: /\? Address of a member/,
+        screen: '08-member',
+        asks: /\? Invitation, or/,
         wrong: [
           ['non sense', /! HOST:PORT, such as/],
-          ['10.91.2.2:1', /! no member answers there: connection refused/],
+          ['10.91.2.2:1', /! no peer answers there: connection refused/],
         ],
         act: typing('10.91.2.2:8080'),
-        again: 5,
+        again: 6,
       },
-      { screen: '08-go-ahead', asks: /Go ahead\? \(Y\/n\)/, act: enter },
-      { screen: '09-service', asks: /\? Make a first service/, act: enter, resumed: true },
+      { screen: '09-go-ahead', asks: /Go ahead\? \(Y\/n\)/, act: enter },
+      { screen: '10-service', asks: /\? Make a first service/, act: enter, resumed: true },
       {
-        screen: '10-network',
+        screen: '11-network',
         asks: /\? Network behind exit/,
         wrong: [
           ['10.91.3.1/24', /! .*10\.91\.3\.0\/24/],
           ['everything', /! .*is not a CIDR/],
         ],
         act: typing('10.91.3.0/24'),
-        again: 8,
+        again: 9,
       },
+      { screen: '12-on-failure', asks: /\? While exit is unreachable\n/, act: enter, again: 9 },
       {
-        screen: '11-prove',
+        screen: '13-prove',
         asks: /\? Prove it with a connection/,
         wrong: [
           ['10.91.3.2', /! An IP address and a port, such as/],
@@ -178,7 +180,7 @@ t.test(
       t.equal(await person.leaves(), 1);
       t.match(
         person.screen(),
-        /Error: interrupted; nothing more was changed\. 'arctic setup' goes on from here\./,
+        /Error: interrupted; nothing more was changed\. 'arctic setup' resumes here\./,
       );
       from = again ?? index;
       if (!existsSync(entry.statePath)) continue;
@@ -210,7 +212,7 @@ t.test('an input that is closed, then a license that is pasted, after something 
   person.type('this is no license\n\n');
   await person.sees(/\? This is not a license: it is not JSON\.\n {2}Paste the license again/);
   person.type(`${JSON.stringify(issuer.issue(), null, 2)}\n`.replaceAll('\n', '\n\n'));
-  await person.sees(/\? Public root of its issuer/);
+  await person.sees(/\? Public key of its issuer/);
   t.equal(statSync(join(entry.configDir, 'license.json')).mode & 0o777, 0o600);
   person.press('interrupt');
   t.equal(await person.leaves(), 1);

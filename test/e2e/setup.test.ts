@@ -41,8 +41,12 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   const atExit = counting(first);
   await atExit.choose(/\? License\n> a license file/, 2);
   await atExit.answer(/\? Customer id/, 'acme');
-  await atExit.answer(/\? Name of this peer \(/, 'exit');
-  await atExit.choose(/\? Parent interface\n> lan0/, 1);
+  await atExit.answer(/\? Name of this peer \(/, 'exti');
+  await first.sees(/\? Parent interface\n/);
+  first.press('escape');
+  await atExit.answer(/\? Name of this peer \(exti\)/, 'exit');
+  await atExit.choose(/peer exit\n.*\? Parent interface\n> lan0/s, 1);
+  await atExit.choose(/\? TLS for the API\n> a self-signed/, 0);
   await atExit.choose(/\? Cluster\n> a new one/, 0);
   await atExit.answer(/\? Require an invitation/, '');
   const plan = await first.sees(/Go ahead\? \(Y\/n\)/);
@@ -67,12 +71,14 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   await atEntry.answer(/\? License file/, '~/carried/license.json');
   await atEntry.answer(/\? Name of this peer/, 'entry');
   await atEntry.choose(/\? Parent interface\n/, 0);
+  await atEntry.choose(/\? TLS for the API\n/, 2);
   await atEntry.choose(/\? Cluster\n/, 1);
-  await atEntry.answer(/\? Address of a member/, invitation);
+  await atEntry.answer(/\? Invitation, or/, invitation);
   await atEntry.answer(/Go ahead/, '');
   await atEntry.answer(/\? Make a first service/, '');
   t.notMatch(readFileSync(entry.statePath, 'utf8'), /sec_/, 'the invitation is not saved');
   await atEntry.answer(/\? Network behind exit/, '10.91.3.0/24');
+  await atEntry.choose(/\? While exit is unreachable\n/, 1);
   await atEntry.answer(/\? Prove it with a connection/, `10.91.3.2:${PORT}`);
   t.equal(await second.leaves(), 0, second.screen());
   t.match(
@@ -91,13 +97,24 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   t.match(invitations.stdout, /^inv_\w+ +used .* entry$/m);
   t.equal(invitations.stderr, '', 'no note says that the cluster is open');
 
+  const services = await lab.cli('entry', ['services', 'list', '--json', '--url', 'https://10.91.2.2:8080'], {
+    env: { ...entry.env, NODE_EXTRA_CA_CERTS: join(exit.configDir, 'api.crt') },
+  });
+  t.match(JSON.parse(services.stdout), [{ on_failure: 'reject' }], 'another host can verify the certificate');
+
+  const arctic = (line: string) =>
+    lab.cli('entry', line.split(' '), { env: entry.env, check: false, timeout: 60_000 });
+  const unproved = await arctic('setup --no-unit --yes --dest-cidr 10.91.3.2/32 --prove 10.91.3.2:1');
+  t.match(unproved, { code: 6, stderr: 'into the existing service entry-exit' });
+  t.notMatch(unproved.stdout, 'services create');
+  await arctic('services delete entry-exit --yes');
   const again = await lab.cli(
     'entry',
     ['setup', '--no-unit', '--yes', '--json', '--license-file', join(carried, 'license.json')],
     { env: entry.env, check: false, timeout: 60_000 },
   );
   t.equal(again.code, 0, again.stderr);
-  t.same(JSON.parse(again.stdout).did, [], 'a second time there is nothing to do');
+  t.same(JSON.parse(again.stdout).did, [], 'the deleted service is not made again');
 
   process.kill(Number(readFileSync(join(entry.directory, 'data', 'agent.pid'), 'utf8')), 'SIGKILL');
   rmSync(join(entry.directory, 'home', '.config'), { recursive: true });
@@ -116,7 +133,7 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
   const run = (...flags: string[]) =>
     lab.cli('entry', ['setup', '--no-unit', ...flags], { env: entry.env, check: false, timeout: 60_000 });
   for (const [flags, says] of [
-    [[], /setup asks on a terminal; without one, say --yes/],
+    [[], /setup asks on a terminal; without one, add --yes/],
     [['--yes'], /setup needs a license: give --license-file FILE or --customer ID/],
     [['--yes', '--license-file', '/nowhere'], /--license-file: cannot read \/nowhere/],
     [['--yes', '--customer', 'a b'], /--customer: A customer id has/],
@@ -125,6 +142,7 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
       ['--yes', '--customer', 'acme', '--parent-interface', 'nope0'],
       /--parent-interface: there is no interface nope0/,
     ],
+    [['--yes', '--customer', 'acme', '--tls-cert', '/nowhere', '--tls-key', 'x'], /--tls-cert: cannot read/],
     [['--yes', '--customer', 'acme', '--join', 'x:y'], /--join: HOST:PORT/],
     [['--yes', '--customer', 'acme', '--license-file', 'x'], /contradict each other/],
   ] as const) {

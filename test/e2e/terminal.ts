@@ -83,6 +83,7 @@ const KEYS = {
   enter: '\r',
   down: '\u001b[B',
   up: '\u001b[A',
+  escape: '\u001b',
   interrupt: '\u0003',
   close: '\u0004',
   erase: '\u0015',
