@@ -1,0 +1,77 @@
+/** The alerts under promtool, and the dashboard's queries in a Prometheus with default settings. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import t from 'tap';
+import { ROOT } from '../../../ops/lab/lab.ts';
+import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { serveSourceEcho } from '../source-echo.ts';
+import { recipe, unpackDaemon } from './programs.ts';
+
+const bin = join(unpackDaemon(['prometheus', 'promtool'], []), 'usr/bin');
+const dashboards = join(ROOT, 'ops/dashboards');
+const { lab, member } = await createCluster();
+t.teardown(() => lab.destroy());
+const call = callerOf(member(0));
+const carried = await serveSourceEcho(lab);
+const routes = [{ priority: 1, dest_cidr: `${lab.host('server').address.ipv4}/32` }];
+await call('POST', '/v1/changes', {
+  changes: [
+    { kind: 'create_service', target_peer_id: member(1).identity.peer_id, transport_type: 'auto', routes },
+  ],
+});
+await carried('tcp');
+await carried('udp');
+
+t.test('promtool', async (t) => {
+  const promtool = (argv: readonly string[], input = '') =>
+    lab.exec('entry', [join(bin, 'promtool'), ...argv], { input, check: false, timeout: 120_000 });
+  t.has(await promtool(['test', 'rules', join(ROOT, 'fixtures/clients/alerts.test.yaml')]), {
+    code: 0,
+    stderr: '',
+  });
+  const { stderr } = await promtool(['check', 'metrics'], await call('GET', '/metrics'));
+  t.same(
+    stderr.match(/^\S+/gm),
+    ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'],
+    'only released names are objected to',
+  );
+});
+
+t.test('every panel has data and every rule evaluates', async (t) => {
+  const { client_id, client_secret } = member(0).identity;
+  const config = join(lab.directory, 'prometheus.yml');
+  writeFileSync(join(lab.directory, 'arctic.secret'), client_secret);
+  writeFileSync(
+    config,
+    recipe('/etc/prometheus/prometheus.yml', {
+      'alerts.yaml': join(dashboards, 'alerts.yaml'),
+      'cli_...': client_id,
+      'sydney:8080': member(0).agent.address,
+      'london:8080': member(1).agent.address,
+    }),
+  );
+  lab.spawn('entry', [
+    join(bin, 'prometheus'),
+    `--config.file=${config}`,
+    `--storage.tsdb.path=${lab.directory}/tsdb`,
+    '--web.listen-address=127.0.0.1:9090',
+  ]);
+  const prometheus = await lab.http('entry', '127.0.0.1', 9090);
+  const ask = async (path: string) =>
+    JSON.parse((await prometheus.request('GET', `/api/v1/${path}`)).text).data;
+  const series = async (query: string) =>
+    (await ask(`query?${new URLSearchParams({ query })}`)).result.length;
+  await eventually(
+    'two scrapes of both agents',
+    () => sleep(1_000).then(async () => (await series('count_over_time(arctic_info[5m]) > 1')) === 2),
+    300_000,
+  );
+
+  for (const { title, targets } of JSON.parse(readFileSync(join(dashboards, 'arctic.json'), 'utf8')).panels)
+    for (const { expr } of targets) {
+      // The list of active conditions is empty on a healthy cluster.
+      t.ok(await series(expr.replaceAll('$instance', '.*').replace(/ > 0$/, '')), title);
+    }
+  for (const { name, health } of (await ask('rules')).groups[0].rules) t.equal(health, 'ok', name);
+});
