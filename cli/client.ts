@@ -121,7 +121,13 @@ function refusal(status: number, body: unknown, base: string): Failure {
       `${base} does not answer as an Arctic agent (HTTP ${status}). Check the address.`,
     );
   const code = typeof body['code'] === 'string' ? body['code'] : '';
-  return new Refusal(status, code, body['error'], readDetails(body['details']));
+  // The token endpoint has a word of RFC 6749 in `error`.
+  return new Refusal(
+    status,
+    code,
+    String(body['error_description'] ?? body['error']),
+    readDetails(body['details']),
+  );
 }
 
 const withQuery = (path: string, query: Query | undefined): string => {

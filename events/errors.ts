@@ -43,7 +43,11 @@ export const ERRORS = {
     meaning: 'This agent belongs to a cluster already.',
   },
   ALREADY_EXISTS: { status: 409, exit: EXIT.general, meaning: 'The resource exists already.' },
-  CONFLICT: { status: 409, exit: EXIT.general, meaning: 'The If-Match version is stale.' },
+  CONFLICT: {
+    status: 409,
+    exit: EXIT.general,
+    meaning: 'The resource changed since it was read (If-Match).',
+  },
   CLUSTER_LOCKED: { status: 409, exit: EXIT.general, meaning: 'Another operator holds the cluster lock.' },
   NOT_BOOTSTRAPPED: {
     status: 412,
@@ -83,6 +87,11 @@ export const ERRORS = {
     status: 422,
     exit: EXIT.general,
     meaning: 'The credential in use cannot revoke itself.',
+  },
+  IDEMPOTENCY_KEY_REUSED: {
+    status: 422,
+    exit: EXIT.general,
+    meaning: 'A quoted Idempotency-Key was used before with another body.',
   },
   RATE_LIMITED: { status: 429, exit: EXIT.general, meaning: 'Too many requests.' },
   INTERNAL: { status: 500, exit: EXIT.general, meaning: 'A fault of the agent; the log has the details.' },

@@ -9,6 +9,8 @@ import { ArcticError } from '../events/errors.ts';
 export interface Settings {
   readonly apiPort: number;
   readonly apiBind: string;
+  /** Addresses and networks of the reverse proxies whose X-Forwarded headers the API believes. */
+  readonly trustedProxies: readonly string[];
   readonly tunnelPort: number;
   /** Use AEGIS-128L with peers whose processors have it too. */
   readonly tunnelAegis: boolean;
@@ -53,6 +55,7 @@ export const SETTING_NAMES = [
   'API_BIND',
   'API_TLS_CERT',
   'API_TLS_KEY',
+  'API_TRUSTED_PROXIES',
   'TUNNEL_PORT',
   'TUNNEL_AEGIS',
   'TPROXY_PORT',
@@ -115,6 +118,18 @@ function pattern(
   return shape.test(raw) ? raw : refuse(name, raw, wants);
 }
 
+function networks(env: Environment, name: SettingName): readonly string[] {
+  const raw = env[name] ?? '';
+  const isNetwork = (text: string) => {
+    const [, address = '', length = '1'] = /^([\d.]+|[\da-f:]+)(?:\/([1-9]\d*))?$/i.exec(text) ?? [];
+    return isIP(address) !== 0 && Number(length) <= (isIP(address) === 4 ? 32 : 128);
+  };
+  const listed = raw.split(/[\s,]+/).filter((text) => text !== '');
+  return listed.every(isNetwork)
+    ? listed
+    : refuse(name, raw, 'IP addresses or networks other than /0, separated by commas');
+}
+
 function tlsFiles(env: Environment, isHere: boolean): Settings['tls'] {
   const cert = env['API_TLS_CERT'];
   const key = env['API_TLS_KEY'];
@@ -165,6 +180,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     apiPort: integer(env, 'API_PORT', 8080, 1, 65_535),
     apiBind:
       pattern(env, 'API_BIND', { test: (text) => isIP(text) !== 0 }, 'an IP address to listen on') ?? '::',
+    trustedProxies: networks(env, 'API_TRUSTED_PROXIES'),
     tunnelPort: integer(env, 'TUNNEL_PORT', 51_840, 1, 65_535),
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
     tproxyPort: integer(env, 'TPROXY_PORT', 61_000, 1, 65_535),

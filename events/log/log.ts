@@ -228,6 +228,10 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     versionVector: () => vectorOf(store.heads.values()),
 
     recall,
+    recallsPrefix: (prefix) =>
+      queries
+        .get<[string]>('SELECT key FROM idempotency WHERE key >= ? ORDER BY key LIMIT 1', prefix)?.[0]
+        .startsWith(prefix) === true,
     append(events, context) {
       expectOpen();
       if (events.length === 0) return [];

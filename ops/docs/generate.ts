@@ -15,6 +15,7 @@ import { ENVIRONMENT, EXIT_MEANINGS } from '../../cli/man-page.ts';
 import { GROUPS } from '../../cli/table.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import { ERRORS, EXIT } from '../../events/errors.ts';
+import { REQUEST_HEADERS } from '../../src/api/openapi/headers.ts';
 import type { Access, Operation } from '../../src/api/schemas/operation.ts';
 import { OPERATIONS } from '../../src/api/schemas/operations.ts';
 import { outputSchemas, type Schema, sharedTypes } from '../schema/cli-schema.ts';
@@ -110,21 +111,18 @@ function scopeText(access: Access): string {
 function api(): string {
   return page(
     '# API',
-    `Base \`http://HOST:8080\`, JSON. The OpenAPI 3.1 document is at \`/v1/openapi.json\`; this page lists who may ask what.
-
-- Tokens: \`POST /v1/oauth/token\` with client credentials gives an EdDSA JWT for 3600 s. Every member accepts every member's tokens.
-- \`X-Arctic-Peer: peer_...\` sends a request on to that member; an internal peer sends nothing on.
-- \`X-Arctic-Recovery\` with the recovery token is admin for that one request, logged and recorded.
-- \`If-Match\` with a version from \`ETag\` refuses a stale change with \`CONFLICT\`.
-- \`Idempotency-Key\` makes a repeated request give its first result.
-- \`X-Arctic-Fence\` carries the number of the cluster lock a client holds.
-- Lists take \`limit\` and \`cursor\` and answer \`{"<noun>": [...], "next_cursor": ...}\`.
-- Errors are \`{"error": "text for a person", "code": "UPPER_SNAKE"}\`, on validation with \`details[]\` of JSON pointers.`,
+    readFileSync(join(HERE, 'api.md.in'), 'utf8').trim(),
+    '## Request headers',
+    table(
+      ['Header', 'Meaning'],
+      Object.entries(REQUEST_HEADERS).map(([name, { description }]) => [code(name), description]),
+    ),
     '## Routes and scopes',
     table(
-      ['Route', 'Scope', 'Before bootstrap', 'While suspended', 'On an internal peer'],
+      ['Route', 'Purpose', 'Scope', 'Before bootstrap', 'While suspended', 'On an internal peer'],
       Object.entries<Operation>(OPERATIONS).map(([route, access]) => [
         code(route),
+        access.summary,
         scopeText(access),
         access.bare === true ? 'answers' : '412',
         access.suspended === true ? 'answers' : '422',

@@ -1,47 +1,9 @@
 /** The JSON Schema of what every command prints with `--json`, from the declarations in cli/table/. */
+
 import type { TSchema } from 'typebox';
 import type { JsonOutput } from '../../cli/json-output.ts';
 import { GROUPS } from '../../cli/table.ts';
-import * as changes from '../../src/api/schemas/changes.ts';
-import * as cluster from '../../src/api/schemas/cluster.ts';
-import * as credentials from '../../src/api/schemas/credentials.ts';
-import * as drift from '../../src/api/schemas/drift.ts';
-import * as events from '../../src/api/schemas/events.ts';
-import * as fields from '../../src/api/schemas/fields.ts';
-import * as health from '../../src/api/schemas/health.ts';
-import * as invitations from '../../src/api/schemas/invitations.ts';
-import * as license from '../../src/api/schemas/license.ts';
-import * as oauth from '../../src/api/schemas/oauth.ts';
-import * as peers from '../../src/api/schemas/peers.ts';
-import { History, Status, Which } from '../../src/api/schemas/questions.ts';
-import * as reconcilers from '../../src/api/schemas/reconcilers.ts';
-import * as replay from '../../src/api/schemas/replay.ts';
-import * as routes from '../../src/api/schemas/routes.ts';
-import * as services from '../../src/api/schemas/services.ts';
-import { FlowNow, Traffic } from '../../src/api/schemas/traffic.ts';
-
-const apiSchemas = {
-  History,
-  Status,
-  Which,
-  ...changes,
-  ...cluster,
-  ...credentials,
-  ...drift,
-  ...events,
-  ...fields,
-  ...health,
-  ...invitations,
-  ...license,
-  ...oauth,
-  ...peers,
-  ...reconcilers,
-  ...replay,
-  ...routes,
-  ...services,
-  FlowNow,
-  Traffic,
-};
+import * as apiSchemas from '../../src/api/schemas/named.ts';
 
 /** JSON Schema as plain data. */
 export type Schema = Readonly<Record<string, unknown>>;

@@ -43,6 +43,7 @@ export function wireApi(
       host: settings.apiBind,
       port: settings.apiPort,
       tls,
+      trustedProxies: settings.trustedProxies,
       trustRoots: rootsPath,
       version,
       hostName: hostname(),

@@ -57,7 +57,6 @@ export function auditEndpoints(app: App, { log, identity, clock, directory }: Ap
   app.get(
     '/v1/audit',
     {
-      exposeHeadRoute: false,
       schema: { querystring: AuditQuery },
     },
     async (request, reply) => {
@@ -89,7 +88,7 @@ export function auditEndpoints(app: App, { log, identity, clock, directory }: Ap
         .header('content-type', CONTENT_TYPES[extension])
         .header('content-disposition', `attachment; filename="arctic-audit-${day}.${extension}"`)
         .header('cache-control', 'no-store')
-        .send(Readable.from(pieces(filter, format), { objectMode: false }));
+        .send(Readable.from(request.method === 'HEAD' ? [] : pieces(filter, format), { objectMode: false }));
     },
   );
 }

@@ -1,3 +1,4 @@
+import { LicenseDocument } from '../../events/catalogue/license.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { decideBootstrap } from '../commands/bootstrap.ts';
 import { decideReplaceLicense } from '../commands/license.ts';
@@ -6,7 +7,7 @@ import { verifyLicense } from '../identity/license.ts';
 import { createSecret, hashSecret } from '../identity/secrets.ts';
 import { type ApiContext, type App, commandOf } from './context.ts';
 import { licenseResource } from './resources.ts';
-import { BootstrapBody, ReplaceLicenseBody, ReplaceLicenseQuery } from './schemas/license.ts';
+import { BootstrapBody, License, ReplaceLicenseBody, ReplaceLicenseQuery } from './schemas/license.ts';
 
 /** Of `NameField` in the catalogue. */
 const MAX_NAME_LENGTH = 63;
@@ -79,7 +80,10 @@ export function bootstrapEndpoints(app: App, context: ApiContext): void {
       schema: { body: ReplaceLicenseBody, querystring: ReplaceLicenseQuery },
     },
     (request) => {
-      const license = verifyLicense(request.body, context.trustRoots());
+      // A GET adds the license's state and use, which the signature does not cover.
+      const isAdded = (name: string) => name in License.properties && !(name in LicenseDocument.properties);
+      const document = Object.fromEntries(Object.entries(request.body).filter(([name]) => !isAdded(name)));
+      const license = verifyLicense(document, context.trustRoots());
       executor.execute(commandOf(request), (now, at) =>
         decideReplaceLicense(now, license, at, { setAside: request.query.set_aside }),
       );

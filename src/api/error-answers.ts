@@ -1,6 +1,9 @@
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
-import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
+import type { Static } from 'typebox';
+import { ArcticError, ERRORS, type ErrorDetail } from '../../events/errors.ts';
+import { badHeader, challenge, HttpRefusal, oauthText } from './http/refusal.ts';
+import type { TokenError } from './schemas/oauth.ts';
 
 export interface ErrorBody {
   readonly error: string;
@@ -14,7 +17,7 @@ export const errorBody = (error: ArcticError): ErrorBody => ({
   ...(error.details.length > 0 ? { details: error.details } : {}),
 });
 
-/** Answers every failure in the one shape. What is not a refusal is a fault of ours: logged in full, told in one line. */
+/** Answers every failure in the one shape. An unexpected error is logged in full and answered without details. */
 export function answerError(
   logger: Logger,
   error: FastifyError | ArcticError,
@@ -29,19 +32,64 @@ export function answerError(
       logger.warn({ ...which, reason: error.message }, 'a request was refused');
     else logger.error({ err: error, ...which }, 'a request failed');
   }
-  if (refusal.code === 'UNAUTHORIZED') reply.header('www-authenticate', 'Bearer realm="arctic"');
-  return reply.code(refusal.status).type('application/json; charset=utf-8').send(errorBody(refusal));
+  reply.type('application/json; charset=utf-8');
+  if (request.routeOptions.url === '/v1/oauth/token') return answerTokenError(refusal, request, reply);
+  if (refusal instanceof HttpRefusal) reply.headers(refusal.wire.headers ?? {});
+  if (refusal.code === 'UNAUTHORIZED') {
+    // RFC 6750 3.1: a request without a token gets no error word.
+    const sentToken = /^Bearer /i.test(request.headers.authorization ?? '');
+    reply.header(
+      'www-authenticate',
+      challenge('Bearer', sentToken ? { error: 'invalid_token', error_description: refusal.message } : {}),
+    );
+  }
+  return reply.code(refusal.status).send(errorBody(refusal));
+}
+
+/** RFC 6749 5.2. A client that sent its secret in the form gets no challenge, which would hide the body from OAuth libraries. */
+function answerTokenError(refusal: ArcticError, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  const oauth = { error: oauthWord(refusal, request), error_description: oauthText(refusal.message) };
+  if (refusal.code === 'UNAUTHORIZED' && request.headers.authorization !== undefined)
+    reply.header('www-authenticate', challenge('Basic', oauth));
+  return reply
+    .code(ERRORS[refusal.code].status)
+    .header('cache-control', 'no-store')
+    .send({ ...errorBody(refusal), ...oauth });
+}
+
+function oauthWord(
+  { code, details }: ArcticError,
+  { body }: FastifyRequest,
+): Static<typeof TokenError>['error'] {
+  const field = details[0]?.pointer;
+  if (code === 'UNAUTHORIZED') return 'invalid_client';
+  if (field === '/scope') return 'invalid_scope';
+  if (field === '/grant_type' && typeof Object(body).grant_type === 'string') return 'unsupported_grant_type';
+  if (code === 'INVALID_REQUEST' || code === 'TOO_LARGE' || code === 'NOT_FOUND') return 'invalid_request';
+  if (code === 'FORBIDDEN') return 'unauthorized_client';
+  return code === 'INTERNAL' ? 'server_error' : 'temporarily_unavailable';
 }
 
 function refusalOf(error: FastifyError, request: FastifyRequest): ArcticError {
+  if (
+    String(error.code).startsWith('FST_ERR_CTP_INVALID') &&
+    (request.headers['content-encoding'] ?? 'identity') !== 'identity'
+  ) {
+    const refusal = badHeader('Content-Encoding', 'is not supported; send the body uncompressed');
+    return new HttpRefusal(refusal, { status: 415, headers: { 'accept-encoding': 'identity' } });
+  }
   switch (error.code) {
     case 'FST_ERR_CTP_BODY_TOO_LARGE':
-      return new ArcticError('TOO_LARGE', 'the request body is too large; at most 1 MiB is taken.');
+      return new ArcticError(
+        'TOO_LARGE',
+        `the request body is too large; the limit is ${request.routeOptions.bodyLimit / 1_024} KiB.`,
+      );
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE': {
-      const taken = request.routeOptions.schema?.consumes?.[0] ?? 'application/json';
-      return new ArcticError('INVALID_REQUEST', `the Content-Type is not taken here; send ${taken}.`, [
-        { pointer: 'headers/content-type', message: `must be ${taken}` },
-      ]);
+      const accept = request.routeOptions.schema?.consumes ?? 'application/json';
+      return new HttpRefusal(badHeader('Content-Type', `is not supported here; send ${accept}`), {
+        status: 415,
+        headers: { accept },
+      });
     }
     case 'FST_ERR_CTP_INVALID_JSON_BODY':
       return malformed('it is not JSON');

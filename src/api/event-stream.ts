@@ -17,13 +17,19 @@ const FIRST_PAGE = 5;
 /** Each stream holds a socket and a subscription. */
 const MAX_STREAMS = 100;
 
+interface Reader {
+  readonly mayGoOn: () => boolean;
+  /** Each event has its type as its name. */
+  readonly named: boolean;
+}
+
 /** Server-sent events (WHATWG HTML 9.2) of the log; the id of each is its position, from which a reader resumes. */
 export interface EventStreams {
   /**
    * Sends everything after `position` that fits, then follows as long as `mayGoOn`. Takes the reply over. Throws what reading
    * the first page throws, so that a reader who comes back for events that cannot be read is told so.
    */
-  open(reply: FastifyReply, filter: ReadFilter, position: Position, mayGoOn: () => boolean): FastifyReply;
+  open(reply: FastifyReply, filter: ReadFilter, position: Position, reader: Reader): FastifyReply;
   /** Ends all streams; their readers come back to whoever answers next. */
   close(): void;
 }
@@ -64,7 +70,7 @@ export function createEventStreams(deps: {
     return { events: rows.listed(page), reached, more: reached < head };
   };
   return {
-    open(reply, filter, position, mayGoOn) {
+    open(reply, filter, position, reader) {
       // The client left while its token was checked: no 'close' would ever free the slot.
       if (reply.request.socket.destroyed) return reply.hijack();
       if (open.size >= MAX_STREAMS) {
@@ -88,7 +94,7 @@ export function createEventStreams(deps: {
       const source = {
         log,
         clock,
-        mayGoOn,
+        ...reader,
         inTurn,
         after: (reached: Position) => partAfter(filter, reached),
       };
@@ -113,10 +119,9 @@ export function createEventStreams(deps: {
 function follow(
   socket: ServerResponse,
   first: Part,
-  source: {
+  source: Reader & {
     readonly log: Pick<Log, 'subscribe'>;
     readonly clock: Clock;
-    readonly mayGoOn: () => boolean;
     readonly inTurn: (read: () => void) => void;
     readonly after: (position: Position) => Part;
   },
@@ -138,10 +143,10 @@ function follow(
     onEnd(error);
   };
   const send = ({ events, reached }: Part) => {
-    for (const event of events)
-      full =
-        !socket.write(`id: ${event.position}\nevent: ${event.type}\ndata: ${JSON.stringify(event)}\n\n`) ||
-        full;
+    for (const event of events) {
+      const name = source.named ? `event: ${event.type}\n` : '';
+      full = !socket.write(`id: ${event.position}\n${name}data: ${JSON.stringify(event)}\n\n`) || full;
+    }
     position = reached;
   };
   const pump = () => {

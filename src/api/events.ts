@@ -9,6 +9,7 @@ import type { ApiContext, App, Caller } from './context.ts';
 import { readInTurns } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import type { EventStreams } from './event-stream.ts';
+import { wantsEventStream } from './http/negotiation.ts';
 import { Moment, rangeIn } from './moment.ts';
 import { limitOf, PagingQuery } from './paging.ts';
 
@@ -23,6 +24,11 @@ const ListQuery = Type.Object(
     actor: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a credential or peer.' })),
     origin: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a peer.' })),
     entity: Type.Optional(Type.String({ maxLength: 200, description: 'Name or id.' })),
+    named: Type.Optional(
+      Type.Boolean({
+        description: 'False: server-sent events have no name, so that `EventSource.onmessage` gets them all.',
+      }),
+    ),
     order: Type.Optional(Type.Union([Type.Literal('asc'), Type.Literal('desc')])),
   },
   { additionalProperties: false },
@@ -39,9 +45,12 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
   app.get('/v1/events', { schema: { querystring: ListQuery } }, async (request, reply) => {
     const { query } = request;
     const filter = await filterOf(query, context);
-    if (request.method === 'GET' && accepts(request.headers.accept, 'text/event-stream')) {
+    if (request.method === 'GET' && wantsEventStream(request.headers.accept)) {
       const resumed = request.headers['last-event-id'];
-      return streams.open(reply, filter, resumeFrom(resumed, filter.after), () => mayGoOn(request.caller));
+      return streams.open(reply, filter, resumeFrom(resumed, filter.after), {
+        mayGoOn: () => mayGoOn(request.caller),
+        named: query.named !== false,
+      });
     }
     const limit = limitOf(query);
     const descending = query.order === 'desc';
@@ -87,9 +96,6 @@ function resumeFrom(lastEventId: string | string[] | undefined, after: number | 
   }
   return Math.max(Number(lastEventId), after ?? 0) as Position;
 }
-
-const accepts = (accept: string | undefined, type: string): boolean =>
-  accept?.split(',').some((one) => one.split(';')[0]?.trim() === type) ?? false;
 
 async function filterOf(
   query: Type.Static<typeof ListQuery>,

@@ -7,6 +7,7 @@ import { networkOf } from '../identity/network.ts';
 import type { ApiContext } from './context.ts';
 import type { Holding } from './held-bytes.ts';
 import { HOP_HEADER, writeHop } from './hop.ts';
+import { PROXY_HEADERS } from './http/proxy.ts';
 
 /** Headers that belong to one connection (RFC 9110 7.6.1), or that we set anew. */
 const NOT_FORWARDED = new Set([
@@ -23,6 +24,7 @@ const NOT_FORWARDED = new Set([
   'content-length',
   'x-request-id',
   HOP_HEADER,
+  ...PROXY_HEADERS,
 ]);
 const ANSWER_TIMEOUT_MS = 60_000;
 

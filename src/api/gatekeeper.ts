@@ -8,6 +8,9 @@ import { covers, parseScopes, SCOPES } from '../commands/scopes.ts';
 import type { ApiContext, Caller } from './context.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
+import { clientAddress, isLocal } from './http/proxy.ts';
+import { badHeader, challenge, HttpRefusal } from './http/refusal.ts';
+import { answerUnrouted } from './http/unrouted.ts';
 import type { Access } from './schemas/operation.ts';
 import { operationOf } from './schemas/operations.ts';
 
@@ -21,9 +24,10 @@ export function createGatekeeper(context: ApiContext) {
     reply: FastifyReply,
   ): Promise<FastifyReply | undefined> {
     const hop = single(request, HOP_HEADER);
-    const direct = plainAddress(request.socket.remoteAddress);
+    const direct = clientAddress(request);
     request.caller = anonymous(direct);
-    if (request.is404) return undefined;
+    if (request.is404) return answerUnrouted(request, reply);
+    single(request, 'authorization');
     const access = operationOf(request.method, request.routeOptions.url ?? '');
     if (access === undefined)
       throw new Error(`no row in schemas/operations.ts for ${request.routeOptions.url}`);
@@ -70,7 +74,7 @@ export function createGatekeeper(context: ApiContext) {
       throw suspended(license);
     }
     if (access.scope === 'none') return undefined;
-    if (access.loopbackOpen && hop === undefined && isLoopback(direct)) return undefined;
+    if (access.loopbackOpen && hop === undefined && isLocal(request)) return undefined;
     if (!bootstrapped) throw notBootstrapped();
     request.caller = await authenticate(request, access, address);
     return undefined;
@@ -82,9 +86,7 @@ export function createGatekeeper(context: ApiContext) {
     if (named === undefined || named === localPeer) return undefined;
     const id = parsePeerId(named);
     if (id === undefined) {
-      throw new ArcticError('INVALID_REQUEST', 'the header X-Arctic-Peer must be a peer id.', [
-        { pointer: 'headers/x-arctic-peer', message: 'must be a peer id' },
-      ]);
+      throw badHeader('X-Arctic-Peer', 'must be a peer id');
     }
     if (forwarded) {
       throw new ArcticError(
@@ -140,7 +142,7 @@ export function createGatekeeper(context: ApiContext) {
   }
 
   async function authenticate(request: FastifyRequest, access: Access, address: string): Promise<Caller> {
-    const header = single(request, 'authorization');
+    const header = request.headers.authorization;
     const token = header === undefined ? undefined : /^Bearer ([^\s]+)$/i.exec(header)?.[1];
     if (token === undefined) {
       throw new ArcticError(
@@ -162,10 +164,13 @@ export function createGatekeeper(context: ApiContext) {
       access.scope !== 'peer' &&
       !covers(held, access.scope)
     ) {
-      throw new ArcticError(
-        'FORBIDDEN',
-        `this needs the scope ${access.scope}; the token of ${claims.clientId} has ${held.join(', ') || 'none'}.`,
-      );
+      const text = `this needs the scope ${access.scope}; the token of ${claims.clientId} has ${held.join(', ') || 'none'}.`;
+      const asked = challenge('Bearer', {
+        error: 'insufficient_scope',
+        error_description: text,
+        scope: access.scope,
+      });
+      throw new HttpRefusal(new ArcticError('FORBIDDEN', text), { headers: { 'www-authenticate': asked } });
     }
     context.credentialUse.note(claims.clientId, { address, correlationId: request.id });
     return { kind: 'client', clientId: claims.clientId, scopes: held, expiresAt: claims.expiresAt, address };
@@ -180,17 +185,12 @@ const anonymous = (address: string): Caller => ({
   address,
 });
 
-/** A header that may stand once; several count as a malformed one. */
-function single(request: FastifyRequest, name: string): string | undefined {
-  const value = request.headers[name];
-  if (value === undefined || typeof value === 'string') return value;
-  throw new ArcticError('INVALID_REQUEST', `the header ${name} stands more than once.`);
+/** Refuses a repeated header. Only the raw list shows one: Node drops or joins the others. */
+function single({ headers, raw }: FastifyRequest, name: string): string | undefined {
+  if (headers[name] === undefined) return undefined;
+  if (raw.rawHeaders.filter((one, at) => at % 2 === 0 && one.toLowerCase() === name).length > 1)
+    throw badHeader(name, 'must be sent only once');
+  return String(headers[name]);
 }
 
 const pathOf = (request: FastifyRequest): string => request.url.split('?')[0] ?? request.url;
-
-/** IPv4 over a dual-stack socket in its own form. */
-const plainAddress = (address: string | undefined): string =>
-  (address ?? 'unknown').replace(/^::ffff:(?=\d+\.)/i, '');
-
-const isLoopback = (address: string): boolean => address === '::1' || /^127\./.test(address);

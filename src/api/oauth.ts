@@ -9,6 +9,7 @@ import { networkOf } from '../identity/network.ts';
 import { secretMatches } from '../identity/secrets.ts';
 import { TOKEN_SECONDS } from '../identity/tokens.ts';
 import type { ApiContext, App } from './context.ts';
+import { baseUrl } from './http/proxy.ts';
 import { createRateLimit } from './rate-limit.ts';
 import { TokenBody } from './schemas/oauth.ts';
 
@@ -27,21 +28,24 @@ export function oauthEndpoints(app: App, context: ApiContext): void {
   const perAddress = createRateLimit(PER_ADDRESS, { clock });
   const perClient = createRateLimit(PER_CLIENT, { clock });
 
-  app.get('/.well-known/openid-configuration', (request) => {
-    const base = `${request.protocol}://${request.host}`;
+  const metadata = (request: FastifyRequest) => {
+    const base = baseUrl(request);
     return {
-      issuer: identity.peerId,
+      issuer: base,
+      access_token_issuer: identity.peerId,
       token_endpoint: `${base}/v1/oauth/token`,
       jwks_uri: `${base}/.well-known/jwks.json`,
       grant_types_supported: ['client_credentials'],
-      response_types_supported: [],
+      // There is no authorization endpoint, but the list must not be empty.
+      response_types_supported: ['none'],
       subject_types_supported: ['public'],
       token_endpoint_auth_methods_supported: ['client_secret_basic', 'client_secret_post'],
       id_token_signing_alg_values_supported: ['EdDSA'],
       scopes_supported: SCOPES,
     };
-  });
-
+  };
+  app.get('/.well-known/openid-configuration', metadata);
+  app.get('/.well-known/oauth-authorization-server', metadata);
   app.get('/.well-known/jwks.json', () => tokens.keys());
 
   // In a scope of its own, so that no other route takes forms.
@@ -52,7 +56,7 @@ export function oauthEndpoints(app: App, context: ApiContext): void {
       '/v1/oauth/token',
       {
         bodyLimit: FORM_LIMIT_BYTES,
-        schema: { consumes: [FORM], body: TokenBody },
+        schema: { consumes: FORM, body: TokenBody },
       },
       (request, reply) => {
         const { address } = request.caller;
@@ -110,7 +114,7 @@ function clientOf(
     return { clientId: body.client_id, secret: body.client_secret };
   }
   if (body.client_secret !== undefined) {
-    throw fault('client_secret', 'stands in the form and in the Authorization header; send it once');
+    throw fault('client_secret', 'is both in the form and in the Authorization header; send it once');
   }
   const encoded = /^Basic ([A-Za-z0-9+/]+=*)$/i.exec(authorization)?.[1];
   const text = Buffer.from(encoded ?? '', 'base64').toString('utf8');

@@ -46,6 +46,11 @@ export function routeEndpoints(app: App, context: ApiContext): void {
     },
   );
 
+  app.get('/v1/services/:id/routes/:route_id', { schema: { params: RouteParams } }, (request, reply) => {
+    const route = requireRoute(views, request.params.id as ServiceId, request.params.route_id);
+    return reply.header('etag', etag(route.version)).send(routeResource(route));
+  });
+
   app.put(
     '/v1/services/:id/routes/:route_id',
     {

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { createServer as createHttpServer, type Server } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import swagger from '@fastify/swagger';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify, { type FastifyError } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
@@ -27,10 +26,12 @@ import { eventEndpoints } from './events.ts';
 import { createGatekeeper } from './gatekeeper.ts';
 import { healthEndpoints } from './health.ts';
 import { createHeldBytes } from './held-bytes.ts';
+import { represent } from './http/representation.ts';
+import { allowWriteBack } from './http/write-back.ts';
 import { invitationEndpoints } from './invitations.ts';
 import { metricEndpoints } from './metrics.ts';
 import { oauthEndpoints } from './oauth.ts';
-import { openApiOptions } from './openapi.ts';
+import { type Described, openApiEndpoints } from './openapi/document.ts';
 import { peerSideEndpoints } from './peer-side.ts';
 import { peerEndpoints } from './peers.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
@@ -93,12 +94,17 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     reply.header('x-request-id', request.id);
     return admit(request, reply);
   });
+  const described: Described[] = [];
   app.addHook('onRoute', (route) => {
     for (const method of [route.method].flat()) {
-      if (operationOf(method, route.url) === undefined)
+      const operation = operationOf(method, route.url);
+      if (operation === undefined)
         throw new Error(`${method} ${route.url} has no row in schemas/operations.ts`);
+      allowWriteBack(route, operation);
+      if (method !== 'HEAD' && !route.schema?.hide) described.push({ method, route, operation });
     }
   });
+  app.addHook('onSend', represent);
   app.addHook('onResponse', async (request, reply) => {
     const { caller } = request;
     const line = {
@@ -119,7 +125,6 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   });
   app.addHook('preClose', async () => streams.close());
 
-  app.register(swagger, openApiOptions(options.version));
   app.register(async (scope) => {
     const routes = scope.withTypeProvider<TypeBoxTypeProvider>();
     metricEndpoints(routes, context);
@@ -142,12 +147,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     consoleEndpoints(routes, context);
     questionEndpoints(routes, context);
     peerSideEndpoints(routes, context);
-    // Anybody may ask for it, and to write it takes 20 ms.
-    let document: string | undefined;
-    routes.get('/v1/openapi.json', { schema: { hide: true } }, (_request, reply) => {
-      document ??= JSON.stringify(app.swagger());
-      return reply.type('application/json; charset=utf-8').send(document);
-    });
+    openApiEndpoints(routes, options.version, described);
   });
 
   return {
@@ -181,6 +181,7 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
   const { clock, ids, logger } = context;
   const app = Fastify({
     logger: false,
+    trustProxy: options.trustedProxies.length > 0 && [...options.trustedProxies],
     bodyLimit: BODY_LIMIT_BYTES,
     forceCloseConnections: 'idle',
     return503OnClosing: false,
@@ -211,9 +212,7 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
     clientErrorHandler: (error, socket) => {
       if (error.code === 'ECONNRESET' || !socket.writable) return;
       const body = JSON.stringify(
-        errorBody(
-          new ArcticError('INVALID_REQUEST', `this is not an HTTP request that can be read (${error.code}).`),
-        ),
+        errorBody(new ArcticError('INVALID_REQUEST', `the HTTP request is malformed (${error.code}).`)),
       );
       socket.end(
         `HTTP/1.1 400 Bad Request\r\nContent-Type: application/json; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
@@ -226,18 +225,6 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
   app.setErrorHandler<FastifyError | ArcticError>((error, request, reply) =>
     answerError(logger, error, request, reply),
-  );
-  app.setNotFoundHandler((request, reply) =>
-    reply
-      .code(404)
-      .send(
-        errorBody(
-          new ArcticError(
-            'NOT_FOUND',
-            `there is no ${request.method} ${request.url.split('?')[0]}; the API is described at /v1/openapi.json.`,
-          ),
-        ),
-      ),
   );
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('text/plain');

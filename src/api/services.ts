@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
+import { ArcticError } from '../../events/errors.ts';
 import type { FlowEffect } from '../commands/flows.ts';
 import {
   decideCreateService,
@@ -9,8 +11,10 @@ import {
   requireService,
 } from '../commands/services.ts';
 import { type ApiContext, type App, commandOf, etag } from './context.ts';
+import { partsTag } from './http/preconditions.ts';
+import { pathPrefix } from './http/proxy.ts';
 import { PagingQuery, pageOf } from './paging.ts';
-import { serviceResource } from './resources.ts';
+import { routeResource, serviceResource } from './resources.ts';
 import { CreateServiceBody, FlowEffectQuery, ServiceParams, UpdateServiceBody } from './schemas/services.ts';
 
 const ListQuery = Type.Object(
@@ -25,6 +29,16 @@ const ListQuery = Type.Object(
 
 export function serviceEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
+  const routesTag = (id: ServiceId) => partsTag(views.routes.ofService(id));
+
+  /** A service may be written back with its routes. Edited routes are refused, because ignoring them would look like success. */
+  const requireSameRoutes = async ({ body, params }: { body: unknown; params: { id: string } }) => {
+    if (typeof body !== 'object' || body === null || !('routes' in body)) return;
+    const { id } = requireService(views, params.id as ServiceId);
+    if (isDeepStrictEqual(body.routes, views.routes.ofService(id).map(routeResource))) return;
+    const message = `differ from the current routes; read the service again, and change routes at /v1/services/${id}/routes`;
+    throw new ArcticError('CONFLICT', `the routes in the body ${message}`, [{ pointer: '/routes', message }]);
+  };
 
   app.get('/v1/services', { schema: { querystring: ListQuery } }, (request) => {
     const { source_peer_id, target_peer_id, requires_interface } = request.query;
@@ -51,27 +65,35 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
     return reply
       .code(201)
-      .headers({ etag: etag(service.version), location: `/v1/services/${service.id}` })
+      .headers({
+        etag: etag(service.version, routesTag(service.id)),
+        location: `${pathPrefix(request)}/v1/services/${service.id}`,
+      })
       .send(serviceResource(context, service));
   });
 
   app.get('/v1/services/:id', { schema: { params: ServiceParams } }, (request, reply) => {
     const service = requireService(views, request.params.id as ServiceId);
-    return reply.header('etag', etag(service.version)).send(serviceResource(context, service));
+    return reply
+      .header('etag', etag(service.version, routesTag(service.id)))
+      .send(serviceResource(context, service));
   });
 
   app.put(
     '/v1/services/:id',
     {
       schema: { params: ServiceParams, querystring: FlowEffectQuery, body: UpdateServiceBody },
+      preValidation: requireSameRoutes,
     },
     (request, reply) => {
       const id = request.params.id as ServiceId;
-      executor.execute(commandOf(request, id), (now, at) =>
+      executor.execute(commandOf(request, id, routesTag(id)), (now, at) =>
         decideUpdateService(now, id, request.body, at, effectOf(request.query)),
       );
       const service = requireService(views, id);
-      return reply.header('etag', etag(service.version)).send(serviceResource(context, service));
+      return reply
+        .header('etag', etag(service.version, routesTag(service.id)))
+        .send(serviceResource(context, service));
     },
   );
 
@@ -80,7 +102,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     { schema: { params: ServiceParams, querystring: FlowEffectQuery } },
     (request, reply) => {
       const id = request.params.id as ServiceId;
-      executor.execute(commandOf(request, id), (now, at) =>
+      executor.execute(commandOf(request, id, routesTag(id)), (now, at) =>
         decideDeleteService(now, id, at, effectOf(request.query)),
       );
       return reply.code(204).send();
@@ -88,7 +110,6 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
   );
 }
 
-/** How the query says it. */
 export const effectOf = (query: Type.Static<typeof FlowEffectQuery>): FlowEffect => ({
   resetFlows: query.reset_flows === true,
 });

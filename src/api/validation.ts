@@ -1,10 +1,13 @@
 import type { FastifySchemaCompiler } from 'fastify';
 import type { TSchema } from 'typebox';
-import { Compile } from 'typebox/compile';
+import { Compile, type Validator } from 'typebox/compile';
 import type { TLocalizedValidationError } from 'typebox/error';
+import { Settings } from 'typebox/system';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
 
 const MAX_DETAILS = 20;
+/** TypeBox stops at 8 errors by default, and one fault in a union costs several for each branch. */
+const MAX_ERRORS = 50 * MAX_DETAILS;
 
 /**
  * Compiles a TypeBox schema to Fastify's validator. Bodies are taken as they are: nothing is coerced, filled in or
@@ -15,7 +18,10 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
   return (given: unknown) => {
     const value = httpPart === 'body' ? given : readText(schema, given);
     if (check.Check(value)) return { value };
-    const details = detailsOf(check.Errors(value), httpPart === 'body' ? '' : (httpPart ?? ''));
+    const details = detailsOf(
+      ofIntendedKind(errorsOf(check, value)),
+      httpPart === 'body' ? '' : (httpPart ?? ''),
+    );
     const [first] = details;
     const where = first === undefined || first.pointer === '' ? 'the body' : first.pointer;
     return {
@@ -27,6 +33,37 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
     };
   };
 };
+
+function errorsOf(check: Pick<Validator, 'Errors'>, value: unknown): readonly TLocalizedValidationError[] {
+  const { maxErrors } = Settings.Get();
+  Settings.Set({ maxErrors: MAX_ERRORS });
+  try {
+    return check.Errors(value);
+  } finally {
+    Settings.Set({ maxErrors });
+  }
+}
+
+/** In a union of objects with a `kind`, only the branch of the given kind says something useful. */
+function ofIntendedKind(errors: readonly TLocalizedValidationError[]): readonly TLocalizedValidationError[] {
+  const isWithin = (path: string, outer: string) => `${path}/`.startsWith(`${outer}/`);
+  const others = errors
+    .filter(({ keyword, instancePath }) => keyword === 'const' && instancePath.endsWith('/kind'))
+    .map((error) => ({
+      error,
+      item: error.instancePath.replace(/\/kind$/, ''),
+      branch: error.schemaPath.replace(/\/properties\/kind$/, ''),
+    }));
+  const intended = errors.filter(
+    ({ keyword, instancePath, schemaPath }) =>
+      keyword !== 'anyOf' &&
+      !others.some(({ item, branch }) => isWithin(instancePath, item) && isWithin(schemaPath, branch)),
+  );
+  const unknownKinds = others.filter(
+    ({ item }) => !intended.some(({ instancePath }) => isWithin(instancePath, item)),
+  );
+  return [...unknownKinds.map(({ error }) => error), ...intended];
+}
 
 function readText(schema: TSchema, given: unknown): unknown {
   if (typeof given !== 'object' || given === null || !('properties' in schema)) return given;
@@ -54,16 +91,14 @@ function detailsOf(errors: readonly TLocalizedValidationError[], prefix: string)
   for (const error of errors) {
     switch (error.keyword) {
       case 'anyOf':
+      case 'additionalProperties':
+        break;
       case 'boolean':
+        at(error.instancePath).messages.add('is not a known field');
         break;
       case 'required':
         for (const name of error.params.requiredProperties) {
           at(`${error.instancePath}/${escapePointer(name)}`).messages.add('is required');
-        }
-        break;
-      case 'additionalProperties':
-        for (const name of error.params.additionalProperties) {
-          at(`${error.instancePath}/${escapePointer(name)}`).messages.add('is not a known field');
         }
         break;
       case 'const':

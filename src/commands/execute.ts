@@ -13,8 +13,12 @@ export interface CommandRequest {
   readonly correlationId: string;
   /** Makes the command happen once however often it is sent. Already scoped to the caller. */
   readonly idempotencyKey?: string | undefined;
-  /** The version the caller has seen (If-Match); CONFLICT when the entity has moved on. */
-  readonly expected?: { readonly entity: string; readonly version: number } | undefined;
+  /** The key that v1.4.0 stored the same request under, so that a retry also works across an upgrade. */
+  readonly formerKey?: string | undefined;
+  /** The command is refused if another one was stored under a key with this prefix. */
+  readonly exclusivePrefix?: string | undefined;
+  /** The versions that the caller accepts (If-Match); CONFLICT when the entity has another. */
+  readonly expected?: { readonly entity: string; readonly versions: readonly number[] } | undefined;
   /** Number of the cluster lock the caller holds. */
   readonly fence?: number | undefined;
 }
@@ -50,10 +54,10 @@ export function createExecutor(deps: {
     execute(request, decide) {
       const { actor, correlationId, idempotencyKey, expected, fence } = request;
       try {
-        const earlier = idempotencyKey === undefined ? undefined : log.recall(idempotencyKey);
+        const earlier = recall(log, request);
         if (earlier !== undefined) return { events: earlier, result: undefined };
         // Asked before the decision too: a command that changes nothing must still fail on a stale version.
-        if (expected !== undefined) refuseStale(expected, log.entityVersion(expected.entity));
+        const expectedVersion = expected && requireVersion(expected, log.entityVersion(expected.entity));
         const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
         const { events, result } = decide(views, context);
         if (events.length === 0) return { events: [], result };
@@ -61,7 +65,7 @@ export function createExecutor(deps: {
           actor,
           correlationId,
           ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
-          ...(expected === undefined ? {} : { expectedVersion: expected }),
+          ...(expectedVersion === undefined ? {} : { expectedVersion }),
         });
         return { events: appended, result };
       } catch (error) {
@@ -71,12 +75,22 @@ export function createExecutor(deps: {
   };
 }
 
-function refuseStale(expected: { readonly entity: string; readonly version: number }, version: number): void {
-  if (version === expected.version) return;
-  throw new ArcticError(
-    'CONFLICT',
-    `${expected.entity} is at version ${version}, not ${expected.version}: it changed since you read it; read it again.`,
-  );
+function recall(log: Log, { idempotencyKey, formerKey, exclusivePrefix }: CommandRequest) {
+  if (idempotencyKey === undefined) return undefined;
+  const earlier = log.recall(idempotencyKey) ?? (formerKey === undefined ? undefined : log.recall(formerKey));
+  if (earlier === undefined && exclusivePrefix !== undefined && log.recallsPrefix(exclusivePrefix))
+    throw new ArcticError(
+      'IDEMPOTENCY_KEY_REUSED',
+      'nothing was changed: this Idempotency-Key was used with another body. Send a new key.',
+    );
+  return earlier;
+}
+
+function requireVersion({ entity, versions }: NonNullable<CommandRequest['expected']>, version: number) {
+  if (versions.includes(version)) return { entity, version };
+  const difference =
+    versions.length === 0 ? 'has another ETag' : `is at version ${version}, not ${versions.join(' or ')}`;
+  throw new ArcticError('CONFLICT', `${entity} ${difference}: it changed since you read it; read it again.`);
 }
 
 const isDatabaseError = (error: unknown): error is Error & { readonly code: string } =>

@@ -68,6 +68,7 @@ export function createTokens(deps: {
       const payload: JWTPayload = {
         iss: deps.identity.peerId,
         sub: clientId,
+        client_id: clientId,
         aud: TOKEN_AUDIENCE,
         scope: scopes.join(' '),
         iat,

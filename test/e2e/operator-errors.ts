@@ -143,6 +143,20 @@ export const ERROR_SCENARIOS: Readonly<Record<ErrorCode, Scenario>> = {
     },
     because: 'the command line sends only what is to change, so it never holds a version that could be stale',
   },
+  IDEMPOTENCY_KEY_REUSED: {
+    async answered(world) {
+      const token = await world.token('admin');
+      const create = (scope: string) =>
+        world.agent('entry').request('POST', '/v1/credentials', {
+          token,
+          headers: { 'idempotency-key': '"once"' },
+          body: { scopes: [scope] },
+        });
+      await create('peers.read');
+      return create('services.read');
+    },
+    because: 'the command line gives each request its own key',
+  },
   CLUSTER_LOCKED: {
     async refused(world) {
       const taken = await world.agent('entry').request('POST', '/v1/cluster/lock', {

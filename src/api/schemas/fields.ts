@@ -3,9 +3,12 @@ import { type TArray, type TSchema, Type } from 'typebox';
 export const strict = { additionalProperties: false } as const;
 export const Nullable = <S extends TSchema>(schema: S, options: { readonly description?: string } = {}) =>
   Type.Union([schema, Type.Null()], options);
-export const Time = Type.String({ format: 'date-time' });
-export const CidrText = Type.String({ minLength: 1, maxLength: 64 });
-export const Version = Type.Integer({ minimum: 0, description: 'What If-Match compares; also the ETag.' });
+export const Time = Type.String({ format: 'date-time', examples: ['2026-03-01T12:00:00.000Z'] });
+export const CidrText = Type.String({ minLength: 1, maxLength: 64, examples: ['192.168.100.0/24'] });
+export const Version = Type.Integer({
+  minimum: 0,
+  description: 'Counts the changes. If-Match accepts it as well as the ETag.',
+});
 const Cursor = Nullable(
   Type.String({ description: 'Give it as `cursor` for the next page; null on the last.' }),
 );

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
-import { strict } from './fields.ts';
+import { ErrorAnswer, strict } from './fields.ts';
 
 export const TokenBody = Type.Object({
   grant_type: Type.String({ maxLength: 100 }),
@@ -14,6 +14,25 @@ export const TokenAnswer = Type.Object(
     token_type: Type.Literal('Bearer'),
     expires_in: Type.Integer(),
     scope: Type.String(),
+  },
+  strict,
+);
+export const TokenError = Type.Object(
+  {
+    ...ErrorAnswer.properties,
+    error: Type.Enum(
+      [
+        'invalid_request',
+        'invalid_client',
+        'unauthorized_client',
+        'unsupported_grant_type',
+        'invalid_scope',
+        'server_error',
+        'temporarily_unavailable',
+      ],
+      { type: 'string' },
+    ),
+    error_description: ErrorAnswer.properties.error,
   },
   strict,
 );
@@ -38,7 +57,10 @@ export const KeySet = Type.Object(
 const Texts = Type.Array(Type.String());
 export const ServerMetadata = Type.Object(
   {
-    issuer: PeerIdField,
+    issuer: Type.String({ description: 'The URL of this API.' }),
+    access_token_issuer: Type.With(PeerIdField, {
+      description: 'The `iss` of the tokens that this peer signs.',
+    }),
     token_endpoint: Type.String(),
     jwks_uri: Type.String(),
     grant_types_supported: Texts,

@@ -26,6 +26,8 @@ export interface Operation extends Access {
   readonly summary: string;
   /** A POST or PUT that changes no configuration, and so takes neither an Idempotency-Key nor a fence. */
   readonly transient?: true;
+  /** Changes one entity, and honours If-Match. */
+  readonly versioned?: true;
   /** By status. Tests check every answer against these; the server does not filter. */
   readonly answers: Readonly<Record<number, TSchema | MediaAnswer>>;
 }

@@ -71,6 +71,13 @@ export const OPERATIONS = {
     suspended: true,
     answers: { 200: ServerMetadata },
   },
+  'GET /.well-known/oauth-authorization-server': {
+    id: 'getAuthorizationServer',
+    summary: 'Discover the token endpoint (RFC 8414)',
+    scope: 'none',
+    suspended: true,
+    answers: { 200: ServerMetadata },
+  },
   'GET /.well-known/jwks.json': {
     id: 'getKeySet',
     summary: 'List the keys that sign access tokens',
@@ -125,18 +132,21 @@ export const OPERATIONS = {
   'GET /v1/peers/:id': { id: 'getPeer', summary: 'Show a peer', scope: 'peers.read', answers: { 200: Peer } },
   'PUT /v1/peers/:id': {
     id: 'updatePeer',
+    versioned: true,
     summary: 'Change a peer',
     scope: 'peers.write',
     answers: { 200: Peer },
   },
   'DELETE /v1/peers/:id': {
     id: 'removePeer',
+    versioned: true,
     summary: 'Remove a peer',
     scope: 'peers.write',
     answers: { 200: RemovedPeer },
   },
   'DELETE /v1/peers/self': {
     id: 'leaveCluster',
+    versioned: true,
     summary: 'Take this peer out of the cluster',
     scope: 'peers.write',
     answers: { 204: Type.Null() },
@@ -191,12 +201,14 @@ export const OPERATIONS = {
   },
   'PUT /v1/services/:id': {
     id: 'updateService',
+    versioned: true,
     summary: 'Change a service',
     scope: 'services.write',
     answers: { 200: Service },
   },
   'DELETE /v1/services/:id': {
     id: 'deleteService',
+    versioned: true,
     summary: 'Delete a service and its routes',
     scope: 'services.write',
     answers: { 204: Type.Null() },
@@ -213,14 +225,22 @@ export const OPERATIONS = {
     scope: 'services.write',
     answers: { 201: RoutesAdded },
   },
+  'GET /v1/services/:id/routes/:route_id': {
+    id: 'getRoute',
+    summary: 'Show a route',
+    scope: 'services.read',
+    answers: { 200: Route },
+  },
   'PUT /v1/services/:id/routes/:route_id': {
     id: 'updateRoute',
+    versioned: true,
     summary: 'Change a route',
     scope: 'services.write',
     answers: { 200: Route },
   },
   'DELETE /v1/services/:id/routes/:route_id': {
     id: 'deleteRoute',
+    versioned: true,
     summary: 'Delete a route',
     scope: 'services.write',
     answers: { 204: Type.Null() },
@@ -245,12 +265,14 @@ export const OPERATIONS = {
   },
   'PUT /v1/credentials/:client_id': {
     id: 'renameCredential',
+    versioned: true,
     summary: 'Rename a credential',
     scope: 'credentials.write',
     answers: { 200: Credential },
   },
   'DELETE /v1/credentials/:client_id': {
     id: 'revokeCredential',
+    versioned: true,
     summary: 'Revoke a credential',
     scope: 'credentials.write',
     answers: { 204: Type.Null() },
@@ -302,6 +324,7 @@ export const OPERATIONS = {
   },
   'POST /v1/cluster/credentials/rotate': {
     id: 'rotateCredential',
+    versioned: true,
     summary: 'Replace the secret of the shared credential',
     scope: 'credentials.write',
     answers: { 200: RotatedCredential },

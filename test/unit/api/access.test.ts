@@ -74,7 +74,7 @@ t.test('the table and the OpenAPI document name the same routes', async (t) => {
   const taken = (path: string) => Object.keys(document.paths[path].post.requestBody.content);
   t.same(taken('/v1/oauth/token'), ['application/x-www-form-urlencoded']);
   const json = await send('POST', '/v1/oauth/token', { body: { grant_type: 'client_credentials' } });
-  t.match(json, { status: 400, body: { error: /send application\/x-www-form-urlencoded/ } });
+  t.match(json, { status: 400, body: { error_description: /send application\/x-www-form-urlencoded/ } });
   const given = (path: string) => Object.keys(document.paths[path].get.responses[200].content);
   t.same(given('/metrics'), ['text/plain']);
   t.same(given('/v1/audit'), ['application/x-ndjson', 'text/csv']);

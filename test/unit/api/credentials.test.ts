@@ -238,7 +238,8 @@ t.test('the keys and the endpoints are published', async (t) => {
     headers: { host: 'a.example:8080' },
   });
   t.match(found.body, {
-    issuer: harness.identity.peerId,
+    issuer: 'http://a.example:8080',
+    access_token_issuer: harness.identity.peerId,
     token_endpoint: 'http://a.example:8080/v1/oauth/token',
     jwks_uri: 'http://a.example:8080/.well-known/jwks.json',
   });

@@ -17,6 +17,7 @@ import type {
   TunnelSide,
 } from '../../../src/api/ports.ts';
 import { ErrorAnswer } from '../../../src/api/schemas/fields.ts';
+import { TokenError } from '../../../src/api/schemas/oauth.ts';
 import type { Operation } from '../../../src/api/schemas/operation.ts';
 import { operationOf } from '../../../src/api/schemas/operations.ts';
 import { type Api, createApi } from '../../../src/api/server.ts';
@@ -87,12 +88,14 @@ export interface Harness {
   admit(name: string, options?: { readonly identity?: Identity; readonly endpoint?: string }): PeerId;
 }
 
+const checkTokenError = Compile(TokenError);
 const checkError = Compile(ErrorAnswer);
 
 export function createHarness(
   t: Test,
   listen: {
     readonly port?: number;
+    readonly trustedProxies?: readonly string[];
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
     readonly tunnels?: TunnelSide;
@@ -209,6 +212,7 @@ export function createHarness(
       host: '127.0.0.1',
       port: listen.port ?? 0,
       tls: listen.tls,
+      trustedProxies: listen.trustedProxies ?? [],
       trustRoots: '/etc/arctic/trust-roots',
       version: '1.5.0',
       hostName: 'host-a',
@@ -311,7 +315,8 @@ export function createHarness(
       ? JSON.parse(text)
       : undefined;
     if (answer.statusCode >= 400 && json !== undefined && !path.startsWith('/readyz')) {
-      if (!checkError.Check(json)) throw new Error(`not the shape of an error: ${text}`);
+      if (!(route === 'POST /v1/oauth/token' ? checkTokenError : checkError).Check(json))
+        throw new Error(`not the shape of an error: ${text}`);
       if (/ {4}at |node_modules/.test(text)) throw new Error(`a stack in an answer: ${text}`);
     }
     const forwarded = headers?.['x-arctic-peer'] !== undefined;

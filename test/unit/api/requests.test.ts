@@ -14,15 +14,16 @@ t.test('what is not a request of ours changes nothing', async (t) => {
   const head = log.head;
   const post = (raw: string, headers = {}) => send('POST', '/v1/services', { token, raw, headers });
   const invalid = { status: 400, body: { code: 'INVALID_REQUEST' } };
+  const unsupported = { ...invalid, status: 415, headers: { accept: 'application/json' } };
   t.match(await post('{"name":'), { ...invalid, body: { details: [{ pointer: '' }] } }, 'half a document');
   t.match(await post(''), invalid, 'nothing');
   t.match(await post('null'), invalid);
   t.match(await post('[]'), invalid);
   t.match(await post('"text"'), invalid);
   t.match(await post('{"__proto__":{"admin":true}}'), invalid, 'a prototype');
-  t.match(await post('{}', { 'content-type': 'text/plain' }), invalid);
-  t.match(await post('a=b', { 'content-type': 'application/x-www-form-urlencoded' }), invalid);
-  t.match(await post('{}', { 'content-type': 'multipart/form-data; boundary=x' }), invalid);
+  t.match(await post('{}', { 'content-type': 'text/plain' }), unsupported);
+  t.match(await post('a=b', { 'content-type': 'application/x-www-form-urlencoded' }), unsupported);
+  t.match(await post('{}', { 'content-type': 'multipart/form-data; boundary=x' }), unsupported);
   const both = await post('{"colour":1,"name":5}');
   t.same(
     both.body.details.map((one: { pointer: string }) => one.pointer).toSorted(),
@@ -31,7 +32,7 @@ t.test('what is not a request of ours changes nothing', async (t) => {
   );
   const huge = await post(JSON.stringify({ name: 'x'.repeat(1_100_000) }));
   t.match(huge, { status: 413, body: { code: 'TOO_LARGE' } });
-  t.match(await send('PATCH', '/v1/services', { token }), { status: 404, body: { code: 'NOT_FOUND' } });
+  t.match(await send('PATCH', '/v1/services', { token }), { status: 405, body: { code: 'NOT_FOUND' } });
   t.match(await send('GET', '/nowhere'), { status: 404, body: { code: 'NOT_FOUND' } });
   t.match(await send('GET', '/v1/services/%E0%A4%A', { token }), {
     status: 400,

@@ -50,7 +50,11 @@ t.test('a stale version is a conflict before anything is decided', async (t) => 
   const { executor, run, target } = withPeer(t);
   const { result } = run((now, at) => decideCreateService(now, { target_peer_id: target }, at));
   const entity = result as ServiceId;
-  const at = (version: number) => ({ actor: OPERATOR, correlationId: 'c', expected: { entity, version } });
+  const at = (version: number) => ({
+    actor: OPERATOR,
+    correlationId: 'c',
+    expected: { entity, versions: [version] },
+  });
   t.throws(
     () =>
       executor.execute(at(2), () => {

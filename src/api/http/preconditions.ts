@@ -1,0 +1,61 @@
+/** The headers by which a client makes a change conditional or repeatable. */
+import { createHash } from 'node:crypto';
+import type { FastifyRequest } from 'fastify';
+import { canonicalJson } from '../../../events/canonical.ts';
+import type { CommandRequest } from '../../commands/execute.ts';
+import { badHeader } from './refusal.ts';
+
+const hash = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+/** A key is bound to the caller and the whole request, so it never returns the result of another client or another change. */
+export function idempotencyOf(
+  request: FastifyRequest,
+  caller: readonly unknown[],
+): Pick<CommandRequest, 'idempotencyKey' | 'formerKey' | 'exclusivePrefix'> {
+  const key = request.headers['idempotency-key'];
+  if (key === undefined) return {};
+  if (typeof key !== 'string' || !/^[\x21-\x7e]{1,200}$/.test(key))
+    throw badHeader('Idempotency-Key', 'must be 1 to 200 printable characters');
+  const target = [...caller, request.method, request.url.split('?')[0]];
+  const body = request.body ?? null;
+  const prefix = `${hash(JSON.stringify([...target, key]))}:`;
+  return {
+    idempotencyKey: prefix + hash(canonicalJson(body)),
+    formerKey: hash(JSON.stringify([...target, body, key])),
+    // The IETF draft quotes the key and forbids its reuse. Clients of v1.4.0 may reuse their bare keys.
+    exclusivePrefix: /^".+"$/.test(key) ? prefix : undefined,
+  };
+}
+
+/** Reads If-Match. A tag is a version, followed by `parts` where the entity has parts with their own versions. */
+export function expectedOf(
+  { headers }: FastifyRequest,
+  entity: string | undefined,
+  parts: string,
+): CommandRequest['expected'] {
+  if (entity === undefined) return undefined;
+  // Only an entity that does not exist meets this condition, and no PUT creates one.
+  if (headers['if-none-match'] === '*') return { entity, versions: [0] };
+  const header = headers['if-match'];
+  if (header === undefined || header === '*') return undefined;
+  const versions = header.split(',').flatMap((tag) => {
+    const [, version, seen = parts] = /^(?:W\/)?"?(\d{1,15})(\.\d+)?"?$/.exec(tag.trim()) ?? [];
+    if (version === undefined) throw badHeader('If-Match', 'must list versions, as the ETag gave them');
+    return seen === parts ? [Number(version)] : [];
+  });
+  return { entity, versions };
+}
+
+/** The end of an ETag that changes whenever one of the parts does; empty without parts. */
+export const partsTag = (parts: readonly { readonly key: string; readonly version: number }[]): string =>
+  parts.length === 0
+    ? ''
+    : `.${Number.parseInt(hash(parts.map(({ key, version }) => key + version).join()).slice(0, 10), 16)}`;
+
+export function fenceOf({ headers }: FastifyRequest): number | undefined {
+  const header = headers['x-arctic-fence'];
+  if (header === undefined) return undefined;
+  if (typeof header !== 'string' || !/^[1-9]\d{0,14}$/.test(header))
+    throw badHeader('X-Arctic-Fence', 'must be the fence number of the lock');
+  return Number(header);
+}

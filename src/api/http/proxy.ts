@@ -1,0 +1,38 @@
+/** The client's side of a request. Fastify reads the X-Forwarded headers only from the proxies of API_TRUSTED_PROXIES. */
+import { isIP } from 'node:net';
+import type { FastifyRequest } from 'fastify';
+import { badHeader } from './refusal.ts';
+
+export const PROXY_HEADERS = [
+  'forwarded',
+  'via',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-prefix',
+  'x-forwarded-proto',
+  'x-real-ip',
+];
+
+/** IPv4 over a dual-stack socket in its own form, and IPv6 without its zone. */
+const plain = (address: string | undefined): string =>
+  (address ?? 'unknown').replace(/^::ffff:(?=\d+\.)|%.*/gi, '');
+
+export const clientAddress = ({ ip, socket }: FastifyRequest): string =>
+  plain(isIP(ip) ? ip : socket.remoteAddress);
+
+/** A request that any proxy relayed is not local, even if that proxy is on this host and not trusted. */
+export const isLocal = ({ socket, headers }: FastifyRequest): boolean =>
+  /^(::1$|127\.)/.test(plain(socket.remoteAddress)) && !PROXY_HEADERS.some((name) => name in headers);
+
+/** The path under which a trusted proxy serves the API, such as `/arctic`; empty without one. */
+export function pathPrefix({ ips, headers }: FastifyRequest): string {
+  const isTrusted = ips !== undefined && ips.length > 1;
+  return (isTrusted && /^((?:\/[\w.~-]+)+)\/?$/.exec(String(headers['x-forwarded-prefix']))?.[1]) || '';
+}
+
+/** The URL of the API as the client knows it, without a final slash. */
+export function baseUrl(request: FastifyRequest): string {
+  const origin = `${request.protocol === 'https' ? 'https' : 'http'}://${request.host}`;
+  if (!URL.canParse(origin)) throw badHeader('Host', 'must be a host, with or without a port');
+  return new URL(origin).origin + pathPrefix(request);
+}

@@ -1,0 +1,52 @@
+import { createHash } from 'node:crypto';
+import { pipeline, Readable } from 'node:stream';
+import { promisify } from 'node:util';
+import { createGzip, gzip } from 'node:zlib';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { weightOf } from './negotiation.ts';
+
+/** A smaller answer fits into one packet as it is. */
+const LEAST_COMPRESSED_BYTES = 1_024;
+const TEXT = /^(application\/(json|x-ndjson)|text\/(?!event-stream))/;
+
+/**
+ * `onSend`: gives the answer to a GET a validator, answers If-None-Match, and compresses (RFC 9110 8.8.3, 13.1.2, 8.4).
+ * Other methods stay uncompressed, because their answers can hold a secret beside the caller's own text.
+ */
+export async function represent(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  payload: unknown,
+): Promise<unknown> {
+  const isRead = request.method === 'GET' || request.method === 'HEAD';
+  if (!isRead || reply.statusCode !== 200 || !TEXT.test(String(reply.getHeader('content-type'))))
+    return payload;
+  // A version as ETag does not cover the live state in the body, so no cache may revalidate by it.
+  if (!reply.hasHeader('cache-control'))
+    reply.header('cache-control', reply.hasHeader('etag') ? 'no-store' : 'private, no-cache');
+  // The handler, or the member that the request was forwarded to, has settled the bytes.
+  if (['etag', 'content-encoding', 'content-length'].some((name) => reply.hasHeader(name))) return payload;
+
+  reply.header('vary', 'Accept, Accept-Encoding');
+  const accepted = request.headers['accept-encoding'];
+  const weight = weightOf(accepted, 'gzip', '*');
+  const compress = weight > 0 && weight >= weightOf(accepted, 'identity');
+  if (payload instanceof Readable && compress) {
+    reply.header('content-encoding', 'gzip');
+    // An error destroys the returned stream too, where Fastify handles it.
+    return pipeline(payload, createGzip(), () => {});
+  }
+  if (typeof payload !== 'string' && !Buffer.isBuffer(payload)) return payload;
+
+  const tag = `"${createHash('sha256').update(payload).digest('base64url').slice(0, 22)}"`;
+  reply.header('etag', `W/${tag}`);
+  const known = request.headers['if-none-match'];
+  if (known === '*' || known?.includes(tag)) {
+    reply.code(304).removeHeader('content-type');
+    // Fastify measures the body of a HEAD answer before it drops it.
+    return request.method === 'HEAD' ? payload : null;
+  }
+  if (!compress || payload.length < LEAST_COMPRESSED_BYTES) return payload;
+  reply.header('content-encoding', 'gzip');
+  return promisify(gzip)(payload);
+}
