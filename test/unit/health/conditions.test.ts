@@ -258,7 +258,15 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'service-takes-neighbours': service({
     neighbours: [{ device: 'eth0', cidr: '10.1.0.5/24', route: '10.0.0.0/8' }],
   }),
-  'service-dials-time-out': service({ timeouts: { count: 3, destination: '10.0.0.9 port 80', agoMs: 5_000, everConnected: true, transparent: true } }),
+  'service-dials-time-out': service({
+    timeouts: {
+      count: 3,
+      destination: '10.0.0.9 port 80',
+      agoMs: 5_000,
+      everConnected: true,
+      transparent: true,
+    },
+  }),
   'service-full': service({ full: { limit: 'one service', agoMs: 5_000 } }),
   'reconciler-failed': {
     reconcilers: [{ name: 'firewall', state: 'failed', error: 'EPERM', condition: null }],
