@@ -46,7 +46,7 @@ export async function recentChanges(log: History, range: ReadFilter, nameOf: Nam
     const entry = changes[count - 1];
     if (similar && entry !== undefined) entry.similar += 1;
   }
-  return { changes, change_count: count };
+  return { changes: changes.sort((a, b) => b.time.localeCompare(a.time)), change_count: count };
 }
 
 /** The latest repair of one item. */

@@ -236,7 +236,7 @@ async function askTls({ input, asker, running, hasTls }: World): Promise<TlsAnsw
     help: "Traffic between peers is encrypted anyway. TLS protects operators' secrets on their way to this agent.",
     choices: [
       ...(canSelfSign()
-        ? [{ name: 'a self-signed certificate (clients on other hosts must trust it)', value: 'self-signed' }]
+        ? [{ name: 'a self-signed certificate (remote clients must trust it)', value: 'self-signed' }]
         : []),
       { name: 'a certificate and key on this host', value: 'files' },
       { name: 'none: plain HTTP', value: 'none' },

@@ -1,4 +1,5 @@
 /** An incident on three real hosts. Each question of the engineer on call takes one command. */
+import { join } from 'node:path';
 import t from 'tap';
 import { callerOf, createCluster, eventually, obtainToken } from './cluster.ts';
 
@@ -93,9 +94,14 @@ ${life}Now: encrypted over tcp (service web to paris)
     'london/night-shift  service web updated',
   );
 
-  // A token from london, used on sydney: only the log carries that use across the restart.
+  // A token from london, used on sydney: only the log carries that use across the restore.
   await callerOf({ ...sydney, token })('GET', '/v1/services');
+  const backup = join(lab.directory, 'backup.tar.gz');
+  const env = { DATA_DIR: sydney.agent.dataDir, CONFIG_DIR: sydney.agent.configDir };
+  await lab.cli('sydney', ['backup', backup], { env });
   await sydney.agent.stop();
+  await lab.cli('sydney', ['restore', backup, '--yes'], { env });
   await lab.startAgent('sydney');
+  t.match(await arctic('status'), /TIME system: log restored to position \d+, from the backup of /);
   t.match(await arctic('credentials', 'list'), /night-shift .*(ago|now)\n/);
 });
