@@ -75,13 +75,12 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     }
   }
 
-  /** A DNS name or a NAT address never was. */
-  function wasOwn({ id, address }: PeerView): boolean {
-    if (memory.own === address) return true;
-    const [last] =
-      log.pages({ entity: id, types: ['peer.moved'], limit: 1 }, { reverse: true }).next().value ?? [];
-    return last?.type === 'peer.moved' && last.data.to === address;
-  }
+  /** A DNS name or a NAT address never was. Earlier addresses count too: an outdated compose file brings them back. */
+  const wasOwn = ({ id, address }: PeerView): boolean =>
+    memory.own === address ||
+    log
+      .read({ entity: id, types: ['peer.moved'] })
+      .some(({ type, data }) => type === 'peer.moved' && (data.from === address || data.to === address));
 
   async function findOriginal(): Promise<void> {
     if (!(await gossip.findOriginal(ANSWER_MS)) || stopped || isClone.current()) return;
