@@ -53,6 +53,9 @@ export const list: Run = async (context) => {
 };
 
 export const revoke: Run = async (context, input) => {
+  // A token given by mistake must not end up in a URL.
+  if (!/^inv_\w{26}$/.test(input.arg(0)))
+    throw usageFailure("give the id of the invitation (inv_...), as 'arctic peers invitations' lists it.");
   const client = await context.client();
   const invitation = await client.delete(`/v1/invitations/${encodeURIComponent(input.arg(0))}`);
   await context.output.either(invitation, () => `Invitation ${invitation.id} revoked.\n`);
