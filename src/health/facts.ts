@@ -1,5 +1,5 @@
-import type { DialTimeouts } from '../engines/tproxy/contract.ts';
 import type { Scheme } from '../../events/endpoint.ts';
+import type { DialTimeouts } from '../engines/tproxy/contract.ts';
 import type { CloneReport } from '../gossip/contract.ts';
 import type { ClosedPort } from './closed-ports.ts';
 
