@@ -12,7 +12,6 @@ import { siteOf } from './routed-site.ts';
 
 t.setTimeout(900_000);
 const [SERVER, EXIT] = ['10.91.3.2', '10.91.3.1'];
-const LONG = { timeout: 300_000 };
 
 async function start(t: Test, options: ClusterOptions = {}) {
   const { lab, member } = await createCluster(options);
@@ -21,7 +20,7 @@ async function start(t: Test, options: ClusterOptions = {}) {
   return { lab, member, status, ...siteOf(lab, member(0), member(1)) };
 }
 
-t.test('an exit at its file limit is full, and nothing goes past it', LONG, async (t) => {
+t.test('an exit at its file limit is full, and nothing goes past it', { timeout: 300_000 }, async (t) => {
   const { ask, path, route, serve, status } = await start(t, {
     programOf: async ({ name }) => [
       ...(name === 'exit' ? ['prlimit', '--nofile=1024'] : []),
@@ -47,7 +46,7 @@ t.test('an exit at its file limit is full, and nothing goes past it', LONG, asyn
 
 t.test(
   'timeouts are reported, a flood stops nobody, and refusals are remembered without a queue',
-  LONG,
+  { timeout: 300_000 },
   async (t) => {
     const { ask, lab, member, path, route, serve, sh, status } = await start(t);
     const drop = (host: string, match: string) =>
@@ -98,7 +97,7 @@ t.test(
   },
 );
 
-t.test('links follow a path that becomes long and lossy', LONG, async (t) => {
+t.test('links follow a path that becomes long and lossy', { timeout: 300_000 }, async (t) => {
   const { lab, member, path, route, sh } = await start(t, {
     link: { rateMbit: 50, delayMs: 50, lossPercent: 1 },
   });
