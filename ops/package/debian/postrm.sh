@@ -8,6 +8,14 @@ purge_directory() {
   rmdir "$1" 2>/dev/null || echo "Kept $1: it is a mount point or a link, or it holds other files."
 }
 
+# dpkg deletes files that only the old version has after this script. Until then they would mask a gap in the new version.
+hide_old_files() {
+  old_files=$(find /usr/lib/arctic -type f ! -name '*.dpkg-*' ! -name '* *' ! -cnewer "$UNPACKING")
+  rm "$UNPACKING"
+  trap 'for file in $old_files; do mv "$file.hidden" "$file"; done' EXIT
+  for file in $old_files; do mv "$file" "$file.hidden"; done
+}
+
 case "$1" in
   upgrade)
     # dpkg has unpacked the new files and still holds the old ones. This is the last step whose failure makes it put
@@ -15,6 +23,8 @@ case "$1" in
     rm -f "$WAS_RUNNING"
     if unit_is_foreign; then exit 0; fi
     if agent_runs; then touch "$WAS_RUNNING"; fi
+    trap : HUP INT TERM
+    hide_old_files
     upgrade_agent
     rm -f "$WAS_RUNNING"
     ;;

@@ -6,6 +6,8 @@ set -e
 LOCAL_UNIT=/etc/systemd/system/arctic.service
 # Exists while a running agent is being upgraded.
 WAS_RUNNING=/run/arctic.upgrading
+# Dated just before dpkg unpacks the next version.
+UNPACKING=/run/arctic.unpacking
 
 # The caller's DATA_DIR or NODE_OPTIONS are not the agent's.
 arctic() { env -i PATH="$PATH" DPKG_MAINTSCRIPT_PACKAGE=arctic /usr/bin/arctic "$@"; }
