@@ -12,6 +12,7 @@ case "$1" in
     elif ! agent_runs; then
       echo "Arctic is installed. To start the agent with its existing data: arctic agent install"
     fi
+    if systemd_runs; then systemctl try-restart arctic-events.service || true; fi
     if [ -e /usr/local/bin/arctic ]; then echo "/usr/local/bin/arctic hides the package's /usr/bin/arctic. Remove it."; fi
     ;;
   abort-upgrade)

@@ -47,6 +47,7 @@ case "$1" in
     fi
     purge_directory /opt/tillered
     purge_directory /etc/arctic
+    rm -rf /var/lib/arctic-events /var/log/arctic-events.jsonl*
     rm -f "$LOCAL_UNIT" /etc/systemd/system/multi-user.target.wants/arctic.service
     reload_units
     if systemd_runs; then systemctl reset-failed arctic.service 2>/dev/null || true; fi

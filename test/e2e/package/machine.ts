@@ -1,0 +1,114 @@
+/** A bare Debian, booted with systemd-nspawn in the place of a lab host. Every boot gets a fresh network namespace. */
+import { mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ExecResult, Lab, LabProcess } from '../../../ops/lab/lab.ts';
+import { type DebianRelease, debianRoot } from '../../../ops/package/debian-root.ts';
+import { eventually } from '../cluster.ts';
+
+const PACKAGES = ['systemd-sysv', 'systemd-container', 'dbus', 'iproute2', 'nftables', 'curl', 'socat'];
+const ENVIRONMENT = [
+  'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+  'HOME=/root',
+  'DEBIAN_FRONTEND=noninteractive',
+];
+const LIMIT_MS = 240_000;
+
+/**
+ * Runs in a mount namespace of its own. systemd-nspawn comes from a Debian root, because installing it would upgrade this
+ * host's systemd. Each machine needs a cgroup of its own, or stopping a unit in one would stop it in all.
+ */
+const BOOT = `
+  name=$1 image=$2 tools=$3 state=$4; shift 4
+  mount -t tmpfs none /run
+  mount -t cgroup2 none /sys/fs/cgroup
+  mount -t overlay -o "lowerdir=$image,upperdir=$state/upper,workdir=$state/work" none "$state/root"
+  group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/$name
+  mkdir "$group"
+  trap 'find "$group" -depth -type d -delete' EXIT
+  lib=$tools/usr/lib/x86_64-linux-gnu
+  (
+    echo 0 >"$group/cgroup.procs"
+    exec "$lib/ld-linux-x86-64.so.2" --library-path "$lib:$lib/systemd" "$tools/usr/bin/systemd-nspawn" \\
+      --boot --private-network --register=no --keep-unit --link-journal=no --console=read-only \\
+      --machine="$name" --directory="$state/root" "$@"
+  )`;
+
+export interface Machine {
+  /** Runs a shell script as root and returns its stdout. Throws if it fails. */
+  sh(script: string): Promise<string>;
+  /** The same for a script that may fail. `stdout` includes stderr. */
+  attempt(script: string): Promise<ExecResult>;
+  boot(): Promise<void>;
+  powerOff(): Promise<void>;
+}
+
+const childOf = (pid: number): number =>
+  Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10);
+
+/** `mounts` maps paths in the machine to those of this host; /mnt is writable. */
+export async function createMachine(
+  lab: Lab,
+  name: string,
+  release: DebianRelease,
+  mounts: Readonly<Record<string, string>>,
+): Promise<Machine> {
+  const host = lab.host(name);
+  for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
+  const routes = (await lab.exec(name, ['ip', 'route', 'show', 'scope', 'global'])).stdout.trim().split('\n');
+  for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);
+  const argv = [
+    ...[host.namespace, debianRoot(release, PACKAGES), debianRoot(12, PACKAGES), host.directory],
+    ...Object.entries(mounts).map(([to, from]) => `--bind${to === '/mnt' ? '' : '-ro'}=${from}:${to}`),
+  ];
+  let supervisor: LabProcess | undefined;
+  let init = 0;
+
+  const enter = (script: string, check: boolean) =>
+    lab.exec(
+      name,
+      ['nsenter', '--all', `--target=${init}`, '/usr/bin/env', '-i', ...ENVIRONMENT, 'sh', '-ec', script],
+      {
+        check,
+        timeout: LIMIT_MS,
+      },
+    );
+  const sh = async (script: string) => (await enter(script, true)).stdout.trim();
+
+  async function connect(): Promise<void> {
+    for (const { name: device, ipv4 } of host.interfaces) {
+      const mac = `02:00:${ipv4
+        .split('.')
+        .map((part) => Number(part).toString(16))
+        .join(':')}`;
+      const add = `ip link add link ${device} name new0 address ${mac} netns ${init} type macvlan`;
+      await eventually('the link of the last boot is gone', () => lab.exec(name, add.split(' ')));
+      await sh(`ip link set new0 name ${device}; ip address add ${ipv4}/24 dev ${device}`);
+      await eventually('its address is free', () => sh(`ip link set ${device} up`));
+    }
+    for (const route of routes) await sh(`ip route add ${route}`);
+  }
+
+  return {
+    sh,
+    attempt: (script) => enter(`exec 2>&1; ${script}`, false),
+    async boot() {
+      const started = lab.spawn(name, ['unshare', '--mount', 'sh', '-ec', BOOT, 'sh', ...argv]);
+      supervisor = started;
+      const findInit = async () => {
+        if (!started.running) return 0;
+        const pid = childOf(childOf(started.pid));
+        return readFileSync(`/proc/${pid}/comm`, 'utf8') === 'systemd\n' && pid;
+      };
+      init = await eventually(`${name} boots`, findInit, LIMIT_MS);
+      if (init === 0) throw new Error(`${name} did not boot: ${started.output()}`);
+      await connect();
+      await sh('until systemctl is-active --quiet multi-user.target; do sleep 0.5; done');
+    },
+    async powerOff() {
+      if (!supervisor?.running) return;
+      // systemd-nspawn turns SIGTERM into an orderly shutdown.
+      process.kill(childOf(supervisor.pid), 'SIGTERM');
+      await supervisor.ended;
+    },
+  };
+}

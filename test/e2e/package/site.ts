@@ -1,0 +1,56 @@
+/** Two booted machines between a client and a server: Debian 12 as the entry, Debian 13 as the exit. */
+import { mkdirSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import type { Test } from 'tap';
+import { createLab, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
+import { packDeb, packTarball } from '../../../ops/package/archives.ts';
+import { releaseBinaries } from '../../../ops/package/binaries.ts';
+import { assembleTree, type Tree } from '../../../ops/package/tree.ts';
+import { serveSourceEcho } from '../source-echo.ts';
+import { createMachine, type Machine } from './machine.ts';
+
+export const APT = 'apt-get install -qq -o Dpkg::Use-Pty=0 --allow-downgrades';
+
+export const agentPid = (machine: Machine) => machine.sh('systemctl show -p MainPID --value arctic');
+
+/** The version of the running agent, without its `v`. */
+export const agentVersion = async (machine: Machine): Promise<string> =>
+  JSON.parse(await machine.sh('curl -sf http://127.0.0.1:8080/v1/cluster/identity')).version.slice(1);
+
+export async function createSite(t: Test, mounts: Readonly<Record<string, string>> = {}) {
+  const binaries = releaseBinaries('x64');
+  const lab = await createLab();
+  const machines: Machine[] = [];
+  t.teardown(async () => {
+    await Promise.all(machines.map((machine) => machine.powerOff()));
+    await lab.destroy();
+  });
+  const shared = join(lab.directory, 'shared');
+  mkdirSync(shared);
+  const entry = await createMachine(lab, 'entry', 12, { '/mnt': shared, ...mounts });
+  const exit = await createMachine(lab, 'exit', 13, { '/mnt': shared, ...mounts });
+  machines.push(entry, exit);
+  await Promise.all(machines.map((machine) => machine.boot()));
+  const echo = await serveSourceEcho(lab);
+  return {
+    lab,
+    entry,
+    exit,
+    tree: assembleTree(join(lab.directory, 'tree'), binaries),
+    /** These two return the file's path in the machines. */
+    deb: (tree: Tree) => `/mnt/${basename(packDeb(tree, shared, 'fast'))}`,
+    tarball: (tree: Tree) => `/mnt/${basename(packTarball(tree, shared, 'fast'))}`,
+    carries: async () => (await echo('tcp')) && echo('udp'),
+    /** Runs `arctic setup` on both. True if it proved a connection. */
+    async setUp(): Promise<boolean> {
+      const setup =
+        'arctic setup --yes --json --customer acme --license-root /mnt/root --parent-interface wan0';
+      await exit.sh(`${setup} --name exit --first`);
+      const service = `--dest-cidr ${SERVER_NETWORK.ipv4} --prove ${lab.host('server').address.ipv4}:7000`;
+      const answer = await entry.sh(
+        `${setup} --name entry --join ${lab.host('exit').address.ipv4}:8080 ${service}`,
+      );
+      return JSON.parse(answer).proof.proved;
+    },
+  };
+}
