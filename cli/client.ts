@@ -316,8 +316,8 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   /** A refusal for want of credentials, `why` in one sentence, with the way to some. */
   const withoutCredentials = ({ status, code, details }: Refusal, why: string): Failure => {
     const remedy =
-      "Make some as root on its host: 'arctic credentials create --update-config --recovery-token-file " +
-      "/etc/arctic/recovery.token', or use the configuration of somebody who has them (--config FILE).";
+      "Create credentials as root on its host: 'arctic credentials create --update-config --recovery-token-file " +
+      "/etc/arctic/recovery.token', or use a configuration that has them (--config FILE).";
     return new Refusal(status, code, `${why} ${remedy}`, details);
   };
 
@@ -372,7 +372,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     try {
       yield* bytes;
     } catch (error) {
-      throw new Unreachable(answered.base, 'the stream broke off', false, { cause: error }).toFailure();
+      throw new Unreachable(answered.base, 'the stream was interrupted', false, { cause: error }).toFailure();
     }
   }
 

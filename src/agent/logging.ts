@@ -114,10 +114,10 @@ export function createLogLevel(
     setFor(level, ms) {
       cancel();
       setLogLevel(logger, level);
-      logger.info({ log_level: level, seconds: ms / 1_000 }, 'log level set for a while');
+      logger.info({ log_level: level, seconds: ms / 1_000 }, 'log level changed temporarily');
       cancel = clock.after(ms, () => {
         setLogLevel(logger, usual);
-        logger.info({ log_level: usual }, 'log level as before');
+        logger.info({ log_level: usual }, 'log level restored');
       });
       return clock.now() + ms;
     },

@@ -106,5 +106,5 @@ export function credentialEndpoints(app: App, context: ApiContext): void {
 const shownBefore = () =>
   new ArcticError(
     'ALREADY_EXISTS',
-    'an earlier request with this Idempotency-Key did this and was given the secret; rotate or create again with a new key.',
+    'an earlier request with this Idempotency-Key received the secret, which is shown only once. Use a new key to get another.',
   );

@@ -54,7 +54,7 @@ export function createGatekeeper(context: ApiContext) {
     if (isInternal && (target !== undefined || access.internal === undefined)) {
       throw new ArcticError(
         'FORBIDDEN',
-        'this peer is internal (api_access): it answers only its own recovery token and sends nothing on; ask another member.',
+        'this peer is internal (api_access): it accepts only its own recovery token and forwards nothing; ask another member.',
       );
     }
     if (target !== undefined) {
@@ -109,7 +109,7 @@ export function createGatekeeper(context: ApiContext) {
       );
       throw new ArcticError(
         'UNAUTHORIZED',
-        'the recovery token is not the one of this run of the agent; it is written anew at every start.',
+        'the recovery token is wrong or outdated; the agent writes a new one at every start.',
       );
     }
     const caller: Caller = { kind: 'recovery', clientId: null, scopes: ['admin'], expiresAt: null, address };

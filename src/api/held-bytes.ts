@@ -44,7 +44,7 @@ export function createHeldBytes(): HeldBytes {
           )
             throw new ArcticError(
               'RATE_LIMITED',
-              'too many long messages arrive at once, so this one was not read; try again in a moment.',
+              'the request was not read, because too many large ones are arriving; try again in a moment.',
             );
           add(bytes);
         },

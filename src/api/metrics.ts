@@ -74,7 +74,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_condition',
-    help: 'Health conditions that this agent judges: how often each holds now, 0 when all is well.',
+    help: 'Active findings of each health condition; 0 when healthy.',
     labelNames: ['code', 'severity'],
     registers,
     collect() {

@@ -58,9 +58,11 @@ const formatCursor = ({ hlc, id }: Place): string => Buffer.from(`${hlc} ${id}`)
 function parseCursor(cursor: string): Place {
   const [hlc, id, ...rest] = Buffer.from(cursor, 'base64url').toString('utf8').split(' ');
   if (hlc === undefined || id === undefined || rest.length > 0 || !/^[0-9a-f]{12}\.[0-9a-f]{4}$/.test(hlc)) {
-    throw new ArcticError('INVALID_REQUEST', 'the cursor is not one that a page of this list gave.', [
-      { pointer: 'querystring/cursor', message: 'is not a cursor' },
-    ]);
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      'the cursor is not valid; use the next_cursor of the previous page.',
+      [{ pointer: 'querystring/cursor', message: 'is not a cursor' }],
+    );
   }
   return { hlc, id };
 }

@@ -139,7 +139,7 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
   for (const field of ['desired_ipv4_cidr', 'desired_ipv6_cidr'] as const) {
     if (settings[field] === null) continue;
     if (!settings.requires_interface) {
-      fault(field, 'needs requires_interface, for it is the address of the interface');
+      fault(field, 'needs requires_interface, because it is the address of the interface');
     } else if (changed.has(field) || changed.has('source_peer_id') || changed.has('requires_interface')) {
       const other = sameAddress(views, id, settings, field);
       if (other !== undefined)

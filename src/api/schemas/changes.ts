@@ -27,7 +27,7 @@ export const ChangesAnswer = Type.Object(
   {
     count: Type.Integer({ minimum: 0, description: 'Events that were appended, in one transaction.' }),
     services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {
-      description: 'Those that were created, in the order of the changes.',
+      description: 'The created services, in the order of the changes.',
     }),
   },
   strict,

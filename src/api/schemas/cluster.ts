@@ -27,14 +27,14 @@ const PeerStatus = Type.Object(
     agent_version: Nullable(Type.String()),
     lag: Type.Integer({
       minimum: 0,
-      description: 'Events held here that the peer, by its last word, lacks.',
+      description: 'Events that the peer lacked at its last report.',
     }),
     log_head: Nullable(Type.Integer()),
     projection_digest: Nullable(Type.String()),
     clock_skew_ms: Nullable(Type.Number()),
     changes_held_until: Nullable(Time, {
       description:
-        "The peer's newest changes are dated in the future of the agent asked, which takes them then.",
+        "The peer's newest changes have future timestamps; the queried agent applies them at this time.",
     }),
   },
   strict,
@@ -68,8 +68,8 @@ const HealthCondition = Type.Object(
     severity: Type.Union([Type.Literal('critical'), Type.Literal('warning'), Type.Literal('info')]),
     area: Type.String(),
     subject: Nullable(Type.String()),
-    text: Type.String({ description: 'What is the matter.' }),
-    remedy: Type.String({ description: 'What to do about it.' }),
+    text: Type.String({ description: 'The problem.' }),
+    remedy: Type.String({ description: 'The fix.' }),
   },
   strict,
 );

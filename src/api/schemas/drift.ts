@@ -52,7 +52,7 @@ export const Drift = Type.Object(
               },
               strict,
             ),
-            { description: 'Since when they differ as they do now; null where there is no difference.' },
+            { description: 'The start of the current difference; null without one.' },
           ),
           differences: Type.Array(
             Type.Object(
@@ -70,8 +70,7 @@ export const Drift = Type.Object(
                     strict,
                   ),
                   {
-                    description:
-                      'When this item was found, and in every pass since; null: not written down yet.',
+                    description: 'The first pass that found this difference; null until it is recorded.',
                   },
                 ),
                 repair: Nullable(
@@ -80,8 +79,7 @@ export const Drift = Type.Object(
                       waits_until: Time,
                       undone: Type.Integer({
                         minimum: 0,
-                        description:
-                          'How often this item was changed back, as far as this host wrote it down; at most the last 500 times.',
+                        description: 'Recorded reversals of the repair, at most 500.',
                       }),
                       by: Culprit,
                     },
@@ -114,11 +112,11 @@ export const DriftThen = Type.Object(
         {
           reconciler: Type.String(),
           state: Type.Union([
-            Type.Literal('matched', { description: 'The last pass left in place what was desired then.' }),
+            Type.Literal('matched', { description: 'The last pass left the desired state in place.' }),
             Type.Literal('drifted', { description: 'Something had been changed and was not repaired yet.' }),
             Type.Literal('pending', { description: 'A newer desired state was not applied yet.' }),
-            Type.Literal('failed', { description: 'The last pass could not apply what was desired.' }),
-            Type.Literal('stopped', { description: 'The agent did not run; nobody looked.' }),
+            Type.Literal('failed', { description: 'The last pass could not apply the desired state.' }),
+            Type.Literal('stopped', { description: 'The agent was not running, so there is no record.' }),
             Type.Literal('unknown', { description: 'No pass is recorded by then.' }),
           ]),
           text: Type.String({ description: 'For a person.' }),

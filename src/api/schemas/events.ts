@@ -23,8 +23,7 @@ export const EventSummary = Nullable(Summary);
 const Text = Type.String({ description: 'The event in one line.' });
 const Happened = Type.String({
   format: 'date-time',
-  description:
-    'When it happened: by the clock of its origin, and for a local event what the clock of this host showed then.',
+  description: 'The time by the clock of its origin; for a local event, the wall clock of this host.',
 });
 const Outcomes = (description: string) =>
   Type.Array(
@@ -48,7 +47,7 @@ export const EventWithOutcome = Type.Object(
     text: Text,
     actor_name: ActorName,
     origin_name: OriginName,
-    outcome: Outcomes('What became of each field it wrote: the loser of a conflict stays in the log.'),
+    outcome: Outcomes('The outcome for each field it wrote. The loser of a conflict stays in the log.'),
   },
   strict,
 );
@@ -64,11 +63,11 @@ export const ListedEvent = Type.Object(
       'Fields it lost in a conflict: to a later write of another host that this host had already, to a concurrent delete, or to a fork of its origin.',
     ),
     overridden: Outcomes(
-      'Fields that an update of another host, which came here after this event, replaced. Its author may have seen this event or not; no event says which.',
+      'Fields replaced by a later-arriving update of another host. The log does not show whether its author had seen this event.',
     ),
     overrides: Type.Array(Type.Object({ field: Type.String(), event: Summary }, strict), {
       description:
-        "The same from the other side: of an update, the fields whose value came from another host's event, and that event. It looks back 16 events of the entity.",
+        "For an update: the fields whose value came from another host's event, and that event. It looks back 16 events of the entity.",
     }),
   },
   strict,

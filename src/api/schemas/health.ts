@@ -7,7 +7,7 @@ export const LogLevelBody = Type.Object(
     seconds: Type.Integer({
       minimum: 1,
       maximum: 3_600,
-      description: 'The level falls back by itself then.',
+      description: 'The configured level returns after this time.',
     }),
   },
   strict,

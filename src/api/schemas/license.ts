@@ -30,8 +30,8 @@ export const ReplaceLicenseQuery = Type.Object(
     set_aside: Type.Optional(
       Type.Boolean({
         description:
-          'Take a license with fewer nodes than there are members: those that joined last are set aside, and their services stop. ' +
-          'Without it such a license is refused, and they are named.',
+          'Accept a license with fewer nodes than there are members. The newest members are set aside, and their services stop. ' +
+          'Otherwise the refusal names those members.',
       }),
     ),
   },

@@ -47,7 +47,7 @@ export const Peer = Type.Object(
       }),
     ),
     closed_ports: Type.Array(ClosedPort, {
-      description: 'Ports that the traffic between this host and the peer needs and that are closed.',
+      description: 'Closed ports that the traffic with this peer needs.',
     }),
     api_access: ApiAccess,
     last_seen_at: Nullable(Time),
@@ -61,11 +61,12 @@ export const RemovedPeer = Type.Object(
   {
     deleted: PeerIdField,
     revoked_credentials: Type.Array(ClientIdField, {
-      description: 'Made on its host, and revoked with it.',
+      description: 'Credentials that were created on the removed peer.',
     }),
     kept_credential: Nullable(
       Type.String({
-        description: 'The one of this request, where it was made there, too: replace it, then revoke it.',
+        description:
+          'The credential of this request, if it was created on that peer too. Replace it, then revoke it.',
       }),
     ),
   },

@@ -12,9 +12,7 @@ export const Reconciler = Type.Object(
     applied_digest: Nullable(Type.String()),
     applied_position: Nullable(Type.Integer()),
     consecutive_failures: Type.Integer({ minimum: 0 }),
-    condition: Nullable(
-      Type.String({ description: 'What an operator should know although nothing failed.' }),
-    ),
+    condition: Nullable(Type.String({ description: 'A warning that is not a failure.' })),
   },
   strict,
 );

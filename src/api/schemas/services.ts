@@ -38,7 +38,7 @@ const TunnelTo = Type.Object(
     bytes_sent: Count,
     bytes_received: Count,
     datagrams_received: Count,
-    datagrams_lost: Type.Integer({ minimum: 0, description: 'Of those the peer sent.' }),
+    datagrams_lost: Type.Integer({ minimum: 0, description: 'Datagrams from the peer that did not arrive.' }),
     unreachable: Type.Optional(TargetUnreachable),
   },
   strict,
@@ -83,8 +83,8 @@ export const FlowEffectQuery = Type.Object(
     reset_flows: Type.Optional(
       Type.Boolean({
         description:
-          'End the connections that were established by what is changed or deleted; by default they go on until they end by ' +
-          'themselves. Those of a service that is deleted, or gets another source or target peer, end in any case.',
+          'Reset the established connections of this service or route; by default they continue. ' +
+          'Deleting a service, or changing its source or target peer, always resets them.',
       }),
     ),
   },

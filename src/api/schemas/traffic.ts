@@ -7,8 +7,7 @@ const Milliseconds = Type.Number({ minimum: 0 });
 const Transport = Type.Union([Type.Literal('tcp'), Type.Literal('kcp')]);
 const Loss = Type.Number({
   minimum: 0,
-  description:
-    'A share: over TCP of what was sent again, over KCP of datagrams that did not arrive, smoothed.',
+  description: 'The fraction of bytes retransmitted (TCP), or the smoothed fraction of datagrams lost (KCP).',
 });
 
 export const SidesTraffic = Type.Object(
@@ -130,7 +129,7 @@ export const FlowNow = Type.Object(
       ),
       {
         description:
-          "Of the link under it, in this host's sending direction, since the link was made; over KCP all connections " +
+          "The connection's link in this host's sending direction, since the link was opened. Over KCP all connections " +
           'to a peer share one.',
       },
     ),
