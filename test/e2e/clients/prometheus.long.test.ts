@@ -1,4 +1,5 @@
 /** The alerts under promtool, and the dashboard's queries in a Prometheus with default settings. */
+import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +9,9 @@ import { callerOf, createCluster, eventually } from '../cluster.ts';
 import { serveSourceEcho } from '../source-echo.ts';
 import { recipe, unpackDaemon } from './programs.ts';
 
-const bin = join(unpackDaemon(['prometheus', 'promtool'], []), 'usr/bin');
+// Debian 12 has promtool inside the package prometheus.
+const promtoolPackage = spawnSync('apt-cache', ['show', 'promtool']).status === 0 ? ['promtool'] : [];
+const bin = join(unpackDaemon(['prometheus', ...promtoolPackage], []), 'usr/bin');
 const dashboards = join(ROOT, 'ops/dashboards');
 const { lab, member } = await createCluster();
 t.teardown(() => lab.destroy());

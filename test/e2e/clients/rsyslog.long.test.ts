@@ -84,9 +84,11 @@ t.test('the history arrives whole and in order', async (t) => {
   await agent.stop();
   await lab.startAgent('entry');
   await reaches('arctic-events.jsonl', await change(10));
-  await sender.stop();
-  startSender();
   startReceiver();
+  await reaches('arctic.jsonl', await change(10));
+  await sender.stop();
+  await change(10);
+  startSender();
   await reaches('arctic.jsonl', await change(10));
 
   await tail.stop();
