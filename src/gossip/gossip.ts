@@ -4,6 +4,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { createIds } from '../../events/ids.ts';
 import type { Witness } from '../../events/witness.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import type { TunnelKeys } from '../engines/iptun/contract.ts';
 import type { Identity } from '../identity/contract.ts';
 import { verifyRaw } from '../identity/handshake-keys.ts';
 import { createAdmission } from './admission.ts';
@@ -12,7 +13,7 @@ import type { DataPlane, DataPort, Gossip } from './contract.ts';
 import type { GossipLog, HistoryMark, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
 import { createMachine } from './machine/machine.ts';
-import type { Sessions, TunnelKeys } from './sessions.ts';
+import type { Sessions } from './sessions.ts';
 import { createHttpTransport, type HttpTransport } from './transport.ts';
 
 export interface GossipOptions {

@@ -1,4 +1,6 @@
 import type { PeerId } from '../../events/brand.ts';
+import type { TunnelKeys } from '../engines/iptun/contract.ts';
+import type { CarrierKeys, CarrierSession } from '../engines/tproxy/contract.ts';
 import type { Direction, PairKeys } from '../identity/key-schedule.ts';
 import { RETIRE_AFTER, SESSION_MAX_AGE } from './parameters.ts';
 import { createReplayWindow, type ReplayWindow } from './replay-window.ts';
@@ -25,35 +27,17 @@ export interface Session {
   endsAt: number | undefined;
 }
 
-/** Keys of the IP tunnel with one peer, for one epoch. */
-export interface TunnelKeys {
-  readonly sessionId: string;
-  readonly send: Uint8Array;
-  readonly receive: Uint8Array;
-}
-
 export type RetireReason = 'renewed' | 'removed';
 export type RetireListener = (sessionId: string, reason: RetireReason, peerId: string) => void;
 
-/** What the TCP engine needs of a session; the engine's own `CarrierSession`, which this room may not import. */
-export interface CarrierKey {
-  readonly sessionId: string;
-  readonly peerId: string;
-  /** 32 bytes, for carriers only. */
-  readonly key: Uint8Array;
-  readonly initiator: boolean;
+export interface CarrierKey extends CarrierSession {
   /** Version of the peer's agent, for `supports`. */
   readonly version: string;
 }
 
-export interface Sessions {
-  /** Newest session with a peer; undefined before a handshake. */
+export interface Sessions extends CarrierKeys {
   current(peerId: string): CarrierKey | undefined;
-  /** Replaced sessions are found until they are retired. */
   byId(sessionId: string): CarrierKey | undefined;
-  /** Called when another session is the newest with a peer, before what it replaces is retired. */
-  onCurrent(listener: (peerId: string) => void): () => void;
-  onRetired(listener: RetireListener): () => void;
   /** A fresh session. An initiator's is confirmed at once: the answer to its confirmation was sealed under it. */
   add(session: Session): void;
   /** The session to send under: the newest confirmed one. */

@@ -1,14 +1,7 @@
 import type { Position } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import type { LineLogger } from '../engines/contract.ts';
 import type { Difference, ReconcilerName } from './contract.ts';
-
-/** What a loop writes its lines to; a pino child with `reconciler=<name>` is one. */
-export interface LoopLogger {
-  debug(fields: object, text: string): void;
-  info(fields: object, text: string): void;
-  warn(fields: object, text: string): void;
-  error(fields: object, text: string): void;
-}
 
 /** Who made a foreign change, where the kernel tells. */
 export interface Culprit {
@@ -27,11 +20,11 @@ const LONGEST_PROGRAM = 64;
 export class Journal {
   readonly #name: ReconcilerName;
   readonly #record: (events: readonly AnyNewEvent[]) => void;
-  readonly #logger: LoopLogger;
+  readonly #logger: LineLogger;
 
   constructor(
     name: ReconcilerName,
-    deps: { readonly record: (events: readonly AnyNewEvent[]) => void; readonly logger: LoopLogger },
+    deps: { readonly record: (events: readonly AnyNewEvent[]) => void; readonly logger: LineLogger },
   ) {
     this.#name = name;
     this.#record = deps.record;

@@ -1,6 +1,7 @@
 import type { Position, ServiceId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import type { LineLogger } from '../engines/contract.ts';
 import type { KernelNotice } from '../kernel/contract.ts';
 import type {
   Difference,
@@ -11,7 +12,7 @@ import type {
 } from './contract.ts';
 import { Culprits } from './culprits.ts';
 import { Fights } from './fights.ts';
-import { Journal, type LoopLogger, MOST_DIFFERENCES } from './journal.ts';
+import { Journal, MOST_DIFFERENCES } from './journal.ts';
 import type { Passable, Problem } from './pass.ts';
 
 export interface LoopOptions {
@@ -24,7 +25,7 @@ export interface LoopOptions {
 export interface LoopDeps {
   readonly clock: Clock;
   readonly random: Pick<Random, 'fraction'>;
-  readonly logger: LoopLogger;
+  readonly logger: LineLogger;
   /** Why nothing may be applied yet; undefined when it may. */
   readonly waitingFor: () => string | undefined;
   readonly position: () => Position;

@@ -2,9 +2,9 @@ import type { Position, ServiceId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { ProjectionName } from '../../projections/replay.ts';
+import type { LineLogger } from '../engines/contract.ts';
 import type { KernelNotice } from '../kernel/contract.ts';
 import type { ReconcilerName, Reconcilers, ServiceReconcileStatus } from './contract.ts';
-import type { LoopLogger } from './journal.ts';
 import { ReconcileLoop } from './loop.ts';
 import type { Passable } from './pass.ts';
 
@@ -29,7 +29,7 @@ export interface ReconcilersDeps {
   readonly clock: Clock;
   readonly random: Pick<Random, 'fraction'>;
   /** `child({ reconciler })` tags every line, so that `grep reconciler=firewall` finds them. */
-  readonly logger: { child(fields: { readonly reconciler: string }): LoopLogger };
+  readonly logger: { child(fields: { readonly reconciler: string }): LineLogger };
   /** An empty start must not wipe a working host: nothing is applied before the log has been folded. */
   readonly caughtUp: () => boolean;
   readonly bootstrapped: () => boolean;

@@ -1,9 +1,10 @@
 /** Whether a peer takes carriers: the handshake of one link, without a flow. */
+
 import { isIPv6, Socket } from 'node:net';
+import type { Random } from '../../../events/clock.ts';
 import type { NativeAddon } from '../../native/addon.ts';
 import { openDialer } from '../../native/transparent.ts';
 import type { CarrierSession } from '../tproxy/contract.ts';
-import type { EngineRandom } from '../tproxy/dependencies.ts';
 import { ANSWER_LENGTH, confirmAnswer, encodeHello, NONCE_LENGTH } from './carrier-handshake.ts';
 
 export interface Target {
@@ -14,7 +15,7 @@ export interface Target {
 
 export interface ReachDependencies {
   readonly addon: NativeAddon;
-  readonly random: EngineRandom;
+  readonly random: Pick<Random, 'bytes'>;
   /** SO_MARK, so that a route that covers the peer does not capture this. */
   readonly mark: number;
 }

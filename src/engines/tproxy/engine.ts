@@ -3,16 +3,18 @@
  * configuration, limits and session keys, and answers when the relay's thread meets a session it does not know.
  * Bytes, frames and flows are the thread's (`src/native/relay`).
  */
+
 import { lookup } from 'node:dns/promises';
+import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
+import type { LineLogger } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
 import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
 import type { CarrierKeys, OwnServices, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
-import type { EngineClock, EngineLogger } from './dependencies.ts';
 import {
   type ChosenService,
   encodeConfigure,
@@ -48,8 +50,8 @@ export interface TproxyEngineDependencies {
   readonly relay: RelayAddon;
   readonly keys: CarrierKeys;
   readonly ownServices: OwnServices;
-  readonly clock: EngineClock;
-  readonly logger: EngineLogger;
+  readonly clock: Clock;
+  readonly logger: LineLogger;
 }
 
 const EMPTY: TproxyConfig = { entries: [], exits: [], peers: [] };

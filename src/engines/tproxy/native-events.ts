@@ -1,13 +1,13 @@
 /** Logs the events of the relay's thread. */
 
 import { errnoName } from '../../native/addon.ts';
-import type { EngineLogger } from './dependencies.ts';
+import type { LineLogger } from '../contract.ts';
 import type { WarnSeldom } from './rate-limited-log.ts';
 
 export type LogEvent = (kind: string, subject: string, rest: readonly string[]) => void;
 
 /** Kinds are those `Shared::Emit` is called with in src/native/relay. */
-export function createEventLog(logger: EngineLogger, warnSeldom: WarnSeldom): LogEvent {
+export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogEvent {
   return (kind, subject, [first = '', second = '', third = '']) => {
     switch (kind) {
       case 'stray':

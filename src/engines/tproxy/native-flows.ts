@@ -1,6 +1,6 @@
 /** Views of flows from the native relay's thread: asked for by a command, announced by an event, read as text. */
+import type { Clock } from '../../../events/clock.ts';
 import type { FlowView } from './contract.ts';
-import type { EngineClock } from './dependencies.ts';
 
 /** Milliseconds after which a view that was asked for is given up. */
 const PATIENCE = 2_000;
@@ -13,7 +13,7 @@ export interface FlowViews {
 
 /** `send` posts the command; `read` takes the text that belongs to a token. */
 export function createFlowViews(
-  clock: EngineClock,
+  clock: Clock,
   send: (token: number, serviceId: string) => void,
   read: (token: number) => string,
 ): FlowViews {

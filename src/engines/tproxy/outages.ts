@@ -1,10 +1,10 @@
 /** Judges whether new connections can be carried to the peers of this host's services: by the links, which carry them. */
 
+import type { Clock } from '../../../events/clock.ts';
 import type { TproxyEngine } from './contract.ts';
-import type { EngineClock } from './dependencies.ts';
 
 export interface OutagesDependencies {
-  readonly clock: Pick<EngineClock, 'monotonic'>;
+  readonly clock: Pick<Clock, 'monotonic'>;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats' | 'carriage'>;
   /** Why there is no session with the peer, without which no link is dialed; undefined while there is one. */
   readonly sessionFault: (peerId: string) => string | undefined;

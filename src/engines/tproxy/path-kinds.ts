@@ -1,10 +1,10 @@
 /** Keeps, for each peer that links lead to or come from, the kind of path judged last. */
+import type { Clock } from '../../../events/clock.ts';
 import { recurring } from '../recurring.ts';
-import type { EngineClock } from './dependencies.ts';
 import { judgePath, LEAST_SENT, type PathSeen, type PathVerdict } from './path-kind.ts';
 
 export interface PathKindsDependencies {
-  readonly clock: Pick<EngineClock, 'monotonic' | 'after'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   /** Counters since the relay started, of each peer that still is one; what was judged of any other is dropped. */
   readonly paths: () => Iterable<readonly [peerId: string, path: PathSeen]>;
   /** Called after the kind has become another one. */

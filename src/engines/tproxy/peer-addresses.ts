@@ -1,10 +1,11 @@
 /** Where peers are that are given by name. The native relay's thread knows addresses only. */
+
 import { isIP } from 'node:net';
+import type { Clock } from '../../../events/clock.ts';
 import type { TproxyPeer } from './contract.ts';
-import type { EngineClock } from './dependencies.ts';
 
 export interface PeerAddressesDependencies {
-  readonly clock: Pick<EngineClock, 'monotonic' | 'after'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   /** All addresses of a name, the preferred one first. Rejects when there is none, or nobody to ask. */
   readonly lookup: (host: string) => Promise<readonly string[]>;
   /** A name was found to mean another address than before, or one at all. */

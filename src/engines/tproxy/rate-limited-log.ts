@@ -1,4 +1,5 @@
-import type { EngineClock, EngineLogger } from './dependencies.ts';
+import type { Clock } from '../../../events/clock.ts';
+import type { LineLogger } from '../contract.ts';
 
 const INTERVAL_MS = 10_000;
 /** Keys come from what peers send; past this many the oldest is forgotten. */
@@ -7,7 +8,7 @@ const MOST_KEYS = 1_000;
 export type WarnSeldom = (key: string, fields: object, text: string) => void;
 
 /** Warnings a hostile or broken peer could cause at will: one per key in ten seconds, with the number left out. */
-export function createWarnSeldom(logger: EngineLogger, clock: EngineClock): WarnSeldom {
+export function createWarnSeldom(logger: LineLogger, clock: Clock): WarnSeldom {
   const seen = new Map<string, { at: number; suppressed: number }>();
   return (key, fields, text) => {
     const now = clock.monotonic();

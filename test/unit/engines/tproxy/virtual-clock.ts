@@ -1,6 +1,6 @@
-import type { EngineClock } from '../../../../src/engines/tproxy/dependencies.ts';
+import type { Clock } from '../../../../events/clock.ts';
 
-export interface VirtualClock extends EngineClock {
+export interface VirtualClock extends Clock {
   /** Moves time on and runs what falls due, in order. */
   advance(ms: number): void;
   /** Timers that are set. */

@@ -1,0 +1,2 @@
+/** The methods of pino that engines and reconcilers call. */
+export type LineLogger = Record<'debug' | 'info' | 'warn' | 'error', (fields: object, text: string) => void>;
