@@ -49,7 +49,7 @@ import {
   PeerRemoved,
   PeerUpdated,
 } from './catalogue/peer.ts';
-import { RouteAdded, RouteDeleted, RouteUpdated } from './catalogue/route.ts';
+import { RouteAdded, RouteDeleted, RouteIncludeLocalSet, RouteUpdated } from './catalogue/route.ts';
 import {
   ServiceCreated,
   ServiceDeleted,
@@ -120,6 +120,12 @@ export const CATALOGUE = {
   'service.deleted': row('config', 1, ServiceDeleted, 'A service and its routes were deleted.'),
   'route.added': row('config', 1, RouteAdded, 'A route was added to a service.'),
   'route.updated': row('config', 1, RouteUpdated, 'A route changed.'),
+  'route.include_local_set': row(
+    'config',
+    1,
+    RouteIncludeLocalSet,
+    "Routes were set to capture the entry's own networks, or to leave them alone.",
+  ),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
   'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.'),
   'credential.named': row('config', 1, CredentialNamed, 'An OAuth2 client was named or renamed.'),

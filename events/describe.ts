@@ -74,6 +74,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `route ${d.number} added to ${name(d.service_id)}: ${cidrs(d.source_cidr, d.dest_cidr)}, priority ${d.priority}`,
   'route.updated': (d, entity, name) =>
     `route ${name(entity)} of ${name(d.service_id)} updated: ${settings(d, name)}`,
+  'route.include_local_set': ({ routes: [first = '', ...more], service_id, include_local }, _, name) =>
+    `local networks ${include_local === false ? 'excluded from' : 'included in'} ` +
+    `${more.length === 0 ? `route ${name(first)}` : `${more.length + 1} routes`} of ${name(service_id)}`,
   'route.deleted': (d, entity, name) => `route ${name(entity)} of ${name(d.service_id)} deleted`,
   'credential.created': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
   'credential.named': (d, entity) => `credential ${entity} named ${d.name}`,

@@ -204,3 +204,13 @@ export function mapPeers(setting: Description, value: unknown, replace: (peer: s
   const peers = peersIn(setting, value).map(replace);
   return setting.kind === 'peers' ? peers : (peers[0] ?? value);
 }
+
+/** A service as an agent of v1.4 shows it: without the added settings, its own and its routes'. */
+export const withoutAdded = (service: {
+  readonly routes: readonly { readonly include_local?: unknown }[];
+}): object => ({
+  ...Object.fromEntries(
+    Object.entries(service).filter(([key]) => !ADDED_SETTINGS.some(({ field }) => field === key)),
+  ),
+  routes: service.routes.map(({ include_local: _, ...route }) => route),
+});

@@ -29,7 +29,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 7;
+const REVISION = 8;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -172,7 +172,12 @@ export class Fold implements Views {
       this.credentials.apply(event, stamp);
       touched?.views.add('credentials');
     }
-    if (event.type === 'license.installed') {
+    if (event.type === 'route.include_local_set') {
+      const keys = event.data.routes as RouteKey[];
+      this.routes.setIncludeLocal(keys, { value: event.data.include_local, stamp });
+      for (const key of keys) touched?.routes.add(key);
+      touched?.views.add('routes');
+    } else if (event.type === 'license.installed') {
       this.#licenses.apply(event.data.license, stamp.origin);
       this.#licenseMayDiffer();
     } else if (event.type.startsWith('cluster.')) {

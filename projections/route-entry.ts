@@ -21,6 +21,8 @@ export interface RouteEntry {
   dest_cidr: Cidr | null | undefined;
   /** Who wrote the fields: one stamp where one event wrote them all, otherwise in the order of `ROUTE_FIELDS`. */
   writers: Stamp | (Stamp | undefined)[] | undefined;
+  /** The register of `include_local`; the routes of one event share the object. */
+  local: { readonly value: boolean | null; readonly stamp: Stamp } | undefined;
   /** Of the earliest `route.added`; undefined while only an update has arrived. */
   added: Stamp | undefined;
   service: ServiceId | undefined;
@@ -41,6 +43,7 @@ export const newEntry = (key: RouteKey, dumped: number): RouteEntry => ({
   source_cidr: undefined,
   dest_cidr: undefined,
   writers: undefined,
+  local: undefined,
   added: undefined,
   service: undefined,
   proposed: 0,

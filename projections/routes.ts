@@ -143,6 +143,17 @@ export class Routes implements RouteCollection {
     return entry.service;
   }
 
+  /** May come before or after the routes themselves. */
+  setIncludeLocal(keys: readonly RouteKey[], local: NonNullable<RouteEntry['local']>): void {
+    for (const key of keys) {
+      const entry = this.#entry(key);
+      if (entry.local !== undefined && compareStamps(entry.local.stamp, local.stamp) >= 0) continue;
+      this.#dumping?.writeEntry(entry);
+      entry.local = local;
+      if (entry.service) this.#services.get(entry.service)?.live.touch(entry);
+    }
+  }
+
   digest(services: Iterable<ServiceId>): string {
     const parts: string[] = [];
     for (const service of services) {
@@ -199,6 +210,8 @@ export class Routes implements RouteCollection {
         entry.proposed,
         stamps.index(entry.added),
         stamps.index(entry.deleted),
+        stamps.index(entry.local?.stamp),
+        entry.local?.value ?? null,
       );
       dumpRegisters(registersOf(entry), ROUTE_FIELDS, stamps, slice);
     };
@@ -228,6 +241,8 @@ export class Routes implements RouteCollection {
       entry.proposed = from[at++] as number;
       entry.added = stamps.at(from[at++] as number);
       entry.deleted = stamps.at(from[at++] as number);
+      const [stamp, value] = [stamps.at(from[at++] as number), from[at++] as boolean | null];
+      entry.local = stamp && { value, stamp };
       const registers = emptyRegisters<RouteFields>();
       at = loadRegisters(registers, ROUTE_FIELDS, stamps, from, at);
       restoreFields(entry, registers);
@@ -338,6 +353,7 @@ export class Routes implements RouteCollection {
       created_at: timeOf(added.hlc),
       created_hlc: added.hlc as Hlc,
       version: entry.version,
+      ...(entry.local?.value == null ? {} : { include_local: entry.local.value }),
     };
   }
 }

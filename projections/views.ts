@@ -58,6 +58,8 @@ export interface RouteView {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
+  /** Whether it captures the entry's own networks. Absent for a route of v1.4, which does. Not part of the digest. */
+  readonly include_local?: boolean;
   readonly created_at: string;
   readonly created_hlc: Hlc;
   readonly version: number;

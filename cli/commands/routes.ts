@@ -5,6 +5,7 @@ import { usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { rememberNames } from '../known-names.ts';
+import { routeNotes } from '../local-networks.ts';
 import type { Column } from '../output.ts';
 import { serviceId } from '../resolve.ts';
 
@@ -12,7 +13,10 @@ export const routeColumns: readonly Column<Route>[] = [
   { title: 'ID', value: (row) => show(row, 'id'), align: 'right' },
   { title: 'PRIORITY', value: (row) => show(row, 'priority'), align: 'right' },
   { title: 'SOURCE', value: (row) => show(row, 'source_cidr') },
-  { title: 'DESTINATION', value: (row) => show(row, 'dest_cidr') },
+  {
+    title: 'DESTINATION',
+    value: (row) => `${show(row, 'dest_cidr')}${row.include_local ? ' (include-local)' : ''}`,
+  },
 ];
 
 const routesPath = (service: string) => `/v1/services/${encodeURIComponent(service)}/routes` as const;
@@ -33,7 +37,9 @@ function ruleOf(input: Input): Record<string, unknown> {
   const source = input.text('source-cidr');
   const dest = input.text('dest-cidr');
   const priority = input.number('priority');
+  const local = input.toggle('include-local');
   return {
+    ...(local === undefined ? {} : { include_local: local }),
     ...(priority === undefined ? {} : { priority }),
     ...(source === undefined ? {} : { source_cidr: orNull(source) }),
     ...(dest === undefined ? {} : { dest_cidr: orNull(dest) }),
@@ -79,6 +85,7 @@ export const add: Run = async (context, input) => {
     answer,
     () => `Route ${show(answer, 'route_ids')} added to service ${input.requiredText('service')}.\n`,
   );
+  for (const note of await routeNotes(client, service, answer.route_ids[0])) context.terminal.note(note);
   return EXIT.success;
 };
 
@@ -86,11 +93,13 @@ export const update: Run = async (context, input) => {
   const route = routeNumber(input.arg(0));
   const body = ruleOf(input);
   if (Object.keys(body).length === 0)
-    throw usageFailure('nothing to change: give --priority, --source-cidr or --dest-cidr.');
+    throw usageFailure('nothing to change: give --priority, --source-cidr, --dest-cidr or --include-local.');
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
   const row = await client.put(`${routesPath(service)}/${route}`, { body, query: flowEffect(input) });
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
+  if ('dest_cidr' in body || 'include_local' in body)
+    for (const note of await routeNotes(client, service, row.id)) context.terminal.note(note);
   return EXIT.success;
 };
 

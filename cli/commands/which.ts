@@ -11,6 +11,7 @@ const REASONS = {
   outranked: 'lower precedence',
   other_source: 'only for that source; ask with --from',
   other_host: 'starts on another host; ask it with --peer',
+  local: "excludes this host's own networks",
 } as const;
 
 function describe(

@@ -16,6 +16,7 @@ import { agree, runConfirmed, showPlan } from './confirmed-run.ts';
 import { type Coordinator, clientOf } from './coordinator.ts';
 import { type Credentials, writeCredentials } from './credentials-file.ts';
 import { freeOwnLock } from './lease.ts';
+import { noteLocalNetworks } from './local-notes.ts';
 import { reportPlan, reportRun } from './outcome.ts';
 import { checkFeasible, type Prepared, prepare } from './prepare.ts';
 import { type RunOutcome, readCluster } from './run.ts';
@@ -79,6 +80,11 @@ async function applyPrepared(context: Context, input: Input, prepared: Prepared)
       context.terminal.note(`Note: ${error instanceof Error ? error.message : String(error)}`);
     },
   );
+  // A peer that has just joined could not be asked for its networks before.
+  if (plan.changes.some(({ kind, action }) => kind === 'peer' && action === 'add')) {
+    const { members } = await readCluster(started.client).catch(() => prepared.state);
+    await noteLocalNetworks(context, started.client, plan, members, prepared.state.members);
+  }
   return reportRun(context, {
     clusterId: await clusterIdOf(started.client).catch(() => ''),
     runId,

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
+import { withoutAdded } from '../../events/service-settings.ts';
 import type { Answer, ItemOf, Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { Failure } from '../failure.ts';
@@ -47,7 +48,7 @@ const SILENCE_MS = 20_000;
 const POLL_MS = 150;
 
 /** The part of a service that every peer has alike, as one text. */
-export const configOf = (row: Service): string => {
+export const configOf = (row: Partial<Service>): string => {
   const {
     status: _status,
     carried_by: _carriedBy,
@@ -59,6 +60,10 @@ export const configOf = (row: Service): string => {
   } = row;
   return JSON.stringify(config);
 };
+
+/** Either answer may come from an agent of v1.4. */
+const isSameConfig = (a: Service, b: Service): boolean =>
+  [a, withoutAdded(a)].map(configOf).includes(configOf(b)) || configOf(a) === configOf(withoutAdded(b));
 
 /** Waits until every peer has received the changes and each of its reconcilers has applied them. */
 export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Promise<readonly PeerProgress[]> {
@@ -160,7 +165,7 @@ function createWatcher(
     const own = await services(client, member, ids);
     const received = [...wanted].every(([id, row]) => {
       const here = own.get(id);
-      return row === undefined ? here === undefined : here !== undefined && configOf(here) === configOf(row);
+      return row === undefined ? here === undefined : here !== undefined && isSameConfig(here, row);
     });
     if (!received) return { ...base, note: 'waiting for gossip' };
     const live = [...own.values()].filter((row) => row !== undefined);

@@ -3,7 +3,7 @@ import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { ApiAccess, RouteSpec, ServiceSettings } from './spec.ts';
-import { settingsFrom } from './spec.ts';
+import { settingsFrom, statedLocal } from './spec.ts';
 
 /** The cluster as one agent knows it, in the terms of a compose file. */
 export interface ClusterState {
@@ -95,6 +95,7 @@ export function readService(row: ServiceRow, names: ReadonlyMap<string, string>)
       priority: route.priority,
       source_cidr: cidrOf(route, 'source_cidr'),
       dest_cidr: cidrOf(route, 'dest_cidr'),
+      ...statedLocal(route.include_local),
     })),
   };
 }

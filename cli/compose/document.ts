@@ -36,12 +36,13 @@ export interface ParsedRoute {
   readonly priority: number;
   readonly source_cidr: Placed<string> | undefined;
   readonly dest_cidr: Placed<string> | undefined;
+  readonly include_local: boolean | undefined;
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
 const PEER_KEYS = ['name', 'address', 'api_access'] as const;
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
-const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr'] as const;
+const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', 'include_local'] as const;
 
 /** The bounds the API has (src/api/schemas/); a file beyond them is refused before anything is asked. */
 export const MOST_PRIORITY = 65_535;
@@ -277,6 +278,14 @@ function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): Par
   );
   const source = reader.text(mapping, 'source_cidr', what);
   const dest = reader.text(mapping, 'dest_cidr', what);
+  const include_local = reader.boolean(mapping, 'include_local', what)?.value;
   const complete = reader.faults.length === faults;
-  return { at: mapping.at, complete, priority: priority?.value ?? 0, source_cidr: source, dest_cidr: dest };
+  return {
+    at: mapping.at,
+    complete,
+    priority: priority?.value ?? 0,
+    source_cidr: source,
+    dest_cidr: dest,
+    include_local,
+  };
 }

@@ -95,6 +95,7 @@ const routeData = (route: RouteSpec) => ({
   priority: route.priority,
   ...(route.source_cidr === null ? {} : { source_cidr: route.source_cidr }),
   ...(route.dest_cidr === null ? {} : { dest_cidr: route.dest_cidr }),
+  ...(route.include_local ? { include_local: true } : {}),
 });
 
 /** How every compose file is laid out. */

@@ -18,7 +18,11 @@ const RELEASED_TYPES = [
   'route.deleted',
   'peer.updated',
 ] as const;
-const UNDONE_TYPES = [...RELEASED_TYPES, ...ADDED_SETTINGS.map(({ added }) => added.event)];
+const UNDONE_TYPES = [
+  ...RELEASED_TYPES,
+  'route.include_local_set',
+  ...ADDED_SETTINGS.map(({ added }) => added.event),
+];
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
 const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;

@@ -8,7 +8,7 @@ import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
 import { patiently } from './patience.ts';
-import { type PeerSpec, type RouteSpec, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
+import { type PeerSpec, type RouteSpec, SERVICE_FIELDS, type ServiceSettings, statedLocal } from './spec.ts';
 import type { ChangeStep, Step } from './steps.ts';
 
 /** Carries out steps through one agent. */
@@ -90,10 +90,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       }),
     );
 
-  const routeBody = ({ priority, source_cidr, dest_cidr }: RouteSpec) => ({
+  const routeBody = ({ priority, source_cidr, dest_cidr, include_local }: RouteSpec) => ({
     priority,
     source_cidr,
     dest_cidr,
+    ...statedLocal(include_local),
   });
 
   async function bootstrap(peer: PeerSpec): Promise<void> {
@@ -142,7 +143,13 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
         return { kind: 'add_routes', service_id: id, routes: step.routes.map(routeBody) };
       }
       case 'update route':
-        return { kind: 'update_route', service_id: step.id, id: step.route, priority: step.priority };
+        return {
+          kind: 'update_route',
+          service_id: step.id,
+          id: step.route,
+          priority: step.priority,
+          ...statedLocal(step.include_local),
+        };
       case 'delete route':
         return { kind: 'delete_route', service_id: step.id, id: step.route };
     }

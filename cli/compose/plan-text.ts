@@ -3,7 +3,7 @@ import { isDefault } from '../../events/service-settings.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
-import { type RouteSpec, SERVICE_FIELDS, type ServiceSpec } from './spec.ts';
+import { type RouteSpec, SERVICE_FIELDS, type ServiceSpec, statedLocal } from './spec.ts';
 
 type Sign = '+' | '~' | '-';
 const SIGNS = { add: '+', change: '~', remove: '-' } as const;
@@ -120,18 +120,22 @@ function newService(service: ServiceSpec): readonly Line[] {
   return [...aligned('+', rows), ...cutRoutes(service.routes.map((route) => ['+', addedRoute(route)]))];
 }
 
-const addedRoute = (route: RouteSpec): string => `route ${showRoute(route)}, priority ${route.priority}`;
+const addedRoute = (route: RouteSpec): string =>
+  `route ${showRoute(route)}, priority ${route.priority}${route.include_local ? ', include_local' : ''}`;
+
+const changedRoute = (before: RouteSpec, after: RouteSpec): string =>
+  [
+    `route ${showRoute(after)}`,
+    ...(['priority', 'include_local'] as const)
+      .filter((field) => before[field] !== after[field])
+      .map((field) => `${field} ${before[field] ?? 'unset'} -> ${after[field] ?? 'unset'}`),
+  ].join(', ');
 
 const changedService = ({ fields, routes }: ChangeService): readonly Line[] => [
   ...fields.map(changedField),
   ...cutRoutes([
     ...routes.added.map((route): Line => ['+', addedRoute(route)]),
-    ...routes.changed.map(
-      ({ before, after }): Line => [
-        '~',
-        `route ${showRoute(after)}, priority ${before.priority} -> ${after.priority}`,
-      ],
-    ),
+    ...routes.changed.map(({ before, after }): Line => ['~', changedRoute(before, after)]),
     ...routes.removed.map((route): Line => ['-', addedRoute(route)]),
   ]),
 ];
@@ -180,10 +184,11 @@ interface RouteData {
   readonly after: RouteSpec | null;
 }
 
-const bare = ({ priority, source_cidr, dest_cidr }: RouteSpec): RouteSpec => ({
+const bare = ({ priority, source_cidr, dest_cidr, include_local }: RouteSpec): RouteSpec => ({
   priority,
   source_cidr,
   dest_cidr,
+  ...statedLocal(include_local),
 });
 
 const addition = (label: string, after: Value) => ({ field: label, before: null, after });

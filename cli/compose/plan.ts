@@ -8,6 +8,7 @@ import {
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSpec,
+  statedLocal,
   withPeersRenamed,
 } from './spec.ts';
 
@@ -47,7 +48,7 @@ export interface ChangePeer {
 
 export interface RouteChanges {
   readonly added: readonly RouteSpec[];
-  /** Same traffic, another priority: the route keeps its id and age. */
+  /** Same prefixes, other settings: the route keeps its id and age. */
   readonly changed: readonly { readonly before: RouteState; readonly after: RouteSpec }[];
   readonly removed: readonly RouteState[];
 }
@@ -277,7 +278,7 @@ const trafficOf = (route: RouteSpec): string => `${route.source_cidr} ${route.de
 /** Routes are compared as a set. One that only changed its priority is changed, so that it keeps its place among equals. */
 function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]): RouteChanges {
   const wantedKeys = new Set(wanted.map(routeKey));
-  const currentKeys = new Set(current.map(routeKey));
+  const currentByKey = new Map(current.map((route) => [routeKey(route), route]));
   const spare = new Map<string, RouteState[]>();
   for (const route of current) {
     if (wantedKeys.has(routeKey(route))) continue;
@@ -287,10 +288,15 @@ function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]
   const added: RouteSpec[] = [];
   const changed: { before: RouteState; after: RouteSpec }[] = [];
   for (const route of wanted) {
-    if (currentKeys.has(routeKey(route))) continue;
-    const before = spare.get(trafficOf(route))?.shift();
-    if (before === undefined) added.push(route);
-    else changed.push({ before, after: route });
+    const before = currentByKey.get(routeKey(route)) ?? spare.get(trafficOf(route))?.shift();
+    if (before === undefined) {
+      added.push(route);
+      continue;
+    }
+    // Without the key a route of v1.4 keeps its meaning, and any other has the default.
+    const { include_local = before.include_local === true ? false : before.include_local } = route;
+    if (before.priority !== route.priority || before.include_local !== include_local)
+      changed.push({ before, after: { ...route, ...statedLocal(include_local) } });
   }
   return { added, changed, removed: [...spare.values()].flat() };
 }

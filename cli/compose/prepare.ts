@@ -14,6 +14,7 @@ import { type Asked, askAll, type Contacts, createContacts } from './contact.ts'
 import { type Coordinator, findCoordinator, reasons } from './coordinator.ts';
 import { type Credentials, readCredentials } from './credentials-file.ts';
 import { loadSpec } from './load.ts';
+import { noteLocalNetworks } from './local-notes.ts';
 import { type Contact, type Plan, planChanges } from './plan.ts';
 import { readCluster } from './run.ts';
 import type { ClusterSpec } from './spec.ts';
@@ -112,6 +113,8 @@ export async function prepare(
     const replan = (now: ClusterState, approved?: Plan) =>
       planOf(reduced, now, known, input.flag('prune'), spec, approved);
     const plan = reduced === spec ? whole : replan(state);
+    if (coordinator.kind === 'member')
+      await noteLocalNetworks(context, coordinator.client, plan, state.members);
     const left = spec.services.length - reduced.services.length;
     const silent = state.members.filter(
       (member) => member.unreachable && spec.peers.some(({ name }) => name === member.name),

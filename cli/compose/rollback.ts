@@ -7,6 +7,7 @@ import type { Context } from '../context.ts';
 import { connectionFailure, Failure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
+import { knowsLocalNetworks } from '../local-networks.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import { shellWord } from '../shell-word.ts';
 import { clusterIdOf, newRunId } from './apply.ts';
@@ -76,7 +77,10 @@ async function stateAt(context: Context, client: Client, until: string): Promise
     ),
   );
   notePastEnd(context, until, parts[0]);
-  return Object.assign({}, ...parts.map(({ state }) => state));
+  const past: PastState = Object.assign({}, ...parts.map(({ state }) => state));
+  if (!(await knowsLocalNetworks(client))) return past;
+  // A route of v1.4 comes back as such, not with the default of a new route.
+  return { ...past, routes: past.routes.map((route) => ({ include_local: null, ...route })) };
 }
 
 export const rollback: Run = async (context, input) => {

@@ -6,7 +6,7 @@ import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
-import { routeKey, SERVICE_FIELDS, settingsFrom } from './spec.ts';
+import { routeKey, SERVICE_FIELDS, settingsFrom, statedLocal } from './spec.ts';
 
 /** Collects faults; answers undefined, so that a check can refuse and end in one line. */
 type Refuse = (at: Range, message: string) => undefined;
@@ -156,6 +156,7 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
       priority: route.priority,
       source_cidr: network(route.source_cidr),
       dest_cidr: network(route.dest_cidr),
+      ...statedLocal(route.include_local),
     };
     if (route.complete && route.source_cidr === undefined && route.dest_cidr === undefined)
       refuse(route.at, 'a route needs a source_cidr, a dest_cidr or both');

@@ -19,6 +19,9 @@ const Route = Type.Object(
     priority: orVariable(Type.Integer({ minimum: 0, maximum: MOST_PRIORITY }), 'Higher wins among equals.'),
     source_cidr: Type.Optional(cidr('Traffic from this network.', ['10.1.0.0/16', '2001:db8:1::/48'])),
     dest_cidr: Type.Optional(cidr('Traffic to this network.', ['192.168.100.0/24', '2001:db8:2::/48'])),
+    include_local: Type.Optional(
+      orVariable(Type.Boolean(), "Also capture traffic to the entry's directly connected networks."),
+    ),
   },
   { ...strict, description: 'Which traffic takes the service; at least one of the two networks.' },
 );

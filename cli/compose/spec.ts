@@ -40,6 +40,8 @@ export interface RouteSpec {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
+  /** Absent: the file does not say, or the agent does not know the setting. Null: a route of v1.4. */
+  readonly include_local?: boolean | null;
 }
 
 export type ServiceField = keyof ServiceSettings;
@@ -95,3 +97,7 @@ export const withPeersRenamed = (
   settingsFrom(({ setting, field }) =>
     mapPeers(setting, service[field], (name) => renamed.get(name) ?? name),
   );
+
+/** To spread into a route: the setting, if it is stated. */
+export const statedLocal = (include_local: RouteSpec['include_local']) =>
+  include_local === undefined ? {} : { include_local };

@@ -8,6 +8,7 @@ import {
   type ServiceField,
   type ServiceSettings,
   type ServiceSpec,
+  statedLocal,
 } from './spec.ts';
 
 /**
@@ -44,6 +45,7 @@ export type Step =
       readonly id: string;
       readonly route: number;
       readonly priority: number;
+      readonly include_local?: boolean | null;
     }
   | { readonly kind: 'delete route'; readonly service: string; readonly id: string; readonly route: number }
   /** Last of all: afterwards this peer answers nobody but its recovery token. */
@@ -56,7 +58,7 @@ export interface PeerBody {
   readonly api_access?: ApiAccess;
 }
 
-/** A request body may not be larger than 1 MiB; a route takes some 120 bytes of it. */
+/** A request body may not be larger than 1 MiB; a route takes some 140 bytes of it. */
 const ROUTES_AT_ONCE = 2_000;
 
 /** Steps that one transaction can make together, in their order. */
@@ -69,7 +71,7 @@ const MOST_EVENTS = 9_000;
 /** How much of a request and of a transaction a step takes. */
 function sizeOf(step: ChangeStep): { readonly bytes: number; readonly events: number } {
   const routes = 'routes' in step ? step.routes.length : 0;
-  return { bytes: 1_000 + routes * 140, events: 1 + routes };
+  return { bytes: 1_000 + routes * 140, events: 2 + routes };
 }
 
 /**
@@ -165,7 +167,14 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
       ...chunks(routes.added).map((part): Step => ({ kind: 'add routes', service, id, routes: part })),
     );
     for (const { before: route, after: wanted } of routes.changed)
-      steps.push({ kind: 'update route', service, id, route: route.id, priority: wanted.priority });
+      steps.push({
+        kind: 'update route',
+        service,
+        id,
+        route: route.id,
+        priority: wanted.priority,
+        ...statedLocal(wanted.include_local),
+      });
     for (const route of routes.removed) steps.push({ kind: 'delete route', service, id, route: route.id });
   }
   for (const change of changes) {

@@ -17,6 +17,7 @@ const Rule = Nullable(
       priority: Type.Integer({ minimum: 0, maximum: 65_535 }),
       source_cidr: Nullable(Type.String()),
       dest_cidr: Nullable(Type.String()),
+      include_local: Type.Optional(Nullable(Type.Boolean())),
     },
     strict,
   ),

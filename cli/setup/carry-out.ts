@@ -15,6 +15,7 @@ import type { Context } from '../context.ts';
 import { Failure, toFailure } from '../failure.ts';
 import { isRow, show, textOf } from '../fields.ts';
 import { rememberPeers } from '../known-peers.ts';
+import { routeNotes } from '../local-networks.ts';
 import { saveOrPrint } from '../new-secret.ts';
 import { overallStatus, readStatus } from '../service-status.ts';
 import {
@@ -322,8 +323,9 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
   const routes = row['routes'];
   if (!routes.some((route) => route['dest_cidr'] === destination)) {
     const body = { routes: [{ priority: 100, dest_cidr: destination }] };
-    await client.post(`/v1/services/${id}/routes`, { body });
+    const { route_ids } = await client.post(`/v1/services/${id}/routes`, { body });
     did(`routed ${destination} into ${service.existed ? `the existing service ${name}` : 'it'}`);
+    for (const note of await routeNotes(client, id, route_ids[0])) context.terminal.note(note);
   }
   context.terminal.status('waiting for the kernel ...');
   const state = async (forwarded?: string): Promise<string> => {

@@ -22,6 +22,11 @@ const PRIORITY: Flag = {
   value: 'N',
   summary: '0 to 65535; among equal prefixes the higher wins.',
 };
+const INCLUDE_LOCAL: Flag = {
+  name: 'include-local',
+  type: 'boolean',
+  summary: "Also capture traffic to the entry's directly connected networks.",
+};
 
 export const RESET_FLOWS: Flag = {
   name: 'reset-flows',
@@ -51,8 +56,9 @@ export const ROUTES: Group = {
       aliases: ['routes create'],
       summary: 'Add a route to a service.',
       description:
-        'Adds a route to a service: a source CIDR, a destination CIDR, or both, of one address family, without host bits.',
-      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST],
+        'Adds a route to a service: a source CIDR, a destination CIDR, or both, of one address family, without host bits. ' +
+        "The route excludes the entry's directly connected networks, unless its destination is narrower than the network, or equal to it on the link to the exit.",
+      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, INCLUDE_LOCAL],
       examples: [
         {
           line: 'arctic routes add --service web --priority 100 --dest-cidr 192.168.7.0/24',
@@ -69,9 +75,10 @@ export const ROUTES: Group = {
     {
       name: 'routes update',
       summary: 'Change a route.',
-      description: "Changes only the given fields. An empty value removes a CIDR (--source-cidr '').",
+      description:
+        "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''). --no-include-local excludes the entry's own networks.",
       args: [ROUTE],
-      flags: [SERVICE, PRIORITY, SOURCE, DEST, RESET_FLOWS],
+      flags: [SERVICE, PRIORITY, SOURCE, DEST, INCLUDE_LOCAL, RESET_FLOWS],
       examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],
       json: { api: 'Route' },
       load: async () => (await import('../commands/routes.ts')).update,

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { CidrField, ServiceIdField } from './fields.ts';
+import { CidrField, RouteKeyField, ServiceIdField } from './fields.ts';
 
 const Priority = Type.Integer({ minimum: 0, maximum: 65_535 });
 const OptionalCidr = Type.Union([CidrField, Type.Null()]);
@@ -27,3 +27,18 @@ export const RouteUpdated = Type.Object(
 );
 
 export const RouteDeleted = Type.Object({ service_id: ServiceIdField }, { additionalProperties: false });
+
+export const MOST_ROUTES_AN_EVENT = 1_000;
+
+/**
+ * Whether these routes also capture the entry's own networks. Null takes the statement back: the route then captures them, as
+ * every route of v1.4 does. The entity is `routes:SERVICE_ID`, so no route or service gets another version.
+ */
+export const RouteIncludeLocalSet = Type.Object(
+  {
+    service_id: ServiceIdField,
+    routes: Type.Array(RouteKeyField, { minItems: 1, maxItems: MOST_ROUTES_AN_EVENT }),
+    include_local: Type.Union([Type.Boolean(), Type.Null()]),
+  },
+  { additionalProperties: false },
+);

@@ -48,7 +48,7 @@ export interface LogDeps {
 }
 
 /** Most events of one append; a received transaction is held whole in memory, so there has to be a limit. */
-const MAX_TRANSACTION = 10_000;
+const MAX_TRANSACTION = 11_000;
 /** How long an append can be repeated under its key, ms. */
 const IDEMPOTENCY_TTL_MS = 7 * 24 * 3_600_000;
 const SNAPSHOTS_KEPT = 2;

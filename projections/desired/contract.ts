@@ -36,6 +36,14 @@ export interface RouteClass {
   readonly source_length: number | null;
   readonly dest_length: number | null;
   readonly routes: readonly ClassRoute[];
+  /** Traffic that skips this class, because it stays in a network of this host. Set by src/desired-state. */
+  readonly spared?: readonly Spared[];
+}
+
+/** The source of a route, and a local network within its destination. */
+export interface Spared {
+  readonly source_cidr: Cidr | null;
+  readonly dest_cidr: Cidr;
 }
 
 export interface ClassRoute {

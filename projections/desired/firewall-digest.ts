@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { sha256 } from '../digest.ts';
-import type { ClassRoute, DesiredFirewall, RouteClass } from './contract.ts';
+import type { ClassRoute, DesiredFirewall, RouteClass, Spared } from './contract.ts';
 
 /**
  * The routes of a class as one number: the sum of their SHA-256 modulo 2^256, which does not depend on their order, so that
@@ -46,6 +46,22 @@ function sumOf(routeClass: RouteClass): ClassSum {
   return sum;
 }
 
+/** A copy that keeps the sum of the class, and lists its routes only on demand. */
+export function withSpared(one: RouteClass, spared: readonly Spared[]): RouteClass {
+  const { family, source_length, dest_length } = one;
+  const copy = {
+    family,
+    source_length,
+    dest_length,
+    spared,
+    get routes() {
+      return one.routes;
+    },
+  };
+  sums.set(copy, sumOf(one));
+  return copy;
+}
+
 /** SHA-256 of what the firewall should hold: equal when, and only when, the same routes, services and order are desired. */
 export const firewallDigest = ({
   services,
@@ -58,7 +74,14 @@ export const firewallDigest = ({
       services,
       classes.map((one) => {
         const { count, sum } = sumOf(one);
-        return [one.family, one.source_length, one.dest_length, count, sum.toString(16)];
+        return [
+          one.family,
+          one.source_length,
+          one.dest_length,
+          count,
+          sum.toString(16),
+          ...(one.spared ?? []),
+        ];
       }),
       transparent_exit,
       ...Object.entries(optional),

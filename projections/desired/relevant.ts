@@ -14,9 +14,14 @@ export interface Relevant {
 const isMember = (views: Pick<Views, 'peers'>, peer: PeerId): boolean =>
   views.peers.get(peer)?.membership === 'member';
 
-/** The exits of a service that are members, in order of preference. */
+/** The exits that a service names, in order of preference. */
+export const namedExits = <Id extends string>(service: { readonly target_peer_id: Id }): readonly Id[] => [
+  service.target_peer_id,
+];
+
+/** Those of them that are members. */
 export const exitsOf = (views: Pick<Views, 'peers'>, service: ServiceView): readonly PeerId[] =>
-  [service.target_peer_id].filter((peer) => peer !== service.source_peer_id && isMember(views, peer));
+  namedExits(service).filter((peer) => peer !== service.source_peer_id && isMember(views, peer));
 
 /** Whether a service runs: its source and an exit are members, and not set aside by the node cap. */
 export const isCarried = (views: Pick<Views, 'peers'>, service: ServiceView): boolean =>

@@ -18,7 +18,7 @@ export function wireApi(
   core: Core,
   { gossip, advertise, announceCertificate, sockets }: Peering,
   { engine, tunnel }: Engines,
-  { reconcilers, serviceState }: Enforcement,
+  { reconcilers, serviceState, networks, coveringRoutes }: Enforcement,
   { executor }: Decisions,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
@@ -63,6 +63,8 @@ export function wireApi(
       peerSide: gossip,
       reconcilers,
       serviceState,
+      networks,
+      coveringRoutes,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),

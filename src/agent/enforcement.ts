@@ -1,13 +1,17 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
 
+import { lookup } from 'node:dns/promises';
 import type { PeerId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover } from '../desired-state/failover.ts';
+import { observed } from '../desired-state/observed.ts';
 import { serviceState } from '../desired-state/service-state.ts';
 import { createTunnelWatch } from '../desired-state/tunnel-watch.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
+import { createNetworkWatch } from '../host/networks.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
@@ -46,7 +50,17 @@ export function wireEnforcement(
     record,
   });
   const { detours } = failover;
-  const desired = createDesired({ isClone, clock, log, projections, detours });
+  const networks = observed<readonly LocalNetwork[]>([]);
+  const networkWatch = createNetworkWatch({
+    kernel,
+    clock,
+    views,
+    localPeer: identity.peerId,
+    resolve: async (host) => (await lookup(host)).address,
+    found: networks.set,
+    logger,
+  });
+  const desired = createDesired({ networks, isClone, clock, log, projections, detours });
   const reconcilers = createReconciliation(settings, {
     clock,
     random,
@@ -85,7 +99,14 @@ export function wireEnforcement(
     failover,
     serviceState: (service: ServiceView) =>
       serviceState({ isClone, clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
+    networks: networks.current,
+    coveringRoutes: desired.coveringRoutes,
     async start(): Promise<void> {
+      await undo.start('network watch', networkWatch);
+      projections.bus.on('changed', (name) => {
+        if (name === 'peers') networkWatch.refresh();
+        if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
+      });
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

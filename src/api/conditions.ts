@@ -1,23 +1,13 @@
-import type { ServiceId } from '../../events/brand.ts';
-import { widerNetworks } from '../../events/cidr.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { isoTime } from '../../events/hlc.ts';
-import { prefixLength } from '../../projections/desired/precedence.ts';
 import type { Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
 import { isMember, setAsideReason } from '../commands/peers.ts';
 import { certificateFacts } from '../health/certificate.ts';
-import type {
-  AgentFacts,
-  Facts,
-  HostFacts,
-  LicenseFacts,
-  ServiceFacts,
-  UntrustedLicenseFacts,
-} from '../health/facts.ts';
+import type { AgentFacts, Facts, LicenseFacts, UntrustedLicenseFacts } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 
@@ -81,7 +71,7 @@ export function factsOf(context: ApiContext): Facts {
   if (!readiness.license) return common;
 
   const tunnelPort = context.tunnels.stats().port;
-  const ledAway = findLedAway(context, common.host?.networks ?? []);
+  const unstated = context.coveringRoutes().filter(({ route }) => route.include_local === undefined);
   const silent = new Map(context.traffic.silentOverKcp().map(({ peerId, port }) => [peerId, port]));
   const rewrites = new Map(
     context.log
@@ -175,34 +165,17 @@ export function factsOf(context: ApiContext): Facts {
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
-        ...(service.source_peer_id === identity.peerId ? { neighbours: ledAway(service.id) } : {}),
+        neighbours: unstated
+          .filter(({ route }) => route.service_id === service.id)
+          .flatMap(({ route, networks }) =>
+            networks.map(({ interface: device, cidr }) => ({ device, cidr, route: route.id })),
+          ),
         tunnelFault: paths?.tunnel.fault
           ? { reason: paths.tunnel.fault.reason, port: tunnelPort, onFailure: service.on_failure }
           : null,
       };
     }),
   };
-}
-
-/**
- * Tells of a service which networks of this host it leads away. Routes for certain clients alone are left out: whose traffic to
- * lead away is what they are for. Only lengths that some route has are looked for, since metrics ask this of every service.
- */
-function findLedAway(
-  { projections, views }: ApiContext,
-  networks: NonNullable<HostFacts['networks']>,
-): (service: ServiceId) => NonNullable<ServiceFacts['neighbours']> {
-  const { classes } = projections.desired('firewall');
-  const lengths = new Set(classes.map((one) => (one.source_length === null ? one.dest_length : null)));
-  const candidates = networks.map((network) => ({
-    ...network,
-    wider: widerNetworks(network.cidr).filter((dest) => lengths.has(prefixLength(dest))),
-  }));
-  return (service) =>
-    candidates.flatMap(({ device, cidr, wider }) => {
-      const route = wider.find((dest) => views.routes.withPrefixes(service, null, dest).length > 0);
-      return route === undefined ? [] : [{ device, cidr, route }];
-    });
 }
 
 /** Null also once whoever installed it is out of the cluster: it never counted here, and nothing is left to do about it. */

@@ -104,7 +104,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     const at = moment(query.at, 'at');
     const until = at && momentText(at, 'last');
     const past = at && (await foldAt(projections.history, upTo(at))).fold;
-    const found = lookUpRoute(views, identity.peerId, { destination, source });
+    const found = lookUpRoute(views, identity.peerId, { destination, source }, context.networks());
     const service = found.route && views.services.get(found.route.service_id);
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
     return {
@@ -121,7 +121,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
         : null,
       now: routing(views, found, {}),
       service: service ? brief(serviceResource(context, service)) : null,
-      local: null,
+      local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
     };
   });
 }

@@ -164,6 +164,7 @@ export const routeResource = (route: RouteView) => ({
   priority: route.priority,
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
+  include_local: route.include_local ?? null,
   created_at: route.created_at,
   version: route.version,
 });

@@ -14,6 +14,8 @@ const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false 
 export function routeEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
 
+  app.get('/v1/networks', () => ({ networks: context.networks() }));
+
   app.get(
     '/v1/services/:id/routes',
     {

@@ -3,6 +3,7 @@ import { Type } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { withoutAdded } from '../../events/service-settings.ts';
 import type { FlowEffect } from '../commands/flows.ts';
 import {
   decideCreateService,
@@ -55,7 +56,10 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
       id: one.id,
     }));
     const tunnels = context.tunnels.stats().peers;
-    return { services: items.map((service) => serviceResource(context, service, tunnels)), next_cursor };
+    const services = items.map((service) => serviceResource(context, service, tunnels));
+    // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
+    const isOldCli = request.headers['user-agent']?.startsWith('arctic-cli/1.4.');
+    return { services: isOldCli ? services.map(withoutAdded) : services, next_cursor };
   });
 
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {

@@ -1,12 +1,15 @@
-import type { Cidr, ServiceId } from '../../events/brand.ts';
+import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
+import { MOST_ROUTES_AN_EVENT } from '../../events/catalogue/route.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import { familyOf } from '../../events/cidr.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import { newRouteKey } from '../../events/ids.ts';
-import type { RouteView, Views } from '../../projections/views.ts';
+import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
 import { requireService } from './services.ts';
@@ -15,6 +18,7 @@ export interface RouteSettings {
   readonly priority: number;
   readonly source_cidr?: string | null;
   readonly dest_cidr?: string | null;
+  readonly include_local?: boolean | null;
 }
 
 interface Rule {
@@ -31,7 +35,7 @@ export function decideAddRoutes(
   context: DecisionContext,
 ): Decision<readonly number[]> {
   requireChangeable(views, context);
-  requireService(views, serviceId);
+  const service = requireService(views, serviceId);
   const rules = routes.map((route, i) => checkRule(route, `/routes/${i}`));
   const asked = new Map<string, string>();
   const first = views.routes.nextNumber(serviceId);
@@ -44,7 +48,43 @@ export function decideAddRoutes(
       data: { service_id: serviceId, number: first + i, ...rule },
     };
   });
-  return { events, result: routes.map((_, i) => first + i) };
+  // An entry that is too old captures its own networks, and the route keeps that meaning after an upgrade.
+  const usual = outdatedEntry(views, service).length > 0 ? null : false;
+  const wanted = routes.map(({ include_local = usual }) => include_local);
+  const settings = [false, true].flatMap((value) =>
+    includeLocalEvents(
+      views,
+      service,
+      events.flatMap(({ entity }, i) => (wanted[i] === value ? [entity as RouteKey] : [])),
+      value,
+    ),
+  );
+  return { events: [...settings, ...events], result: routes.map((_, i) => first + i) };
+}
+
+/** The entry, if it is known to be too old. A peer that has just joined may not have stated its version yet. */
+function outdatedEntry(views: Views, service: ServiceView) {
+  const entry = views.peers.get(service.source_peer_id);
+  return entry?.agent_version === undefined || supports(entry.agent_version, 'localNetworks') ? [] : [entry];
+}
+
+function includeLocalEvents(
+  views: Views,
+  service: ServiceView,
+  keys: readonly RouteKey[],
+  include_local: boolean | null,
+): readonly AnyNewEvent[] {
+  if (include_local === false && keys.length > 0)
+    requireFeature(outdatedEntry(views, service), 'localNetworks');
+  return Array.from({ length: Math.ceil(keys.length / MOST_ROUTES_AN_EVENT) }, (_, i) => ({
+    type: 'route.include_local_set',
+    entity: `routes:${service.id}`,
+    data: {
+      service_id: service.id,
+      routes: keys.slice(i * MOST_ROUTES_AN_EVENT, (i + 1) * MOST_ROUTES_AN_EVENT),
+      include_local,
+    },
+  }));
 }
 
 /** The existing route that says the same, by name. */
@@ -77,13 +117,15 @@ export function decideUpdateRoute(
   if (rule.priority !== route.priority) data.priority = rule.priority;
   if (rule.source_cidr !== route.source_cidr) data.source_cidr = rule.source_cidr;
   if (rule.dest_cidr !== route.dest_cidr) data.dest_cidr = rule.dest_cidr;
-  if (Object.keys(data).length === 1) return { events: flowEvents(serviceId, effect, route), result: number };
-  refuseDuplicate(sameRoute(views, serviceId, rule, route.key), rule, '');
-  const events: AnyNewEvent[] = [
-    { type: 'route.updated', entity: route.key, data },
-    ...flowEvents(serviceId, effect, route),
-  ];
-  return { events, result: number };
+  const events: AnyNewEvent[] = [];
+  const { include_local } = command;
+  if (include_local !== undefined && include_local !== (route.include_local ?? null))
+    events.push(...includeLocalEvents(views, requireService(views, serviceId), [route.key], include_local));
+  if (Object.keys(data).length > 1) {
+    refuseDuplicate(sameRoute(views, serviceId, rule, route.key), rule, '');
+    events.push({ type: 'route.updated', entity: route.key, data });
+  }
+  return { events: [...events, ...flowEvents(serviceId, effect, route)], result: number };
 }
 
 export function decideDeleteRoute(

@@ -127,6 +127,11 @@ export function stageViews(base: Views): StagedViews {
     else staged.set(row.id, { ...row, ...(event.data as Partial<RouteView>) });
   }
 
+  function stageIncludeLocal({ routes: keys, include_local }: EventData['route.include_local_set']): void {
+    for (const { include_local: _, ...row } of keys.flatMap((key) => byKey(key as RouteKey) ?? []))
+      stagedRoutes(row.service_id).set(row.id, include_local === null ? row : { ...row, include_local });
+  }
+
   return {
     views: {
       cluster: base.cluster,
@@ -151,9 +156,12 @@ export function stageViews(base: Views): StagedViews {
       },
     },
     stage(events) {
-      for (const event of events) {
+      // The setting precedes a new route in the log, and can only be staged after it.
+      const isSetting = ({ type }: AnyNewEvent) => Number(type === 'route.include_local_set');
+      for (const event of events.toSorted((a, b) => isSetting(a) - isSetting(b))) {
         const { type, entity } = event;
         if (type.startsWith('service.')) stageService(entity as ServiceId, event);
+        else if (event.type === 'route.include_local_set') stageIncludeLocal(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
         else if (type === 'peer.updated') {
           const row = peers.get(entity as PeerId);

@@ -1,12 +1,15 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
+
 import type { PeerId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState } from '../../projections/desired/contract.ts';
-import type { Detours } from './contract.ts';
+import type { CoveringRoute, Detours } from './contract.ts';
+import { spareNetworks } from './covering-routes.ts';
 
 export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
   readonly suspended: boolean;
   readonly detours: Detours;
+  readonly coveringRoutes: () => readonly CoveringRoute[];
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredState[N];
@@ -28,8 +31,9 @@ export const ADJUST: {
 } = {
   interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
 
-  firewall(configured, { suspended, detours }) {
-    const firewall = configured('firewall');
+  firewall(configured, { suspended, detours, coveringRoutes }) {
+    const classes = spareNetworks(configured('firewall').classes, coveringRoutes());
+    const firewall = { ...configured('firewall'), classes };
     if (suspended) return { ...firewall, guard_only: true };
     return {
       ...firewall,

@@ -1,6 +1,8 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState, RouteChanges } from '../../projections/desired/contract.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/replay.ts';
+import type { RouteView } from '../../projections/views.ts';
 import type { ReconcilerName, ServiceReconcileStatus } from '../reconcilers/contract.ts';
 
 /** The state that kernel and engines must hold now. Reconcilers ask nothing else. */
@@ -9,8 +11,15 @@ export interface Desired {
   part<N extends DesiredName>(name: N): DesiredState[N];
   digest(name: DesiredName): string;
   firewallChanges(since: number): RouteChanges;
+  /** The routes of this host that cover one of its own networks, whether they capture it or not. */
+  coveringRoutes(): readonly CoveringRoute[];
   /** Reports changed parts and views. Returns the function that unsubscribes. */
   onChanged(listener: (name: ProjectionName) => void): () => void;
+}
+
+export interface CoveringRoute {
+  readonly route: RouteView;
+  readonly networks: readonly LocalNetwork[];
 }
 
 /** A value that this host observes and that the replicated log does not hold. */

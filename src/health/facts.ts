@@ -50,8 +50,6 @@ export interface HostFacts {
   readonly freeBytes: number | undefined;
   /** Connections that the kernel tracks, and how many it can; undefined where it tracks none. */
   readonly tracked: { readonly count: number; readonly limit: number } | undefined;
-  /** That it is in itself: its address there, with the prefix length. */
-  readonly networks?: readonly { readonly device: string; readonly cidr: string }[];
 }
 
 export interface KernelFacts {
@@ -224,11 +222,11 @@ export interface ServiceFacts {
   readonly failed: readonly { readonly reconciler: string; readonly reason: string }[];
   /** Peers it leads from or to that are no members any more. */
   readonly gone: readonly { readonly name: string; readonly state: 'left' | 'removed' }[];
-  /** Networks that its host is in itself and a route for a wider one leads away. Only the agent can tell. */
+  /** Local networks that a route captures without `include_local`, with the route's number. Only the agent can tell. */
   readonly neighbours?: readonly {
     readonly device: string;
     readonly cidr: string;
-    readonly route: string;
+    readonly route: number;
   }[];
   /** What of its target does not answer, when no new connection from here can be carried; and what becomes of them. */
   readonly unreachable?: { readonly reason: string; readonly onFailure: 'direct' | 'reject' };

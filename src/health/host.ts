@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statfsSync } from 'node:fs';
-import { networkInterfaces, release } from 'node:os';
+import { release } from 'node:os';
 import { dirname } from 'node:path';
 import type { HostFacts } from './facts.ts';
 
@@ -39,16 +39,6 @@ function trackedConnections(): HostFacts['tracked'] {
   }
 }
 
-/** Those with neighbours: no loopback, no single addresses, and no tunnels of ours. */
-const ownNetworks = (): NonNullable<HostFacts['networks']> =>
-  Object.entries(networkInterfaces()).flatMap(([device, addresses = []]) =>
-    addresses.flatMap(({ internal, cidr }) =>
-      internal || cidr === null || /\/(32|128)$|^fe80:/.test(cidr) || device.startsWith('arctun')
-        ? []
-        : [{ device, cidr }],
-    ),
-  );
-
 /** What can be told of this host in microseconds. */
 export const hostFacts = (dataDir: string): Omit<HostFacts, 'clockSynchronised'> => ({
   platform: process.platform,
@@ -57,5 +47,4 @@ export const hostFacts = (dataDir: string): Omit<HostFacts, 'clockSynchronised'>
   dataDir,
   freeBytes: freeBytes(dataDir),
   tracked: trackedConnections(),
-  networks: ownNetworks(),
 });

@@ -112,7 +112,7 @@ export function createFirewallReconciler(
       ...features,
       ...host,
     };
-    const heads = desired.classes.map((one) => [one.family, one.source_length, one.dest_length]);
+    const heads = desired.classes.map((one) => [one.family, one.source_length, one.dest_length, one.spared]);
     const key = JSON.stringify([rulesetOptions, { ...desired, classes: heads }]);
     if (compiled?.key !== key)
       compiled = { key, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };

@@ -113,7 +113,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   /** The table without its maps; one object while the classes of routes, the services and the peers stay. */
   function frameFor(desired: DesiredTunnels): TableFrame | undefined {
     const { firewall, iptun } = desired;
-    const heads = firewall.classes.map((one) => [one.family, one.source_length, one.dest_length]);
+    const heads = firewall.classes.map((one) => [one.family, one.source_length, one.dest_length, one.spared]);
     const key = JSON.stringify([owned, iptun.peers, firewall.services, heads]);
     if (compiled?.key !== key) {
       const frame = compileTunnelRuleset(desired, owned ?? false);

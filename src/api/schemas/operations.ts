@@ -14,7 +14,7 @@ import { Peer, RemovedPeer } from './peers.ts';
 import { Activity, Found, History, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
-import { Route, RoutesAdded } from './routes.ts';
+import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
 import { Service } from './services.ts';
 import {
   TimelineDifference,
@@ -212,6 +212,12 @@ export const OPERATIONS = {
     summary: 'Delete a service and its routes',
     scope: 'services.write',
     answers: { 204: Type.Null() },
+  },
+  'GET /v1/networks': {
+    id: 'listNetworks',
+    summary: 'List the networks that this host is directly connected to',
+    scope: 'services.read',
+    answers: { 200: LocalNetworks },
   },
   'GET /v1/services/:id/routes': {
     id: 'listRoutes',

@@ -79,6 +79,7 @@ const Routing = Type.Object(
             Type.Literal('outranked'),
             Type.Literal('other_source'),
             Type.Literal('other_host'),
+            Type.Literal('local'),
           ]),
         },
         strict,

@@ -1,7 +1,13 @@
 import { Type } from 'typebox';
-import { ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time, Version } from './fields.ts';
 
+const IncludeLocal = Type.Optional(
+  Type.Union([Type.Boolean(), Type.Null()], {
+    description:
+      "Whether the route also captures the entry's directly connected networks. Default false. Null marks a route of v1.4, which captures them.",
+  }),
+);
 export const Route = Type.Object(
   {
     id: RouteNumber,
@@ -9,19 +15,21 @@ export const Route = Type.Object(
     priority: Priority,
     source_cidr: Nullable(CidrText),
     dest_cidr: Nullable(CidrText),
+    include_local: IncludeLocal,
     created_at: Time,
     version: Version,
   },
   strict,
 );
 export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteNumber }, strict);
-const RouteCidrs = {
+const RouteMatch = {
   source_cidr: Type.Optional(Nullable(CidrText)),
   dest_cidr: Type.Optional(Nullable(CidrText)),
+  include_local: IncludeLocal,
 };
 export const AddRoutesBody = Type.Object(
   {
-    routes: Type.Array(Type.Object({ priority: Priority, ...RouteCidrs }, strict), {
+    routes: Type.Array(Type.Object({ priority: Priority, ...RouteMatch }, strict), {
       minItems: 1,
       maxItems: 10_000,
     }),
@@ -29,13 +37,25 @@ export const AddRoutesBody = Type.Object(
   strict,
 );
 export const UpdateRouteBody = Type.Object(
-  { priority: Type.Optional(Priority), ...RouteCidrs },
+  { priority: Type.Optional(Priority), ...RouteMatch },
   { ...strict, minProperties: 1 },
 );
 export const RoutesAdded = Type.Object(
   { route_ids: Type.Array(RouteNumber), count: Type.Integer({ minimum: 1 }) },
   strict,
 );
-export const NewRoutes = Type.Array(Type.Object({ priority: Priority, ...RouteCidrs }, strict), {
+export const NewRoutes = Type.Array(Type.Object({ priority: Priority, ...RouteMatch }, strict), {
   maxItems: 10_000,
 });
+const LocalNetwork = Type.Object(
+  {
+    interface: Type.String(),
+    address: Type.String({ description: "The host's own address in the network." }),
+    cidr: CidrText,
+    leads_to: Type.Array(PeerIdField, {
+      description: 'The peers that the host reaches over this interface.',
+    }),
+  },
+  strict,
+);
+export const LocalNetworks = Type.Object({ networks: Type.Array(LocalNetwork) }, strict);

@@ -122,24 +122,23 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
   },
   {
     code: 'service-takes-neighbours',
-    severity: 'info',
+    severity: 'warning',
     area: 'services',
-    summary: 'A route for a wide network leads away traffic to neighbours of the host, too.',
+    summary: "A route from v1.4 also captures traffic to one of the host's own networks.",
     symptoms: ['Traffic is not being routed'],
     dependsOn: [],
-    detect: (facts) =>
-      facts.services?.some(({ fromHere, neighbours }) => fromHere && neighbours === undefined) === true
-        ? undefined
-        : ofServices(({ id, name, neighbours = [] }) =>
-            neighbours.length === 0
-              ? undefined
-              : {
-                  text: `service ${name} leads away what this host would find in networks of its own: ${neighbours
-                    .map(({ device, cidr, route }) => `${cidr} on ${device}, by its route for ${route}`)
-                    .join('; ')}.`,
-                  remedy: `Where neighbours are missed, name the networks at the other end instead: 'arctic routes list --service ${id}'.`,
-                },
-          )(facts),
+    detect: ofServicesWith('neighbours', (neighbours, { id, name }) => {
+      const [first] = neighbours;
+      const shown = neighbours
+        .slice(0, 5)
+        .map(({ device, cidr, route }) => `${cidr} on ${device} (route ${route})`);
+      return (
+        first && {
+          text: `service ${name} captures traffic to this host's own networks: ${shown.join(', ')}${neighbours.length > shown.length ? ', ...' : ''}.`,
+          remedy: `To leave them alone: 'arctic routes update ${first.route} --service ${id} --no-include-local'. If the capture is intended, use --include-local.`,
+        }
+      );
+    }),
   },
   {
     code: 'tunnel-one-way',

@@ -158,6 +158,13 @@ export function lookupSet(set: string): NftExpression {
   return expression('lookup', { set, sreg: register(0) });
 }
 
+const NFT_LOOKUP_F_INV = 1;
+
+/** Continues only if the key in the first register is not in the set. */
+export function notInSet(set: string): NftExpression {
+  return expression('lookup', { set, sreg: register(0), flags: NFT_LOOKUP_F_INV });
+}
+
 /** Puts the map's value in the place of the key, in the first register; the rule ends here when there is none. */
 export function lookupMap(map: string): NftExpression {
   return expression('lookup', { set: map, sreg: register(0), dreg: register(0) });

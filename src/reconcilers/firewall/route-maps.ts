@@ -7,7 +7,7 @@ import type {
 } from '../../../projections/desired/contract.ts';
 import type { NftExpectedElement, NftExpectedSet, NftSet } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
-import { className, elementKey } from './select.ts';
+import { className, elementKey, keyTypesOf } from './select.ts';
 
 /** An element of a map, with the route it stands for. */
 export interface RouteElement extends NftExpectedElement {
@@ -195,11 +195,9 @@ const elementOf = (key: string, route: ClassRoute, marks: ReadonlyMap<ServiceId,
 });
 
 function emptyMap(head: Omit<RouteClass, 'routes'>): RouteMap {
-  const address = head.family === 'ipv4' ? 'ipv4_addr' : 'ipv6_addr';
-  const both = head.source_length !== null && head.dest_length !== null;
   return {
     name: className(head),
-    keyTypes: both ? [address, address] : [address],
+    keyTypes: keyTypesOf(head),
     dataType: 'mark',
     elements: new Map(),
   };

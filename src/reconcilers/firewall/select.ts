@@ -1,5 +1,6 @@
 import type { ClassRoute, RouteClass } from '../../../projections/desired/contract.ts';
-import type { NftChain, NftExpression, NftRule } from '../../kernel/contract.ts';
+import { prefixLength } from '../../../projections/desired/precedence.ts';
+import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   jumpTo,
   loadPayload,
@@ -7,6 +8,7 @@ import {
   maskBytes,
   maskRegister,
   matchFamily,
+  notInSet,
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
@@ -84,6 +86,7 @@ export const selectChains = (
       .map((one) => ({
         comment: describeClass(one),
         expressions: [
+          ...sparedOf(one).flatMap(({ head, set }) => [...loadKey(head), notInSet(set.name)]),
           ...loadKey(one),
           lookupMap(className(one)),
           ...condition,
@@ -92,6 +95,30 @@ export const selectChains = (
         ],
       })),
   }));
+
+export function keyTypesOf({ family, source_length, dest_length }: ClassHead): NftSet['keyTypes'] {
+  const address = family === 'ipv4' ? 'ipv4_addr' : 'ipv6_addr';
+  return source_length !== null && dest_length !== null ? [address, address] : [address];
+}
+
+/** The traffic that skips a class: one set for each prefix length of the local networks, such as `m4_d8_local24`. */
+export function sparedOf(one: ClassHead): readonly { readonly head: ClassHead; readonly set: NftSet }[] {
+  const { family, source_length, spared = [] } = one;
+  return [...new Set(spared.map(({ dest_cidr }) => prefixLength(dest_cidr)))].map((dest_length) => {
+    const head = { family, source_length, dest_length };
+    const elements = spared
+      .filter(({ dest_cidr }) => prefixLength(dest_cidr) === dest_length)
+      .map((pair) => ({ key: elementKey(pair) }));
+    return {
+      head,
+      set: { name: `${className(one)}_local${dest_length}`, keyTypes: keyTypesOf(head), elements },
+    };
+  });
+}
+
+/** The sets that `selectChains` needs beside the maps of routes. */
+export const selectSets = (classes: readonly ClassHead[]): readonly NftSet[] =>
+  classes.flatMap(sparedOf).map(({ set }) => set);
 
 /** Two masked loads rather than one: a mask of 4 bytes has a fast path in the kernel, and 16 bytes are the most one can have. */
 function loadKey({ family, source_length, dest_length }: ClassHead): NftExpression[] {

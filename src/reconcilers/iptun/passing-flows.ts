@@ -3,7 +3,7 @@ import { MARK } from '../../../projections/desired/contract.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import type { RouteMap } from '../firewall/route-maps.ts';
-import { className } from '../firewall/select.ts';
+import { type ClassHead, className, sparedOf } from '../firewall/select.ts';
 
 /**
  * NAT is decided with the first packet of a flow, and a call or a VPN may go on for days. Where a route is changed under it, it
@@ -17,28 +17,35 @@ export async function forgetMisled(
   resting: readonly number[],
 ): Promise<void> {
   const passedBy = new Set(resting.map(hostWord));
+  const tunnelOf = routeLookup(classes, maps);
   await kernel.flows.forget((flow) => {
     const { source, destination, answeredBy, answeredTo, mark } = flow;
-    const tunnel = tunnelOf(flow, classes, maps);
+    const tunnel = tunnelOf(flow);
     return tunnel !== undefined && !passedBy.has(tunnel)
       ? answeredTo !== source && answeredBy === destination
       : (mark & MARK.kindMask) >>> 0 === MARK.entered;
   });
 }
 
-/** The mark of the tunnel that the first route for it names, as the maps have it. */
-function tunnelOf(
-  { family, source, destination }: TrackedFlow,
-  classes: DesiredFirewall['classes'],
-  maps: ReadonlyMap<string, RouteMap>,
-): string | undefined {
-  for (const one of classes) {
-    if (one.family !== family) continue;
-    const key = networkOf(source, one.source_length) + networkOf(destination, one.dest_length);
-    const found = maps.get(className(one))?.elements.get(key);
-    if (found !== undefined) return found.data ?? '';
-  }
-  return undefined;
+/** Finds the mark of a flow's tunnel, as the kernel's chains do. */
+function routeLookup(classes: DesiredFirewall['classes'], maps: ReadonlyMap<string, RouteMap>) {
+  const lookups = classes.map((one) => ({
+    one,
+    spared: sparedOf(one).map(({ head, set }) => ({
+      head,
+      keys: new Set(set.elements.map(({ key }) => key)),
+    })),
+  }));
+  return ({ family, source, destination }: TrackedFlow): string | undefined => {
+    const keyIn = (head: ClassHead) =>
+      networkOf(source, head.source_length) + networkOf(destination, head.dest_length);
+    for (const { one, spared } of lookups) {
+      if (one.family !== family || spared.some(({ head, keys }) => keys.has(keyIn(head)))) continue;
+      const found = maps.get(className(one))?.elements.get(keyIn(one));
+      if (found !== undefined) return found.data ?? '';
+    }
+    return undefined;
+  };
 }
 
 /** The network that an address is in, hex; empty where its length is null. */

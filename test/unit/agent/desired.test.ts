@@ -113,7 +113,13 @@ t.test(
       ],
       SYSTEM_CONTEXT,
     );
-    const desire = createDesired({ clock, log, projections, detours: observed(new Map()) });
+    const desire = createDesired({
+      clock,
+      log,
+      projections,
+      detours: observed(new Map()),
+      networks: observed([]),
+    });
     const woken: string[] = [];
     const end = desire.onChanged((name) => woken.push(name));
     watch.start();

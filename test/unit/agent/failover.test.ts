@@ -1,9 +1,11 @@
 /** From the engines' measurements to the desired state and the state of a service, under virtual time. */
+
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
+import { observed } from '../../../src/desired-state/observed.ts';
 import { serviceState } from '../../../src/desired-state/service-state.ts';
 import { createTunnelWatch } from '../../../src/desired-state/tunnel-watch.ts';
 import { History, peer } from '../projections/history.ts';
@@ -59,7 +61,7 @@ function createWorld({ answersProbes = true } = {}) {
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });
   start();
-  const desired = createDesired({ clock, log, projections, detours });
+  const desired = createDesired({ clock, log, projections, detours, networks: observed([]) });
   const { views } = projections;
   const reconcilers = {
     serviceStatus: () => ({ network: APPLIED, firewall: APPLIED, tproxy: APPLIED, iptun: APPLIED }),

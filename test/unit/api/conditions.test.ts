@@ -1,14 +1,9 @@
 import t from 'tap';
-import { hostFacts as readHost } from '../../../src/health/host.ts';
 import { createHarness } from './harness.ts';
 
-t.test('a route that leads the neighbours of the host away is told of', async (t) => {
-  const networks = [
-    { device: 'eth0', cidr: '10.1.0.5/24' },
-    { device: 'eth1', cidr: '192.0.2.5/24' },
-  ];
+t.test('doctor warns of a route of v1.4 that captures a local network', async (t) => {
   const { admin, admit, send } = createHarness(t, {
-    hostFacts: () => ({ ...readHost('/'), clockSynchronised: undefined, networks }),
+    networks: [{ interface: 'eth0', address: '10.1.0.5', cidr: '10.1.0.0/24', leads_to: [] }],
   });
   const token = await admin();
   const body = { name: 'web', target_peer_id: admit('paris') };
@@ -20,9 +15,18 @@ t.test('a route that leads the neighbours of the host away is told of', async (t
   const add = (route: object) =>
     send('POST', `/v1/services/${id}/routes`, { token, body: { routes: [{ priority: 1, ...route }] } });
 
-  await add({ dest_cidr: '10.1.0.0/24' });
-  await add({ source_cidr: '10.2.0.0/16', dest_cidr: '0.0.0.0/0' });
-  t.same(await found(), [], 'what is named is meant, and so is what certain clients send');
-  await add({ dest_cidr: '10.0.0.0/8' });
-  t.match(await found(), [/10\.1\.0\.5\/24 on eth0, by its route for 10\.0\.0\.0\/8\.$/]);
+  await add({ dest_cidr: '10.1.0.0/25', include_local: null });
+  await add({ dest_cidr: '10.1.0.0/16', include_local: true });
+  await add({ dest_cidr: '0.0.0.0/0' });
+  t.same(await found(), [], 'narrower, intended, and new');
+  await add({ dest_cidr: '10.0.0.0/8', include_local: null });
+  await add({ dest_cidr: '10.1.0.0/24', include_local: null });
+  t.match(
+    await found(),
+    [': 10.1.0.0/24 on eth0 (route 4), 10.1.0.0/24 on eth0 (route 5).'],
+    'wider and equal',
+  );
+  await send('PUT', `/v1/services/${id}/routes/4`, { token, body: { include_local: false } });
+  await send('DELETE', `/v1/services/${id}/routes/5`, { token });
+  t.same(await found(), []);
 });

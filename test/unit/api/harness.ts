@@ -23,6 +23,7 @@ import { operationOf } from '../../../src/api/schemas/operations.ts';
 import { type Api, createApi } from '../../../src/api/server.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import type { ServicePaths } from '../../../src/desired-state/contract.ts';
+import { trackCoveringRoutes } from '../../../src/desired-state/covering-routes.ts';
 import { type ServiceStateDeps, serviceState } from '../../../src/desired-state/service-state.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
 import {
@@ -103,6 +104,7 @@ export function createHarness(
     readonly repairAt?: string;
     /** Of every service that enters here. */
     readonly paths?: ServicePaths;
+    readonly networks?: ReturnType<ApiDeps['networks']>;
     /** Of the other members; `active` unless given. */
     readonly peerState?: () => 'active' | 'unreachable';
     readonly hostFacts?: NonNullable<ApiDeps['hostFacts']>;
@@ -207,6 +209,7 @@ export function createHarness(
     ...listen.traffic,
   };
 
+  const { networks = [] } = listen;
   const api = createApi(
     {
       host: '127.0.0.1',
@@ -232,6 +235,8 @@ export function createHarness(
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
       peerSide,
       reconcilers,
+      networks: () => networks,
+      coveringRoutes: trackCoveringRoutes(projections, { current: () => networks }),
       serviceState(service) {
         const detours = { current: () => new Map(listen.paths && [[service.id, listen.paths]]) };
         return serviceState(

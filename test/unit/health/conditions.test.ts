@@ -256,7 +256,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     lock: { holder: 'ann', purpose: 'compose apply', expiresAt: '2026-06-01T12:01:00Z' },
   },
   'service-takes-neighbours': service({
-    neighbours: [{ device: 'eth0', cidr: '10.1.0.5/24', route: '10.0.0.0/8' }],
+    neighbours: [{ device: 'eth0', cidr: '10.1.0.0/24', route: 1 }],
   }),
   'service-dials-time-out': service({
     timeouts: {

@@ -1,0 +1,40 @@
+import type { Cidr } from '../../events/brand.ts';
+import { familyOf, widerNetworks } from '../../events/cidr.ts';
+
+/** A network that a host is directly connected to. */
+export interface LocalNetwork {
+  readonly interface: string;
+  /** The host's own address in it. */
+  readonly address: string;
+  readonly cidr: string;
+  /** The peers that the host reaches over this interface. */
+  readonly leads_to: readonly string[];
+}
+
+export interface Prefixes {
+  readonly source_cidr: string | null;
+  readonly dest_cidr: string | null;
+}
+
+/** The local networks that a route covers. `exits`: those of its service. */
+export type Coverage = (route: Prefixes, exits: readonly string[]) => readonly LocalNetwork[];
+
+/**
+ * A route covers a local network if its destination is wider, equal or absent. A narrower prefix is intended, and so is an equal
+ * one on the link to the exit: neither counts.
+ */
+export function coverageOf(networks: readonly LocalNetwork[]): Coverage {
+  const byPrefix = new Map<string, LocalNetwork[]>();
+  for (const network of networks)
+    for (const prefix of [network.cidr, ...widerNetworks(network.cidr)])
+      byPrefix.set(prefix, [...(byPrefix.get(prefix) ?? []), network]);
+  return ({ source_cidr, dest_cidr }, exits) => {
+    const within =
+      byPrefix.get(dest_cidr ?? (familyOf((source_cidr ?? '') as Cidr) === 'ipv4' ? '0.0.0.0/0' : '::/0')) ??
+      [];
+    const isIntended = within.some(
+      ({ cidr, leads_to }) => cidr === dest_cidr && exits.some((exit) => leads_to.includes(exit)),
+    );
+    return isIntended ? within.filter(({ cidr }) => cidr !== dest_cidr) : within;
+  };
+}

@@ -1,0 +1,125 @@
+/** Follows the networks that this host is directly connected to, and the interface that leads to each peer. */
+
+import { isIP } from 'node:net';
+import { splitAddress } from '../../events/address.ts';
+import type { PeerId } from '../../events/brand.ts';
+import type { Clock } from '../../events/clock.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import type { Views } from '../../projections/views.ts';
+import type { Address, Kernel } from '../kernel/contract.ts';
+import { networkOf } from '../kernel/rt/cidr.ts';
+
+export interface NetworkWatchDeps {
+  readonly kernel: Pick<Kernel, 'rt' | 'watch'>;
+  readonly clock: Pick<Clock, 'after'>;
+  readonly views: Pick<Views, 'peers'>;
+  readonly localPeer: PeerId;
+  readonly resolve: (host: string) => Promise<string>;
+  readonly found: (networks: readonly LocalNetwork[]) => void;
+  readonly logger: { warn(fields: object, text: string): void };
+}
+
+/** The notices of one change of a link or an address arrive within this time. */
+const SOON_MS = 20;
+/** A routing daemon changes routes all the time, and a name server may stay away for long. */
+const LATER_MS = 5_000;
+
+/** Not a single address, loopback or link-local. */
+const hasNeighbours = ({ family, cidr }: Address): boolean =>
+  !cidr.endsWith(family === 'ipv4' ? '/32' : '/128') && !/^(127\.|169\.254\.|fe[89ab].:)/.test(cidr);
+
+export function createNetworkWatch({
+  kernel,
+  clock,
+  views,
+  localPeer,
+  resolve,
+  found,
+  logger,
+}: NetworkWatchDeps) {
+  /** By peer. The last known link stands while the peer has no route. */
+  const linkTo = new Map<string, number>();
+  const resolved = new Map<string, string>();
+  const resolving = new Set<string>();
+  /** By delay. */
+  const timers = new Map<number, () => void>();
+  let unwatch: (() => void) | undefined;
+  let turn = Promise.resolve();
+
+  /** A name is looked up in the background: the firewall must not wait for a name server. */
+  function addressOf(host: string): string | undefined {
+    if (isIP(host) !== 0) return host;
+    if (!resolving.has(host)) {
+      resolving.add(host);
+      resolve(host)
+        .then((address) => {
+          if (resolved.get(host) !== address) readAfter(SOON_MS);
+          resolved.set(host, address);
+        })
+        .catch(() => readAfter(12 * LATER_MS))
+        .finally(() => resolving.delete(host));
+    }
+    return resolved.get(host);
+  }
+
+  async function read(): Promise<void> {
+    const peers = views.peers.list().filter(({ id }) => id !== localPeer);
+    for (const peer of peers) {
+      const address = addressOf(splitAddress(peer.address).host);
+      const link = address === undefined ? undefined : (await kernel.rt.routeTo(address))?.oif;
+      if (link !== undefined) linkTo.set(peer.id, link);
+    }
+    const links = new Map((await kernel.rt.links()).map((link) => [link.index, link]));
+    const networks = new Map<string, LocalNetwork>();
+    for (const address of (await kernel.rt.addresses()).filter(hasNeighbours)) {
+      const link = links.get(address.linkIndex);
+      const cidr = networkOf(address.cidr);
+      if (link?.up !== true || link.name === 'lo' || networks.has(`${link.name} ${cidr}`)) continue;
+      networks.set(`${link.name} ${cidr}`, {
+        interface: link.name,
+        address: address.cidr.slice(0, address.cidr.indexOf('/')),
+        cidr,
+        // An unknown link may be any. That errs towards capturing, so nothing leaves unencrypted meanwhile.
+        leads_to: peers.map(({ id }) => id).filter((peer) => (linkTo.get(peer) ?? link.index) === link.index),
+      });
+    }
+    found([...networks.values()]);
+  }
+
+  function readInTurn(): Promise<void> {
+    turn = turn.then(read).catch((error: unknown) => {
+      logger.warn({ err: error }, 'could not read the networks of this host');
+      readAfter(LATER_MS);
+    });
+    return turn;
+  }
+
+  function readAfter(ms: number): void {
+    if (unwatch === undefined || timers.has(ms)) return;
+    timers.set(
+      ms,
+      clock.after(ms, () => {
+        timers.delete(ms);
+        void readInTurn();
+      }),
+    );
+  }
+
+  return {
+    start(): Promise<void> {
+      unwatch = kernel.watch(({ subsystem, overrun }) => {
+        if (overrun || subsystem === 'address' || subsystem === 'link') readAfter(SOON_MS);
+        else if (subsystem === 'route' || subsystem === 'rule') readAfter(LATER_MS);
+      });
+      return readInTurn();
+    },
+    /** For changes that the kernel does not report: peers, and the agent's own addresses. */
+    refresh: (): void => readAfter(SOON_MS),
+    stop(): Promise<void> {
+      unwatch?.();
+      unwatch = undefined;
+      for (const cancel of timers.values()) cancel();
+      return turn;
+    },
+  };
+}
