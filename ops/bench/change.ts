@@ -4,6 +4,7 @@
  *
  *   node --import=tsx ops/bench/change.ts [changes]
  */
+import './lab-programs.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createKernel } from '../../src/kernel/kernel.ts';
 import { createCluster } from '../../test/e2e/cluster.ts';

@@ -4,6 +4,7 @@
  *
  *   node --import=tsx ops/bench/cli.ts [runs]
  */
+import './lab-programs.ts';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -6,6 +6,7 @@
  *
  * Needs root. Both sides are perf_hooks.monitorEventLoopDelay with a resolution of 10 ms, 99th percentile.
  */
+import './lab-programs.ts';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { loadavg } from 'node:os';

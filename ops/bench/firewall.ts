@@ -5,6 +5,7 @@
  *
  *   node --import=tsx ops/bench/firewall.ts [rounds] [--tables|--change|--repairs|--packets|--agent]
  */
+import './lab-programs.ts';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -4,14 +4,16 @@
  *   node --import=tsx ops/bench/gossip.ts spread [nodes] [changes]   one change to all of 10 nodes, beside Debian's serf, interleaved
  *   node --import=tsx ops/bench/gossip.ts writes [agents] [writes]   200 writes spread over 30 agents, until all have all
  *
- * As root; `spread` needs `serf`. Both systems are asked and followed through the same kind of relay by one process, whose clock
+ * As root; `spread` installs `serf`. Both systems are asked and followed through the same kind of relay by one process, whose clock
  * is the only one. A change counts as arrived when the node itself tells a reader of it: Arctic in its event stream, after the
  * event is verified, stored and folded; serf in its RPC stream.
  */
+import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { request } from 'undici';
 import { createCluster, eventually, type Member, type TestCluster } from '../../test/e2e/cluster.ts';
+import { requirePrograms } from '../lab/packages.ts';
 import { describeMachine } from './machine.ts';
 import { type SerfNode, startSerf } from './serf.ts';
 import { median, quantile, spread } from './statistics.ts';
@@ -96,6 +98,7 @@ async function measure(
 }
 
 async function spreadBesideSerf(nodes: number, changes: number): Promise<void> {
+  requirePrograms({ serf: 'serf' });
   const cluster = await createCluster({
     agents: hostNames(nodes),
     license: { maxNodes: 300, maxServices: 5_000 },

@@ -3,6 +3,7 @@
  *
  *   node --import=tsx ops/bench/idle.ts [seconds] [agents]
  */
+import './lab-programs.ts';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster } from '../../test/e2e/cluster.ts';

@@ -6,6 +6,7 @@
  *
  * Needs root. Installs kcptun with apt-get when it is missing. Absolute values mean nothing on a shared machine.
  */
+import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
 import { describeMachine } from './machine.ts';

@@ -7,6 +7,7 @@
  * Needs root. A limit is changed live between the rows: the agents are never restarted. Rates that the transport does not
  * carry here without a limit are left out, and said to be.
  */
+import './lab-programs.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { describeMachine } from './machine.ts';

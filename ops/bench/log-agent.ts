@@ -4,6 +4,7 @@
  *
  *   node --import=tsx ops/bench/log-agent.ts [--events 1000000] [--rounds 5]
  */
+import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -9,6 +9,7 @@
  * ratios of the rounds. Needs root. Installs haproxy, nginx, shadowsocks-libev and kcptun with apt-get when they are missing.
  * Absolute values mean nothing on a shared machine.
  */
+import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
 import { describeMachine } from './machine.ts';

@@ -5,6 +5,7 @@
  *
  *   node --import=tsx ops/bench/tunnel-flood.ts [rounds]     each round sends 1,000,000 to either
  */
+import './lab-programs.ts';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';

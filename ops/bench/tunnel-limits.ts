@@ -4,6 +4,7 @@
  *
  *   node --import=tsx ops/bench/tunnel-limits.ts [seconds]
  */
+import './lab-programs.ts';
 import type { ChildProcess } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -6,6 +6,7 @@
  *
  * Needs root and ping.
  */
+import './lab-programs.ts';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster, eventually, obtainToken } from '../../test/e2e/cluster.ts';

@@ -3,6 +3,7 @@
  *
  *   node --import=tsx ops/bench/tunnel-scale.ts [peers] [seconds]
  */
+import './lab-programs.ts';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';

@@ -1,8 +1,10 @@
 /** What the tunnel's benchmark runs between two namespaces, and the bars each figure has to meet. */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { Netns } from '../../test/kernel/netns.ts';
+import { requirePrograms } from '../lab/packages.ts';
 import { startIdleLoop } from './idle-loop.ts';
 import type { Contender } from './tunnel-peers.ts';
 
@@ -110,6 +112,7 @@ export const echo = async (
 
 /** Sinks of the load; both take every address of the namespace. */
 export function serveLoad(netns: Netns, tool: string): readonly ChildProcess[] {
+  requirePrograms({ iperf3: 'iperf3' });
   return [
     spawn('ip', [...netns.prefix, 'iperf3', '-s'], { stdio: 'ignore' }),
     spawn('ip', [...netns.prefix, tool, 'serve', String(UDP_PORT)], { stdio: 'ignore' }),

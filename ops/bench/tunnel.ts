@@ -10,6 +10,7 @@
  *
  * Needs root. Installs iperf3, wireguard-go, Nebula, OpenVPN, tinc and fastd with apt-get when they are missing.
  */
+import './lab-programs.ts';
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { loadavg, setPriority, tmpdir } from 'node:os';
