@@ -198,6 +198,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const before = state.totals;
     const after = counted.get(state.number);
     state.totals = after;
+    if (after?.endpoint?.address !== before?.endpoint?.address) state.checkedAt = Number.NEGATIVE_INFINITY;
     if (after && after.sentPackets !== (before?.sentPackets ?? 0)) {
       state.liveness.sent(now);
       state.size.sent();
@@ -275,7 +276,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       state.liveness.greet();
       publishOrSay();
     } catch (error) {
-      logger.warn({ err: error, peer_id: state.peerId, host: wanted.host }, 'cannot look a peer up');
+      logger.warn(
+        { err: error, peer_id: state.peerId, host: wanted.host },
+        'cannot resolve the host name of a peer',
+      );
     }
   }
 

@@ -10,12 +10,12 @@ const PEERS: readonly (readonly [
 ])[] = [
   [
     'handshake_age_seconds',
-    'Since the session in use was first seen.',
+    'Age of the current session.',
     ({ handshakeAgeMs }) => (handshakeAgeMs === null ? null : handshakeAgeMs / 1_000),
   ],
   [
     'heard_ago_seconds',
-    'Since an authenticated datagram came.',
+    'Time since the last authenticated datagram.',
     ({ heardAgoMs }) => (heardAgoMs === null ? null : heardAgoMs / 1_000),
   ],
   ['mtu_bytes', 'MTU of the TUN device.', ({ mtu }) => mtu],
@@ -27,7 +27,7 @@ const PEERS: readonly (readonly [
   ['received_bytes_total', 'Bytes of those packets.', ({ received }) => received.bytes],
   ['received_datagrams_total', 'Datagrams that carried them.', ({ received }) => received.datagrams],
   ['received_wire_bytes_total', 'Bytes of those datagrams.', ({ received }) => received.wireBytes],
-  ['lost_datagrams', 'Datagrams the peer sent that have not come.', ({ lost }) => lost],
+  ['lost_datagrams', 'Datagrams the peer sent that did not arrive.', ({ lost }) => lost],
 ];
 
 /** Why packets were not carried. */
@@ -63,7 +63,7 @@ export function registerTunnelMetrics(
     });
   registerFigures(registry, {
     name: 'arctic_tunnel_aead',
-    help: '1 for what is sent to the peer under now.',
+    help: '1 for the cipher that encrypts datagrams to the peer.',
     labelNames: ['peer', 'name', 'aead'],
     read(give) {
       for (const { peerId, aead } of engine.stats().peers)
@@ -82,7 +82,7 @@ export function registerTunnelMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tunnel_stray_datagrams_total',
-    help: 'Datagrams of no peer: no datagram of ours, under no key we hold, or not opening under it.',
+    help: 'Datagrams that belong to no peer: wrong format (foreign), unknown key (unknown), or failed authentication (forged).',
     labelNames: ['reason'],
     read(give) {
       const { foreign, unknown, forged } = engine.stats().refused;

@@ -8,14 +8,18 @@ const FIGURES: readonly (readonly [suffix: string, help: string, read: (stats: K
   ['flows', 'Connections carried over KCP now.', ({ flows }) => flows],
   ['rtt_seconds', 'Round trip of the association.', ({ roundTripMs }) => roundTripMs / 1_000],
   ['loss_ratio', 'Share of datagrams that do not arrive, of the worse direction.', ({ loss }) => loss ?? 0],
-  ['bandwidth_bits', 'Bits a second the path has been seen to carry.', ({ bandwidthBits }) => bandwidthBits],
+  [
+    'bandwidth_bits',
+    'Measured bandwidth of the path, in bits per second.',
+    ({ bandwidthBits }) => bandwidthBits,
+  ],
   ['parity_datagrams', 'Parity datagrams sent with each group of 20 now.', ({ parity }) => parity],
   ['sent_datagrams_total', 'Datagrams sent.', ({ sentDatagrams }) => sentDatagrams],
   ['sent_bytes_total', 'Bytes sent in datagrams.', ({ sentBytes }) => sentBytes],
   ['received_datagrams_total', 'Datagrams received.', ({ receivedDatagrams }) => receivedDatagrams],
   ['received_bytes_total', 'Bytes received in datagrams.', ({ receivedBytes }) => receivedBytes],
   ['missing_datagrams_total', 'Datagrams sent that never arrived.', ({ missing }) => missing],
-  ['recovered_datagrams_total', 'Datagrams worked out from parity here.', ({ recovered }) => recovered],
+  ['recovered_datagrams_total', 'Datagrams recovered from parity.', ({ recovered }) => recovered],
   ['repeated_segments_total', 'Segments sent again.', ({ repeated }) => repeated],
 ];
 

@@ -1,4 +1,5 @@
 /** The tunnel on the kernels and paths that real hosts have. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { eventually } from '../../e2e/cluster.ts';
 import { joinByVeth, mayMakeNamespaces, type Netns } from '../netns.ts';
@@ -31,11 +32,12 @@ async function drop(t: Test, netns: Netns, match: string): Promise<void> {
 
 /** Waits until a datagram of this size, sent from now on, comes out of the tunnel at `to`. */
 async function reaches(to: 'a' | 'b', size = 100): Promise<boolean> {
-  const before = (await peerOf(to)).received.bytes;
   return eventually(
     `${size} bytes reach ${to}`,
     async () => {
+      const before = (await peerOf(to)).received.bytes;
       await sendUdp(to === 'a' ? b : a, INSIDE[to].v4, DISCARD, [Buffer.alloc(size)]);
+      await sleep(100);
       return (await peerOf(to)).received.bytes >= before + size;
     },
     LIMIT_MS,
@@ -82,6 +84,7 @@ t.test('a device without checksum offload suspends segmentation, and does not en
     'table inet runs { chain out { type filter hook output priority 0; oifname wire0 meta length > 2000 counter; }; }',
   );
   const segmented = async () => {
+    await sleep(500);
     await burst();
     return /packets [1-9]/.test(await a.exec('nft', 'list table inet runs'));
   };
