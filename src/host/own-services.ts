@@ -5,6 +5,7 @@
 import type { Clock } from '../../events/clock.ts';
 import type { OwnServices } from '../engines/tproxy/contract.ts';
 import type { Kernel, NftTable } from '../kernel/contract.ts';
+import { listForeignTables } from '../kernel/nft/foreign.ts';
 import { isIpv6 } from './rule-walk/syn.ts';
 import { findObstacle } from './rule-walk/walk.ts';
 
@@ -24,8 +25,7 @@ export function createOwnServices(deps: {
 
   async function read() {
     const tables: NftTable[] = [];
-    for (const { family, name } of await kernel.nft.listTables()) {
-      if (name.startsWith('arctic') || (family !== 'inet' && family !== 'ip' && family !== 'ip6')) continue;
+    for (const { family, name } of await listForeignTables(kernel.nft)) {
       const { table } = await kernel.nft.readTable(family, name);
       if (table !== undefined) tables.push(table);
     }

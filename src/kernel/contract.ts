@@ -126,7 +126,12 @@ export interface NftCommit {
 }
 
 export interface Nft {
-  readTable(family: NftTable['family'], name: string): Promise<NftSnapshot>;
+  /** With `elements: false` the sets may come without their elements: a blocklist has a million. */
+  readTable(
+    family: NftTable['family'],
+    name: string,
+    options?: { readonly elements: boolean },
+  ): Promise<NftSnapshot>;
   /**
    * Reads a table and compares the elements of the sets given while they arrive, so that 100,000 are neither collected nor
    * sorted, and the event loop has its turn every few milliseconds.

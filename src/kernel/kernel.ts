@@ -78,7 +78,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   }
 
   const nft: Nft = {
-    readTable: async (family, name) => running().nft.readTable(family, name),
+    readTable: async (family, name, options) => running().nft.readTable(family, name, options),
     compareTable: async (family, name, expected) => running().nft.compareTable(family, name, expected),
     ownsTable: async (family, name) => running().nft.ownsTable(family, name),
     replaceTable: async (table, lock) => running().nft.replaceTable(table, lock),

@@ -26,6 +26,7 @@ import {
   type EndpointOf,
   restingMarks,
 } from './iptun/desired.ts';
+import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
 import {
   differingParameters,
   neededParameters,
@@ -105,6 +106,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const { kernel, engine, pause } = deps;
   const routes = new TunnelRoutes(deps.desired, deps.changes);
   let owned: boolean | undefined;
+  let mss: ObservedClamps | undefined;
   let compiled: { readonly key: string; readonly frame: TableFrame | undefined } | undefined;
   /** Everything was in place at the end of the last pass. */
   let settled = false;
@@ -114,9 +116,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   function frameFor(desired: DesiredTunnels): TableFrame | undefined {
     const { firewall, iptun } = desired;
     const heads = firewall.classes.map((one) => [one.family, one.source_length, one.dest_length, one.spared]);
-    const key = JSON.stringify([owned, iptun.peers, firewall.services, heads]);
+    const key = JSON.stringify([owned, mss?.clamps, iptun.peers, firewall.services, heads]);
     if (compiled?.key !== key) {
-      const frame = compileTunnelRuleset(desired, owned ?? false);
+      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps);
       compiled = { key, frame: frame && canonicalFrame(frame) };
     }
     return compiled.frame;
@@ -164,6 +166,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     owned ??= deps.firewallOwner === true && (await kernel.features()).nftOwner;
     const { known, enabled: families } = await readIpFamilies(kernel);
     const desired = deps.desired();
+    // Not at each notice: some programs change a large ruleset every second.
+    if (desired.iptun.peers.length === 0) mss = undefined;
+    else if (scope === 'full' || mss === undefined) mss = await observeClamps(kernel.nft, mss);
     const links = (await kernel.rt.links()).filter((link) => link.up);
     return {
       families,

@@ -227,7 +227,7 @@ function planNetwork(
     else
       problems.push({
         service_id: one.service_id,
-        reason: `interface name ${one.name} is taken by ${holder.service_id}, whose id begins alike: delete and create this service again`,
+        reason: `interface name ${one.name} is taken by ${holder.service_id}, whose id has the same prefix: delete and create this service again`,
       });
   }
 

@@ -151,7 +151,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
 
   return {
     portId: socket.portId,
-    readTable: (family, name) => readSnapshot(socket, family, name),
+    readTable: (family, name, options) => readSnapshot(socket, family, name, options?.elements),
     compareTable: (family, name, expected) => compareSnapshot(socket, family, name, expected),
     ownsTable: (family, name) => ownsTable(socket, family, name),
     generation: () => readGeneration(socket),

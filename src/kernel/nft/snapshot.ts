@@ -79,9 +79,10 @@ export async function readSnapshot(
   socket: NetlinkSocket,
   family: TableFamily,
   name: string,
+  elements = true,
 ): Promise<{ readonly generation: number; readonly table: NftTable | undefined }> {
   const { generation, result } = await consistently(socket, family, name, () =>
-    readOnce(socket, family, name, readAll),
+    readOnce(socket, family, name, elements ? readAll : async () => []),
   );
   return { generation, table: result === undefined ? undefined : canonicalTable(result) };
 }

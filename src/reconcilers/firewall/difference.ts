@@ -9,10 +9,10 @@ import type {
   NftTable,
 } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
-import { textOfAddress } from '../../kernel/rt/cidr.ts';
 import type { Difference } from '../contract.ts';
 import { INTERFACES } from './packets.ts';
 import { type MapChanges, type RouteElement, type RouteMaps, toSet } from './route-maps.ts';
+import { routeOfKey } from './select.ts';
 import type { TableFrame } from './table-frame.ts';
 
 /** How a table becomes what is desired: not at all, step by step, or anew. */
@@ -271,13 +271,8 @@ function compareElements(
 
 /** Addresses of an element that stands for no route (any more), from the name of its map. */
 function describeKey(set: string, key: string): string {
-  const [, family, source, dest] = /^m([46])(?:_s(\d+))?(?:_d(\d+))?$/.exec(set) ?? [];
-  const digits = family === '4' ? 8 : 32;
-  const sides = [source, dest].filter((length) => length !== undefined).length;
-  if (family === undefined || key.length !== digits * sides) return key;
-  const cidr = (length: string | undefined, at: number): string =>
-    length === undefined ? 'any' : `${textOfAddress(key.slice(at, at + digits))}/${length}`;
-  return `${cidr(source, 0)} -> ${cidr(dest, source === undefined ? 0 : digits)}`;
+  const route = routeOfKey(set, key);
+  return route === undefined ? key : `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}`;
 }
 
 /** The maps of routes: what was read, and what has changed since. True when only a whole replacement will do. */

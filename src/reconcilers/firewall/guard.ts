@@ -38,6 +38,7 @@ import {
   accept,
   arrivals,
   cameDirectly,
+  ifSigned,
   isReply,
   matchCtKind,
   matchKind,
@@ -70,6 +71,8 @@ const refuseUnclaimed: readonly NftRule[] = [
   check,
   // A reset for a stray segment could end a connection that is allowed.
   { comment: 'invalid', expressions: [...matchCtState('invalid'), drop] },
+  // Their sockets ignore a reset without a signature.
+  ...ifSigned(rejectAsProhibited()),
   { comment: 'refuse TCP', expressions: [...tcp, rejectWithReset()] },
   { comment: 'refuse other protocols', expressions: [rejectAsProhibited()] },
 ];

@@ -22,6 +22,7 @@ import {
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { matchTcpOption } from '../../kernel/nft/tcp-options.ts';
 import { byFamily } from './select.ts';
 
 export const INTERFACES = 'interfaces';
@@ -64,6 +65,12 @@ export const matchSyn = (operator: '==' | '!='): NftExpression[] => [
 ];
 /** Ends the rule's work for whatever is not the first packet of a connection. */
 export const onlySyn: NftRule = { comment: 'only new connections', expressions: [...matchSyn('!='), accept] };
+/** Rules for signed connections (BGP). Only the two ends have the key, so no proxy can accept one. */
+export const ifSigned = (then: NftExpression): readonly NftRule[] =>
+  (['TCP-MD5', 'TCP-AO'] as const).map((option) => ({
+    comment: `signed with ${option}`,
+    expressions: [...matchTcpOption(option), then],
+  }));
 export const onlyTcp: NftRule = {
   comment: 'only TCP',
   expressions: [loadMeta('l4proto'), compare('!=', '06'), accept],

@@ -33,6 +33,7 @@ import {
   accept,
   arrivals,
   INTERFACES,
+  ifSigned,
   interfacesMap,
   markSent,
   marksSet,
@@ -163,6 +164,7 @@ function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): read
         loopback,
         forgetCaptureRule,
         ...notDelivered(options),
+        ...ifSigned(accept),
         ...(hasInterfaces ? [arrivals(accept)] : []),
         ...byFamily,
       ],
@@ -275,6 +277,7 @@ const outputChain = (options: RulesetOptions, transparentExit: boolean, hasResti
     },
     onlySyn,
     ...notDelivered(options),
+    ...ifSigned(accept),
     ...newByFamily,
     ...(hasResting
       ? [{ comment: 'the peer is out of reach: directly', expressions: restingGoesDirectly }]

@@ -12,7 +12,7 @@ import {
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { hexOfAddress } from '../../kernel/rt/cidr.ts';
+import { hexOfAddress, textOfAddress } from '../../kernel/rt/cidr.ts';
 
 /**
  * How a packet's route is found: one map a class of routes (a pair of prefix lengths at one priority), one rule a map, in
@@ -30,6 +30,20 @@ export function className({ family, source_length, dest_length }: ClassHead): st
 /** Map key of a route in its class. */
 export function elementKey(route: Pick<ClassRoute, 'source_cidr' | 'dest_cidr'>): string {
   return `${addressHex(route.source_cidr)}${addressHex(route.dest_cidr)}`;
+}
+
+/** The inverse of `className` and `elementKey`; undefined for a key that is no route. */
+export function routeOfKey(
+  set: string,
+  key: string,
+): Record<'source_cidr' | 'dest_cidr', string | null> | undefined {
+  const [, family, source, dest] = /^m([46])(?:_s(\d+))?(?:_d(\d+))?$/.exec(set) ?? [];
+  const digits = family === '4' ? 8 : 32;
+  const sides = [source, dest].filter((length) => length !== undefined).length;
+  if (family === undefined || key.length !== digits * sides) return undefined;
+  const cidr = (length: string | undefined, at: number): string | null =>
+    length === undefined ? null : `${textOfAddress(key.slice(at, at + digits))}/${length}`;
+  return { source_cidr: cidr(source, 0), dest_cidr: cidr(dest, source === undefined ? 0 : digits) };
 }
 
 function addressHex(cidr: string | null): string {

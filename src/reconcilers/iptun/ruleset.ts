@@ -43,6 +43,7 @@ import { byFamily, loadSource, selectChains, selectSets } from '../firewall/sele
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
 import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
+import { clampChains, type MssClamps } from './mss-clamps.ts';
 
 /**
  * Compiles what is desired into `table inet arctic_iptun`. Pure.
@@ -53,6 +54,7 @@ import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks
  *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
  *   output       the same for what this host sends itself.
  *   postrouting  what came out of a tunnel leaves as this host's own; what goes into one keeps its source.
+ *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
  *   ..._again    empty but while a table takes another's place (firewall/swap.ts).
  *
  * Never captured: TCP (the other engine's), what is addressed to this host or to a group, what it sends elsewhere by destination NAT, neighbour discovery, what carries
@@ -69,7 +71,11 @@ const TUNNELS = 'tunnels';
  * The table without its maps of routes, or undefined when this host has no tunnel. `owned` claims the owner flag, so that a
  * foreign `flush ruleset` passes it by; then it goes with the agent, as the devices do.
  */
-export function compileTunnelRuleset(desired: DesiredTunnels, owned: boolean): TableFrame | undefined {
+export function compileTunnelRuleset(
+  desired: DesiredTunnels,
+  owned: boolean,
+  clamps: MssClamps = {},
+): TableFrame | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
   const { classes } = desired.firewall;
@@ -104,6 +110,7 @@ export function compileTunnelRuleset(desired: DesiredTunnels, owned: boolean): T
       outputChain(resting.length > 0),
       { name: 'translated', base: base('route', 'output', BEHIND_NAT), rules: [translated] },
       postroutingChain,
+      ...clampChains(clamps),
       ...secondLook,
       ...selectChains(classes),
     ],

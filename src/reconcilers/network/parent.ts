@@ -51,7 +51,7 @@ export function findParent(
   const why =
     unfit === undefined
       ? 'the host has no default route'
-      : `${unfit.name}, by which the default route leads, ${parentFault(unfit)}`;
+      : `${unfit.name}, the interface of the default route, ${parentFault(unfit)}`;
   return { link: undefined, reason: `no parent interface: ${why}; set PARENT_INTERFACE` };
 }
 

@@ -21,5 +21,5 @@ export function explainClaim(
   const remedy = ['EAFNOSUPPORT', 'EPERM', 'EACCES'].includes(code)
     ? ": the agent's unit must allow AF_PACKET and CAP_NET_RAW, as the one that 'arctic agent install' writes does"
     : '';
-  return `the network of ${name} cannot be asked whether another host has the address ${ipv4_cidr} (${call}: ${code})${remedy}`;
+  return `the agent cannot probe the network of ${name} for a duplicate of the address ${ipv4_cidr} (${call}: ${code})${remedy}`;
 }

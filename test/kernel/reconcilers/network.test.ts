@@ -169,7 +169,7 @@ t.test('without a setting an interface stays where it is when another default ro
   await ip('link', 'delete', 'lte0');
   await ip('route', 'delete', 'default', 'metric', '100');
   t.match((await pass()).problems, [
-    { reason: /the default route leads, has no Ethernet addresses.*set PARENT_INTERFACE/ },
+    { reason: /the default route, has no Ethernet addresses.*set PARENT_INTERFACE/ },
   ]);
 });
 
