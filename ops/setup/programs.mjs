@@ -36,6 +36,21 @@ const PACKAGES = {
   nft: { apt: 'nftables', dnf: 'nftables', pacman: 'nftables', zypper: 'nftables', apk: 'nftables' },
   chromium: { apt: 'chromium', dnf: 'chromium', pacman: 'chromium', zypper: 'chromium', apk: 'chromium' },
   openssl: { apt: 'openssl', dnf: 'openssl', pacman: 'openssl', zypper: 'openssl', apk: 'openssl' },
+  ethtool: { apt: 'ethtool', dnf: 'ethtool', pacman: 'ethtool', zypper: 'ethtool', apk: 'ethtool' },
+  'iptables-legacy': {
+    apt: 'iptables',
+    dnf: 'iptables-legacy',
+    pacman: 'iptables',
+    zypper: 'iptables',
+    apk: 'iptables-legacy',
+  },
+  'iptables-nft': {
+    apt: 'iptables',
+    dnf: 'iptables-nft',
+    pacman: 'iptables',
+    zypper: 'iptables',
+    apk: 'iptables',
+  },
   curl: { apt: 'curl', dnf: 'curl', pacman: 'curl', zypper: 'curl', apk: 'curl' },
   unshare: {
     apt: 'util-linux',

@@ -3,7 +3,9 @@
  *
  *   npm test                        checks, unit, simulation, kernel and end-to-end tests
  *   npm run test:long               also fault, fuzz, the long simulations, every *.long.test.ts, and at the end the end-to-end tests
- *                                   once more with the native parts under sanitizers (ops/lab/asan.ts)
+ *                                   once more with the native parts under sanitizers (ops/lab/asan.ts), and the kernel suites on
+ *                                   Debian's kernels in an emulator (ops/lab/kernels)
+ *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- test/unit/events    only test files whose path begins so
  *
  * The last line is `N passed, N failed`, with `, N skipped` if any. The exit code is 0 only when nothing failed and
@@ -14,6 +16,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
+import { KERNEL_SUITES, KERNELS } from '../lab/kernels/suites.ts';
 import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from './compile.ts';
@@ -31,11 +34,14 @@ const SHOWN_FAILURES = 10;
 
 const options = process.argv.slice(2);
 const long = options.includes('--long');
+const kernel = options.findLast((option) => option.startsWith('--kernel='))?.split('=')[1];
 const wanted = options
   .filter((option) => !option.startsWith('-'))
   .map((path) => relative(ROOT, join(ROOT, path)));
 /** Of one file. */
 const LIMIT_S = long ? 1_800 : 240;
+/** Of all files on one emulated kernel. */
+const EMULATED_LIMIT_S = 7_200;
 const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0 };
 const begun = Date.now();
 /** What runs now, each in a process group of its own; nothing else is begun after a stop. */
@@ -212,6 +218,27 @@ async function runSanitized(environment: NodeJS.ProcessEnv): Promise<void> {
   say(`FAIL  ops/lab/asan.ts ended with ${code}`);
 }
 
+async function runEmulated(
+  version: string,
+  files: readonly string[],
+  environment: NodeJS.ProcessEnv,
+): Promise<void> {
+  if (files.length === 0) return;
+  say(`booting Linux ${version} in an emulator`);
+  const script = join(ROOT, 'ops', 'lab', 'kernels', 'guest.ts');
+  const reader = createTapReader(reportFile);
+  const end = await runNode(
+    ['--import=tsx', script, version, ...files],
+    environment,
+    reader.line,
+    EMULATED_LIMIT_S,
+  );
+  reader.end();
+  if (end === 0) return;
+  countOne(false);
+  say(`FAIL  the emulator of Linux ${version} ended with ${end} before its last test`);
+}
+
 /** Removes the directories of runs that were killed. */
 function sweepRuns(): void {
   for (const place of [tmpdir(), SCRATCH]) {
@@ -242,7 +269,8 @@ async function main(): Promise<void> {
     ...(long ? { ARCTIC_LONG: '1' } : {}),
   };
   try {
-    if (wanted.length === 0) await runChecks();
+    const everything = wanted.length === 0 && kernel === undefined;
+    if (everything) await runChecks();
     let files = testFiles();
     if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1') {
       const possible = files.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));
@@ -250,9 +278,14 @@ async function main(): Promise<void> {
       say(`skip  ${files.length - possible.length} test files that need network namespaces`);
       files = possible;
     }
-    if (files.length > 0) await runFiles(files, environment);
+    if (kernel !== undefined)
+      await runEmulated(kernel, wanted.length > 0 ? files : KERNEL_SUITES, environment);
+    else if (files.length > 0) await runFiles(files, environment);
     const namespaces = process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1';
-    if (long && wanted.length === 0 && namespaces) await runSanitized(environment);
+    if (long && everything && namespaces) {
+      await runSanitized(environment);
+      for (const version of Object.keys(KERNELS)) await runEmulated(version, KERNEL_SUITES, environment);
+    }
     const left = await removeLeftovers(run, directory, started);
     countOne(left.length === 0);
     say(

@@ -25,10 +25,8 @@ export function kernelCompliance(t: Test, make: MakeSubject): void {
     const { kernel } = await make(t);
     const before = await kernel.nft.generation();
     const features = await kernel.features();
-    t.ok(
-      features.tproxy && features.nftDestroy && features.nftArp && features.macvlan,
-      JSON.stringify(features),
-    );
+    t.ok(features.tproxy && features.nftArp && features.macvlan, JSON.stringify(features));
+    t.ok(features.nftDestroy || !features.nftPersist, 'DESTROY (Linux 6.3) is found where PERSIST (6.9) is');
     t.equal(await kernel.nft.generation(), before);
     t.strictSame(await kernel.nft.listTables(), []);
     await kernel.stop();

@@ -282,6 +282,10 @@ export function nftablesCompliance(t: Test, make: MakeSubject): void {
   t.test('nftables: an owned table goes with its owner', async (t) => {
     const { kernel } = await make(t);
     const table = { ...exampleTable([]), owned: true };
+    if (!(await kernel.features()).nftOwner) {
+      await t.rejects(kernel.nft.replaceTable(table), 'a kernel without the flag refuses it');
+      return;
+    }
     await kernel.nft.replaceTable(table);
     t.strictSame((await kernel.nft.readTable('inet', 'arctic')).table, canonicalTable(table));
     await kernel.nft.replaceTable(table);

@@ -42,7 +42,13 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
     }
     const mine = (await kernel.rt.addresses(made.index)).filter((address) => address.scope === 0);
     t.strictSame(mine.map((address) => address.cidr).sort(), addresses);
-    t.strictSame([...new Set(mine.map((address) => address.protocol))], [200], 'tagged as ours');
+    // From Linux 5.18 the kernel keeps such tags, and has one on its own ::1.
+    const keepsTags = (await kernel.rt.addresses()).some(({ protocol }) => protocol !== undefined);
+    t.strictSame(
+      [...new Set(mine.map((address) => address.protocol))],
+      [keepsTags ? 200 : undefined],
+      'tagged as ours',
+    );
     t.match(
       (await kernel.rt.links()).find((link) => link.index === made.index),
       { up: true, alias: 'arctic:other', mtu: 1400 },

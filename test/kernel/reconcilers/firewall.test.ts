@@ -349,21 +349,27 @@ t.test(
       );
     };
     await refusedEverywhere('no listener');
+    const { nftOwner, nftPersist } = await lab.kernel.features();
     // What a kill does to the sockets.
     await lab.kernel.stop();
     t.equal(
       (await lab.router.exec('nft', 'list', 'tables')).trim(),
-      'table inet arctic_guard',
-      'the capturing table is gone, the guard stays',
+      nftOwner ? 'table inet arctic_guard' : 'table inet arctic\ntable inet arctic_guard',
+      'the guard stays; the capturing table goes where it has an owner',
     );
     await refusedEverywhere('agent dead');
     t.equal(await lab.ask(lab.router, '10.2.0.1', '172.17.9.9'), 'direct', 'own connection, direct');
 
     await lab.kernel.start();
     const again = firewallOf(lab, { firewallOwner: true });
-    t.ok((await again.pass(desired)).includes('table inet arctic_guard flags'), 'taken over');
+    t.equal((await again.pass(desired)).includes('table inet arctic_guard flags'), nftPersist, 'taken over');
     t.strictSame(await again.pass(), []);
-    await t.rejects(lab.router.exec('nft', 'delete', 'table', 'inet', 'arctic_guard'), /not permitted/);
+    const deletion = lab.router.exec('nft', 'delete', 'table', 'inet', 'arctic_guard');
+    if (nftPersist) await t.rejects(deletion, /not permitted/);
+    else {
+      await deletion;
+      t.strictSame(await again.pass(), ['table inet arctic_guard'], 'before Linux 6.9 it is repaired');
+    }
     await again.pass(desiredOf(specs));
     t.equal(
       (await lab.router.exec('nft', 'list', 'tables')).trim(),

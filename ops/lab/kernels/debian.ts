@@ -1,0 +1,76 @@
+/** Downloads the kernel of a Debian release. apt checks the signatures, with sources and state apart from the host's. */
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { ROOT } from '../lab.ts';
+import { filesBelow } from './initramfs.ts';
+
+const CACHE = join(ROOT, '.lab', 'kernels');
+const MIRROR = process.env['DEBIAN_MIRROR'] ?? 'http://mirror.invalid';
+const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
+/** The network stack, its virtual devices, and the checksums that they need. */
+const MODULES =
+  /\/kernel\/(net\/(netfilter|ipv[46]|bridge|sched|802|llc)\/|drivers\/net\/[^/]+$|(lib|crypto)\/\w*crc)/;
+
+/** Unpacks the newest kernel package and a static busybox into `work`/unpacked. */
+function download(release: string, work: string): void {
+  const sources = [`debian ${release}`, `debian-security ${release}-security`];
+  for (const name of ['sources', 'lists']) mkdirSync(join(work, name));
+  writeFileSync(
+    join(work, 'sources', 'debian.list'),
+    sources.map((source) => `deb [signed-by=${KEYRING}] ${MIRROR}/${source} main\n`).join(''),
+  );
+  const options = Object.entries({
+    'Dir::Etc::SourceList': '/dev/null',
+    'Dir::Etc::SourceParts': join(work, 'sources'),
+    'Dir::State::Lists': join(work, 'lists'),
+    'Dir::State::Status': '/dev/null',
+    'Dir::Cache': work,
+    'Dir::Cache::pkgcache': 'packages.bin',
+    'Acquire::Languages': 'none',
+    'APT::Sandbox::User': 'root',
+  }).map(([name, value]) => `-o${name}=${value}`);
+  const run = (program: string, ...argv: string[]) =>
+    execFileSync(program, argv, { cwd: work, encoding: 'utf8' });
+  run('apt-get', ...options, '-qq', 'update');
+  const image = /linux-image-\d\S+/.exec(run('apt-cache', ...options, 'depends', 'linux-image-amd64'))?.[0];
+  if (image === undefined) throw new Error(`${MIRROR} has no kernel for Debian ${release}`);
+  run('apt-get', ...options, '-qq', 'download', image, 'busybox-static');
+  for (const name of readdirSync(work)) if (name.endsWith('.deb')) run('dpkg-deb', '-x', name, 'unpacked');
+}
+
+/** The place of a file of those packages in the cache; undefined when the guest does not need it. */
+function placeOf(path: string): string | undefined {
+  if (basename(path).startsWith('vmlinuz-')) return 'vmlinuz';
+  if (path.endsWith('/bin/busybox')) return 'root/bin/busybox';
+  const module = MODULES.test(path) || path.endsWith('/modules.builtin');
+  return module ? join('root', path.slice(path.lastIndexOf('/lib/modules/'))) : undefined;
+}
+
+/** The kernel's image, and a directory with busybox and the modules as the guest has them. Downloads them once. */
+export function debianKernel(release: string): { readonly image: string; readonly root: string } {
+  const cached = join(CACHE, release);
+  if (!existsSync(cached)) {
+    process.stderr.write(`downloading the kernel of Debian ${release} into ${cached}\n`);
+    mkdirSync(CACHE, { recursive: true });
+    const work = mkdtempSync(`${cached}-`);
+    try {
+      download(release, work);
+      for (const path of filesBelow(join(work, 'unpacked'))) {
+        const place = placeOf(path);
+        if (place === undefined) continue;
+        mkdirSync(dirname(join(work, 'kept', place)), { recursive: true });
+        renameSync(path, join(work, 'kept', place));
+      }
+      const root = join(work, 'kept', 'root');
+      const busybox = (...argv: string[]) => execFileSync(join(root, 'bin', 'busybox'), argv);
+      const packed = filesBelow(root).filter((path) => path.endsWith('.xz'));
+      if (packed.length > 0) busybox('unxz', ...packed);
+      busybox('depmod', '-b', root, ...readdirSync(join(root, 'lib', 'modules')));
+      renameSync(join(work, 'kept'), cached);
+    } finally {
+      rmSync(work, { recursive: true, force: true });
+    }
+  }
+  return { image: join(cached, 'vmlinuz'), root: join(cached, 'root') };
+}

@@ -1,0 +1,17 @@
+/** The kernels that the tests run on beside the host's own, each with the Debian release that ships it. */
+export const KERNELS: Readonly<Record<string, string>> = {
+  '5.10': 'bullseye',
+  '6.1': 'bookworm',
+  '6.12': 'trixie',
+};
+
+/** The test files that run on each of them: netlink, firewall, network, tunnel, TPROXY, and two agents with a service. */
+export const KERNEL_SUITES: readonly string[] = [
+  'test/kernel/compliance.test.ts',
+  'test/kernel/reconcilers/firewall.test.ts',
+  'test/kernel/reconcilers/network.test.ts',
+  'test/kernel/iptun/paths.test.ts',
+  'test/kernel/tproxy.test.ts',
+  'test/e2e/admission.test.ts',
+  'test/e2e/gateway.test.ts',
+];
