@@ -58,6 +58,11 @@ export async function inspect(
   return inspectHost(options);
 }
 
+/** The same for the host's forward rules. */
+export const inspectForwardRules: typeof import('../../src/host/inspection.ts').inspectForwardRules = async (
+  ...given
+) => (await import('../../src/host/inspection.ts')).inspectForwardRules(...given);
+
 export type Inspection = Awaited<ReturnType<typeof inspect>>;
 
 /** Why this installation cannot run an agent. Undefined if its files are there and its code and binaries load. */

@@ -9,6 +9,7 @@ import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
+import { forwardFacts } from '../doctor/forward-facts.ts';
 import {
   clockSynchronised,
   databaseFacts,
@@ -146,6 +147,7 @@ export async function examine(
     reported = asked.reported;
     gaps.push(...asked.gaps);
   }
+  facts = { ...facts, ...(await forwardFacts(client, facts, gaps)) };
   return report(facts, reported, gaps);
 }
 

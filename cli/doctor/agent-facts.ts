@@ -143,6 +143,7 @@ export async function askAgent(
             id: show(row, 'id'),
             name: show(row, 'name'),
             fromHere: row.source_peer_id === self,
+            toHere: row.target_peer_id === self,
             routes: row.route_count,
             requiresInterface: row.requires_interface,
             limitMbps: row.bandwidth_limit_mbps,

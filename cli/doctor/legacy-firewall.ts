@@ -22,6 +22,12 @@ const PASSAGES = [
     refusing: /^-A PREROUTING -d \S+ ! -i .*-j DROP/m,
     lets: ['-i arctun+', '-i lo'],
   },
+  {
+    chain: 'PREROUTING',
+    refuses: 'traffic of tunnels',
+    refusing: /-m rpfilter(?! --loose)/,
+    lets: ['-i arctun+'],
+  },
 ] as const;
 
 /** Chains in the way of what the agent carries, in what `iptables-legacy-save` says. */

@@ -77,7 +77,7 @@ export const PROGRAMS_OF_MODE = {
   bundle: [],
   binaries: [],
   build: COMPILER,
-  test: [...COMPILER, ...LAB, 'openssl', 'chromium'],
+  test: [...COMPILER, ...LAB, 'ethtool', 'iptables-legacy', 'iptables-nft', 'openssl', 'chromium'],
   demo: [...COMPILER, ...LAB],
 };
 

@@ -12,6 +12,7 @@ export interface Facts {
   readonly now: number;
   readonly host?: HostFacts;
   readonly kernel?: KernelFacts;
+  readonly bypassedRules?: readonly BypassedRule[];
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -77,7 +78,19 @@ export interface KernelFacts {
   readonly obstacles: readonly FirewallObstacle[];
 }
 
+/** A forward rule that may refuse connections which routes carry past it. */
+export interface BypassedRule {
+  readonly table: string;
+  readonly chain: string;
+  /** In its chain, from 1; null for the chain's policy. */
+  readonly position: number | null;
+  /** Such as `to 10.0.0.0/8`. */
+  readonly routes: readonly string[];
+}
+
 export interface FirewallObstacle {
+  /** The cause is a reverse path check. */
+  readonly reversePath?: true;
   readonly table: string;
   readonly chain: string;
   readonly refuses: 'captured connections' | 'traffic of tunnels' | 'answers to what Arctic carries';
@@ -215,6 +228,8 @@ export interface ServiceFacts {
   readonly name: string;
   /** The agent asked is its source. */
   readonly fromHere: boolean;
+  /** The agent asked is one of its exits. Only doctor tells. */
+  readonly toHere?: boolean;
   readonly routes: number;
   readonly requiresInterface: boolean;
   readonly limitMbps: number;

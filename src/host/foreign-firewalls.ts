@@ -3,6 +3,7 @@ import { MARK } from '../../projections/desired/contract.ts';
 import type { KernelFacts } from '../health/facts.ts';
 import type { NftExpression, NftRule, NftTable } from '../kernel/contract.ts';
 import { COMPARISONS, hostWord, META_KEYS, portBytes } from '../kernel/nft/expressions.ts';
+import { PRIORITY } from '../reconcilers/firewall/hooks.ts';
 import { DEVICES } from '../reconcilers/iptun/desired.ts';
 
 /** Everything in a table, to look for a value in. Rates of `limit` are bigints. */
@@ -24,9 +25,13 @@ export function closedInputs(
 }
 
 const [VERDICT_DROP, VERDICT_ACCEPT] = [0, 1];
-const verdictOf = ({ expressions }: NftRule): number | undefined =>
-  (expressions.at(-1)?.data?.['data'] as { readonly verdict?: { readonly code?: number } } | undefined)
-    ?.verdict?.code;
+const endOf = ({ expressions }: NftRule) =>
+  (
+    expressions.at(-1)?.data?.['data'] as
+      | { readonly verdict?: { readonly code?: number; readonly chain?: string } }
+      | undefined
+  )?.verdict;
+const verdictOf = (rule: NftRule): number | undefined => endOf(rule)?.code;
 
 const [NETWORK, TRANSPORT] = [1, 2];
 /** Offsets of the destination in the headers of IPv4 and IPv6. */
@@ -94,6 +99,11 @@ const FIREWALLD = {
     "other end; then 'firewall-cmd --reload'",
 } as const;
 
+function accepting(table: string, chain: string, matches: readonly string[]): string {
+  const rules = matches.map((match) => `insert rule ${table} ${chain} ${match} accept`);
+  return `'nft "${rules.join('; ')}"'; then add the rule to that firewall's configuration`;
+}
+
 /** As those rules read: whatever the port. */
 const acceptsByDestination = (rule: NftRule): boolean =>
   verdictOf(rule) === VERDICT_ACCEPT &&
@@ -104,7 +114,7 @@ const acceptsByDestination = (rule: NftRule): boolean =>
  * Chains in the way of what the agent carries. A captured connection is delivered to this host with the port it was meant for,
  * which no firewall has open; but it has the agent's own mark by then.
  */
-export function obstacles(tables: readonly NftTable[]): KernelFacts['obstacles'] {
+function closedChains(tables: readonly NftTable[]): KernelFacts['obstacles'] {
   return tables.flatMap((table) => {
     const text = textOf(table);
     const name = `${table.family} ${table.name}`;
@@ -120,16 +130,75 @@ export function obstacles(tables: readonly NftTable[]): KernelFacts['obstacles']
           return closed && !text.includes(known) && !(isTold && hook === 'input');
         })
         .map((chain) => {
-          const rules = matches.map((match) => `insert rule ${name} ${chain.name} ${match} accept`);
           const remedy =
-            isFirewalld && hook !== 'prerouting'
-              ? FIREWALLD[hook]
-              : `'nft "${rules.join('; ')}"'; and add the rule where that firewall keeps its own`;
+            isFirewalld && hook !== 'prerouting' ? FIREWALLD[hook] : accepting(name, chain.name, matches);
           return { table: name, chain: chain.name, refuses, remedy };
         }),
     );
   });
 }
+
+/** NFTA_FIB_F_*, and the flags of struct xt_rpfilter_info. */
+const FIB = { source: 1, mark: 4, arrival: 8 } as const;
+const RPFILTER = { loose: 1, mark: 2 } as const;
+const FIB_ADDRESS_TYPE = 3;
+
+/** Whether a rule checks the reverse path strictly, in a way that tunnel traffic fails. `marked`: the tunnel's mark is set by then. */
+function checksReversePath({ expressions }: NftRule, marked: boolean): boolean {
+  const forOneInterface = expressions.some(
+    ({ name, data }, at) =>
+      name === 'meta' &&
+      (data?.['key'] === META_KEYS.iifname || data?.['key'] === META_KEYS.iif) &&
+      expressions[at + 1]?.data?.['op'] === COMPARISONS['=='],
+  );
+  return (
+    !forOneInterface &&
+    expressions.some(({ name, data = {} }) => {
+      if (name === 'match' && data['name'] === 'rpfilter') {
+        const flags = Number.parseInt(String(data['info']).slice(0, 2), 16);
+        return !(flags & RPFILTER.loose) && !(marked && flags & RPFILTER.mark);
+      }
+      const flags = name === 'fib' && data['result'] !== FIB_ADDRESS_TYPE ? Number(data['flags']) : 0;
+      return flags & FIB.source && flags & FIB.arrival && !(marked && flags & FIB.mark);
+    })
+  );
+}
+
+/** The rules of a chain and of all chains that it jumps to. */
+function rulesBelow(table: NftTable, first: string): readonly NftRule[] {
+  const chains = new Map(table.chains.map(({ name, rules }) => [name, rules]));
+  const reached = new Set([first]);
+  for (const name of reached)
+    for (const rule of chains.get(name) ?? []) reached.add(endOf(rule)?.chain ?? name);
+  return [...reached].flatMap((name) => chains.get(name) ?? []);
+}
+
+/** Only the mark of a tunnel's packet leads back into the tunnel; the main table points to the uplink. */
+const reversePathChecks = (table: NftTable): KernelFacts['obstacles'] =>
+  table.chains.flatMap(({ name: chain, base }) => {
+    if (base?.hook !== 'prerouting') return [];
+    const rules = rulesBelow(table, chain);
+    if (
+      !rules.some((rule) => checksReversePath(rule, base.priority > PRIORITY)) ||
+      textOf(rules).includes(DEVICE_BYTES)
+    )
+      return [];
+    const name = `${table.family} ${table.name}`;
+    return [
+      {
+        table: name,
+        chain,
+        refuses: 'traffic of tunnels',
+        reversePath: true,
+        remedy: accepting(name, chain, [`iifname ${DEVICES}`]),
+      },
+    ];
+  });
+
+export const obstacles = (tables: readonly NftTable[]): KernelFacts['obstacles'] => [
+  ...closedChains(tables),
+  ...tables.flatMap(reversePathChecks),
+];
 
 /** Targets of iptables-nft that do what our own rules do. */
 const XT_TARGETS = new Set(['TPROXY', 'MARK', 'CONNMARK', 'REDIRECT']);

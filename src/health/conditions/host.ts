@@ -1,5 +1,6 @@
 import type { Condition } from '../contract.ts';
 import type { Facts, KernelFacts } from '../facts.ts';
+import { FORWARD_RULES_BYPASSED } from './forward-rules.ts';
 
 /** Less than this and the log may not take the next change; a few thousand events and their WAL. */
 const LOW_SPACE_BYTES = 64 * 1024 * 1024;
@@ -53,7 +54,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
         ? []
         : [
             {
-              text: 'this command runs without CAP_NET_ADMIN, so the kernel and the private files were not looked at.',
+              text: 'this command runs without CAP_NET_ADMIN, so the kernel and the private files were not checked.',
               remedy:
                 "Run it as root: 'sudo arctic doctor'. (The unit gives the agent itself the capability.)",
             },
@@ -91,10 +92,10 @@ export const HOST_CONDITIONS: readonly Condition[] = [
         ? []
         : [
             {
-              text: `the kernel tracks ${host.tracked.count} connections of at most ${host.tracked.limit}; beyond that it drops new ones, whoever's they are.`,
+              text: `the kernel tracks ${host.tracked.count} connections of at most ${host.tracked.limit}; at the limit it drops all new connections.`,
               remedy:
-                `Raise the limit: 'sysctl -w net.netfilter.nf_conntrack_max=${host.tracked.limit * 4}', and in /etc/sysctl.d; or have ` +
-                'what needs no tracking left out (notrack), as the queries to a DNS server.',
+                `Raise the limit: 'sysctl -w net.netfilter.nf_conntrack_max=${host.tracked.limit * 4}', and in /etc/sysctl.d; or exempt ` +
+                'traffic that needs no tracking, such as queries to a DNS server, with notrack.',
             },
           ]),
   },
@@ -102,7 +103,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'clock-not-synchronised',
     severity: 'warning',
     area: 'clock',
-    summary: 'Nothing keeps the clock of the host in step.',
+    summary: 'The clock of the host is not synchronised.',
     symptoms: [],
     dependsOn: [],
     detect: ({ host }) =>
@@ -112,7 +113,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
           ? []
           : [
               {
-                text: 'the clock of this host is not synchronised; beyond 60 s from the others, changes are held back.',
+                text: 'the clock of this host is not synchronised; changes are delayed when it differs from other peers by more than 60 s.',
                 remedy: "Start NTP: 'timedatectl set-ntp true', or chrony; then look at 'timedatectl'.",
               },
             ],
@@ -144,7 +145,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'nftables',
-      'the kernel does not take nf_tables requests, so no rule can be written.',
+      'the kernel rejects nf_tables requests, so the agent cannot write rules.',
       "Load the module: 'modprobe nf_tables' (CONFIG_NF_TABLES).",
     ),
   },
@@ -178,13 +179,13 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'kernel-no-arp-tables',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel cannot keep clients of a service interface from its parent.',
+    summary: 'The kernel cannot stop a parent interface from answering ARP for a service.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['host-no-privilege', 'kernel-no-nftables', 'kernel-no-macvlan'],
     detect: lacks(
       'arpTables',
-      'the kernel has no nf_tables for ARP, so the parent of a service interface answers for its address too, and clients that believe it are not captured.',
-      "A kernel with CONFIG_NF_TABLES_ARP, or 'sysctl net.ipv4.conf.PARENT.arp_filter=1', which changes what the parent answers for all addresses.",
+      'the kernel has no nf_tables for ARP, so the parent of a service interface answers for its address too, and clients that use that answer are not captured.',
+      "Use a kernel with CONFIG_NF_TABLES_ARP, or 'sysctl net.ipv4.conf.PARENT.arp_filter=1', which affects the parent's ARP answers for all addresses.",
     ),
   },
   {
@@ -209,7 +210,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'bbr',
-      'the kernel does not list BBR, so carriers over a lossy link are slower than they could be.',
+      'the kernel cannot load BBR, so carriers over a lossy link are slower than they could be.',
       "Load the module: 'modprobe tcp_bbr' (CONFIG_TCP_CONG_BBR).",
     ),
   },
@@ -223,20 +224,20 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     detect: lacks(
       'ipv6',
       'IPv6 is not in the kernel, or is off on the loopback device; routes with IPv6 prefixes do nothing on this host.',
-      "Nothing, if there is to be no IPv6 here; otherwise 'sysctl net.ipv6.conf.lo.disable_ipv6=0', or boot without ipv6.disable=1.",
+      "If this host needs IPv6, run 'sysctl net.ipv6.conf.lo.disable_ipv6=0', or boot without ipv6.disable=1.",
     ),
   },
   {
     code: 'kernel-no-owner-flag',
     severity: 'warning',
     area: 'kernel',
-    summary: 'The kernel cannot keep others off our tables.',
+    summary: 'The kernel cannot protect the tables of the agent from other programs.',
     symptoms: ['Firewall rules missing'],
     dependsOn: ['host-no-privilege', 'kernel-no-nftables'],
     detect: lacks(
       'ownerFlag',
-      "the kernel has no owner flag for nf_tables (NFT_TABLE_F_OWNER, 5.12), so another program's 'nft flush ruleset' takes the rules away until the agent has put them back.",
-      'Nothing, or a kernel of 5.12 or later.',
+      "the kernel has no owner flag for nf_tables (NFT_TABLE_F_OWNER, 5.12), so another program's 'nft flush ruleset' removes the rules until the agent restores them.",
+      'No action is required. Linux 5.12 and later have the flag.',
     ),
   },
   {
@@ -248,8 +249,8 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'flowReset',
-      'the kernel cannot destroy sockets, so --reset-flows has no effect on this host: connections go on until they end.',
-      'A kernel with CONFIG_INET_DIAG_DESTROY.',
+      'the kernel cannot destroy sockets, so --reset-flows has no effect on this host: established connections stay open.',
+      'Use a kernel with CONFIG_INET_DIAG_DESTROY and the module tcp_diag.',
     ),
   },
   {
@@ -262,9 +263,9 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     detect: ({ kernel }) =>
       kernel?.xtables.filter(isMangle).map((table) => ({
         subject: table,
-        text: `the table ${table} of the old xtables (iptables-legacy) is in use; it marks and redirects packets at the same place as Arctic's rules, in no certain order, so the agent does not start.`,
+        text: `the table ${table} of the old xtables (iptables-legacy) has rules. They may mark or redirect packets at the same hook as Arctic's rules, in no fixed order, so the agent does not start.`,
         remedy:
-          "Move those rules to nf_tables ('update-alternatives --set iptables /usr/sbin/iptables-nft'), unload the table ('modprobe -r iptable_mangle ip6table_mangle') or reboot; or, if they concern other traffic, set ALLOW_XTABLES=1.",
+          "Move those rules to nf_tables ('update-alternatives --set iptables /usr/sbin/iptables-nft') and empty the table ('iptables-legacy -t mangle -F', then '-X'; ip6tables-legacy for IPv6). If they concern other traffic, set ALLOW_XTABLES=1.",
       })),
   },
   {
@@ -278,7 +279,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       kernel?.foreignMarks.map(({ table, chain }) => ({
         subject: `${table} ${chain}`,
         text: `the chain ${chain} of table ${table} sets marks or redirects packets before they are routed.`,
-        remedy: `See whether it claims traffic of a service: 'nft list table ${table}'.`,
+        remedy: `Check whether it matches traffic of a service: 'nft list table ${table}'.`,
       })),
   },
   {
@@ -294,7 +295,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
         ? []
         : [
             {
-              text: 'the interface in PARENT_INTERFACE, or that of the default route, does not exist; service interfaces cannot be made and the own address is not known.',
+              text: 'the interface in PARENT_INTERFACE, or that of the default route, does not exist; service interfaces cannot be made and the agent cannot determine its own address.',
               remedy:
                 "Name one of 'ip link show' in PARENT_INTERFACE, or give the host a default route, and restart the agent.",
             },
@@ -304,30 +305,31 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'host-firewall-closed',
     severity: 'warning',
     area: 'ports',
-    summary: "The host's own firewall may keep peers out.",
+    summary: "The host's own firewall may block peers.",
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
       kernel?.closedInputs.map(({ table, chain }) => ({
         subject: `${table} ${chain}`,
-        text: `the chain ${chain} of table ${table} drops what it does not know and names no port of Arctic.`,
-        remedy: `Let TCP 8080, TCP and UDP 61000 and UDP 51840 in (or the ports set here): 'nft list table ${table}'.`,
+        text: `the chain ${chain} of table ${table} drops by default and names no port of Arctic.`,
+        remedy: `Allow TCP 8080, TCP and UDP 61000 and UDP 51840 (or the ports set here): 'nft list table ${table}'.`,
       })),
   },
   {
     code: 'host-firewall-obstructs',
     severity: 'warning',
     area: 'kernel',
-    summary: "The host's own firewall refuses what routes lead here.",
+    summary: "The host's own firewall blocks traffic that Arctic carries.",
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
-      kernel?.obstacles.map(({ table, chain, refuses, remedy }) => ({
+      kernel?.obstacles.map(({ table, chain, refuses, remedy, reversePath }) => ({
         subject: `${table} ${chain}`,
-        text: `the chain ${chain} of table ${table} refuses what it does not know, and has no rule for ${refuses}.`,
+        text: `the chain ${chain} of table ${table} ${reversePath ? 'checks the reverse path strictly' : 'drops unexpected packets'} and has no rule for ${refuses}.`,
         remedy: `If a service uses this host: ${remedy}.`,
       })),
   },
+  FORWARD_RULES_BYPASSED,
   {
     code: 'settings-invalid',
     severity: 'critical',

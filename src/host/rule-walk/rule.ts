@@ -12,6 +12,9 @@ export interface Walk {
   readonly syn: Syn;
   /** A rule may have set a mark. */
   marked: boolean;
+  /** In place of the SYN's own values and matches, for a walk that stands for many SYNs. */
+  readonly load?: typeof load;
+  readonly matches?: typeof matchesExtension;
 }
 
 /** Expressions and targets of iptables that neither match nor decide. */
@@ -90,9 +93,9 @@ export function actionsOf(rule: NftRule, sets: readonly NftSet[], walk: Walk): r
       case 'cmp': {
         const b = constant('data');
         const a = source.slice(0, b.length);
-        matches = a.includes('?')
-          ? undefined
-          : [a === b, a !== b, a < b, a <= b, a > b, a >= b][Number(data['op'])];
+        // The known digits at the start may settle it.
+        const open = a.includes('?') && b.startsWith(a.slice(0, a.indexOf('?')));
+        matches = open ? undefined : [a === b, a !== b, a < b, a <= b, a > b, a >= b][Number(data['op'])];
         break;
       }
       case 'range': {
@@ -141,7 +144,7 @@ export function actionsOf(rule: NftRule, sets: readonly NftSet[], walk: Walk): r
         matches = !inverted;
         break;
       case 'match':
-        matches = matchesExtension(expression, walk.syn, walk.marked);
+        matches = (walk.matches ?? matchesExtension)(expression, walk.syn, walk.marked);
         break;
       case 'objref':
       case 'dynset':
@@ -154,7 +157,7 @@ export function actionsOf(rule: NftRule, sets: readonly NftSet[], walk: Walk): r
         walk.marked = true;
         break;
       default:
-        if (data['dreg'] !== undefined) store(load(expression, walk.syn, walk.marked));
+        if (data['dreg'] !== undefined) store((walk.load ?? load)(expression, walk.syn, walk.marked));
         // A statement that changes the packet or its connection.
         else if (data['sreg'] !== undefined) walk.marked = true;
         else if (!NEUTRAL.has(kind)) return take('unknown');

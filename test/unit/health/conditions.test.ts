@@ -12,6 +12,7 @@ const NOW = Date.parse('2026-06-01T12:00:00Z');
 /** Everything known, and nothing the matter. */
 const WELL = {
   now: NOW,
+  bypassedRules: [],
   host: {
     platform: 'linux',
     kernelRelease: '6.1.0',
@@ -170,6 +171,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'kernel-no-owner-flag': kernel({ ownerFlag: false }),
   'kernel-no-flow-reset': kernel({ flowReset: false }),
   'host-xtables': kernel({ xtables: ['ip filter', 'ip6 mangle'] }),
+  'host-forward-rules-bypassed': {
+    bypassedRules: [{ table: 'inet site', chain: 'guard', position: 1, routes: ['to 10.0.0.0/8'] }],
+  },
   'host-foreign-marks': kernel({ foreignMarks: [{ table: 'ip mangle', chain: 'PREROUTING' }] }),
   'parent-interface-missing': kernel({ parentInterface: undefined }),
   'host-firewall-closed': kernel({ closedInputs: [{ table: 'inet filter', chain: 'input' }] }),

@@ -1,0 +1,36 @@
+import type { Condition, Instance } from '../contract.ts';
+import type { BypassedRule } from '../facts.ts';
+
+const NAMED = 3;
+
+function some(items: readonly string[]): string {
+  const all = [...new Set(items)];
+  return all.slice(0, NAMED).join(', ') + (all.length > NAMED ? ` and ${all.length - NAMED} more` : '');
+}
+
+/** One for each chain: a firewall may have hundreds of rules. */
+function byChain(rules: readonly BypassedRule[]): readonly Instance[] {
+  const chains = new Map(rules.map((rule) => [`${rule.table} ${rule.chain}`, rule]));
+  return [...chains].map(([subject, { table, chain }]) => {
+    const own = rules.filter((rule) => rule.table === table && rule.chain === chain);
+    const names = some(
+      own.map(({ position }) => (position === null ? 'the drop policy' : `rule ${position}`)),
+    );
+    const routes = some(own.flatMap((rule) => rule.routes.map((route) => `the route ${route}`)));
+    return {
+      subject,
+      text: `TCP on ${routes} bypasses ${names} in the forward chain ${chain} of table ${table}. Ports that the chain refuses are open through Arctic.`,
+      remedy: `Read the rules with 'nft list chain ${subject}'. If they must hold, move them to a prerouting chain on the entry, or narrow the route.`,
+    };
+  });
+}
+
+export const FORWARD_RULES_BYPASSED: Condition = {
+  code: 'host-forward-rules-bypassed',
+  severity: 'warning',
+  area: 'kernel',
+  summary: "A route carries TCP past a rule of the host's forward chain.",
+  symptoms: [],
+  dependsOn: ['host-no-privilege'],
+  detect: ({ bypassedRules }) => bypassedRules && byChain(bypassedRules),
+};
