@@ -99,6 +99,7 @@ t.test(
 
 t.test('links follow a path that becomes long and lossy', { timeout: 300_000 }, async (t) => {
   const { lab, member, path, route, sh } = await start(t, {
+    join: false,
     link: { rateMbit: 50, delayMs: 50, lossPercent: 1 },
   });
   await sh('entry', `ip link add fibre type veth peer name fibre netns ${lab.host('exit').namespace}`);
@@ -107,6 +108,8 @@ t.test('links follow a path that becomes long and lossy', { timeout: 300_000 }, 
     ['exit', 2, 1],
   ] as const)
     await sh(host, `ip link set fibre up; ip route add 10.91.2.${other} dev fibre src 10.91.2.${own}`);
+  // Only now: the port probe of a join would measure the long path.
+  await callerOf(member(0))('POST', '/v1/peers', { address: member(1).agent.address });
   const service = await route();
   const tool = await compileTool('loadtool');
   lab.spawn('server', [tool, 'serve', '80']);
