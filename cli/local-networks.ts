@@ -7,7 +7,7 @@ import { Failure, Refusal } from './failure.ts';
 import { shellWord } from './shell-word.ts';
 
 /** `old`: the agent runs v1.4. Undefined: it could not be asked. */
-async function askNetworks(
+export async function askNetworks(
   client: Client,
   peerId?: string,
 ): Promise<readonly LocalNetwork[] | 'old' | undefined> {

@@ -19,6 +19,7 @@ import { createExchange, type Exchange, secured } from '../exchange.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
+import { askNetworks } from '../local-networks.ts';
 import { fold } from '../output.ts';
 import {
   type Answers,
@@ -253,7 +254,11 @@ export const setup: Run = async (context, input) => {
 
   const saveOpen = (all: Answers) => save(stillOpen(all));
   saveOpen(answers);
-  const around = { peers, services: await client.list('/v1/services', 'services') };
+  const networksOf = async (peerId?: string) => {
+    const networks = await askNetworks(client, peerId);
+    return networks === 'old' ? [] : (networks ?? []);
+  };
+  const around = { peers, networksOf, services: await client.list('/v1/services', 'services') };
   answers = await agreeOnService({ context, world, save: saveOpen }, answers, around);
   let proof: Proof | undefined;
   let service: Service | undefined;

@@ -1,6 +1,8 @@
 /** The questions about a service. They are asked once this host is a member and knows the other peers. */
 import { checkNetwork } from '../../events/cidr.ts';
+import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { Peer, Service } from '../answers.ts';
+import { printable } from '../terminal.ts';
 import type { ServiceAnswer } from './answers.ts';
 import { freeName } from './carry-out.ts';
 import { cidrFault, type Fault, insideFault } from './checks.ts';
@@ -9,6 +11,8 @@ import { missing, refuseFlag, type World } from './interview.ts';
 export interface Surroundings {
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
+  /** The directly connected networks of a peer, by default of this one; none if it cannot be asked. */
+  networksOf(peerId?: string): Promise<readonly LocalNetwork[]>;
 }
 
 async function askTarget({ input, asker }: World, others: readonly Peer[]): Promise<Peer> {
@@ -32,10 +36,37 @@ async function askTarget({ input, asker }: World, others: readonly Peer[]): Prom
   );
 }
 
-async function askNetwork({ input, asker }: World, target: Peer): Promise<string> {
+/** Offers the networks that the target reports of itself, except those that this host is connected to as well. */
+async function askNetwork({ input, asker }: World, around: Surroundings, target: Peer): Promise<string> {
   const given = input.text('dest-cidr');
   if (given !== undefined || asker === undefined) return given ?? '';
-  return asker.text({ message: `Network behind ${target.name}, such as 10.2.0.0/16`, check: cidrFault });
+  const [own, theirs] = await Promise.all([
+    around.networksOf(),
+    target.state === 'active' ? around.networksOf(target.id) : [],
+  ]);
+  const offered = new Map(
+    theirs
+      .filter(({ cidr }) => !own.some((one) => one.cidr === cidr))
+      .map((one) => [one.cidr, one.interface]),
+  );
+  const message = `Network behind ${target.name}`;
+  if (offered.size > 0) {
+    const choices = [...offered].map(([cidr, device]) => ({
+      name: printable(`${cidr}  on its ${device}`),
+      value: cidr,
+    }));
+    const chosen = await asker.choose({
+      message,
+      choices: [...choices, { name: 'another network', value: 'other' }],
+    });
+    if (chosen !== 'other') return chosen;
+  }
+  const check = (text: string): Fault => {
+    const covered = coverageOf(own)({ source_cidr: null, dest_cidr: text }, [target.id]);
+    const same = covered.find(({ cidr }) => cidr === text);
+    return same ? `${text} is this host's own network, on ${same.interface}.` : cidrFault(text);
+  };
+  return asker.text({ message: `${message}, such as 10.2.0.0/16:`, check });
 }
 
 async function askOnFailure({ input, asker }: World, target: Peer): Promise<'direct' | 'reject'> {
@@ -78,7 +109,7 @@ export async function askService(
   if (!wanted) return null;
 
   const target = await askTarget(world, others);
-  const network = checkNetwork(await askNetwork(world, target));
+  const network = checkNetwork(await askNetwork(world, around, target));
   const destination = 'cidr' in network ? network.cidr : refuseFlag('dest-cidr', `${network.fault}.`);
   const where = { target: target.id, targetName: target.name, destination };
   let name = input.text('service-name') ?? `${self?.name ?? 'service'}-${target.name}`.slice(0, 63);

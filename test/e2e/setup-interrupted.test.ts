@@ -139,8 +139,15 @@ t.test(
       { screen: '10-service', asks: /\? Make a first service/, act: enter, resumed: true },
       {
         screen: '11-network',
-        asks: /\? Network behind exit/,
+        asks: /\? Network behind exit\n/,
+        act: (person) => person.press('up', 'enter'),
+        again: 9,
+      },
+      {
+        screen: '11-other-network',
+        asks: /\? Network behind exit, such/,
         wrong: [
+          ['10.91.1.0/24', /! .* is this host's own network, on lan0/],
           ['10.91.3.1/24', /! .*10\.91\.3\.0\/24/],
           ['everything', /! .*is not a CIDR/],
         ],

@@ -77,7 +77,7 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   await atEntry.answer(/Go ahead/, '');
   await atEntry.answer(/\? Make a first service/, '');
   t.notMatch(readFileSync(entry.statePath, 'utf8'), /sec_/, 'the invitation is not saved');
-  await atEntry.answer(/\? Network behind exit/, '10.91.3.0/24');
+  await atEntry.choose(/\? Network behind exit\n> 10\.91\.3\.0\/24 {2}on its lan0/, 0);
   await atEntry.choose(/\? While exit is unreachable\n/, 1);
   await atEntry.answer(/\? Prove it with a connection/, `10.91.3.2:${PORT}`);
   t.equal(await second.leaves(), 0, second.screen());
