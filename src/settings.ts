@@ -9,6 +9,8 @@ import { ArcticError } from '../events/errors.ts';
 export interface Settings {
   readonly apiPort: number;
   readonly apiBind: string;
+  /** Serve the console at /console. */
+  readonly console: boolean;
   /** Addresses and networks of the reverse proxies whose X-Forwarded headers the API believes. */
   readonly trustedProxies: readonly string[];
   readonly tunnelPort: number;
@@ -56,6 +58,7 @@ export const SETTING_NAMES = [
   'API_TLS_CERT',
   'API_TLS_KEY',
   'API_TRUSTED_PROXIES',
+  'CONSOLE',
   'TUNNEL_PORT',
   'TUNNEL_AEGIS',
   'TPROXY_PORT',
@@ -181,6 +184,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     apiBind:
       pattern(env, 'API_BIND', { test: (text) => isIP(text) !== 0 }, 'an IP address to listen on') ?? '::',
     trustedProxies: networks(env, 'API_TRUSTED_PROXIES'),
+    console: oneOf(env, 'CONSOLE', '1', ['1', '0']) === '1',
     tunnelPort: integer(env, 'TUNNEL_PORT', 51_840, 1, 65_535),
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
     tproxyPort: integer(env, 'TPROXY_PORT', 61_000, 1, 65_535),

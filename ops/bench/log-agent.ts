@@ -6,12 +6,8 @@
  */
 import './lab-programs.ts';
 import { loadavg } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { systemClock, systemRandom } from '../../events/clock.ts';
-import { openLog } from '../../events/log/log.ts';
-import { readPeerKey } from '../../src/identity/peer-key.ts';
 import {
   createCluster,
   eventually,
@@ -22,6 +18,7 @@ import {
 import type { LabAgent } from '../lab/lab.ts';
 import { describeMachine } from './machine.ts';
 import { spread } from './statistics.ts';
+import { openStoppedLog } from './stopped-log.ts';
 
 // What is measured is what is installed.
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
@@ -76,19 +73,7 @@ async function prepare(): Promise<Subject> {
 
 /** Appends to the log of an agent that is stopped, with its own key, until it has as many events. */
 function fill({ agent, service }: Subject): void {
-  const signer = readPeerKey(join(agent.dataDir, 'peer.key'));
-  if (signer === undefined) throw new Error('the agent has no key');
-  const log = openLog(
-    { path: join(agent.dataDir, 'arctic.db') },
-    {
-      signer,
-      clock: systemClock,
-      random: systemRandom,
-      onError: (error) => {
-        throw error;
-      },
-    },
-  );
+  const log = openStoppedLog(agent);
   const context = { actor: { kind: 'system', id: null, address: null }, correlationId: 'bench' } as const;
   const entities = log.read({ types: ['route.added'] }).map(({ entity }) => entity);
   try {

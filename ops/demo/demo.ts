@@ -2,16 +2,18 @@
  * `npm run demo`: two agents form a cluster and carry a TCP connection from a client to a server, in network namespaces
  * that are removed at the end.
  *
- *   npm run demo -- --keep     leaves the lab standing and says how to enter it
+ *   npm run demo -- --keep     leaves the lab standing and says how to enter it and open its console
  *
  * The first step that fails ends the demo with exit code 1, after the agents' last words and the cleaning up.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { arcticCommand, operatorEnvironment } from '../lab/agent.ts';
+import { publishArguments, publishConsole } from '../lab/console-address.ts';
 import { createLab, type Lab, ROOT } from '../lab/lab.ts';
 import { keptLabs } from '../lab/namespaces.ts';
-import { type DemoState, longLink } from './scene.ts';
+import { arcticJson, type DemoState, longLink } from './scene.ts';
 import { STEPS } from './steps.ts';
 
 const LOG_TAIL = 25;
@@ -38,6 +40,28 @@ function explainKept(lab: Lab): void {
   say(`  ip netns exec ${entry.namespace} env ${configuration} ${command} services list`);
   say(`Logs and data: ${lab.directory}`);
   say(`To remove it:  cd ${quote(ROOT)} && node --import=tsx ops/lab/remove.ts ${lab.prefix}`);
+}
+
+async function explainConsole(lab: Lab): Promise<void> {
+  const agent = lab.agents.find(({ host }) => host.name === 'entry');
+  if (agent === undefined) return;
+  const argv = [
+    'credentials',
+    'create',
+    '--name',
+    'console',
+    '--scopes',
+    'peers.read,services.read,credentials.read',
+  ];
+  const { client_id, client_secret } = await arcticJson<Record<string, string>>(lab, 'entry', ...argv);
+  // Without root this process has a loopback of its own, which no browser reaches.
+  if (process.env['ARCTIC_UNPRIVILEGED'] === '1')
+    say(
+      `For the console's address, run in another terminal: node ${(await publishArguments(agent)).map(quote).join(' ')}`,
+    );
+  else say(`The console:   ${(await publishConsole(agent)).url}`);
+  say(`  Client ID      ${client_id}`);
+  say(`  Client secret  ${client_secret}`);
 }
 
 /** An unprivileged lab ends with the process that made its namespaces, so that one has to stay. */
@@ -121,6 +145,7 @@ async function main(): Promise<void> {
   if (values.keep) {
     say();
     explainKept(lab);
+    if (result.failure === undefined) await explainConsole(lab);
     if (process.env['ARCTIC_UNPRIVILEGED'] === '1') await holdUntilSignal();
     else lab.keep();
   }

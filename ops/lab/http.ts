@@ -20,6 +20,7 @@ export interface ApiResponse {
 }
 
 export interface ApiClient {
+  readonly socketPath: string;
   /** For streams and anything else undici offers; the origin's host name is only put into the Host header. */
   readonly dispatcher: Agent;
   request(method: string, path: string, options?: ApiRequest): Promise<ApiResponse>;
@@ -37,6 +38,7 @@ function encode(body: unknown): { readonly type?: string; readonly content?: str
 export function createApiClient(socketPath: string, origin: string): ApiClient {
   const dispatcher = new Agent({ connect: { socketPath } });
   return {
+    socketPath,
     dispatcher,
     async request(method, path, options = {}) {
       const { type, content } = encode(options.body);

@@ -1,10 +1,12 @@
 /** Wires the REST API to the parts that it reports on. */
+
 import { hostname } from 'node:os';
 import { Server as TlsServer } from 'node:tls';
 import { Agent as HttpAgent } from 'undici';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { hostFacts } from '../health/host.ts';
+import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
@@ -47,6 +49,7 @@ export function wireApi(
       trustRoots: rootsPath,
       version,
       hostName: hostname(),
+      consoleDirectory: settings.console ? installedPath('dist/console') : undefined,
     },
     {
       clock,

@@ -89,7 +89,7 @@ export function EventList({
           Filter
           <input
             type="search"
-            placeholder="name, network, person"
+            placeholder="name or network"
             maxLength={150}
             value={place.search ?? ''}
             onInput={(event) => go({ search: event.currentTarget.value }, 'replace')}

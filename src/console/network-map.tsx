@@ -1,11 +1,10 @@
 /** The picture: a card for each site, and a line for each direction between two sites, labelled with its services. */
 import type { Network, Observations, Service, Site } from './answers.ts';
 import { rateText, shortened } from './format.ts';
-import { areaOf, CARD, lineBetween, pointOf } from './layout.ts';
+import { areaOf, CARD, LABEL, lineBetween, type Point, placeLabels, pointOf } from './layout.ts';
 import { hrefOf } from './place.ts';
 import { useSession } from './session.ts';
 
-const LABEL = { width: 208, row: 26 };
 const MOST_ROWS = 3;
 const WORST_FIRST = ['down', 'degraded', 'unknown', 'up'];
 /** Beyond this many lines, only those of the selection and those in trouble have labels. */
@@ -31,7 +30,7 @@ function linesOf({ network, observations }: Scene) {
     return {
       key,
       ...pair,
-      ...lineBetween(pointOf(pair.from.place), pointOf(pair.to.place)),
+      ...lineBetween(pointOf(pair.from.place, network.places), pointOf(pair.to.place, network.places)),
       state: WORST_FIRST.find((state) => seen.some((one) => (one?.state ?? 'unknown') === state)),
       rate: seen.reduce((sum, one) => sum + (one?.bits_per_second ?? 0), 0),
     };
@@ -50,7 +49,7 @@ function Label({
   line,
   observations,
 }: {
-  readonly line: ReturnType<typeof linesOf>[number];
+  readonly line: ReturnType<typeof linesOf>[number] & { readonly label: Point };
   readonly observations: Observations;
 }) {
   const link = useFocusLink();
@@ -99,7 +98,7 @@ function Label({
 
 function SiteCard({ site, network, observations }: Scene & { readonly site: Site }) {
   const link = useFocusLink();
-  const { x, y } = pointOf(site.place);
+  const { x, y } = pointOf(site.place, network.places);
   const state = site.member === false ? 'removed' : (observations.get(site.id)?.state ?? 'unknown');
   const cidrs = network.services.flatMap(({ source_peer_id, target_peer_id, routes }) => {
     if (target_peer_id === site.id) return routes.flatMap((route) => route.dest_cidr ?? []);
@@ -114,15 +113,15 @@ function SiteCard({ site, network, observations }: Scene & { readonly site: Site
         <rect {...CARD} rx={14} />
         <circle cx={19} cy={22} r={5} />
         <text class="name" x={32} y={27}>
-          {shortened(site.name, state === 'up' ? 16 : 10)}
+          {shortened(site.name, 16)}
         </text>
         {state !== 'up' && (
-          <text class="note" x={CARD.width - 12} y={26}>
+          <text class="note" x={CARD.width - 12} y={45}>
             {state}
           </text>
         )}
         <text class="faint" x={14} y={45}>
-          {shortened(site.address ?? '', 24)}
+          {shortened(site.address ?? '', state === 'up' ? 24 : 16)}
         </text>
         <line x2={CARD.width} y1={54} y2={54} />
         {lines.map((text, index) => (
@@ -140,20 +139,25 @@ function SiteCard({ site, network, observations }: Scene & { readonly site: Site
   );
 }
 
-export function NetworkMap(scene: Scene) {
+export function NetworkMap({ zoomed, ...scene }: Scene & { readonly zoomed: boolean }) {
   const { focus } = useSession().place;
   const { x, y, width, height } = areaOf(scene.network.places);
   const lines = linesOf(scene).map((line) => ({
     ...line,
     selected: [line.from, line.to, ...line.services].some(({ id }) => id === focus),
   }));
-  const labelled = lines.filter(
-    ({ selected, state }) => lines.length <= MOST_LABELS || selected || state === 'down',
-  );
+  const spotFor = placeLabels(scene.network.sites.map(({ place }) => pointOf(place, scene.network.places)));
+  const labelled = lines
+    .filter(({ selected, state }) => lines.length <= MOST_LABELS || selected || state === 'down')
+    .map((line) => ({ ...line, label: spotFor(line.spots, Math.min(MOST_ROWS, line.services.length)) }));
   return (
     <svg
       viewBox={`${x} ${y} ${width} ${height}`}
-      style={{ minWidth: `${width * 0.55}px`, minHeight: `${height * 0.55}px`, maxWidth: `${width * 1.3}px` }}
+      style={
+        zoomed
+          ? { minWidth: `${width * 1.1}px`, minHeight: `${height * 1.1}px` }
+          : { maxWidth: `${width * 1.3}px` }
+      }
     >
       <title>Sites and services</title>
       {lines.map(({ key, path, tip, state, rate, selected }) => (

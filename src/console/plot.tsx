@@ -2,15 +2,20 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import { isoTime } from '../../events/hlc.ts';
-import type { LogEvent, Samples } from './answers.ts';
+import type { LogEvent } from './answers.ts';
 
-export interface PlotKind {
+interface Props {
   readonly title: string;
-  readonly metrics: readonly Exclude<keyof Samples, 'times'>[];
+  readonly times: readonly number[];
+  /** One or two. */
+  readonly lines: readonly (readonly (number | null)[])[];
   readonly text: (value: number) => string;
+  readonly events: readonly LogEvent[];
+  /** The time that the timeline shows. */
+  readonly mark: string | undefined;
 }
 
-const HEIGHT = 150;
+const HEIGHT = 190;
 const COLOURS = ['--blue', '--violet'];
 const EVENT_COLOURS = {
   change: '--blue',
@@ -33,18 +38,14 @@ function drawRule(plot: uPlot, time: string, name: string, dashed: boolean): voi
   ctx.strokeStyle = ctx.fillStyle = colour(name);
   ctx.lineWidth = dashed ? unit : 2 * unit;
   ctx.setLineDash(dashed ? [3 * unit, 3 * unit] : []);
-  ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
   ctx.fill(new Path2D(`M${x} ${bbox.top}l${-4 * unit} ${-7 * unit}h${8 * unit}z`));
+  ctx.globalAlpha = dashed ? 0.45 : 1;
+  ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
   ctx.restore();
 }
 
-export function Plot(props: {
-  readonly kind: PlotKind;
-  readonly samples: Samples;
-  readonly events: readonly LogEvent[];
-  readonly mark: string | undefined;
-}) {
-  const { kind, samples, events, mark } = props;
+export function Plot(props: Props) {
+  const { title, times, lines, text, events, mark } = props;
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   const latest = useRef(props);
@@ -59,7 +60,7 @@ export function Plot(props: {
     const axis = {
       stroke: () => colour('--muted'),
       ticks: { show: false },
-      font: '11px system-ui, sans-serif',
+      font: '11px Inter, system-ui, sans-serif',
     };
     const draw = (self: uPlot) => {
       for (const event of latest.current.events) drawRule(self, event.time, EVENT_COLOURS[event.kind], true);
@@ -82,7 +83,8 @@ export function Plot(props: {
         axes: [
           {
             ...axis,
-            size: 26,
+            size: 28,
+            gap: 10,
             space: 80,
             grid: { show: false },
             values: (_, times) => times.map((time) => isoTime(time).slice(11, 19)),
@@ -91,13 +93,14 @@ export function Plot(props: {
             ...axis,
             size: 76,
             grid: { stroke: () => colour('--rule'), width: 1 },
-            values: (_, values) => values.map(kind.text),
+            values: (_, values) => values.map(text),
           },
         ],
         series: [
           {},
-          ...COLOURS.slice(0, kind.metrics.length).map((name) => ({
+          ...COLOURS.slice(0, lines.length).map((name) => ({
             width: 2,
+            points: { size: 3 },
             stroke: () => colour(name),
             fill: () => `${colour(name)}22`,
           })),
@@ -114,28 +117,22 @@ export function Plot(props: {
       resizing.disconnect();
       made.destroy();
     };
-  }, [kind]);
+  }, []);
   useLayoutEffect(() => {
-    plot.current?.setData([[...samples.times], ...kind.metrics.map((metric) => [...samples[metric]])]);
-  }, [samples, events, mark]);
+    plot.current?.setData([[...times], ...lines.map((line) => [...line])]);
+  }, [lines, events, mark]);
 
-  const index = pointer.index ?? samples.times.findLastIndex((time) => !mark || time <= Date.parse(mark));
-  const peak = Math.max(0, ...kind.metrics.flatMap((metric) => samples[metric].map(Number)));
+  const index = pointer.index ?? times.findLastIndex((time) => !mark || time <= Date.parse(mark));
+  const peak = Math.max(0, ...lines.flat().map(Number));
   return (
     <section class="card plot">
-      <div class="heading">
-        <h2 class="grow">{kind.title}</h2>
-        {kind.metrics.map((metric) => {
-          const value = samples[metric][index];
-          return (
-            <b key={metric}>
-              {kind.metrics.length > 1 && `${metric} `}
-              {value == null ? 'not measured' : kind.text(value)}
-            </b>
-          );
-        })}
+      <div class="heading directions">
+        <h2 class="grow">{title}</h2>
+        {lines.map(({ [index]: value }, line) => (
+          <b key={COLOURS[line]}>{value == null ? '–' : text(value)}</b>
+        ))}
       </div>
-      <div ref={box} role="img" aria-label={`${kind.title}, at most ${kind.text(peak)}`} />
+      <div ref={box} role="img" aria-label={`${title}, at most ${text(peak)}`} />
       <p class="muted">{pointer.event && `${pointer.event.actor}: ${pointer.event.text}`}</p>
     </section>
   );

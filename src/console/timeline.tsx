@@ -18,6 +18,7 @@ import { rangeOf } from './place.ts';
 import { useAnswer, useLoad, useSession } from './session.ts';
 import { Bar, type Mark } from './timeline-bar.tsx';
 
+const SHORT_LOG = 20_000;
 const SPANS = ['5m', '1h', '24h', '7d', undefined];
 
 /** Undefined for a position: only the agent knows its time. */
@@ -52,7 +53,7 @@ function TimeField(props: {
         {props.label}
         <input
           value={typed ?? (props.time === undefined ? '' : utcText(props.time))}
-          placeholder="yesterday 14:00"
+          placeholder="now, 2h, yesterday 14:00"
           spellcheck={false}
           onInput={(event) => setTyped(event.currentTarget.value)}
           onFocus={(event) => event.currentTarget.select()}
@@ -77,8 +78,10 @@ export function Timeline({
   const end = timeOf(place.end);
   const range = rangeOf(place);
   // A summary of a long log takes the agent up to a second, so it follows the clock, not every event.
-  const { data: summary } = useLoad([range, host], place.end ?? pulse.tick, () =>
-    api.get('/v1/timeline', range, { host }),
+  const { data: summary } = useLoad(
+    [range, host],
+    place.end ?? `${pulse.tick} ${Math.min(pulse.head ?? 0, SHORT_LOG)}`,
+    () => api.get('/v1/timeline', range, { host }),
   );
   const first = useAnswer(
     '/v1/timeline/state',

@@ -24,7 +24,9 @@ const Author = Type.Object(
   {
     position: Count,
     time: Time,
-    actor: Type.String({ description: 'A name, or the id if the caller may not read that name.' }),
+    actor: Type.String({
+      description: 'A name, or the id if the caller may not read that name. Of a drift: the program.',
+    }),
     address: Nullable(Type.String({ description: 'Source address of the request.' })),
     host: Type.String({ description: 'The peer that wrote the event.' }),
   },

@@ -52,6 +52,7 @@ function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
   const isNewer = isKnownType(event.type) && event.version > CATALOGUE[event.type].version;
   return {
     ...reader.authorOf({ ...event, time: isoTime(happenedAt(log, event)) }),
+    ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
     type: event.type,
     kind: kindOf(event.type),
     text: isNewer && !reader.isAdmin ? event.type : describeEvent(event, reader.nameOf),

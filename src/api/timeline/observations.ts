@@ -53,7 +53,9 @@ export function observedThen(
     return event;
   };
   const run = last({ types: ['agent.started', 'agent.stopped'] });
-  if (run?.type === 'agent.stopped') return [];
+  // The log knows nothing of the time between a backup and its restore.
+  const [next] = context.log.read({ after: until, limit: 1 });
+  if (run?.type === 'agent.stopped' || next?.type === 'log.restored') return [];
   // A new run of the agent reports its faults again.
   const fault = (entity: string, began: string, ended: string) => {
     const event = last({ entity, types: [began, ended], ...(run && { after: run.position }) });

@@ -19,7 +19,11 @@ export const KINDS: readonly Kind[] = ['change', 'drift', 'repair', 'fault', 'ot
 export function kindOf(type: string): Kind {
   if (type === 'drift.found') return 'drift';
   if (/\.(repaired|reachable|resumed)$/.test(type)) return 'repair';
-  if (/\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped)$/.test(type))
+  if (
+    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored)$/.test(
+      type,
+    )
+  )
     return 'fault';
   const isLocal = isKnownType(type) && CATALOGUE[type].stream === 'local';
   return isLocal || type.startsWith('cluster.lock_') ? 'other' : 'change';

@@ -16,7 +16,7 @@ const Signature = ({ by }: { readonly by: Change['by'] }) =>
 
 function ChangeCard({ change, undo }: { readonly change: Change; readonly undo: string | undefined }) {
   return (
-    <li class="card finding" data-tone={change.kind}>
+    <li class="card finding">
       <div class="heading">
         <Badge tone={change.kind} />
         <h3 class="grow">{change.label}</h3>

@@ -50,7 +50,7 @@ export function DriftPage() {
       <Problem error={error} />
       <ul class="tiles">
         {data?.map(({ reconciler, state, text, differences }) => (
-          <li key={reconciler} class="card finding" data-tone={state}>
+          <li key={reconciler} class="card finding">
             <div class="heading">
               <h2 class="grow">{reconciler}</h2>
               <Badge tone={state} />

@@ -3,9 +3,9 @@ import { counted } from '../format.ts';
 import { Badge, Copyable, NeedsScope, Problem, Table } from '../parts.tsx';
 import { useAnswer, useSession } from '../session.ts';
 
-/** A remedy quotes its commands, or ends with one after a colon. */
+/** A remedy quotes its commands, or ends with one after a colon. It may hold a name, so no shell syntax is accepted. */
 const COMMAND =
-  /(?<!\w)'((?:arctic|systemctl|journalctl|sysctl|modprobe|timedatectl|chmod|nft|ip) [^']+)'(?![\w'])|: (arctic .*[^.])$/g;
+  /(?<!\w)'((?:arctic|systemctl|journalctl|sysctl|modprobe|timedatectl) [\w =:,./@-]+)'(?![\w'])|: (arctic [\w =:,./@-]*\w)\.?$/g;
 
 function Remedy({ text }: { readonly text: string }) {
   const commands = [...new Set([...text.matchAll(COMMAND)].map(([, quoted, last = '']) => quoted ?? last))];
@@ -43,7 +43,7 @@ export function HealthPage() {
       </div>
       <ul class="stack">
         {data.conditions.map(({ code, subject, severity, text, remedy }) => (
-          <li key={code + text} class="card finding" data-tone={severity}>
+          <li key={code + text} class="card finding">
             <div class="heading">
               <Badge tone={severity} />
               <h3>{code}</h3>

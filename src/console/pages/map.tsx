@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import { utcText } from '../../../events/moment.ts';
 import type { Network, Observation, Observations, Service } from '../answers.ts';
 import { counted, siteName } from '../format.ts';
@@ -108,6 +109,7 @@ function ServiceCard({
 
 export function MapPage({ network }: { readonly network: Network }) {
   const { api, place, go } = useSession();
+  const [zoomed, setZoomed] = useState(false);
   const observations = useObservations(network);
   const { focus, search = '' } = place;
   const selected = [...network.sites, ...network.services].find(({ id }) => id === focus);
@@ -122,7 +124,7 @@ export function MapPage({ network }: { readonly network: Network }) {
       <section class="card map" aria-label="Map">
         <p class="heading">
           <Badge tone={place.at ? 'past' : 'up'}>{place.at ? utcText(network.time) : 'Live'}</Badge>
-          <span class="muted">
+          <span class="muted grow">
             {counted(network.sites.length, 'site')}
             {api.may('services.read') &&
               ` · ${counted(network.services.length, 'service')} · ${counted(
@@ -130,10 +132,13 @@ export function MapPage({ network }: { readonly network: Network }) {
                 'route',
               )}`}
           </span>
+          <button type="button" aria-pressed={zoomed} onClick={() => setZoomed(!zoomed)}>
+            Zoom
+          </button>
         </p>
         <div class="canvas">
           {network.sites.length > 0 ? (
-            <NetworkMap network={network} observations={observations} />
+            <NetworkMap zoomed={zoomed} network={network} observations={observations} />
           ) : api.may('peers.read') ? (
             <Empty>This host was in no cluster at that time.</Empty>
           ) : (

@@ -1,78 +1,121 @@
 import { isoTime } from '../../../events/hlc.ts';
-import type { Network } from '../answers.ts';
+import type { Network, Samples } from '../answers.ts';
 import { EventTable } from '../event-list.tsx';
 import { NOTABLE, rateText, rounded, siteName } from '../format.ts';
 import { Empty, NeedsScope, Problem } from '../parts.tsx';
 import { rangeOf } from '../place.ts';
-import { Plot, type PlotKind } from '../plot.tsx';
+import { Plot } from '../plot.tsx';
 import { useLoad, useSession } from '../session.ts';
 
-const PLOTS: readonly PlotKind[] = [
-  { title: 'Throughput', metrics: ['received', 'sent'], text: rateText },
-  { title: 'Waiting for the limit', metrics: ['limit_wait'], text: (value) => `${rounded(value)} ms/s` },
-  { title: 'Connections', metrics: ['connections'], text: String },
-  { title: 'Round trip', metrics: ['round_trip'], text: (value) => `${rounded(value)} ms` },
-  { title: 'Loss', metrics: ['loss'], text: (value) => `${rounded(value)} %` },
-];
 const MOST_EVENTS = 100;
+const SAMPLE_MS = 5_000;
+
+type Metric = Exclude<keyof Samples, 'times'>;
+
+/** Two hosts sample at different instants: the values of one, at the times of the other. */
+function aligned(samples: Samples | undefined, metric: Metric, times: readonly number[]) {
+  let index = 0;
+  return times.map((time) => {
+    const distance = (at: number) => Math.abs((samples?.times[at] ?? Number.POSITIVE_INFINITY) - time);
+    while (distance(index + 1) < distance(index)) index += 1;
+    return distance(index) <= SAMPLE_MS ? (samples?.[metric][index] ?? null) : null;
+  });
+}
+
+/** Only the sender sees loss and waits for the limit, so each direction comes from its own end. The far end's line comes first. */
+function plotsOf(near: Samples, far: Samples | undefined) {
+  const both = (metric: Metric) => [aligned(far, metric, near.times), near[metric]];
+  const unit = (name: string) => (value: number) => `${rounded(value)} ${name}`;
+  return [
+    { title: 'Throughput', lines: [near.received, near.sent], text: rateText },
+    { title: 'Waiting for the limit', lines: both('limit_wait'), text: unit('ms/s') },
+    {
+      title: 'Connections',
+      lines: [near.connections],
+      text: (value: number) => (Number.isInteger(value) ? String(value) : ''),
+    },
+    { title: 'Round trip', lines: both('round_trip'), text: unit('ms') },
+    { title: 'Loss', lines: both('loss'), text: unit('%') },
+  ];
+}
 
 export function TrafficPage({ network }: { readonly network: Network }) {
   const { api, place, go, pulse } = useSession();
-  const peers = network.sites.filter(({ id }) => id !== pulse.peerId);
+  const here = pulse.peerId ?? '';
+  const peers = network.sites.filter(({ id }) => id !== here);
   const choices = [...network.services, ...peers];
-  const chosen = choices.find(({ id }) => id === place.focus) ?? choices[0];
-  // Both ends measure a service; any other host asks its entry.
-  const host =
-    chosen && 'routes' in chosen && chosen.target_peer_id !== pulse.peerId
-      ? chosen.source_peer_id
-      : pulse.peerId;
+  const { id } = choices.find((one) => one.id === place.focus) ?? choices[0] ?? {};
+  const service = network.services.find((one) => one.id === id);
+  const ends = service ? [service.source_peer_id, service.target_peer_id] : [here, id];
+  const [near = '', far = ''] = ends[1] === here ? ends.reverse() : ends;
   const range = rangeOf(place);
-  const { data, error, stale } = useLoad([chosen?.id, host, range], pulse.tick, async () => {
-    if (chosen === undefined || !api.may('services.read')) return undefined;
-    const samples = await api.get('/v1/traffic/samples', { id: chosen.id, ...range }, { host });
-    const [first] = samples.times;
-    if (first === undefined) return { samples, events: [] };
+  const { data, error, stale } = useLoad([id, near, far, range], pulse.tick, async () => {
+    if (id === undefined || !api.may('services.read')) return undefined;
+    const [samples, farSamples] = await Promise.all([
+      api.get('/v1/traffic/samples', { id, ...range }, { host: near }),
+      api
+        .get(
+          '/v1/traffic/samples',
+          { id: service ? id : near, ...range },
+          { host: far, timeoutMs: SAMPLE_MS },
+        )
+        .catch(() => undefined),
+    ]);
+    const { times } = samples;
     // From a position: a search by time reads the whole log.
-    const { position } = await api.get('/v1/timeline/state', { at: isoTime(first) }, place);
+    const { position } = await api.get('/v1/timeline/state', { at: times[0] && isoTime(times[0]) }, place);
     const { events } = await api.get(
       '/v1/timeline/events',
       { since: position + 1, until: range.until, kind: NOTABLE, order: 'desc', limit: MOST_EVENTS },
       place,
     );
-    return { samples, events };
+    return { times, events, plots: plotsOf(samples, farSamples), oneEnd: farSamples === undefined };
   });
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;
-  if (chosen === undefined) return <Empty>There is no service or peer to measure.</Empty>;
-  const options = (things: typeof choices) =>
+  if (id === undefined) return <Empty>There is no service or peer to measure.</Empty>;
+  const options = (things: Readonly<typeof choices>) =>
     things.map(({ id, name }) => (
       <option key={id} value={id}>
         {name}
       </option>
     ));
+  const [nearName, farName] = [near, far].map((end) => siteName(network, end));
   return (
     <div class="stack" aria-busy={stale}>
-      <div class="heading">
+      <div class="heading directions">
         <label>
           Traffic of
-          <select value={chosen.id} onChange={(event) => go({ focus: event.currentTarget.value })}>
-            <optgroup label="Services">{options([...network.services])}</optgroup>
+          <select value={id} onChange={(event) => go({ focus: event.currentTarget.value })}>
+            <optgroup label="Services">{options(network.services)}</optgroup>
             <optgroup label="Peers">{options(peers)}</optgroup>
           </select>
         </label>
+        <b>
+          {farName} → {nearName}
+        </b>
+        <b class="grow">
+          {nearName} → {farName}
+        </b>
         <span class="muted">
-          Measured on {siteName(network, host ?? '')}. Dashed lines are events. Times are UTC.
+          {data?.oneEnd && `${farName} gives no samples. `}Dashed lines are events. Times are UTC.
         </span>
       </div>
       <Problem error={error} />
       {data &&
-        (data.samples.times.length < 2 ? (
+        (data.times.length < 2 ? (
           <Empty>
             No samples in this period. The agent keeps those of the last three hours since its start.
           </Empty>
         ) : (
           <div class="plots">
-            {PLOTS.map((kind) => (
-              <Plot key={kind.title} kind={kind} {...data} mark={place.at && network.time} />
+            {data.plots.map((plot) => (
+              <Plot
+                key={plot.title}
+                {...plot}
+                times={data.times}
+                events={data.events}
+                mark={place.at && network.time}
+              />
             ))}
           </div>
         ))}

@@ -187,7 +187,7 @@ t.test('samples are rates, and the ring keeps three hours', async (t) => {
 });
 
 t.test('no two sites of the map overlap', async (t) => {
-  const points = Array.from({ length: 100 }, (_, place) => pointOf(place));
+  const points = Array.from({ length: 100 }, (_, place) => pointOf(place, 100));
   t.same(
     points.filter((a) =>
       points.some((b) => a !== b && Math.abs(a.x - b.x) < CARD.width && Math.abs(a.y - b.y) < CARD.height),

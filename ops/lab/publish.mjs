@@ -1,0 +1,13 @@
+// `publish.mjs SOCKET`: the reverse of relay.mjs. Offers a unix socket of a lab on a free loopback port, prints that address,
+// and ends when the lab is removed.
+import { existsSync } from 'node:fs';
+import { createConnection, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
+
+const [path] = process.argv.slice(2);
+
+const server = createServer({ noDelay: true }, (near) =>
+  pipeline(near, createConnection(path), near, () => {}),
+);
+server.listen(0, '127.0.0.1', () => console.log(`http://127.0.0.1:${server.address().port}/console`));
+setInterval(() => existsSync(path) || process.exit(), 1_000);

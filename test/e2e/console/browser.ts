@@ -1,0 +1,51 @@
+/** A headless Chromium at the console of a lab's agent. */
+import { execSync } from 'node:child_process';
+import { chromium } from 'playwright-core';
+import { publishConsole } from '../../../ops/lab/console-address.ts';
+import type { LabAgent } from '../../../ops/lab/lab.ts';
+
+export async function openConsole(agent: LabAgent) {
+  const address = await publishConsole(agent);
+  const browser = await chromium.launch({
+    executablePath: execSync('command -v chromium', { encoding: 'utf8' }).trim(),
+    // No name resolves, so neither the browser nor the page reaches anything but the lab.
+    args: [
+      '--disable-gpu',
+      '--disable-quic',
+      '--no-proxy-server',
+      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ],
+  });
+  const page = await browser.newPage({ viewport: { width: 1280, height: 820 }, reducedMotion: 'reduce' });
+  page.setDefaultTimeout(60_000);
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  return {
+    page,
+    url: address.url,
+    button,
+    open: (name: string) => page.getByRole('navigation').getByRole('link', { name }).click(),
+    async signIn({
+      client_id,
+      client_secret,
+    }: {
+      readonly client_id: string;
+      readonly client_secret: string;
+    }) {
+      await page.getByLabel('Client ID').fill(client_id);
+      await page.getByLabel('Client secret').fill(client_secret);
+      await page.keyboard.press('Enter');
+    },
+    /** Drags along the timeline, between two shares of its width. */
+    async scrub(from: number, to: number, steps = 5) {
+      const { x = 0, y = 0, width = 0 } = (await page.locator('.bar').boundingBox()) ?? {};
+      await page.mouse.move(x + width * from, y + 30);
+      await page.mouse.down();
+      await page.mouse.move(x + width * to, y + 30, { steps });
+      await page.mouse.up();
+    },
+    async close() {
+      address.close();
+      await browser.close();
+    },
+  };
+}

@@ -1,0 +1,207 @@
+/** The console in a real browser, on three real agents. */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import t from 'tap';
+import { createMovableClock } from '../../../ops/lab/movable-clock.ts';
+import { eventually } from '../cluster.ts';
+import { openConsole } from './browser.ts';
+import { createScene } from './scene.ts';
+
+const MARKUP = '<img src=x onerror=alert(1)>';
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+
+const { lab, sydney, member, call, colleague, deleteRoutingRule } = await createScene({
+  envOf: async ({ name }) => (name === 'paris' ? { CONSOLE: '0' } : {}),
+});
+t.teardown(() => lab.destroy());
+const { page, url, button, open, signIn, scrub, close } = await openConsole(sydney.agent);
+t.teardown(close);
+
+const complaints: string[] = [];
+page.on('pageerror', (error) => complaints.push(error.message));
+page.on('console', (line) => /Content Security|Trusted/.test(line.text()) && complaints.push(line.text()));
+page.on('request', (request) => {
+  const reads = request.method() === 'GET' || request.url().endsWith('/v1/oauth/token');
+  if (!reads || new URL(request.url()).origin !== new URL(url).origin) complaints.push(request.url());
+});
+
+/** Waits until the text of the elements matches, and gives it. */
+const sees = (selector: string, pattern: RegExp) =>
+  eventually(
+    `${pattern} in ${selector}`,
+    async () => {
+      const text = (await page.locator(selector).allTextContents()).join('\n');
+      if (!pattern.test(text)) throw new Error(text);
+      return text;
+    },
+    60_000,
+  );
+const enter = async (label: string, text: string) => {
+  await page.getByLabel(label, { exact: true }).fill(text);
+  await page.keyboard.press('Enter');
+};
+const exported = async (name: string) => {
+  const [download] = await Promise.all([page.waitForEvent('download'), button(name).click()]);
+  return readFileSync(await download.path(), 'utf8');
+};
+async function violations(options = {}) {
+  if (await page.evaluate('typeof axe === "undefined"')) await page.evaluate(AXE);
+  await page.waitForSelector('[aria-busy=true]', { state: 'detached' });
+  return page.evaluate(`axe.run(${JSON.stringify({ ...options, resultTypes: ['violations'], preload: false })})
+    .then(({ violations }) => violations.map(({ id, nodes }) => [id, nodes[0].html, nodes[0].failureSummary]))`);
+}
+
+// Each step builds on the one before, so the steps after a failure would only wait for their time limits.
+t.beforeEach(() => {
+  if (!t.passing()) throw new Error('an earlier step failed');
+});
+
+t.test('sign in, and see three agents', async (t) => {
+  await page.goto(url);
+  const bytes = await page.evaluate<number>(
+    'performance.getEntries().reduce((sum, one) => sum + (one.decodedBodySize ?? 0), 0)',
+  );
+  t.ok(bytes > 50_000 && bytes < 300_000, `${bytes} bytes before compression`);
+  await signIn({ ...sydney.identity, client_secret: 'wrong' });
+  await sees('[role=alert]', /secret/);
+  t.same(await violations(), []);
+  await signIn(sydney.identity);
+  t.match(await sees('.site', /sydney: up.*london: up.*paris: up/s), /london.*10\.91\.3\.0\/24/);
+  t.ok(await sees('.label', /backup: up/), 'the state of a service comes from its entry');
+  t.same(await page.evaluate('[localStorage.length, sessionStorage.length, document.cookie]'), [0, 0, '']);
+  t.equal((await member(2).agent.request('GET', '/console')).status, 404, 'CONSOLE=0');
+});
+
+t.test('a change appears by itself; scrub back, compare, and send the address', async (t) => {
+  const places = () =>
+    page.evaluate('[...document.querySelectorAll(".site g")].map((g) => g.getAttribute("transform"))');
+  const before = { places: await places(), time: new Date().toISOString() };
+  await colleague('services', 'update', 'web', '--bandwidth-limit', '4');
+  await colleague('services', 'create', '--name', MARKUP, '--target-peer', 'paris');
+  await sees('.services', /4 Mbit\/s.*<img src=x/s);
+  t.same(await places(), before.places);
+
+  await scrub(0.9, -0.01);
+  await sees('main', /in no cluster at that time/);
+  await enter('Time', MARKUP);
+  await sees('[role=alert]', /'<img src=x.*' is not a position/);
+  await enter('Time', before.time);
+  t.notMatch(await sees('.services', /8 Mbit\/s.*backup/s), '<img');
+
+  await button('Compare').click();
+  const difference = await sees('main', /2 differences/);
+  t.match(difference, /service web.*night-shift from 10\.91\.1\.2 on sydney.*8 Mbit\/s → 4 Mbit\/s/);
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await button('Copy').first().click();
+  await button('Copied').waitFor();
+  t.match(
+    await page.evaluate('navigator.clipboard.readText()'),
+    /^arctic services update svc_\w+ --bandwidth-limit 8$/,
+  );
+  await page.reload();
+  await signIn(sydney.identity);
+  t.equal(await sees('main', /2 differences/), difference, 'the address holds the view, and no token');
+  await enter('Since', 'yesterday 14:00');
+  await sees('main', /added.?peer paris/);
+  t.match(page.url(), /from=\d{4}-\d\d-\d\dT14:00:00/);
+  await button('Compare').click();
+});
+
+t.test('filter and export the audit', async (t) => {
+  await open('Audit');
+  await page.getByLabel('Filter').fill('night-shift web');
+  await sees('tbody tr', /^.*service web updated.*night-shift.*$/);
+  t.match(
+    await exported('Export CSV'),
+    /^\ufeff"Time".*\r\n.*"night-shift","10\.91\.1\.2","sydney","service web updated.*\r\n$/,
+  );
+  const signed = await exported('Export signed log');
+  t.match(signed, 'service.updated');
+  t.notMatch(signed, (await call('GET', '/v1/license')).signature);
+});
+
+t.test('the keyboard alone', async (t) => {
+  const tabTo = async (selector: string) => {
+    for (let presses = 0; (await page.locator(`${selector}:focus`).count()) === 0; presses += 1) {
+      if (presses === 80) throw new Error(`Tab does not reach ${selector}`);
+      await page.keyboard.press('Tab');
+    }
+  };
+  await tabTo('nav a:first-child');
+  await page.keyboard.press('Enter');
+  await tabTo('[role=slider]');
+  await page.keyboard.press('Home');
+  await sees('main', /in no cluster/);
+  await page.keyboard.press('ArrowRight');
+  await page.waitForURL(/at=\d+$/);
+  await page.keyboard.press('End');
+  await sees('.map', /^Live3 sites/);
+  await tabTo('.site');
+  await page.keyboard.press('Enter');
+  t.notMatch(await sees('.services', /^sydney/), 'backup');
+  await page.keyboard.press('Enter');
+});
+
+t.test('every page: wide and light, narrow and dark', async (t) => {
+  await deleteRoutingRule();
+  const pages = {
+    Map: /web: [\d.]+ [kM]bit\/s/,
+    Changes: /service <img/,
+    Traffic: /Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
+    Drift: /matched.*repaired.*rule 92.*unknown program/,
+    Audit: /<img/,
+    Health: /TLS.*Copy.*paris/,
+  };
+  for (const [name, pattern] of Object.entries(pages)) {
+    await open(name);
+    await sees('main', pattern);
+    t.same(await violations(), [], name);
+    await page.setViewportSize({ width: 375, height: 700 });
+    await page.emulateMedia({ colorScheme: 'dark' });
+    t.same(
+      await violations({ runOnly: ['color-contrast', 'scrollable-region-focusable'] }),
+      [],
+      `${name}, dark`,
+    );
+    t.same(
+      await page.evaluate(
+        '[document.documentElement.scrollWidth, document.images.length, getComputedStyle(document.body).backgroundColor]',
+      ),
+      [375, 1, 'rgb(10, 17, 28)'],
+    );
+    await page.setViewportSize({ width: 1280, height: 820 });
+    await page.emulateMedia({ colorScheme: 'light' });
+  }
+});
+
+t.test('a credential with read scopes only', async (t) => {
+  await button('Sign out').click();
+  await signIn(await call('POST', '/v1/credentials', { scopes: ['peers.read', 'services.read'] }));
+  await open('Drift');
+  await sees('main', /Last pass.*repaired/);
+  await open('Audit');
+  t.notMatch(await sees('main', /service web updated/), /night-shift|signed log/);
+  t.notMatch(await exported('Export CSV'), /license|credential/);
+  await open('Map');
+  await sees('.label', /backup: up/);
+});
+
+t.test('the agent restarts under it, and later the token expires', async (t) => {
+  await sydney.agent.stop();
+  await sees('[role=alert]', /does not answer/);
+  const clock = await createMovableClock(lab.directory);
+  await lab.startAgent('sydney', { env: clock.env });
+  await eventually(
+    'the agent takes changes',
+    () => colleague('services', 'update', 'web', '--name', 'shop'),
+    60_000,
+  );
+  await sees('.services', /shop/);
+  await page.getByRole('alert').waitFor({ state: 'detached' });
+
+  clock.shiftWall(2 * 3_600_000);
+  await sees('[role=alert]', /token has expired/);
+  await signIn(sydney.identity);
+  await sees('.services', /shop/);
+  t.same(complaints, []);
+});
