@@ -126,9 +126,7 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
 
   const database = join(entry.agent.dataDir, 'arctic.db');
   t.ok(existsSync(database));
-  const bytes = readFileSync(database);
-  bytes.fill(0x41, bytes.length - 3_000, bytes.length - 200);
-  writeFileSync(database, bytes);
+  writeFileSync(database, readFileSync(database, 'latin1').replaceAll('SIGTERM', 'SIGKILL'), 'latin1');
   const damaged = await examine('--full');
   t.ok(codes(damaged).includes('database-damaged'), codes(damaged).join(' '));
   t.match(damaged.findings.find(({ code }) => code === 'database-damaged')?.remedy, /arctic restore/);
