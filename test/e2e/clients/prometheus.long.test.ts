@@ -36,7 +36,12 @@ t.test('promtool', async (t) => {
   const { stderr } = await promtool(['check', 'metrics'], await call('GET', '/metrics'));
   t.same(
     stderr.match(/^\S+/gm),
-    ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'],
+    [
+      'arctic_kcp_bandwidth_bits',
+      'nodejs_active_handles_total',
+      'nodejs_active_requests_total',
+      'nodejs_active_resources_total',
+    ],
     'only released names are objected to',
   );
 });
