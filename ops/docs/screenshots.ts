@@ -1,0 +1,39 @@
+/** Takes the pictures of the console for the documents, from three real agents: `node --import=tsx ops/docs/screenshots.ts`. */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openConsole } from '../../test/e2e/console/browser.ts';
+import { createScene } from '../../test/e2e/console/scene.ts';
+
+process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
+
+const { lab, sydney, service, colleague, download, deleteRoutingRule } = await createScene();
+const story = [
+  () => colleague('services', 'update', 'web', '--bandwidth-limit', '120'),
+  () => service('voice', 2, 0, { dest_cidr: '10.1.8.0/24' }, { transport_type: 'kcp' }),
+  () => service('database', 0, 1, { dest_cidr: '10.2.0.0/16' }).then(download),
+  deleteRoutingRule,
+  () => colleague('services', 'update', 'web', '--bandwidth-limit', '40', '--on-failure', 'reject'),
+  () => colleague('routes', 'add', '--service', 'backup', '--priority', '50', '--dest-cidr', '10.4.0.0/16'),
+  () => colleague('routes', 'delete', '1', '--service', 'backup', '--yes'),
+];
+for (const step of story) {
+  await sleep(15_000);
+  await step();
+}
+
+const { page, url, signIn, open, scrub, button, close } = await openConsole(sydney.agent);
+const take = async (name: string, colorScheme: 'light' | 'dark') => {
+  await page.emulateMedia({ colorScheme });
+  await sleep(6_000);
+  await page.screenshot({ path: join(import.meta.dirname, 'images', `console-${name}.png`) });
+};
+await page.goto(url);
+await signIn(sydney.identity);
+await take('map', 'dark');
+await open('Traffic');
+await take('traffic', 'dark');
+await scrub(0.9, 0.5);
+await button('Compare').click();
+await take('changes', 'light');
+await close();
+await lab.destroy();
