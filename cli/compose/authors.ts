@@ -25,9 +25,13 @@ async function readLives(client: Client): Promise<ReadonlyMap<string, Life>> {
   const byEntity = new Map<string, ListedEvent[]>();
   let read = 0;
   for await (const event of changesNewestFirst(client)) {
-    const events = byEntity.get(event.entity) ?? [];
-    byEntity.set(event.entity, events);
-    events.push(event);
+    // One event can set a field of many routes.
+    const routes = isRow(event.data) ? event.data.routes : undefined;
+    for (const entity of Array.isArray(routes) ? routes : [event.entity]) {
+      const events = byEntity.get(entity) ?? [];
+      byEntity.set(entity, events);
+      events.push(event);
+    }
     if (++read === MOST_EVENTS) break;
   }
   const lives = new Map<string, Life>();
@@ -60,7 +64,8 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
     return change.action === 'add' ? [] : change.fields.map(({ field }) => update(change.member.id, field));
   if (change.action === 'add') return [deletion(`deleted ${change.name}`)];
   const { id } = change.action === 'remove' ? change.service : change.before;
-  const lastOf = (route: RouteSpec) => eventsOf(routeName(id, route))[0];
+  const lastOf = (route: RouteSpec) =>
+    eventsOf(routeName(id, route)).find(({ entity }) => entity.startsWith('rte_'));
   if (change.action === 'remove') return [...eventsOf(id), ...change.service.routes.map(lastOf)];
   const { added, changed, removed } = change.routes;
   return [
@@ -68,7 +73,9 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
       ({ setting }) => update(id, setting.field),
     ),
     ...added.map((route) => deletion(routeName(id, route))),
-    ...changed.map(({ before }) => update(routeName(id, before), 'priority')),
+    ...changed.map(({ before, after }) =>
+      update(routeName(id, before), before.priority === after.priority ? 'include_local' : 'priority'),
+    ),
     ...removed.map(lastOf),
   ];
 }

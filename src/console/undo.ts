@@ -15,9 +15,7 @@ const oldFlags = ({ kind, before, fields }: Change, names: readonly string[]): r
     .filter((name) =>
       kind === 'removed' ? before?.[name] != null : fields.some(({ field }) => field === name),
     )
-    .map((name) =>
-      flag(name.replaceAll('_', '-'), before?.[name] ?? (name === 'include_local' ? false : null)),
-    );
+    .map((name) => flag(name.replaceAll('_', '-'), before?.[name]));
 
 const update = (command: string, flags: readonly string[]) => (flags.length === 0 ? [] : [command, ...flags]);
 
@@ -35,7 +33,9 @@ function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
   // Deleting the new service deletes its routes. A service that is created again has a new id.
   if (owner?.kind === 'added') return [];
   const service = flag('service', owner?.kind === 'removed' ? owner.before?.name : service_id);
-  const flags = oldFlags(change, ['priority', 'source_cidr', 'dest_cidr', 'include_local']);
+  // A route of v1.4 captures local networks without saying so.
+  const before = { include_local: true, ...change.before };
+  const flags = oldFlags({ ...change, before }, ['priority', 'source_cidr', 'dest_cidr', 'include_local']);
   if (change.kind === 'added') return [`routes delete ${Number(id)}`, service];
   return update(
     change.kind === 'removed' ? `routes add ${service}` : `routes update ${Number(id)} ${service}`,

@@ -117,6 +117,7 @@ t.test('the command to copy undoes its change', async (t) => {
     `services update ${id} --name plain --bandwidth-limit 5 --requires-interface --desired-ipv4 10.8.0.5/24`,
     `routes update 1 --service ${id} --priority 9 --source-cidr 10.9.0.0/16`,
     `routes add --service ${id} --priority 1 --dest-cidr 10.10.0.0/16`,
+    `routes update 1 --service ${id} --include-local`,
     `routes delete 1 --service ${id}`,
     'services create --name other --target-peer paris',
     'peers update paris --name lyon --address 192.0.2.9:8080',
@@ -127,6 +128,7 @@ t.test('the command to copy undoes its change', async (t) => {
     const changes: Change[] = (await get(`/difference?from=${from}`)).body.changes;
     for (const change of changes) await type(undoCommand(change, changes) ?? 'no command');
     t.equal(await state(), before, line);
+    t.same([...new Set(changes.map(({ by }) => by?.actor))], ['first-admin']);
   }
 });
 
