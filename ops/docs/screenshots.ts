@@ -1,10 +1,14 @@
 /** Takes the pictures of the console for the documents, from three real agents: `node --import=tsx ops/docs/screenshots.ts`. */
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openConsole } from '../../test/e2e/console/browser.ts';
 import { createScene } from '../../test/e2e/console/scene.ts';
+import { requirePrograms } from '../lab/packages.ts';
 
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
+requirePrograms({ pngquant: 'pngquant' });
 
 const { lab, sydney, service, colleague, download, deleteRoutingRule } = await createScene();
 const story = [
@@ -25,7 +29,8 @@ const { page, url, signIn, open, scrub, button, close } = await openConsole(sydn
 const take = async (name: string, colorScheme: 'light' | 'dark') => {
   await page.emulateMedia({ colorScheme });
   await sleep(6_000);
-  await page.screenshot({ path: join(import.meta.dirname, 'images', `console-${name}.png`) });
+  const small = execFileSync('pngquant', ['--nofs', '-'], { input: await page.screenshot() });
+  writeFileSync(join(import.meta.dirname, 'images', `console-${name}.png`), small);
 };
 await page.goto(url);
 await signIn(sydney.identity);

@@ -1,13 +1,15 @@
 /** A headless Chromium at the console of a lab's agent. */
-import { execSync } from 'node:child_process';
+
 import { chromium } from 'playwright-core';
 import { publishConsole } from '../../../ops/lab/console-address.ts';
 import type { LabAgent } from '../../../ops/lab/lab.ts';
+import { programPath, requirePrograms } from '../../../ops/lab/packages.ts';
 
 export async function openConsole(agent: LabAgent) {
+  requirePrograms({ chromium: 'chromium' });
   const address = await publishConsole(agent);
   const browser = await chromium.launch({
-    executablePath: execSync('command -v chromium', { encoding: 'utf8' }).trim(),
+    executablePath: programPath('chromium') ?? 'chromium',
     // No name resolves, so neither the browser nor the page reaches anything but the lab.
     args: [
       '--disable-gpu',
