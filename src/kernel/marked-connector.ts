@@ -7,7 +7,13 @@ import { isIP, isIPv6, Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { type buildConnector, errors } from 'undici';
 import type { NativeAddon } from '../native/addon.ts';
+import { hostInt } from '../native/byte-order.ts';
 import { openDialer } from '../native/transparent.ts';
+
+const IPPROTO_TCP = 6;
+const TCP_MAXSEG = 2;
+/** Fits IPv6's least MTU, in both directions. With longer segments a narrow hop without ICMP passes heartbeats and drops changes. */
+const SAFE_MSS = 1220;
 
 export interface MarkedConnectorOptions {
   readonly addon: NativeAddon;
@@ -54,6 +60,7 @@ function open(options: MarkedConnectorOptions, address: string, port: number): P
         sourceAddress: isIPv6(address) ? '::' : '0.0.0.0',
         mark: options.mark,
       });
+      options.addon.setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, hostInt(SAFE_MSS));
       // `manualStart` keeps Node from reading before the socket is connected.
       const socket = new Socket({ fd, manualStart: true } as ConstructorParameters<typeof Socket>[0]);
       socket.setNoDelay(true);

@@ -1,4 +1,5 @@
 /** The agent's own connections over TLS: whom they trust. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
@@ -37,5 +38,9 @@ t.test('a certificate that no authority signed is taken from a member only', asy
   t.same(heard, [], 'a stranger is told nothing');
   t.equal((await ask(true)).statusCode, 200);
   t.same(heard, ['secret']);
+  const accepted = execFileSync('ss', ['-Htin', `sport = :${(server.address() as AddressInfo).port}`], {
+    encoding: 'utf8',
+  });
+  t.ok(Number(/ mss:(\d+)/.exec(accepted)?.[1]) <= 1220, "even the server's segments fit any path");
   t.match(shown, [/^([0-9A-F]{2}:){31}[0-9A-F]{2}$/, shown[0]]);
 });

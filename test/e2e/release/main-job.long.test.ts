@@ -48,6 +48,11 @@ for (const role of ['entry', 'exit'] as const)
       60_000,
     );
     t.ok(await isCarried('tcp'), 'KCP flows');
+    t.match(
+      await callerOf(released)('GET', '/metrics'),
+      /^arctic_tunnel_\w+\{.*reason="malformed"\} 0$/m,
+      'the release gets no probe that it cannot read',
+    );
 
     await restart(current, 'released');
     await restart(released, 'current');
