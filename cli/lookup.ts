@@ -1,4 +1,4 @@
-import { lookup } from 'node:dns';
+import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
 const LOOPBACK = [
@@ -12,5 +12,5 @@ const LOOPBACK = [
  */
 export const lookupAnyFamily: LookupFunction = (host, options, done) => {
   if (host === 'localhost' && options.all) setImmediate(done, null, LOOPBACK);
-  else lookup(host, { ...options, hints: 0 }, done);
+  else dns.lookup(host, { ...options, hints: 0 }, done);
 };
