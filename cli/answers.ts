@@ -21,7 +21,7 @@ type Called<Request> = {
     : never;
 }[keyof Operations];
 
-type Immutable<T> = T extends object ? { readonly [Key in keyof T]: Immutable<T[Key]> } : T;
+export type Immutable<T> = T extends object ? { readonly [Key in keyof T]: Immutable<T[Key]> } : T;
 
 type Body<Schema> = Schema extends { readonly content: infer Media }
   ? Media extends { readonly 'application/json': { readonly schema: infer Json } }

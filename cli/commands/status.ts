@@ -1,6 +1,8 @@
+import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { utcText } from '../../events/moment.ts';
-import type { Answer, Service } from '../answers.ts';
+import type { Status } from '../../src/api/schemas/questions.ts';
+import type { Answer, Immutable, Service } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Refusal } from '../failure.ts';
@@ -120,7 +122,7 @@ export const status: Run = async (context, input) => {
     orRefusal(client.list('/v1/services', 'services')),
     orRefusal(client.get('/v1/activity', { query: { since } })),
   ]);
-  const answer = {
+  const answer: Immutable<Static<typeof Status>> = {
     cluster,
     services: services instanceof Refusal ? null : services.map(({ routes: _routes, ...brief }) => brief),
     activity: activity instanceof Refusal ? null : activity,
