@@ -81,6 +81,13 @@ const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
   ];
 });
 
+// The cruiser has no option that turns on swc's JSX syntax, which the console's sources need.
+const swc = require('@swc/core').Compiler.prototype;
+const { parseFileSync } = swc;
+swc.parseFileSync = function (path, options) {
+  return parseFileSync.call(this, path, { ...options, tsx: path.endsWith('.tsx') });
+};
+
 module.exports = {
   forbidden: [
     ...rooms,
