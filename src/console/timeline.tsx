@@ -18,6 +18,8 @@ import { rangeOf } from './place.ts';
 import { useAnswer, useLoad, useSession } from './session.ts';
 import { Bar, type Mark } from './timeline-bar.tsx';
 
+const EVENTS_A_TICK = 100_000;
+/** Up to this length the bar follows every event. */
 const SHORT_LOG = 20_000;
 const SPANS = ['5m', '1h', '24h', '7d', undefined];
 
@@ -77,11 +79,11 @@ export function Timeline({
   const length = durationOf(place.span ?? '');
   const end = timeOf(place.end);
   const range = rangeOf(place);
-  // A summary of a long log takes the agent up to a second, so it follows the clock, not every event.
-  const { data: summary } = useLoad(
-    [range, host],
-    place.end ?? `${pulse.tick} ${Math.min(pulse.head ?? 0, SHORT_LOG)}`,
-    () => api.get('/v1/timeline', range, { host }),
+  // A summary of the whole log costs the agent time for each event, so a longer log is reloaded more rarely.
+  const { head = 0, tick = 0 } = pulse;
+  const version = `${Math.floor(tick / (length ? 1 : 1 + Math.floor(head / EVENTS_A_TICK)))} ${Math.min(head, SHORT_LOG)}`;
+  const { data: summary } = useLoad([range, host], place.end ?? version, () =>
+    api.get('/v1/timeline', range, { host }),
   );
   const first = useAnswer(
     '/v1/timeline/state',
