@@ -30,7 +30,8 @@ export function statusWord(service: Service): string {
   const status = overallStatus(readStatus(service.status));
   if (status === 'failed') return status;
   if (service.unreachable) return service.on_failure === 'reject' ? 'refused' : 'direct';
-  return service.tunnel?.unreachable ? 'tcp-only' : status;
+  if (service.tunnel?.unreachable) return 'tcp-only';
+  return service.carried_by?.skipped || service.tunnel?.skipped ? 'fallback' : status;
 }
 
 export const paintStatus = (state: string, style: Style): string => {

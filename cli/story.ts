@@ -23,9 +23,13 @@ export const authorText = ({ actor, actor_name, origin_name }: LifeEvent): strin
 export const lifeLine = (event: LifeEvent): string =>
   `${utcText(event.time)}  ${event.text} (by ${authorText(event)})`;
 
+/** `london or rome`. */
+export const exitsText = ({ target_peer, fallback_peers = [] }: Path): string =>
+  [target_peer, ...fallback_peers].join(' or ');
+
 /** `route 1 of web: anywhere -> 10.2.0.0/16, from sydney to london`. */
 export const pathText = (path: Path): string =>
-  `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}, from ${path.source_peer} to ${path.target_peer}`;
+  `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}, from ${path.source_peer} to ${exitsText(path)}`;
 
 /** `nft (pid 4711)`. */
 export const programText = (by: Repair['by']): string =>
@@ -46,7 +50,8 @@ export function carriageText(service: Omit<Service, 'routes'>): string {
   if (unreachable) return outage(unreachable);
   const tunnel = service.tunnel?.unreachable;
   const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
-  if (stuck !== undefined) return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}`;
+  if (stuck !== undefined && !(tunnel && stuck.reconciler === 'iptun'))
+    return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}`;
   const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
-  return `encrypted over ${carriage?.transport ?? service.transport_type}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
+  return `encrypted over ${carriage?.transport ?? service.transport_type}${carriage?.skipped ? ' to a fallback exit' : ''}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
 }

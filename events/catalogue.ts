@@ -53,6 +53,8 @@ import { RouteAdded, RouteDeleted, RouteIncludeLocalSet, RouteUpdated } from './
 import {
   ServiceCreated,
   ServiceDeleted,
+  ServiceExitChanged,
+  ServiceFallbacksSet,
   ServiceFlowsReset,
   ServiceReachable,
   ServiceUnreachable,
@@ -111,6 +113,7 @@ export const CATALOGUE = {
   ),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
+  'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),
   'service.flows_reset': row(
     'config',
     1,
@@ -163,6 +166,12 @@ export const CATALOGUE = {
     'This host cannot carry new connections of a service to its target.',
   ),
   'service.reachable': row('local', 1, ServiceReachable, 'Connections of a service are carried again.'),
+  'service.exit_changed': row(
+    'local',
+    1,
+    ServiceExitChanged,
+    'This host switched a service to another of its exits.',
+  ),
   'tunnel.passed_by': row(
     'local',
     1,

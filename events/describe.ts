@@ -68,6 +68,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
+  'service.fallbacks_set': (d, entity, name) =>
+    `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
   'service.flows_reset': (_, entity, name) => `connections of service ${name(entity)} reset`,
   'service.deleted': (_, entity, name) => `service ${name(entity)} deleted with its routes`,
   'route.added': (d, _, name) =>
@@ -99,6 +101,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'peer.reachable': (d, _, name) => `peer ${name(d.peer_id)} reachable again`,
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,
   'service.reachable': (_, entity, name) => `target of service ${name(entity)} reachable again`,
+  'service.exit_changed': (d, entity, name) =>
+    `${d.plane === 'tcp' ? 'TCP' : 'non-TCP traffic'} of service ${name(entity)} switched to exit ${name(d.peer_id)}${d.reason === null ? '' : `: ${d.reason}`}`,
   'tunnel.passed_by': (_, entity, name) =>
     `tunnel to ${name(entity)} silent: non-TCP traffic goes directly, not encrypted`,
   'tunnel.resumed': (_, entity, name) => `tunnel to ${name(entity)} in use again`,

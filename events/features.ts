@@ -8,6 +8,7 @@ export const FEATURES = {
   invitations: { since: '1.5.0', title: 'invitations' },
   tunnelProbes: { since: '1.5.0', title: 'probes of the tunnel' },
   localNetworks: { since: '1.5.0', title: 'routes that leave local networks alone' },
+  fallbackExits: { since: '1.5.0', title: 'fallback exits' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -61,6 +61,22 @@ const TABLE = {
     title: 'Target',
     help: 'Peer where the traffic leaves.',
   },
+  fallback_peer_ids: {
+    kind: 'peers',
+    max: 7,
+    default: [],
+    flag: 'fallback-peers',
+    placeholder: 'PEERS',
+    key: 'fallback_peers',
+    title: 'Fallbacks',
+    letter: 'F',
+    help: 'Further exits in order, used while the target is unreachable.',
+    added: {
+      event: 'service.fallbacks_set',
+      feature: 'fallbackExits',
+      actedOnBy: ['source_peer_id', 'fallback_peer_ids'],
+    },
+  },
   transport_type: {
     kind: 'choice',
     choices: ['tcp', 'kcp', 'auto'],
@@ -128,7 +144,7 @@ const TABLE = {
     placeholder: 'ACTION',
     key: 'on_failure',
     title: 'On Failure',
-    help: 'New connections while the source agent is stopped or the target is unreachable: direct (not encrypted) or reject.',
+    help: 'Traffic while the source agent is stopped or no exit is reachable: direct (not encrypted) or reject.',
   },
 } as const satisfies Record<string, Description>;
 

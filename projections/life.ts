@@ -31,6 +31,7 @@ export interface RoutePath {
   readonly dest_cidr: string | null;
   readonly source_peer: string;
   readonly target_peer: string;
+  readonly fallback_peers?: readonly string[];
 }
 
 /** A period in which a route led to a network. */
@@ -101,6 +102,7 @@ export function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath |
     dest_cidr: route.dest_cidr,
     source_peer: name(service.source_peer_id),
     target_peer: name(service.target_peer_id),
+    ...(service.fallback_peer_ids && { fallback_peers: service.fallback_peer_ids.map(name) }),
   };
 }
 

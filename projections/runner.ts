@@ -6,6 +6,7 @@ import type { Log } from '../events/log/contract.ts';
 import type { DesiredName, DesiredState, RouteChanges } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
 import { FirewallIndex } from './desired/firewall-index.ts';
+import { namedExits } from './desired/relevant.ts';
 import { compareMoments, type StateDifference } from './difference.ts';
 import { contestedFields, explainConflict, type FieldOutcome } from './explain.ts';
 import { Fold, type Touched, VIEW_NAMES, type ViewName } from './fold.ts';
@@ -351,7 +352,7 @@ class Runner implements Projections {
 
   #isOurs(id: ServiceId): boolean {
     const service = this.#fold.services.get(id);
-    return service?.source_peer_id === this.#local || service?.target_peer_id === this.#local;
+    return service !== undefined && [service.source_peer_id, ...namedExits(service)].includes(this.#local);
   }
 
   #findOurs(): Set<ServiceId> {

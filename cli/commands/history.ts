@@ -7,7 +7,7 @@ import { usageFailure } from '../failure.ts';
 import { emptyHint, type Range, rangeText, readRange, unknownName } from '../filters.ts';
 import type { Input } from '../input.ts';
 import { parseMoment } from '../moment.ts';
-import { authorText, entry, lifeLine } from '../story.ts';
+import { authorText, entry, exitsText, lifeLine } from '../story.ts';
 
 type History = Answer<'GET /v1/history'>;
 
@@ -25,7 +25,7 @@ function accessLines({ access }: History, columns: number | undefined): readonly
   if (access.length === 0) return ['  Nobody: no route led to this network.'];
   return access.flatMap((one) => [
     entry(
-      `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'} through ${one.target_peer} (route ${one.route_id} of ${one.service})`,
+      `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'} through ${exitsText(one)} (route ${one.route_id} of ${one.service})`,
       columns,
     ),
     entry(`allowed ${utcText(one.opened.time)} by ${authorText(one.opened)}`, columns, '    '),

@@ -80,6 +80,28 @@ function carriedBy(row: Service): readonly (readonly [string, string])[] {
   return [['Carried By', `${show(now, 'transport')}: ${show(now, 'reason')}`]];
 }
 
+/** For a service with fallbacks, as its source knows it. */
+function exitsInUse(
+  { carried_by: tcp, tunnel, unreachable, target_peer_id }: Service,
+  names: Names,
+): readonly (readonly [string, string])[] {
+  if (tcp?.peer_id === undefined || unreachable) return [];
+  const name = (id: string): string => names.get(id) ?? id;
+  const text = (exit: string, skipped: typeof tcp.skipped = []): string => {
+    const why = skipped.map(
+      (one) => `${name(one.peer_id)} failed at ${showTime(one, 'since')}: ${show(one, 'reason')}`,
+    );
+    return exit === target_peer_id
+      ? `${name(exit)} (the target)`
+      : `${name(exit)} (fallback); ${why.join('; ') || 'the target is not a member'}`;
+  };
+  const apart = tunnel && !tunnel.unreachable && tunnel.peer_id !== tcp.peer_id;
+  return [
+    ['Exit', text(tcp.peer_id, tcp.skipped)],
+    ...(apart ? [['Tunnel Exit', text(tunnel.peer_id, tunnel.skipped)] as const] : []),
+  ];
+}
+
 /** Only the two ends have one, and only once a packet of a service may need it. */
 function tunnelTo(row: Service): readonly (readonly [string, string])[] {
   const tunnel = row.tunnel;
@@ -108,6 +130,7 @@ function describe(row: Service, names: Names, output: Output): string {
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
     ...settingLines(row, names),
+    ...exitsInUse(row, names),
     ...carriedBy(row),
     ...tunnelTo(row),
   ];

@@ -21,10 +21,12 @@ function describe(
   const { route, others, other_count } = past ?? now;
   const heading = (text: string) => entry(text, columns, '');
   const traffic = `${address}${from === null ? '' : ` from ${from}`} on ${host}${at === null ? '' : ` at ${momentLabel(at)}`}`;
+  const fallback =
+    now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${local ?? "the host's own routing applies"}`
-      : `${carriageText(service)} (service ${now.route.service} to ${now.route.target_peer})`;
+      : `${carriageText(service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
   return [
     heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
     ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),

@@ -41,7 +41,15 @@ export function specOf(state: ClusterState): Exported {
       left.push(`service '${service.name}' is left out: its peer ${gone} is not in this file`);
     else if (!service.interface_enabled && service.routes.length === 0)
       left.push(`service '${service.name}' is left out: it has neither an interface nor a route`);
-    else return [{ ...service, routes: service.routes.map(({ id: _route, ...route }) => route) }];
+    else {
+      const fallbacks = service.fallback_peers ?? [];
+      const fallback_peers = fallbacks.filter((peer) => members.some(({ name }) => name === peer));
+      for (const peer of fallbacks.filter((one) => !fallback_peers.includes(one)))
+        left.push(`fallback exit ${peer} of service '${service.name}' is left out: it is not in this file`);
+      return [
+        { ...service, fallback_peers, routes: service.routes.map(({ id: _route, ...route }) => route) },
+      ];
+    }
     return [];
   });
   const peers = members.map(({ name, address, api_access }) => ({ name, address, api_access }));

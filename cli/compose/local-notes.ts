@@ -18,7 +18,9 @@ export async function noteLocalNetworks(
       change.action === 'add'
         ? [change.service, change.service.routes]
         : [change.after, [...change.routes.added, ...change.routes.changed.map(({ after }) => after)]];
-    const exits = members.filter(({ name }) => [service.target_peer].includes(name)).map(({ id }) => id);
+    const exits = members
+      .filter(({ name }) => [service.target_peer, ...(service.fallback_peers ?? [])].includes(name))
+      .map(({ id }) => id);
     return touched.map((route) => ({ ...route, exits, entry: service.source_peer }));
   });
   const notes = members.map((entry) => {

@@ -207,9 +207,10 @@ function changeData(change: Change) {
   if (change.action === 'add')
     return {
       ...head,
-      fields: SERVICE_FIELDS.filter(({ field }) => field !== 'name').map(({ field, label }) =>
-        addition(label, change.service[field]),
-      ),
+      fields: SERVICE_FIELDS.filter(
+        ({ field, setting }) =>
+          field !== 'name' && !(setting.added && isDefault(setting, change.service[field])),
+      ).map(({ field, label }) => addition(label, change.service[field])),
       routes: change.service.routes.map(
         (route): RouteData => ({ action: 'add', before: null, after: bare(route) }),
       ),

@@ -114,7 +114,10 @@ function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: R
     for (const name of peersIn(setting, value).filter((one) => !peers.has(one)))
       refuse(at, `${label} names '${name}', which is not one of the peers.${didYouMean(name, peers)}`);
   }
-  const { source_peer, target_peer } = service;
+  const { source_peer, target_peer, fallback_peers } = service;
+  for (const end of ['source_peer', 'target_peer'] as const)
+    if (fallback_peers.value.includes(service[end].value))
+      refuse(fallback_peers.at, `fallback_peers names the ${end}; a fallback exit must be another peer`);
   if (source_peer.value === target_peer.value && peers.has(source_peer.value))
     refuse(target_peer.at, 'target_peer is the source peer itself; a service leads to another peer');
 }

@@ -1,7 +1,8 @@
 import { schemeOf } from '../../events/endpoint.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
-import type { AgentFacts, Facts, PeerFacts, ServiceFacts } from '../../src/health/facts.ts';
-import type { ClusterStatus, ItemOf, Service } from '../answers.ts';
+import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
+import type { ClusterStatus, ItemOf } from '../answers.ts';
 import type { Client, Query } from '../client.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
@@ -36,14 +37,6 @@ export async function askReadiness(client: Client, url: string): Promise<AgentFa
     return { url, silence: /: ([^:]+?)\. Check/.exec(message)?.[1] ?? message.replace(/\.$/, '') };
   }
 }
-
-/** Peers of a service that are no members any more. */
-const goneEnds = (service: Service, status: ClusterStatus): ServiceFacts['gone'] =>
-  status.peers.flatMap((peer) => {
-    const state = peer.state;
-    const ends = [service.source_peer_id, service.target_peer_id].includes(peer.id);
-    return ends && (state === 'left' || state === 'removed') ? [{ name: show(peer, 'name'), state }] : [];
-  });
 
 /** Asks a bootstrapped agent for what it knows, each part by itself: one that is refused leaves the others. */
 export async function askAgent(
@@ -88,7 +81,7 @@ export async function askAgent(
   const served = new Set(
     (services?.services ?? [])
       .filter((row) => row.route_count > 0)
-      .map((row) => [show(row, 'source_peer_id'), show(row, 'target_peer_id')])
+      .map((row) => [row.source_peer_id, ...namedExits(row)])
       .filter((ends) => ends.includes(self ?? ''))
       .flat(),
   );
@@ -143,14 +136,13 @@ export async function askAgent(
             id: show(row, 'id'),
             name: show(row, 'name'),
             fromHere: row.source_peer_id === self,
-            toHere: row.target_peer_id === self,
+            toHere: namedExits(row).some((exit) => exit === self),
             routes: row.route_count,
             requiresInterface: row.requires_interface,
             limitMbps: row.bandwidth_limit_mbps,
             failed: readStatus(row.status)
               .filter(({ state }) => state === 'failed')
               .map(({ reconciler, reason }) => ({ reconciler, reason: reason || 'no reason given' })),
-            gone: goneEnds(row, status),
             ...(row.unreachable
               ? {
                   unreachable: {

@@ -65,3 +65,15 @@ export const ServiceUnreachable = Type.Object(
 );
 export const ServiceReachable = Type.Object({}, { additionalProperties: false });
 export const ServiceDeleted = Type.Object({}, { additionalProperties: false });
+export const ServiceFallbacksSet = Type.Object(settingSchemas(['fallback_peer_ids']), {
+  additionalProperties: false,
+});
+/** `reason`: the fault of the preferred exits; null on the return to the first. */
+export const ServiceExitChanged = Type.Object(
+  {
+    plane: Type.Union([Type.Literal('tcp'), Type.Literal('tunnel')]),
+    peer_id: PeerIdField,
+    reason: Type.Union([Type.String({ maxLength: 2_000 }), Type.Null()]),
+  },
+  { additionalProperties: false },
+);

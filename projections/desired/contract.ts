@@ -98,6 +98,8 @@ export interface DesiredTproxyService {
   readonly name: string;
   readonly mark: number;
   readonly peer_id: PeerId;
+  /** Entry only: the service's other exits, in order. Absent if it has none. */
+  readonly standby_peer_ids?: readonly PeerId[];
   readonly transport_type: 'tcp' | 'kcp' | 'auto';
   readonly fully_transparent: boolean;
   readonly bandwidth_limit_mbps: number;
@@ -116,7 +118,12 @@ export interface DesiredIptun {
   readonly peers: readonly {
     readonly peer_id: PeerId;
     readonly mark: number;
-    readonly services: readonly { readonly service_id: ServiceId; readonly bandwidth_limit_mbps: number }[];
+    readonly services: readonly {
+      readonly service_id: ServiceId;
+      readonly bandwidth_limit_mbps: number;
+      /** The service uses another exit now. */
+      readonly standby?: true;
+    }[];
     /** What its services would bring into the tunnel goes directly now; laid over the views as the same of a service is. */
     readonly rests?: true;
   }[];

@@ -16,7 +16,7 @@ const DERIVE: { readonly [N in DesiredName]: (views: Views, local: PeerId) => De
   interfaces: (views, local) => deriveInterfaces(relevantServices(views, local)),
   firewall: (views, local) => deriveFirewall(views, relevantServices(views, local)),
   tproxy: (views, local) => deriveTproxy(views, relevantServices(views, local)),
-  iptun: (views, local) => deriveIptun(relevantServices(views, local)),
+  iptun: (views, local) => deriveIptun(views, relevantServices(views, local)),
 };
 
 /** Derives one part of what this host should hold. Pure: the views and who we are decide everything. */

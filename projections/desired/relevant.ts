@@ -15,9 +15,10 @@ const isMember = (views: Pick<Views, 'peers'>, peer: PeerId): boolean =>
   views.peers.get(peer)?.membership === 'member';
 
 /** The exits that a service names, in order of preference. */
-export const namedExits = <Id extends string>(service: { readonly target_peer_id: Id }): readonly Id[] => [
-  service.target_peer_id,
-];
+export const namedExits = <Id extends string>(service: {
+  readonly target_peer_id: Id;
+  readonly fallback_peer_ids?: readonly Id[];
+}): readonly Id[] => [...new Set([service.target_peer_id, ...(service.fallback_peer_ids ?? [])])];
 
 /** Those of them that are members. */
 export const exitsOf = (views: Pick<Views, 'peers'>, service: ServiceView): readonly PeerId[] =>

@@ -3,7 +3,7 @@ import type { ServiceView, Views } from '../views.ts';
 import type { DesiredTproxy, DesiredTproxyService } from './contract.ts';
 import { serviceMarks } from './marks.ts';
 import { matchesTraffic } from './precedence.ts';
-import type { Relevant } from './relevant.ts';
+import { exitsOf, type Relevant } from './relevant.ts';
 
 /**
  * What the TCP engine carries and what it may dial. An exit's destinations follow from the log alone: nothing a peer sends
@@ -21,7 +21,10 @@ export function deriveTproxy(views: Views, relevant: Relevant): DesiredTproxy {
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
   });
   return {
-    entries: relevant.entries.map((service) => common(service, service.target_peer_id)),
+    entries: relevant.entries.map((service) => {
+      const [first = service.target_peer_id, ...others] = exitsOf(views, service);
+      return { ...common(service, first), ...(others.length === 0 ? {} : { standby_peer_ids: others }) };
+    }),
     exits: relevant.exits.map((service) => ({
       ...common(service, service.source_peer_id),
       destinations: destinationsOf(views, service),

@@ -2,10 +2,12 @@ import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { isoTime } from '../../events/hlc.ts';
+import { isCarried } from '../../projections/desired/relevant.ts';
 import type { Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
 import { isMember, setAsideReason } from '../commands/peers.ts';
+import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type { AgentFacts, Facts, LicenseFacts, UntrustedLicenseFacts } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
@@ -154,12 +156,15 @@ export function factsOf(context: ApiContext): Facts {
             ? [{ reconciler: name, reason: status[name].reason ?? 'no reason given' }]
             : [],
         ),
-        gone: [service.source_peer_id, service.target_peer_id].flatMap((id) => {
-          const peer = views.peers.get(id);
-          return peer?.membership === 'left' || peer?.membership === 'removed'
-            ? [{ name: peer.name, state: peer.membership }]
-            : [];
-        }),
+        fallback: fallbackFacts(views, paths),
+        gone: (isCarried(views, service) ? [] : [service.source_peer_id, service.target_peer_id]).flatMap(
+          (id) => {
+            const peer = views.peers.get(id);
+            return peer?.membership === 'left' || peer?.membership === 'removed'
+              ? [{ name: peer.name, state: peer.membership }]
+              : [];
+          },
+        ),
         ...(unreachable === undefined
           ? {}
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
@@ -176,6 +181,12 @@ export function factsOf(context: ApiContext): Facts {
       };
     }),
   };
+}
+
+function fallbackFacts(views: Views, paths: ServicePaths | undefined) {
+  const path = paths?.tcp.skipped.length ? paths.tcp : paths?.tunnel;
+  const [first] = path?.skipped ?? [];
+  return path && first ? { exit: views.peers.get(path.exit)?.name ?? path.exit, reason: first.reason } : null;
 }
 
 /** Null also once whoever installed it is out of the cluster: it never counted here, and nothing is left to do about it. */

@@ -1,5 +1,6 @@
 import { isoTime } from '../../events/hlc.ts';
 import { addedValues } from '../../events/service-settings.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
@@ -111,14 +112,16 @@ export function serviceResource(
     created_at: service.created_at,
     updated_at: service.updated_at,
     version: service.version,
-    carried_by: carriedBy(context, service.id),
+    carried_by: carriedBy(context, service, paths?.tcp),
     tunnel: tunnelTo(context, service, paths?.tunnel, tunnels),
     unreachable: paths?.tcp.fault ?? null,
     status,
   };
 }
 
-function carriedBy(context: ApiContext, id: ServiceView['id']) {
+const skippedBy = (path: Path | undefined) => (path?.skipped.length ? { skipped: path.skipped } : {});
+
+function carriedBy(context: ApiContext, { id, fallback_peer_ids }: ServiceView, path: Path | undefined) {
   const carriage = context.traffic.carriage(id);
   if (carriage === undefined) return null;
   const { transport, reason, roundTripMs, loss } = carriage;
@@ -127,6 +130,8 @@ function carriedBy(context: ApiContext, id: ServiceView['id']) {
     reason,
     round_trip_ms: roundTripMs === null ? null : Math.round(roundTripMs * 10) / 10,
     loss_percent: loss === null ? null : Math.round(loss * 1_000) / 10,
+    ...(fallback_peer_ids && path && { peer_id: path.exit }),
+    ...skippedBy(path),
   };
 }
 
@@ -138,8 +143,8 @@ function tunnelTo(
   tunnels: TunnelsNow,
 ) {
   const { source_peer_id: source, target_peer_id: target } = service;
-  if (identity.peerId !== source && identity.peerId !== target) return null;
-  const far = identity.peerId === source ? target : source;
+  if (identity.peerId !== source && !namedExits(service).includes(identity.peerId)) return null;
+  const far = identity.peerId === source ? (path?.exit ?? target) : source;
   const tunnel = tunnels.find(({ peerId }) => peerId === far);
   if (tunnel === undefined) return null;
   return {
@@ -155,6 +160,7 @@ function tunnelTo(
     datagrams_received: tunnel.received.datagrams,
     datagrams_lost: tunnel.lost,
     ...(path?.fault ? { unreachable: path.fault } : {}),
+    ...skippedBy(path),
   };
 }
 

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
@@ -28,6 +29,12 @@ const ListQuery = Type.Object(
   { additionalProperties: false },
 );
 
+/** `compose apply` of v1.4 waits until all peers give the same answer, older peers included. */
+const shownTo = (
+  { headers }: Pick<FastifyRequest, 'headers'>,
+  service: ReturnType<typeof serviceResource>,
+): object => (headers['user-agent']?.startsWith('arctic-cli/v1.4.') ? withoutAdded(service) : service);
+
 export function serviceEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
   const routesTag = (id: ServiceId) => partsTag(views.routes.ofService(id));
@@ -56,10 +63,10 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
       id: one.id,
     }));
     const tunnels = context.tunnels.stats().peers;
-    const services = items.map((service) => serviceResource(context, service, tunnels));
-    // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
-    const isOldCli = request.headers['user-agent']?.startsWith('arctic-cli/1.4.');
-    return { services: isOldCli ? services.map(withoutAdded) : services, next_cursor };
+    return {
+      services: items.map((service) => shownTo(request, serviceResource(context, service, tunnels))),
+      next_cursor,
+    };
   });
 
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
@@ -80,7 +87,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
     const service = requireService(views, request.params.id as ServiceId);
     return reply
       .header('etag', etag(service.version, routesTag(service.id)))
-      .send(serviceResource(context, service));
+      .send(shownTo(request, serviceResource(context, service)));
   });
 
   app.put(

@@ -1,6 +1,7 @@
 import type { Static } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { isoTime } from '../../events/hlc.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import { requireService } from '../commands/services.ts';
 import type { ApiContext, App } from './context.ts';
 import type { TrafficSide, TunnelSide } from './ports.ts';
@@ -52,7 +53,10 @@ export const sampleTraffic = (context: ApiContext): Sampler =>
 
 function isOurSide({ views, identity }: ApiContext, id: string, side: 'entry' | 'exit'): boolean {
   const service = views.services.get(id as ServiceId);
-  return (side === 'entry' ? service?.source_peer_id : service?.target_peer_id) === identity.peerId;
+  return (
+    service !== undefined &&
+    (side === 'entry' ? [service.source_peer_id] : namedExits(service)).includes(identity.peerId)
+  );
 }
 
 type OneSide = ReturnType<TrafficSide['stats']>['services'][string]['entry'];

@@ -130,6 +130,10 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
       `is the source peer itself (${settings.source_peer_id}); a service leads to another peer`,
     );
   }
+  for (const end of ['source', 'target'] as const) {
+    if (settings.fallback_peer_ids?.includes(settings[`${end}_peer_id`]))
+      fault('fallback_peer_ids', `names the ${end} peer; a fallback exit must be another peer`);
+  }
   for (const setting of SETTINGS.filter(({ field }) => changed.has(field))) {
     for (const peer of peersIn(setting, settings[setting.field])) {
       if (!isMember(views.peers.get(peer as PeerId)))

@@ -1,7 +1,7 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
 
 import type { PeerId } from '../../events/brand.ts';
-import type { DesiredName, DesiredState } from '../../projections/desired/contract.ts';
+import type { DesiredName, DesiredState, DesiredTproxyService } from '../../projections/desired/contract.ts';
 import type { CoveringRoute, Detours } from './contract.ts';
 import { spareNetworks } from './covering-routes.ts';
 
@@ -26,6 +26,15 @@ export const bypassedTunnels = (configured: Configured, detours: Detours): Reado
     }),
   );
 
+export const exitsOfEntry = ({ peer_id, standby_peer_ids = [] }: DesiredTproxyService) =>
+  [peer_id, ...standby_peer_ids] as const;
+
+/** A detour may name an exit that was just taken from the service, until the failover's next review. */
+function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours: Detours): PeerId {
+  const chosen = detours.get(entry.service_id)?.[plane].exit;
+  return exitsOfEntry(entry).find((exit) => exit === chosen) ?? entry.peer_id;
+}
+
 export const ADJUST: {
   readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredState[N];
 } = {
@@ -45,14 +54,31 @@ export const ADJUST: {
     };
   },
 
-  tproxy: (configured, { suspended }) => (suspended ? { entries: [], exits: [] } : configured('tproxy')),
+  tproxy(configured, { suspended, detours }) {
+    if (suspended) return { entries: [], exits: [] };
+    const { entries, exits } = configured('tproxy');
+    const switched = entries.map((entry) => {
+      const peer_id = exitInUse(entry, 'tcp', detours);
+      if (peer_id === entry.peer_id) return entry;
+      return { ...entry, peer_id, standby_peer_ids: exitsOfEntry(entry).filter((exit) => exit !== peer_id) };
+    });
+    return { entries: switched, exits };
+  },
 
   iptun(configured, { suspended, detours }) {
     if (suspended) return { peers: [] };
+    const inUse = new Map(
+      configured('tproxy').entries.map((entry) => [entry.service_id, exitInUse(entry, 'tunnel', detours)]),
+    );
     const bypassed = bypassedTunnels(configured, detours);
     return {
       peers: configured('iptun').peers.map((peer) => ({
         ...peer,
+        services: peer.services.map(({ standby: _, ...service }) =>
+          (inUse.get(service.service_id) ?? peer.peer_id) === peer.peer_id
+            ? service
+            : { ...service, standby: true },
+        ),
         ...(bypassed.has(peer.peer_id) ? { rests: true } : {}),
       })),
     };

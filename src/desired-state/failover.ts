@@ -1,4 +1,5 @@
 /** Chooses the exit of each service from the engines' measurements, and records every switch. */
+
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -6,8 +7,9 @@ import { isoTime } from '../../events/hlc.ts';
 import type { Projections } from '../../projections/runner.ts';
 import { type Recurring, recurring } from '../engines/recurring.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
-import { bypassedTunnels } from './adjust.ts';
-import type { Detours, Fault, Observed, Path, ServicePaths } from './contract.ts';
+import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
+import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
+import type { Detours, Observed, Path, ServicePaths } from './contract.ts';
 import { observed } from './observed.ts';
 import type { TunnelWatch } from './tunnel-watch.ts';
 
@@ -21,33 +23,11 @@ export interface FailoverDeps {
 }
 
 const REVIEW_EVERY_MS = 1_000;
-
-type Exits = readonly [PeerId, ...PeerId[]];
-type FaultOf = (exit: PeerId) => Fault | null;
-
-function choosePath(exits: Exits, faultOf: FaultOf): Path {
-  const skipped: Path['skipped'][number][] = [];
-  for (const exit of exits) {
-    const fault = faultOf(exit);
-    if (fault === null) return { exit, skipped, fault };
-    skipped.push({ peer_id: exit, ...fault });
-  }
-  const since = skipped.reduce((last, one) => (one.since > last ? one.since : last), '');
-  const reason = [...new Set(skipped.map((one) => one.reason))].join('; ');
-  return { exit: exits[0], skipped: [], fault: { since, reason } };
-}
-
-/** The tunnel prefers an exit whose TCP works too, because TCP detects a dead exit sooner. */
-function choosePaths(exits: Exits, tcpFault: FaultOf, tunnelFault: FaultOf): ServicePaths {
-  const both = choosePath(exits, (exit) => tcpFault(exit) ?? tunnelFault(exit));
-  return {
-    tcp: choosePath(exits, tcpFault),
-    tunnel: both.fault === null ? both : choosePath(exits, tunnelFault),
-  };
-}
+const PLANES = ['tcp', 'tunnel'] as const;
 
 function* switches(
   entity: ServiceId,
+  first: PeerId,
   before: ServicePaths | undefined,
   now: ServicePaths,
 ): Generator<AnyNewEvent> {
@@ -55,6 +35,15 @@ function* switches(
   if (fault && !before?.tcp.fault)
     yield { type: 'service.unreachable', entity, data: { reason: fault.reason } };
   if (!fault && before?.tcp.fault) yield { type: 'service.reachable', entity, data: {} };
+  for (const plane of PLANES) {
+    const { exit, skipped, fault: none } = now[plane];
+    if (none === null && exit !== (before?.[plane].exit ?? first))
+      yield {
+        type: 'service.exit_changed',
+        entity,
+        data: { plane, peer_id: exit, reason: reasonOf(skipped) || null },
+      };
+  }
 }
 
 const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skipped.length > 0;
@@ -62,33 +51,35 @@ const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skippe
 export function createFailover(deps: FailoverDeps): Recurring & { readonly detours: Observed<Detours> } {
   const { clock, projections, outages, tunnels, record } = deps;
   const detours = observed<Detours>(new Map());
-  let faults = new Map<string, Fault>();
+  /** By service, plane and exit. */
+  let known = new Map<string, Outage>();
   let bypassed: ReadonlySet<PeerId> = new Set();
 
   function review(): void {
     const { entries } = projections.desired('tproxy');
     const tcpReasons = outages.review();
-    const tunnelReason = tunnels.review(new Set(entries.map(({ peer_id }) => peer_id)));
-    const known = faults;
-    faults = new Map();
-    /** A fault keeps its first time and reason while it lasts. */
-    const dated = (key: string, reason: string | null | undefined): Fault | null => {
-      if (reason == null) return null;
-      const fault = faults.get(key) ?? known.get(key) ?? { since: isoTime(clock.now()), reason };
-      faults.set(key, fault);
-      return fault;
-    };
-
+    const tunnelReason = tunnels.review(new Set(entries.flatMap(exitsOfEntry)));
+    const since = isoTime(clock.now());
+    const last = known;
+    known = new Map();
     const next = new Map<ServiceId, ServicePaths>();
     const events: AnyNewEvent[] = [];
-    for (const { service_id, peer_id } of entries) {
+    for (const entry of entries) {
+      const { service_id } = entry;
+      const tcp = tcpReasons.get(service_id);
       // The engine does not run the service yet, or the license is suspended.
-      if (!tcpReasons.has(service_id)) continue;
-      const tcpFault: FaultOf = (exit) => dated(`tcp ${exit}`, tcpReasons.get(service_id));
-      const paths = choosePaths([peer_id], tcpFault, (exit) =>
-        dated(`tunnel ${exit}`, tunnelReason(exit, tcpFault(exit) !== null)),
-      );
-      events.push(...switches(service_id, detours.current().get(service_id), paths));
+      if (tcp === undefined) continue;
+      const exits = exitsOfEntry(entry);
+      const keyOf = (plane: Plane, exit: PeerId): string => `${service_id} ${plane} ${exit}`;
+      for (const exit of exits)
+        for (const plane of PLANES) {
+          const reason = plane === 'tcp' ? tcp[exit] : tunnelReason(exit, tcp[exit] != null);
+          const outage = nextOutage(last.get(keyOf(plane, exit)), reason == null ? null : { since, reason });
+          if (outage !== undefined) known.set(keyOf(plane, exit), outage);
+        }
+      const used = detours.current().get(service_id);
+      const paths = choosePaths(exits, used, (plane, exit) => known.get(keyOf(plane, exit)));
+      events.push(...switches(service_id, exits[0], used, paths));
       if (isDetour(paths.tcp) || isDetour(paths.tunnel)) next.set(service_id, paths);
     }
 

@@ -235,8 +235,10 @@ export interface ServiceFacts {
   readonly limitMbps: number;
   /** Reconcilers that failed it, with the reason. */
   readonly failed: readonly { readonly reconciler: string; readonly reason: string }[];
-  /** Peers it leads from or to that are no members any more. */
-  readonly gone: readonly { readonly name: string; readonly state: 'left' | 'removed' }[];
+  /** The fallback exit in use, and the fault of the first exit. Only the agent can tell. */
+  readonly fallback?: { readonly exit: string; readonly reason: string } | null;
+  /** The peers whose departure has stopped it. Only the agent can tell. */
+  readonly gone?: readonly { readonly name: string; readonly state: 'left' | 'removed' }[];
   /** Local networks that a route captures without `include_local`, with the route's number. Only the agent can tell. */
   readonly neighbours?: readonly {
     readonly device: string;

@@ -355,7 +355,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       if (!settled) return undefined;
       const peer = deps
         .desired()
-        .iptun.peers.find((one) => one.services.some(({ service_id }) => service_id === service));
+        .iptun.peers.find((one) =>
+          one.services.some(({ service_id, standby }) => service_id === service && !standby),
+        );
       const stats = peer && engine.stats().peers.find((one) => one.peerId === (peer.peer_id as string));
       return stats && appliedStatus(stats);
     },

@@ -68,7 +68,12 @@ function toConfig(
 ): { readonly config: TproxyConfig; readonly unknown: ReadonlySet<PeerId> } {
   const peers: TproxyPeer[] = [];
   const unknown = new Set<PeerId>();
-  const ids = new Set([...desired.entries, ...desired.exits].map((service) => service.peer_id));
+  const ids = new Set(
+    [...desired.entries, ...desired.exits].flatMap((service) => [
+      service.peer_id,
+      ...(service.standby_peer_ids ?? []),
+    ]),
+  );
   for (const peerId of [...ids].sort()) {
     const endpoint = endpointOf(peerId);
     if (endpoint) peers.push({ peerId, host: endpoint.host, port: endpoint.port });
@@ -95,6 +100,7 @@ const toService = (service: DesiredTproxyService): TproxyService => ({
   name: service.name,
   mark: service.mark,
   peerId: service.peer_id,
+  ...(service.standby_peer_ids && { standbyPeerIds: service.standby_peer_ids }),
   transport: service.transport_type,
   fullyTransparent: service.fully_transparent,
   limitBitsPerSecond: Math.round(service.bandwidth_limit_mbps * 1e6),
@@ -109,6 +115,7 @@ const describeService = (one: TproxyService): string =>
   [
     `${one.name} with ${one.peerId} over ${one.transport}`,
     `mark 0x${one.mark.toString(16)}`,
+    one.standbyPeerIds ? `standby ${one.standbyPeerIds.join(' ')}` : '',
     one.fullyTransparent ? 'transparent' : '',
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',
   ]

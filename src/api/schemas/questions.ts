@@ -41,6 +41,7 @@ const path = {
   dest_cidr: Nullable(CidrText),
   source_peer: Type.String(),
   target_peer: Type.String(),
+  fallback_peers: Type.Optional(Type.Array(Type.String())),
 };
 
 export const History = Type.Object(

@@ -14,6 +14,12 @@ export const ReconcileState = Type.Object(
 );
 /** The peer that is asked is the source and reaches no exit: the traffic follows `on_failure`. */
 const TargetUnreachable = Type.Object({ since: Time, reason: Type.String() }, strict);
+const SkippedExits = Type.Array(
+  Type.Object({ peer_id: PeerIdField, since: Time, reason: Type.String() }, strict),
+  {
+    description: 'The preferred exits that are not in use, each with its fault. Absent if there are none.',
+  },
+);
 /** Over what its flows travel now, as the peer that is asked knows when it is the source. */
 const CarriedBy = Type.Object(
   {
@@ -21,6 +27,9 @@ const CarriedBy = Type.Object(
     reason: Type.String({ maxLength: 200 }),
     round_trip_ms: Nullable(Type.Number({ minimum: 0 })),
     loss_percent: Nullable(Type.Number({ minimum: 0, maximum: 100 })),
+    /** The exit in use; only for a service with fallbacks. */
+    peer_id: Type.Optional(PeerIdField),
+    skipped: Type.Optional(SkippedExits),
   },
   strict,
 );
@@ -40,6 +49,7 @@ const TunnelTo = Type.Object(
     datagrams_received: Count,
     datagrams_lost: Type.Integer({ minimum: 0, description: 'Datagrams from the peer that did not arrive.' }),
     unreachable: Type.Optional(TargetUnreachable),
+    skipped: Type.Optional(SkippedExits),
   },
   strict,
 );

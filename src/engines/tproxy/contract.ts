@@ -214,7 +214,7 @@ export interface TproxyEngine {
   /** The largest flows of a service, or of all, 1,000 at most; empty when the relay does not answer within 2 s. */
   flows(serviceId?: string): Promise<readonly FlowView[]>;
   /** Over what flows that enter here travel now; undefined for a service that does not. */
-  carriage(serviceId: string): Carriage | undefined;
+  carriage(serviceId: string, exit?: string): Carriage | undefined;
   /** Peers that should be reached over KCP and answer over TCP only, and the UDP port they were asked on. */
   silentOverKcp(): readonly { readonly peerId: string; readonly port: number }[];
   /** Port of the local transparent listener that the firewall names in `tproxy to`. */

@@ -34,6 +34,7 @@ import {
 import { createEventLog } from './native-events.ts';
 import { createFlowViews } from './native-flows.ts';
 import { NO_FLOWS, parseStats } from './native-stats.ts';
+import { exitsOf } from './outages.ts';
 import { ownVerdict } from './own-verdict.ts';
 import { type PathSeen, SHORT_RTT_MS } from './path-kind.ts';
 import { createPathKinds } from './path-kinds.ts';
@@ -81,7 +82,7 @@ export function createTproxyEngine(
   const counters = () => parseStats(slot === undefined ? '' : relay.relayStats(slot));
   const selection = createSelection({
     clock,
-    peers: () => config.entries.filter(({ transport }) => transport === 'auto').map(({ peerId }) => peerId),
+    peers: () => config.entries.filter(({ transport }) => transport === 'auto').flatMap(exitsOf),
     pathTo: (peerId) => pathTo(peerId),
     changed(peerId, choice) {
       logger.info(
@@ -299,10 +300,11 @@ export function createTproxyEngine(
       const answers = (peerId: string): boolean => (carriers[peerId]?.idle ?? 0) > 0;
       return config.peers.filter(({ peerId }) => kcp[peerId]?.state === 'unreachable' && answers(peerId));
     },
-    carriage(serviceId) {
+    carriage(serviceId, exit) {
       const service = config.entries.find((one) => one.serviceId === serviceId);
       if (service === undefined) return undefined;
-      return carriageOf(service.transport, pathTo(service.peerId), selection.of(service.peerId));
+      const peerId = exit ?? service.peerId;
+      return carriageOf(service.transport, pathTo(peerId), selection.of(peerId));
     },
     stats(): TproxyStats {
       const { flows: _, ...stats } = counters();

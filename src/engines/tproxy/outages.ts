@@ -1,7 +1,7 @@
 /** Judges whether new connections can be carried to the peers of this host's services: by the links, which carry them. */
 
 import type { Clock } from '../../../events/clock.ts';
-import type { TproxyEngine } from './contract.ts';
+import type { TproxyEngine, TproxyService } from './contract.ts';
 
 export interface OutagesDependencies {
   readonly clock: Pick<Clock, 'monotonic'>;
@@ -11,11 +11,8 @@ export interface OutagesDependencies {
 }
 
 export interface Outages {
-  /**
-   * Looks now. Each service that enters here, with what of its peer does not answer; null where connections can be carried.
-   * Wants to be asked every second or so.
-   */
-  review(): ReadonlyMap<string, string | null>;
+  /** Call once a second. For each service that enters here, the fault of each exit; null if it can take connections. */
+  review(): ReadonlyMap<string, Readonly<Record<string, string | null>>>;
 }
 
 /**
@@ -46,6 +43,8 @@ interface Standing {
   calm: number;
   backAt: number;
 }
+
+export const exitsOf = ({ peerId, standbyPeerIds = [] }: TproxyService) => [peerId, ...standbyPeerIds];
 
 export function createOutages({ clock, engine, sessionFault }: OutagesDependencies): Outages {
   const peers = new Map<string, Standing>();
@@ -102,7 +101,7 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
     review() {
       const { entries, peers: known } = engine.configured();
       const { carriers } = engine.stats();
-      const served = new Set(entries.map(({ peerId }) => peerId));
+      const served = new Set(entries.flatMap(exitsOf));
       for (const peerId of peers.keys()) if (!served.has(peerId)) peers.delete(peerId);
       const reasons = new Map<string, string | null>();
       for (const peerId of served) {
@@ -111,13 +110,16 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
         const reason = sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached`;
         reasons.set(peerId, isOut ? reason : null);
       }
+      // A service over KCP does not need the TCP links.
+      const faultOf = ({ serviceId }: TproxyService, exit: string): string | null => {
+        const reason = reasons.get(exit) ?? null;
+        return reason === null || engine.carriage(serviceId, exit)?.transport === 'kcp' ? null : reason;
+      };
       return new Map(
-        entries.map(({ serviceId, peerId }) => {
-          const reason = reasons.get(peerId) ?? null;
-          // Over KCP it has links of another kind.
-          const carried = reason === null || engine.carriage(serviceId)?.transport === 'kcp';
-          return [serviceId, carried ? null : reason];
-        }),
+        entries.map((one) => [
+          one.serviceId,
+          Object.fromEntries(exitsOf(one).map((exit) => [exit, faultOf(one, exit)])),
+        ]),
       );
     },
   };

@@ -121,6 +121,22 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     ),
   },
   {
+    code: 'service-on-fallback',
+    severity: 'warning',
+    area: 'services',
+    summary: 'A service uses a fallback exit.',
+    symptoms: ['High latency'],
+    dependsOn: [],
+    detect: ofServicesWith('fallback', (fallback, { id, name }) =>
+      fallback === null
+        ? undefined
+        : {
+            text: `service ${name} uses its fallback exit ${fallback.exit}: ${fallback.reason}.`,
+            remedy: `Repair the preferred exit; the service then returns by itself. 'arctic services get ${id}' shows the details.`,
+          },
+    ),
+  },
+  {
     code: 'service-takes-neighbours',
     severity: 'warning',
     area: 'services',
@@ -165,7 +181,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     summary: 'A service carries nothing: one of its peers is no longer a member.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['left-cluster'],
-    detect: ofServices(({ id, name, gone: [peer] }) =>
+    detect: ofServicesWith('gone', ([peer], { id, name }) =>
       peer === undefined
         ? undefined
         : {

@@ -51,7 +51,7 @@ export const carriesIpv6 = ({ firewall, tproxy }: DesiredTunnels): boolean =>
 export function marksOfServices({ firewall, iptun }: DesiredTunnels): ReadonlyMap<ServiceId, number> {
   const tunnels = new Map(
     iptun.peers.flatMap(({ mark, services }) =>
-      services.map(({ service_id }) => [service_id, mark] as const),
+      services.filter(({ standby }) => !standby).map(({ service_id }) => [service_id, mark] as const),
     ),
   );
   return new Map(firewall.services.map(({ service_id }) => [service_id, tunnels.get(service_id) ?? 0]));

@@ -8,6 +8,7 @@ import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { serviceState } from '../../../src/desired-state/service-state.ts';
 import { createTunnelWatch } from '../../../src/desired-state/tunnel-watch.ts';
+import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
@@ -52,7 +53,10 @@ function createWorld({ answersProbes = true } = {}) {
   const { detours, start } = createFailover({
     clock,
     projections,
-    outages: { review: () => new Map([web, mail].map((id) => [id, tcpFault(paris)])) },
+    outages: {
+      review: () =>
+        new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
+    },
     tunnels: createTunnelWatch({
       clock,
       answersProbes: () => answersProbes,
@@ -135,4 +139,49 @@ t.test('without its exit a service stops, and one with reject stays guarded', as
     desired.part('firewall').services.map(({ service_id, rests }) => [service_id, rests]),
     [[mail, true]],
   );
+});
+
+t.test('a service takes its next exit, and returns once the first has been well for a while', async (t) => {
+  const { clock, history, append, web, down, events, desired, stateOf, bypassed } = createWorld();
+  const setFallbacks = (...fallback_peer_ids: PeerId[]): void => {
+    history.add(here, 'service.fallbacks_set', web, { fallback_peer_ids });
+    append();
+  };
+  /** The exits of TCP and of the tunnel. */
+  const exitsAfter = async (seconds: number) => {
+    await clock.advance(seconds * 1_000);
+    const [firewall, iptun, tproxy] = [
+      desired.part('firewall'),
+      desired.part('iptun'),
+      desired.part('tproxy'),
+    ];
+    const mark = marksOfServices({ firewall, iptun, tproxy }).get(web);
+    return [tproxy.entries[0]?.peer_id, iptun.peers.find((one) => one.mark === mark)?.peer_id];
+  };
+  setFallbacks(rome);
+  t.strictSame(await exitsAfter(1), [paris, paris]);
+  down.tcp.add(paris);
+  t.strictSame(await exitsAfter(1), [rome, rome]);
+  t.strictSame(desired.part('tproxy').entries[0]?.standby_peer_ids, [paris]);
+  t.strictSame(bypassed(), { tcp: [], udp: [] });
+  t.match(stateOf(web)?.paths?.tcp, { exit: rome, skipped: [{ peer_id: paris, reason: /61000/ }] });
+  down.tcp.clear();
+  t.strictSame(await exitsAfter(10), [rome, rome], 'held down');
+  t.strictSame(await exitsAfter(1), [paris, paris]);
+  t.equal(events.filter((type) => type === 'service.exit_changed').length, 4);
+
+  down.udp.add(paris);
+  t.strictSame(await exitsAfter(12), [paris, rome], 'the tunnel alone');
+  down.tcp.add(paris).add(rome);
+  await exitsAfter(1);
+  t.strictSame(bypassed(), { tcp: [web], udp: [] }, 'on_failure applies when no exit is left');
+  down.tcp.delete(rome);
+  t.strictSame(await exitsAfter(1), [rome, rome], 'the only exit is not held down');
+  setFallbacks();
+  t.strictSame(await exitsAfter(0), [paris, paris], 'an exit that was taken away is left at once');
+  setFallbacks(rome);
+  history.add(here, 'peer.removed', paris, { peer_id: paris, last_seq: 1 });
+  append();
+  t.strictSame(await exitsAfter(1), [rome, rome], 'the service outlives its target');
+  t.equal(stateOf(web)?.status.firewall.state, 'applied');
 });

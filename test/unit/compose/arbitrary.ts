@@ -108,6 +108,7 @@ const servicesOf = (
         name,
         source_peer,
         target_peer: peers[to] ?? '',
+        fallback_peers: target % 2 === 0 ? [] : peers.filter((_, at) => at !== from && at !== to),
         fully_transparent: transparent && interface_enabled && body.transport_type === 'tcp',
         interface_enabled,
         interface_ipv4: interface_enabled ? free(source_peer, ipv4) : null,

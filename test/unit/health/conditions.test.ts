@@ -114,6 +114,7 @@ const WELL = {
       neighbours: [],
       // One-way traffic: nothing but signs of life comes back.
       tunnelFault: null,
+      fallback: null,
     },
   ],
   database: {
@@ -295,6 +296,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   }),
   'tunnel-one-way': service({
     tunnelFault: { reason: 'UDP port 4500 of 192.0.2.2 does not answer', port: 4500, onFailure: 'direct' },
+  }),
+  'service-on-fallback': service({
+    fallback: { exit: 'rome', reason: 'TCP port 61000 of 192.0.2.2 cannot be reached' },
   }),
   'service-without-peer': service({ gone: [{ name: 'london', state: 'removed' }] }),
   'service-without-route': service({ routes: 0 }),

@@ -38,7 +38,7 @@ function world() {
   /** Seconds until the service is (or is not) out of reach, looking every second. */
   const until = (out: boolean, id = 'over tcp'): number => {
     for (let second = 0; second < 2_000; second += 1) {
-      if ((outages.review().get(id) !== null) === out) return second;
+      if ((outages.review().get(id)?.peer !== null) === out) return second;
       if (links.idle === 0) links.failed += 1;
       clock.advance(1_000);
     }
@@ -59,11 +59,11 @@ function world() {
 
 t.test('a peer is out of reach when it has had no link for as long as a connection waits', async (t) => {
   const { outages, until, up, links } = world();
-  t.same([...outages.review().values()], [null, null]);
+  t.same([...outages.review().values()], [{ peer: null }, { peer: null }]);
   up(false);
   links.failed += 1;
   t.equal(until(true), 5);
-  t.equal(outages.review().get('over tcp'), 'TCP port 61000 of 192.0.2.2 cannot be reached');
+  t.equal(outages.review().get('over tcp')?.peer, 'TCP port 61000 of 192.0.2.2 cannot be reached');
   up(true);
   t.equal(until(false), 5, 'it has to last before it is trusted');
 });
@@ -78,7 +78,7 @@ t.test('an agent that starts again at once is not passed by', async (t) => {
   up(true);
   state.session = true;
   pass(10);
-  t.equal(outages.review().get('over tcp'), null);
+  t.equal(outages.review().get('over tcp')?.peer, null);
 });
 
 t.test(
@@ -107,12 +107,12 @@ t.test(
     outages.review();
     links.failed += 1;
     pass(30);
-    t.equal(outages.review().get('over tcp'), null);
+    t.equal(outages.review().get('over tcp')?.peer, null);
     for (let time = 0; time < 2; time += 1) {
       links.failed += 1;
       pass(7);
     }
-    t.not(outages.review().get('over tcp'), null, 'the host has vanished');
+    t.not(outages.review().get('over tcp')?.peer, null, 'the host has vanished');
   },
 );
 
@@ -120,12 +120,12 @@ t.test('links that are all in use say nothing; no session, or KCP, does', async 
   const { outages, links, state, pass, until } = world();
   links.idle = 0;
   pass(60);
-  t.equal(outages.review().get('over tcp'), null);
+  t.equal(outages.review().get('over tcp')?.peer, null);
   state.session = false;
   t.equal(until(true), 5);
-  t.equal(outages.review().get('over tcp'), 'the peer announced that it stops');
+  t.equal(outages.review().get('over tcp')?.peer, 'the peer announced that it stops');
   state.kcp = true;
-  t.equal(outages.review().get('over kcp'), null, 'carried by what has another kind of links');
+  t.equal(outages.review().get('over kcp')?.peer, null, 'carried by what has another kind of links');
 });
 
 t.test('an exit that turns links away because it is full is not out of reach', async (t) => {
@@ -136,5 +136,5 @@ t.test('an exit that turns links away because it is full is not out of reach', a
     links.turnedAway += 1;
     pass(1);
   }
-  t.equal(outages.review().get('over tcp'), null);
+  t.equal(outages.review().get('over tcp')?.peer, null);
 });
