@@ -1,12 +1,4 @@
-/** A port that the traffic between two hosts needs and that is closed in one direction. */
-export interface ClosedPort {
-  readonly protocol: 'tcp' | 'udp';
-  readonly port: number;
-  /** Out: of the peer, closed to this host. In: of this host, closed to the peer. */
-  readonly direction: 'out' | 'in';
-  /** The address that was tried. */
-  readonly host: string;
-}
+import type { ClosedPort } from '../gossip/contract.ts';
 
 const listed = (ports: readonly ClosedPort[]): string =>
   new Intl.ListFormat('en').format(

@@ -1,7 +1,6 @@
 import type { Scheme } from '../../events/endpoint.ts';
 import type { DialTimeouts } from '../engines/tproxy/contract.ts';
-import type { CloneReport } from '../gossip/contract.ts';
-import type { ClosedPort } from './closed-ports.ts';
+import type { CloneReport, ClosedPort } from '../gossip/contract.ts';
 
 /**
  * What the conditions are judged by. Every group may be absent: the agent does not look at an operator's files, and a

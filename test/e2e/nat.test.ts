@@ -1,6 +1,8 @@
 /** Agents behind port-forwarding NAT: the router `core` holds their public addresses and lets only forwarded ports in. */
+
 import t from 'tap';
-import { type ClosedPort, portsReason } from '../../src/health/closed-ports.ts';
+import type { ClosedPort } from '../../src/gossip/contract.ts';
+import { portsReason } from '../../src/health/closed-ports.ts';
 import { createCluster, eventually, type Member } from './cluster.ts';
 
 const PUBLIC = { north: '10.91.20.254', south: '10.91.21.254' } as const;
