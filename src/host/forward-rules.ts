@@ -3,9 +3,9 @@ import type { BypassedRule } from '../health/facts.ts';
 import type { Link, NftChain, NftExpression, NftTable } from '../kernel/contract.ts';
 import { hostWord, interfaceNameBytes, META_KEYS } from '../kernel/nft/expressions.ts';
 import { hexOfAddress } from '../kernel/rt/cidr.ts';
-import { actionsOf, type Walk } from './rule-walk/rule.ts';
-import { load, type Syn, unknown } from './rule-walk/syn.ts';
-import { matchesExtension } from './rule-walk/xtables.ts';
+import { actionsOf, type Walk } from '../kernel/rule-walk/rule.ts';
+import { load, type Syn, unknown } from '../kernel/rule-walk/syn.ts';
+import { matchesExtension } from '../kernel/rule-walk/xtables.ts';
 
 export interface CarriedRoute {
   readonly source_cidr: string | null;

@@ -6,8 +6,8 @@ import type { Clock } from '../../events/clock.ts';
 import type { OwnServices } from '../engines/tproxy/contract.ts';
 import type { Kernel, NftTable } from '../kernel/contract.ts';
 import { listForeignTables } from '../kernel/nft/foreign.ts';
-import { isIpv6 } from './rule-walk/syn.ts';
-import { findObstacle } from './rule-walk/walk.ts';
+import { isIpv6 } from '../kernel/rule-walk/syn.ts';
+import { findObstacle } from '../kernel/rule-walk/walk.ts';
 
 /** Dynamic sets, iptables-legacy and interfaces change without a new generation of the ruleset. */
 const REREAD_MS = 5_000;

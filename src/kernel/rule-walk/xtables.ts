@@ -1,6 +1,7 @@
 /** Matches of iptables-nft. Offsets are those of the structures in linux/netfilter/xt_*.h. Pure. */
-import type { NftExpression } from '../../kernel/contract.ts';
+
 import { readHost16, readHost32 } from '../../native/byte-order.ts';
+import type { NftExpression } from '../contract.ts';
 import { CT_STATE_NEW, RTN, type Syn } from './syn.ts';
 
 const XT_CONNTRACK_STATE = 1;

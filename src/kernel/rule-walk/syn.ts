@@ -1,7 +1,7 @@
 /** The first packet of a TCP connection to this host, and the values that nf_tables expressions load from it. Pure. */
-import type { NftExpression } from '../../kernel/contract.ts';
-import { hostWord, interfaceNameBytes, META_KEYS, portBytes } from '../../kernel/nft/expressions.ts';
-import { hexOfAddress } from '../../kernel/rt/cidr.ts';
+import type { NftExpression } from '../contract.ts';
+import { hostWord, interfaceNameBytes, META_KEYS, portBytes } from '../nft/expressions.ts';
+import { hexOfAddress } from '../rt/cidr.ts';
 
 export interface Syn {
   readonly client: { readonly address: string; readonly port: number };

@@ -1,6 +1,7 @@
 /** Evaluates one rule of a foreign firewall for a SYN, as the kernel would. Rate limits count as not reached. Pure. */
-import type { NftElement, NftRule, NftSet } from '../../kernel/contract.ts';
+
 import { readHost32 } from '../../native/byte-order.ts';
+import type { NftElement, NftRule, NftSet } from '../contract.ts';
 import { isIpv6, load, type Syn, unknown } from './syn.ts';
 import { matchesExtension } from './xtables.ts';
 

@@ -1,5 +1,5 @@
 /** Follows a SYN through the prerouting and input chains of foreign firewalls. Pure. */
-import type { NftTable } from '../../kernel/contract.ts';
+import type { NftTable } from '../contract.ts';
 import { actionsOf, type Verdict, type Walk } from './rule.ts';
 import { isIpv6, type Syn } from './syn.ts';
 
