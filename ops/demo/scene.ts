@@ -29,7 +29,7 @@ export function longLink(): LinkOptions | undefined {
 export interface DemoState {
   readonly lab: Lab;
   readonly link: LinkOptions | undefined;
-  /** Megabits a second of the sample without Arctic. */
+  /** Megabits a second without Arctic. */
   directRate: number;
   /** Position in the entry's log before its route was changed. */
   before: number;
@@ -98,7 +98,33 @@ export async function fetchFile(lab: Lab, name: 'file.bin' | 'sample.bin' = 'fil
   return { sha256, bytes, seconds, seenFrom: seen.replace('::ffff:', '') };
 }
 
-export const rateOf = (fetched: Fetched): number => (fetched.bytes * 8) / fetched.seconds / 1e6;
+/** Both sides of the comparison download for this long. A small file would measure little more than TCP's slow start. */
+const COMPARED_SECONDS = 5;
+const CURL_TIMED_OUT = 28;
+
+/** Megabits a second of one new connection, over `COMPARED_SECONDS`. */
+export async function measureRate(lab: Lab): Promise<number> {
+  const url = `http://${lab.host('server').address.ipv4}:${PORT}/endless`;
+  const argv = [
+    'curl',
+    '-sS',
+    '--max-time',
+    String(COMPARED_SECONDS),
+    '-o',
+    '/dev/null',
+    '-w',
+    '%{speed_download}',
+    url,
+  ];
+  const { code, stdout, stderr } = await lab.exec('client', argv, { check: false });
+  expect(code === CURL_TIMED_OUT && Number(stdout) > 0, `the download failed: ${stderr}`);
+  return (Number(stdout) * 8) / 1e6;
+}
+
+export const rateText = (rate: number): string =>
+  `a download of ${COMPARED_SECONDS} s: ${rate.toFixed(1)} Mbit/s`;
+
+const rateOf = (fetched: Fetched): number => (fetched.bytes * 8) / fetched.seconds / 1e6;
 
 export function describe(fetched: Fetched): string {
   const size = (fetched.bytes / 1024 / 1024).toFixed(0);

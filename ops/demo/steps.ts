@@ -19,9 +19,10 @@ import {
   fetchFile,
   headOf,
   kernelMentions,
+  measureRate,
   PORT,
   type ReconcilerStatus,
-  rateOf,
+  rateText,
   SAMPLE_BYTES,
   SERVER_NETWORK,
   type Step,
@@ -31,7 +32,7 @@ import {
 
 const withoutArctic: Step = {
   title: 'A client and a server, far apart',
-  does: 'Serves random bytes from an ordinary host (cubic) and fetches 1 MiB with curl; no agent runs yet.',
+  does: 'Serves random bytes from an ordinary host (cubic) and measures a download with curl; no agent runs yet.',
   proves:
     'the path works without Arctic, as slowly as TCP does on it, and the server sees the client itself.',
   async run(state) {
@@ -50,6 +51,7 @@ const SIZES = { '/file.bin': ${FILE_BYTES}, '/sample.bin': ${SAMPLE_BYTES} };
 createServer((request, response) => {
   console.log(request.method, request.url, 'asked by', request.socket.remoteAddress);
   response.setHeader('x-seen-from', request.socket.remoteAddress);
+  if (request.url === '/endless') return createReadStream('/dev/urandom').pipe(response);
   const size = SIZES[request.url];
   if (size === undefined) return response.writeHead(404).end();
   response.setHeader('content-length', size);
@@ -64,7 +66,7 @@ createServer((request, response) => {
     const fetched = await fetchFile(lab, 'sample.bin');
     const sample = createHash('sha256').update(content.subarray(0, SAMPLE_BYTES)).digest('hex');
     expect(fetched.sha256 === sample, 'the sample arrived changed');
-    state.directRate = rateOf(fetched);
+    state.directRate = await measureRate(lab);
     expect(
       fetched.seenFrom === lab.host('client').address.ipv4,
       `the server saw ${fetched.seenFrom}, not the client`,
@@ -73,7 +75,7 @@ createServer((request, response) => {
       link === undefined
         ? 'a plain wire: without /dev/net/tun there is no emulated link here, and nothing to accelerate'
         : `${link.rateMbit} Mbit/s, ${2 * link.delayMs} ms there and back, ${link.lossPercent} % loss`;
-    return [`the path: ${path}`, describe(fetched)];
+    return [`the path: ${path}`, describe(fetched), rateText(state.directRate)];
   },
 };
 
@@ -209,13 +211,13 @@ const service: Step = {
 
 const accelerated: Step = {
   title: 'The connection, accelerated',
-  does: 'Fetches the same 1 MiB with the same curl over the same path, then 20 MiB; client and server know nothing of Arctic.',
+  does: 'Measures the same download over the same path, then fetches 20 MiB; client and server know nothing of Arctic.',
   proves: 'the bytes went through both engines, the server sees the exit, and not one bit changed.',
   async run(state) {
     const { lab, link } = state;
+    const rate = await measureRate(lab);
     const hosts = ['entry', 'exit'];
     const before = await Promise.all(hosts.map((host) => engineBytes(lab, host)));
-    const sample = await fetchFile(lab, 'sample.bin');
     const fetched = await fetchFile(lab);
     expect(fetched.sha256 === state.sha256, `sha256 is ${fetched.sha256}, not ${state.sha256}`);
     expect(
@@ -228,10 +230,10 @@ const accelerated: Step = {
       carried = after.map((bytes, index) => bytes - (before[index] ?? 0));
       return carried.every((bytes) => bytes >= FILE_BYTES);
     });
-    const times = rateOf(sample) / state.directRate;
+    const times = rate / state.directRate;
     return [
-      describe(sample),
-      ...(link === undefined ? [] : [`${times.toFixed(1)} times the rate of the same 1 MiB without Arctic`]),
+      rateText(rate),
+      ...(link === undefined ? [] : [`${times.toFixed(1)} times the rate without Arctic`]),
       describe(fetched),
       `bytes counted by the engines: ${hosts.map((host, index) => `${host} ${carried[index]}`).join(', ')}`,
       `sha256 ${fetched.sha256}, as served`,
