@@ -119,7 +119,7 @@ class Authors {
     const data = event.data as Readonly<Record<string, unknown>>;
     this.#note(event.entity, author, data);
     if (event.type === 'route.include_local_set')
-      for (const route of event.data.routes) this.#note(route, author, data);
+      for (const route of event.data.routes) this.#note(`include_local of ${route}`, author, data);
     // What is derived from a service's routes is found under the service too.
     const service = data['service_id'];
     if (typeof service === 'string') this.#note(`routes of ${service}`, author, data);

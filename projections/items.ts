@@ -39,7 +39,11 @@ export function itemsOf(
   for (const row of state.peers ?? []) add('peers', row.id, `peer ${row.name}`, row, [row.id, ...MEMBERSHIP]);
   for (const row of state.services ?? []) add('services', row.id, `service ${row.name}`, row, [row.id]);
   for (const row of state.routes ?? [])
-    add('routes', row.key, `route ${row.id} of ${nameOf(row.service_id)}`, row, [row.key, row.service_id]);
+    add('routes', row.key, `route ${row.id} of ${nameOf(row.service_id)}`, row, [
+      row.key,
+      `include_local of ${row.key}`,
+      row.service_id,
+    ]);
   for (const row of state.credentials ?? [])
     add('credentials', row.client_id, `credential ${row.name ?? row.client_id}`, row, [row.client_id]);
   if (state.license) add('license', state.license.license_id, 'license', state.license, ['any license']);

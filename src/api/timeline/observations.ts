@@ -61,6 +61,12 @@ export function observedThen(
     const event = last({ entity, types: [began, ended], ...(run && { after: run.position }) });
     return event?.type === began ? describeEvent(event, reader.nameOf) : undefined;
   };
+  const fallback = (entity: string) => {
+    const event = last({ entity, types: ['service.exit_changed'], ...(run && { after: run.position }) });
+    return event?.type === 'service.exit_changed' && event.data.reason !== null
+      ? describeEvent(event, reader.nameOf)
+      : undefined;
+  };
   return [
     ...then.peers
       .list()
@@ -70,7 +76,7 @@ export function observedThen(
       judged(
         id,
         fault(id, 'service.unreachable', 'service.reachable'),
-        fault(target_peer_id, 'tunnel.passed_by', 'tunnel.resumed'),
+        fallback(id) ?? fault(target_peer_id, 'tunnel.passed_by', 'tunnel.resumed'),
       ),
     ),
   ];

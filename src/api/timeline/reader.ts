@@ -20,7 +20,7 @@ export function kindOf(type: string): Kind {
   if (type === 'drift.found') return 'drift';
   if (/\.(repaired|reachable|resumed)$/.test(type)) return 'repair';
   if (
-    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored)$/.test(
+    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored|exit_changed)$/.test(
       type,
     )
   )

@@ -129,6 +129,10 @@ t.test('the command to copy undoes its change', async (t) => {
     for (const change of changes) await type(undoCommand(change, changes) ?? 'no command');
     t.equal(await state(), before, line);
     t.same([...new Set(changes.map(({ by }) => by?.actor))], ['first-admin']);
+    t.ok(
+      changes.every(({ by, fields }) => fields.every((one) => one.by?.position === by?.position)),
+      'one event made it',
+    );
   }
 });
 
