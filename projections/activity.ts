@@ -9,7 +9,7 @@ import { applyChange } from './change.ts';
 import { eachEvent } from './directory.ts';
 import type { Culprit } from './drift-history.ts';
 import { Fold } from './fold.ts';
-import { type History, type LifeEvent, lifeEvent } from './life.ts';
+import { type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
 
 /** Entries of each list. */
 const MOST = 50;
@@ -39,7 +39,7 @@ export async function recentChanges(log: History, range: ReadFilter, nameOf: Nam
   let count = 0;
   let later: AnyEvent | undefined;
   for await (const event of eachEvent(log.pages(range, { reverse: true }))) {
-    if (!isChange(event)) continue;
+    if (!isChange(event) || isDefaultOfNewRoutes(log, event)) continue;
     const similar = later?.type === event.type && later.correlation_id === event.correlation_id;
     later = event;
     if (!similar && ++count <= MOST) changes.push({ ...tellChange(log, event, nameOf), similar: 0 });

@@ -87,6 +87,13 @@ export const lifeEvent = (
   text: narrate(event, change, nameOf),
 });
 
+/** New routes get their default in an event of its own, which nobody chose. */
+export function isDefaultOfNewRoutes(log: History, { type, data, correlation_id }: AnyEvent): boolean {
+  if (type !== 'route.include_local_set' || data.include_local !== false) return false;
+  const [added] = log.read({ entity: data.routes[0] ?? '', limit: 1 });
+  return added?.correlation_id === correlation_id;
+}
+
 /** Undefined unless the route is in force: it exists, can match, and both ends of its service are members. */
 export function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath | undefined {
   const route = views.routes.get(key);
@@ -112,12 +119,18 @@ export async function lifeOf(log: History, nameOf: NameOf, question: LifeQuestio
   const { entities, routesOf } = await concerned(log, of);
   // The outages of a service belong to its own life, not to that of its routes and networks.
   const own = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
-  const matters = ({ type, stream, entity }: AnyEvent): boolean =>
-    MEMBERSHIP.includes(type) || (!ROUTINE.has(type) && (stream === 'config' ? entities : own).has(entity));
+  const isTold = (event: AnyEvent): boolean =>
+    event.type === 'route.include_local_set'
+      ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
+      : !ROUTINE.has(event.type) && (event.stream === 'config' ? entities : own).has(event.entity);
+  const matters = (event: AnyEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
   const filters: readonly ReadFilter[] =
     entities.size * ROWS_A_LOOKUP > log.head
       ? [{}]
-      : [{ types: MEMBERSHIP }, ...[...entities].map((entity) => ({ entity }))];
+      : [
+          { types: [...MEMBERSHIP, 'route.include_local_set'] },
+          ...[...entities].map((entity) => ({ entity })),
+        ];
   const fold = new Fold(log.forks());
   const events: LifeEvent[] = [];
   const periods: Access[] = [];
@@ -143,7 +156,7 @@ export async function lifeOf(log: History, nameOf: NameOf, question: LifeQuestio
     const [event] = log.read({ after: (position - 1) as Position, limit: 1 });
     if (event === undefined) continue;
     const told = lifeEvent(log, event, nameOf, applyChange(fold, event));
-    if (entities.has(event.entity) && !isBefore(told, since) && !isAfter(told, until)) {
+    if (isTold(event) && !isBefore(told, since) && !isAfter(told, until)) {
       count += 1;
       if (events.push(told) >= 2 * limit) events.splice(0, limit);
     }

@@ -115,7 +115,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
       past: past
         ? routing(
             past,
-            lookUpRoute(past, identity.peerId, { destination, source }),
+            lookUpRoute(past, identity.peerId, { destination, source }, context.networks()),
             rangeIn({ until }, clock.now()),
           )
         : null,

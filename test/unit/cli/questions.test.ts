@@ -206,6 +206,16 @@ t.test('questions about the past', async (t) => {
     });
   });
 
+  await t.test('a choice about local networks is told, the default of a new route is not', async (t) => {
+    await good('routes update 1 --service web --include-local');
+    for (const question of ['history web/1', 'status --since 1'])
+      t.same(
+        (await good(question)).match(/local networks.* of \w+/g),
+        ['local networks included in route 1 of web'],
+        question,
+      );
+  });
+
   await t.test('status fits one screen', async (t) => {
     for (let n = 0; n < 9; n += 1) await good(`services create --name service-${n} --target-peer london`);
     const { stdout } = await run('status --no-color', []);
