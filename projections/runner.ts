@@ -4,7 +4,7 @@ import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
 import type { DesiredName, DesiredState, RouteChanges } from './desired/contract.ts';
-import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
+import { DESIRED_NAMES, deriveOne } from './desired/derive.ts';
 import { FirewallIndex } from './desired/firewall-index.ts';
 import { namedExits } from './desired/relevant.ts';
 import { compareMoments, type StateDifference } from './difference.ts';
@@ -60,8 +60,6 @@ export interface Projections {
   firewallChanges(since: number): RouteChanges;
   /** SHA-256 of the views, or of one: the same on every peer that holds the same config events. */
   digest(view?: ViewName): string;
-  /** SHA-256 of one part of this host's desired state. */
-  desiredDigest(name: DesiredName): string;
   /** To be called when `trusts` may answer otherwise than before. */
   reconsiderLicenses(): void;
   /** `changed(name)`, in the tick of the append, after every fold is done. */
@@ -211,10 +209,6 @@ class Runner implements Projections {
     return view === undefined ? this.#fold.digest() : this.#memoised(view, () => this.#fold.digest(view));
   }
 
-  desiredDigest(name: DesiredName): string {
-    return this.#memoised(name, () => desiredDigest(name, this.desired(name)));
-  }
-
   explainConflict(event: AnyEvent): readonly FieldOutcome[] {
     return explainConflict(this.#fold, event);
   }
@@ -304,10 +298,7 @@ class Runner implements Projections {
     if (touched.views.size === 0) return;
     const stale = this.#staleDesired(touched);
     for (const name of touched.views) this.#digests.delete(name);
-    for (const name of stale) {
-      this.#desired.delete(name);
-      this.#digests.delete(name);
-    }
+    for (const name of stale) this.#desired.delete(name);
     for (const name of touched.views) this.bus.emit('changed', name);
     for (const name of stale) this.bus.emit('changed', name);
   }

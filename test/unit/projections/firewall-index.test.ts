@@ -109,7 +109,8 @@ t.test('change by change the same as from nothing, whatever the order of arrival
           const live = projections.desired('firewall');
           const fresh = deriveOne('firewall', foldOf(events.slice(0, at)), peer(1));
           if (JSON.stringify(plain(live)) !== JSON.stringify(plain(fresh))) return false;
-          if (projections.desiredDigest('firewall') !== desiredDigest('firewall', fresh)) return false;
+          if (desiredDigest('firewall', projections.desired('firewall')) !== desiredDigest('firewall', fresh))
+            return false;
           for (const service of projections.views.services.list())
             for (const route of projections.views.routes.ofService(service.id)) {
               const { source_cidr: source, dest_cidr: dest } = route;

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { Hlc, Position, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import { desiredDigest } from '../../../projections/desired/derive.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { storeSnapshot } from '../../../projections/snapshot.ts';
@@ -89,7 +90,7 @@ t.test('the entry and the exit of one service desire their own side of it', asyn
   t.strictSame(third.desired('tproxy'), { entries: [], exits: [] });
   t.equal(exit.desired('firewall').classes.length, 0);
   t.equal(entry.digest(), exit.digest());
-  t.not(entry.desiredDigest('tproxy'), exit.desiredDigest('tproxy'));
+  t.not(desiredDigest('tproxy', entry.desired('tproxy')), desiredDigest('tproxy', exit.desired('tproxy')));
 });
 
 t.test('a snapshot is written as events come, and the next start uses it', async (t) => {
@@ -224,7 +225,10 @@ t.test('verify folds the log anew; rebuild puts the result in place', async (t) 
   if (held) held.data.name = 'as the log says';
   t.match(await projections.verify(), { matches: false, differing: ['services'] });
   const entry = () => projections.desired('tproxy').entries[0]?.name;
-  const digests = () => [projections.digest('services'), projections.desiredDigest('tproxy')];
+  const digests = () => [
+    projections.digest('services'),
+    desiredDigest('tproxy', projections.desired('tproxy')),
+  ];
   t.equal(entry(), 'service-1');
   const [views, desired] = digests();
   const changed: string[] = [];

@@ -1,6 +1,8 @@
 /** The two reconcilers that write to a kernel, wired as in an agent; for tests and benches with or without a real one. */
+
 import { systemClock } from '../../../events/clock.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { desiredDigest } from '../../../projections/desired/derive.ts';
 import type { Projections } from '../../../projections/runner.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
@@ -30,7 +32,7 @@ export function kernelReconcilers({ kernel, projections, owned = false, serviceN
           { kernel, desired: () => projections.desired('interfaces') },
         ),
       ),
-      digest: () => projections.desiredDigest('interfaces'),
+      digest: () => desiredDigest('interfaces', projections.desired('interfaces')),
       wakesOn: ['interfaces'],
       watches: ['link', 'address', 'rule', 'route'],
     },
@@ -47,7 +49,7 @@ export function kernelReconcilers({ kernel, projections, owned = false, serviceN
           },
         ),
       ),
-      digest: () => projections.desiredDigest('firewall'),
+      digest: () => desiredDigest('firewall', projections.desired('firewall')),
       wakesOn: ['firewall'],
       watches: ['nftables', 'rule', 'route', 'bridge', 'sysctl'],
     },
