@@ -27,9 +27,11 @@ import {
   matchLocalSource,
   matchMark,
   matchOutputInterface,
+  notInSet,
   rejectAsProhibited,
   rejectWithReset,
   storeCtMark,
+  storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
@@ -49,7 +51,7 @@ import {
   staysOnLink,
   unmark,
 } from './packets.ts';
-import { byFamily, type ClassHead, selectChains } from './select.ts';
+import { byFamily, type ClassHead, describeClass, matchClass, selectChains } from './select.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: 'arctic_guard' } as const;
 
@@ -59,6 +61,8 @@ export const REFUSED = 'refused';
 const BEHIND_CAPTURE = BEHIND_FILTERS + 2;
 /** NF_IP_PRI_RAW: before other tables change the mark or the source address. */
 const BEFORE_MANGLE = -300;
+/** The first register behind a key of two IPv6 addresses. */
+const BEHIND_KEY = 8;
 
 const forbid = verdict('return');
 const drop = verdict('drop');
@@ -91,6 +95,32 @@ const noteTransparentDial: NftRule = {
     storeCtMark(),
   ],
 };
+
+/** Conntrack holds the agent's mark for a captured connection (admission.ts), and other firewalls copy it to the client's packets. */
+const dropRestoredMark: NftRule = {
+  comment: 'a forwarded packet is not from the agent',
+  expressions: [...matchMark(MARK.arrived, MARK.ownMask), ...unmark],
+};
+
+/** Classifying overwrites the mark, which another program may still need to masquerade a packet that goes directly. */
+const keepForeignMark = (one: ClassHead): readonly NftRule[] => [
+  {
+    comment: `marked and direct, ${describeClass(one)}`,
+    expressions: [
+      loadMeta('mark'),
+      compare('!=', hostWord(0)),
+      loadMeta('mark', BEHIND_KEY),
+      ...matchClass(one),
+      ...notToSelf,
+      // The map's value passes through the mark, because `nft list` crashes on a direct lookup of it.
+      storeMeta('mark'),
+      loadMeta('mark'),
+      notInSet(REFUSED),
+      storeMeta('mark', BEHIND_KEY),
+      accept,
+    ],
+  },
+];
 
 const checkRules = (hasInterfaces: boolean): readonly NftRule[] => [
   { comment: 'sockets of the agent', expressions: [...matchMark(MARK.arrived, MARK.ownMask), accept] },
@@ -142,7 +172,11 @@ export const guardChains = (classes: readonly ClassHead[], hasInterfaces: boolea
       ...refuseUnclaimed,
     ],
   },
-  { name: 'forward', base: base('filter', 'forward', BEHIND_CAPTURE), rules: refuseUnclaimed },
+  {
+    name: 'forward',
+    base: base('filter', 'forward', BEHIND_CAPTURE),
+    rules: [dropRestoredMark, ...refuseUnclaimed],
+  },
   {
     name: 'output',
     base: base('filter', 'output', BEHIND_CAPTURE),
@@ -163,5 +197,5 @@ export const guardChains = (classes: readonly ClassHead[], hasInterfaces: boolea
   { name: 'own', rules: ownRules },
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
-  ...selectChains(classes, notToSelf),
+  ...selectChains(classes, notToSelf, keepForeignMark),
 ];

@@ -85,29 +85,34 @@ export const ADDRESSES = {
 export const loadSource = (family: RouteClass['family']): NftExpression =>
   loadPayload('network', ADDRESSES[family].source, ADDRESSES[family].length);
 
+/** Matches a packet that a route of the class claims, and leaves the route's mark in the first register. */
+export const matchClass = (one: ClassHead): readonly NftExpression[] => [
+  ...sparedOf(one).flatMap(({ head, set }) => [...loadKey(head), notInSet(set.name)]),
+  ...loadKey(one),
+  lookupMap(className(one)),
+];
+
 /**
  * One rule a class; the first that finds the packet's addresses in its map marks it and returns. `condition` is asked only
- * of a packet that a map has; it must leave the first register alone, which holds the mark.
+ * of a packet that a map has; it must leave the first register alone, which holds the mark. `ahead` gives the rules that
+ * precede the rule of a class.
  */
 export const selectChains = (
   classes: readonly ClassHead[],
   condition: readonly NftExpression[] = [],
+  ahead: (one: ClassHead) => readonly NftRule[] = () => [],
 ): readonly NftChain[] =>
   (['ipv4', 'ipv6'] as const).map((family) => ({
     name: selectName(family),
     rules: classes
       .filter((one) => one.family === family)
-      .map((one) => ({
-        comment: describeClass(one),
-        expressions: [
-          ...sparedOf(one).flatMap(({ head, set }) => [...loadKey(head), notInSet(set.name)]),
-          ...loadKey(one),
-          lookupMap(className(one)),
-          ...condition,
-          storeMeta('mark'),
-          verdict('return'),
-        ],
-      })),
+      .flatMap((one) => [
+        ...ahead(one),
+        {
+          comment: describeClass(one),
+          expressions: [...matchClass(one), ...condition, storeMeta('mark'), verdict('return')],
+        },
+      ]),
   }));
 
 export function keyTypesOf({ family, source_length, dest_length }: ClassHead): NftSet['keyTypes'] {

@@ -79,10 +79,12 @@ export async function makeLab(t: Test): Promise<Lab> {
     transparent: boolean,
     answer: (socket: Socket) => string,
   ) => {
+    const open = new Set<Socket>();
     const servers = await Promise.all(
       ['0.0.0.0', '::'].map(async (address) => {
         const one = createServer((socket) => {
-          socket.on('error', () => undefined);
+          open.add(socket);
+          socket.on('error', () => undefined).on('close', () => open.delete(socket));
           socket.end(answer(socket));
         });
         one.listen({ fd: openListener(addon, { address, port, transparent, netnsPath: netns.path }) });
@@ -91,6 +93,7 @@ export async function makeLab(t: Test): Promise<Lab> {
       }),
     );
     const close = async (): Promise<void> => {
+      for (const socket of open) socket.destroy();
       await Promise.all(servers.map((one) => new Promise((done) => one.close(done))));
     };
     t.teardown(close);

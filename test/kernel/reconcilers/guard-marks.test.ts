@@ -1,0 +1,55 @@
+/** The guard beside firewalls that use packet marks. */
+import { once } from 'node:events';
+import { Socket } from 'node:net';
+import t, { type Test } from 'tap';
+import { loadAddon } from '../../../src/native/addon.ts';
+import { openDialer } from '../../../src/native/transparent.ts';
+import { mayMakeNamespaces } from '../netns.ts';
+import { desiredOf, firewallOf, makeLab } from './lab.ts';
+
+if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
+
+/** Service 1 has `reject`, service 2 `direct`. `chains` are those of the router's own firewall. */
+async function guardedLab(t: Test, chains: string) {
+  const lab = await makeLab(t);
+  await lab.router.exec('nft', `table inet host {\n${chains}\n}`);
+  const { pass, reconciler } = firewallOf(lab);
+  const routes = [
+    { service: 1, source: null, dest: '172.16.0.0/16' },
+    { service: 2, source: null, dest: '172.17.0.0/16' },
+    { service: 2, source: '192.168.0.0/16', dest: '172.16.5.0/24' },
+  ];
+  await pass(desiredOf(routes, {}, [1]));
+  return { lab, stopCapturing: () => reconciler.cleanup('shutdown') };
+}
+
+t.test('a mark restored from conntrack lets no data of a captured connection out', async (t) => {
+  const { lab, stopCapturing } = await guardedLab(
+    t,
+    `chain restore { type filter hook prerouting priority mangle; meta mark set ct mark; }
+     chain line { type filter hook postrouting priority 500; ip daddr 172.16.9.9 counter; }`,
+  );
+  await lab.startEngine();
+  const fd = openDialer(loadAddon(), { sourceAddress: '10.1.0.2', netnsPath: lab.client.path });
+  const client = new Socket({ fd, allowHalfOpen: true, ...{ manualStart: true } });
+  await once(client.connect(8080, '172.16.9.9').resume(), 'end');
+  await stopCapturing();
+  const writing = setInterval(() => client.write('secret'), 10);
+  await once(client, 'error');
+  clearInterval(writing);
+  t.match(await lab.router.exec('nft', 'list chain inet host line'), 'packets 0 ');
+});
+
+t.test("the guard leaves another program's mark on traffic that goes directly", async (t) => {
+  const { lab, stopCapturing } = await guardedLab(
+    t,
+    `chain note { type filter hook forward priority 0; meta mark set 0x40000; }
+     chain need { type filter hook postrouting priority 100; tcp dport 8080 meta mark != 0x40000 drop; }`,
+  );
+  await stopCapturing();
+  const ask = (address: string) => lab.ask(lab.client, '192.168.3.4', address);
+  t.equal(await ask('172.17.9.9'), 'direct');
+  t.equal(await ask('172.16.5.9'), 'direct', 'a narrower route keeps its precedence');
+  t.equal(await ask('172.16.9.9'), 'ECONNREFUSED');
+  t.match(await lab.router.exec('nft', 'list ruleset'), 'arctic_guard', 'nft can list the rules');
+});
