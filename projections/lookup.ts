@@ -2,7 +2,7 @@ import type { Cidr, PeerId } from '../events/brand.ts';
 import { familyOf, widerNetworks } from '../events/cidr.ts';
 import { coverageOf, type LocalNetwork } from './desired/local-networks.ts';
 import { compareClasses, compareRoutes, matchesTraffic, prefixLength } from './desired/precedence.ts';
-import { isCarried, namedExits } from './desired/relevant.ts';
+import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
 import type { RouteView, Views } from './views.ts';
 
 export interface Lookup {
@@ -34,8 +34,9 @@ export function lookUpRoute(
   const destinations = around(traffic.destination);
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks.filter(({ cidr }) => destinations.has(cidr as Cidr)));
+  const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
   const candidates = [];
-  for (const service of views.services.list().filter((one) => isCarried(views, one)))
+  for (const service of views.services.list().filter((one) => isCarried(views, one) || refusing.has(one.id)))
     for (const route of views.routes.eachOf(service.id)) {
       if (!destinations.has(route.dest_cidr) || !matchesTraffic(route)) continue;
       if (route.source_cidr !== null && familyOf(route.source_cidr) !== family) continue;

@@ -49,6 +49,11 @@ t.test('no packet leaks while agents stop, die and start', { timeout: 240_000 },
   await call('DELETE', `/v1/peers/${exit}`);
   await gives('ECONNREFUSED', 'tcp');
   await nothingLeaked('exit removed from the cluster');
+  t.match(
+    JSON.parse(await call('GET', '/v1/which?address=10.91.3.2')),
+    { service: { id } },
+    'which names the stopped service that refuses the traffic',
+  );
 
   await call('DELETE', `/v1/services/${id}`);
   await gives('10.91.1.2', 'tcp');

@@ -186,7 +186,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `service ${name} carries nothing: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster.`,
-            remedy: `'arctic peers add HOST:PORT' brings ${peer.name} back; 'arctic services delete ${id}' deletes the service.`,
+            remedy: `'arctic peers add HOST:PORT' brings ${peer.name} back; 'arctic services delete ${id}' deletes the service. Until then, a service with on_failure reject blocks the traffic of its routes.`,
           },
     ),
   },
