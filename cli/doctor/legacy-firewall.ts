@@ -18,7 +18,7 @@ const PASSAGES = [
   },
   {
     chain: 'PREROUTING',
-    refuses: 'answers to what Arctic carries',
+    refuses: 'replies to carried traffic',
     refusing: /^-A PREROUTING -d \S+ ! -i .*-j DROP/m,
     lets: ['-i arctun+', '-i lo'],
   },

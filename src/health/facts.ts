@@ -92,7 +92,7 @@ export interface FirewallObstacle {
   readonly reversePath?: true;
   readonly table: string;
   readonly chain: string;
-  readonly refuses: 'captured connections' | 'traffic of tunnels' | 'answers to what Arctic carries';
+  readonly refuses: 'captured connections' | 'traffic of tunnels' | 'replies to carried traffic';
   /** The command that lets it pass, and how it lasts. */
   readonly remedy: string;
 }

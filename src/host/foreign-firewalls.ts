@@ -79,7 +79,7 @@ const PASSAGES = [
   },
   {
     hook: 'prerouting',
-    refuses: 'answers to what Arctic carries',
+    refuses: 'replies to carried traffic',
     known: DEVICE_BYTES,
     matches: [`iifname ${DEVICES}`, 'iifname lo'],
   },

@@ -90,7 +90,7 @@ async function secure({ knows, timeoutMs }: MarkedConnectorOptions, socket: Sock
   secured.destroy();
   throw Object.assign(
     new Error(
-      `the certificate there is not that of a member, nor vouched for (${secured.authorizationError})`,
+      `the certificate neither belongs to a member nor has a trusted issuer (${secured.authorizationError})`,
     ),
     { code: 'ERR_TLS_CERT_ALTNAME_INVALID' },
   );

@@ -38,7 +38,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
       trust &&
       (trust.fault === undefined
         ? []
-        : [{ text: trust.fault, remedy: 'Do what it says; the agent does not start with such a root.' }]),
+        : [{ text: trust.fault, remedy: 'Correct the trust root; the agent does not start until then.' }]),
   },
   {
     code: 'license-missing',
@@ -83,11 +83,11 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     code: 'license-read-only',
     severity: 'critical',
     area: 'license',
-    summary: 'The license is out of grace; changes are refused.',
+    summary: 'The license is past its grace period; changes are refused.',
     symptoms: [],
     dependsOn: [],
     detect: inState('read_only', (license) => ({
-      text: `license ${license.licenseId} is out of grace: changes are refused, traffic still flows.`,
+      text: `license ${license.licenseId} is past its grace period: changes are refused, traffic still flows.`,
       remedy: RENEW,
     })),
   },
@@ -108,7 +108,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     code: 'license-untrusted',
     severity: 'warning',
     area: 'license',
-    summary: 'A newer license does not count on this host.',
+    summary: 'A newer license is not accepted on this host.',
     symptoms: [],
     dependsOn: ['trust-roots-missing', 'trust-root-refused'],
     detect: ({ untrustedLicense: license, trust }) =>
@@ -124,9 +124,9 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
                   `${license.inForce} stays in force here.`,
                 remedy:
                   (license.otherCustomer === null
-                    ? `If its issuer is yours, copy that root.pub to ${trust?.directory ?? 'trust-roots/'} on this host; it counts within seconds. `
+                    ? `If its issuer is yours, copy that root.pub to ${trust?.directory ?? 'trust-roots/'} on this host; it takes effect within seconds. `
                     : '') +
-                  "If nobody knows of it, take out the peer that installed it: 'arctic peers delete PEER_ID --yes'.",
+                  "If the license is unexpected, remove the peer that installed it: 'arctic peers delete PEER_ID --yes'.",
               },
             ],
   },
@@ -146,7 +146,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
               {
                 text: `${license.nodes} of ${license.maxNodes} nodes are in use; another peer gets 'node limit exceeded'.`,
                 remedy:
-                  "Remove peers that are not used ('arctic peers delete PEER_ID --yes'), or install a wider license.",
+                  "Remove peers that are not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher cap.",
               },
             ],
   },
@@ -165,7 +165,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
           : [
               {
                 text: `${license.services} of ${license.maxServices} services are in use; another one is refused.`,
-                remedy: 'Delete a service that is not used, or install a wider license.',
+                remedy: 'Delete a service that is not used, or install a license with a higher cap.',
               },
             ],
   },

@@ -47,6 +47,6 @@ export function unknownOutcome(subject: string): KernelError {
     'EUNKNOWN',
     0,
     subject,
-    'the kernel sent no acknowledgement; whether it applied is not known',
+    'the kernel sent no acknowledgement; the change may or may not be applied',
   );
 }

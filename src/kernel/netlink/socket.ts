@@ -332,7 +332,7 @@ export function openNetlinkSocket(addon: NativeAddon, options: NetlinkSocketOpti
                 throw refusal(errno, { subject, path: undefined });
               }
               if (interrupted) {
-                throw refusal(EINTR, { subject, path: undefined }, 'something changed while it was read');
+                throw refusal(EINTR, { subject, path: undefined }, 'the list changed while it was read');
               }
               return;
             }

@@ -228,12 +228,7 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
         );
         if (rival !== undefined) {
           if (isSameRoute(rival, request)) return;
-          throw new KernelError(
-            'EEXIST',
-            17,
-            subject,
-            'another route to the same destination is in its place',
-          );
+          throw new KernelError('EEXIST', 17, subject, 'another route to the same destination exists');
         }
         routes.push(route);
         changed('route');

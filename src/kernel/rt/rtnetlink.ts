@@ -252,7 +252,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     // EEXIST only means same destination and metric.
     const there = await routes({ family: route.family, table: route.table });
     if (there.some((each) => isSameRoute(each, route))) return;
-    throw new KernelError('EEXIST', 17, subject, 'another route to the same destination is in its place');
+    throw new KernelError('EEXIST', 17, subject, 'another route to the same destination exists');
   }
 
   async function deleteRoute(route: RouteRequest): Promise<void> {

@@ -84,7 +84,7 @@ t.test(
     );
     t.match(await ping(client, SERVER.v4, { count: 1 }), { received: 0 });
     const [one, ...more] = await found();
-    t.match([one?.refuses, more], ['answers to what Arctic carries', []]);
+    t.match([one?.refuses, more], ['replies to carried traffic', []]);
     await entry.exec('sh', '-c', /^'(nft "[^"]*")'/.exec(one?.remedy ?? '')?.[1] ?? 'false');
     t.match(await ping(client, SERVER.v4), { received: 3 });
     t.strictSame(await found(), []);
