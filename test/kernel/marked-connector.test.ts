@@ -34,7 +34,10 @@ t.test('a certificate that no authority signed is taken from a member only', asy
     const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`;
     return request(url, { dispatcher, headers: { authorization: 'secret' } });
   };
-  await t.rejects(ask(false), { code: 'ERR_TLS_CERT_ALTNAME_INVALID', message: /neither belongs to a member/ });
+  await t.rejects(ask(false), {
+    code: 'ERR_TLS_CERT_ALTNAME_INVALID',
+    message: /neither belongs to a member/,
+  });
   t.same(heard, [], 'a stranger is told nothing');
   t.equal((await ask(true)).statusCode, 200);
   t.same(heard, ['secret']);
