@@ -124,7 +124,7 @@ t.test(
     await hasRule(address);
     const client = start(cluster, 'client', 'client', CLIENT, address);
     await eventually('end', async () => client.output().includes('closed'));
-    t.match(client.output(), /ended ECONNRESET/);
+    t.match(client.output(), /ended ECONNREFUSED/);
     const { services } = JSON.parse(await call('GET', '/v1/traffic')) as {
       services: { service_id: string; connections: number }[];
     };
