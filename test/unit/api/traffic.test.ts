@@ -57,9 +57,11 @@ t.test('traffic tells how each tunnel stands', async (t) => {
   const { admin, send } = createHarness(t, {
     tunnels: { stats: () => ({ port: 51_840, peers: [measured] }) },
   });
-  const { peerId, handshakeAgeMs, heardAgoMs, ...same } = tunnel;
+  const { peerId, handshakeAgeMs, heardAgoMs, answers: _, ...same } = tunnel;
   t.match((await send('GET', '/v1/traffic', { token: await admin() })).body, {
-    tunnels: [{ peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, ...same }],
+    tunnels: [
+      { peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, answers: _, ...same },
+    ],
   });
 });
 

@@ -262,8 +262,7 @@ t.test('an address whose network cannot be asked is a problem of its service alo
   t.match(planned.problems, [
     {
       service_id: serviceId(1),
-      reason:
-        /another host has the address 10\.5\.0\.1\/24 \(socket: EAFNOSUPPORT\): .* must allow AF_PACKET/,
+      reason: /a duplicate of the address 10\.5\.0\.1\/24 \(socket: EAFNOSUPPORT\): .* must allow AF_PACKET/,
     },
   ]);
   t.ok((await links()).includes('svc_2'), 'the others are looked after');
