@@ -36,7 +36,9 @@ const DIST = join(ROOT, 'dist');
 const BUNDLER = join(ROOT, 'ops', 'setup', 'bundle.mjs');
 const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const OLDEST_NODE = engines.node.replace('>=', '').split('.').map(Number);
+// Together they stay below a minute.
 const NETWORK_TIMEOUT_MS = 20_000;
+const OFFLINE_TIMEOUT_MS = 35_000;
 
 const MODES = Object.keys(PROGRAMS_OF_MODE);
 const WHOLE_BUILD = ['build', 'test', 'demo'];
@@ -142,31 +144,31 @@ function registryAnswers() {
 }
 
 function installModules() {
-  if (registryAnswers()) return npmInstall('--fetch-retries=1', `--fetch-timeout=${NETWORK_TIMEOUT_MS}`);
+  if (registryAnswers()) return npmInstall(['--fetch-retries=1', `--fetch-timeout=${NETWORK_TIMEOUT_MS}`]);
   say("the npm registry does not answer; trying npm's cache");
   try {
-    npmInstall('--offline');
+    npmInstall(['--offline'], { timeout: OFFLINE_TIMEOUT_MS, killSignal: 'SIGKILL' });
   } catch {
     throw new Error(
-      "cannot install node_modules: the npm registry is out of reach, and npm's cache lacks packages. " +
+      "cannot install node_modules: the npm registry is out of reach, and installing from npm's cache failed. " +
         "Check the network and 'npm config get registry', then run this again.",
     );
   }
 }
 
-function npmInstall(...more) {
+function npmInstall(more, limits = {}) {
   // An outer npm passes its own flags on in the environment.
   const own = ['--global=false', '--dry-run=false', '--include=dev', '--include=optional', '--loglevel=warn'];
   const options = ['--ignore-scripts', '--no-audit', '--no-fund', ...own, ...more];
   // `npm ci` would delete the compiled SQLite.
-  if (existsSync(MODULES_STAMP)) return run('npm', ['install', '--no-save', ...options]);
+  if (existsSync(MODULES_STAMP)) return run('npm', ['install', '--no-save', ...options], limits);
   try {
-    run('npm', ['ci', ...options]);
+    run('npm', ['ci', ...options], limits);
   } catch (error) {
     // A lock file written against a registry that lacks some platforms' binaries has no entries for them, which `npm ci`
     // refuses on every platform. `npm install` takes the same locked versions, checked against the same hashes.
     if (!existsSync(LOG) || !onlyForeignPackagesMissing()) throw error;
-    run('npm', ['install', '--no-save', ...options]);
+    run('npm', ['install', '--no-save', ...options], limits);
   }
 }
 
