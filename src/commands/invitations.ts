@@ -59,7 +59,11 @@ const UNUSABLE = { used: 'was already used', revoked: 'was revoked', expired: 'h
 /** Judges a host that asks to join by itself. The result is true when it has used an invitation. */
 export function decideUseInvitation(
   views: Views,
-  { peer, secretHash }: { readonly peer: PeerId; readonly secretHash: string | undefined },
+  {
+    peer,
+    members,
+    secretHash,
+  }: { readonly peer: PeerId; readonly members: readonly PeerId[]; readonly secretHash: string | undefined },
   context: DecisionContext,
 ): Decision<boolean> {
   if (secretHash === undefined) {
@@ -72,6 +76,14 @@ export function decideUseInvitation(
   if (invitation === undefined) throw notInvited('the invitation is unknown');
   const state = invitationState(invitation, context.now);
   if (state !== 'valid') throw notInvited(`invitation ${invitation.id} ${UNUSABLE[state]}`);
+  // A join merges two clusters, and the new host's own was open to every host with the license.
+  const uninvited = members.find((id) => id !== peer && views.peers.get(id) === undefined);
+  if (uninvited !== undefined && isClosed(views))
+    throw new ArcticError(
+      'HANDSHAKE_FAILED',
+      `handshake failed: an invitation admits one host, but ${uninvited} would join too; if you trust it, run ` +
+        "'arctic peers add HOST:PORT' on a member, otherwise delete the new host's database and bootstrap it again",
+    );
   return {
     events: [{ type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } }],
     result: true,

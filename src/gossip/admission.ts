@@ -82,7 +82,11 @@ export function createAdmission(
       const secretHash = candidate.invitation === undefined ? undefined : hashSecret(candidate.invitation);
       const { events, result: invited } = candidate.invited
         ? { events: [], result: true }
-        : decideUseInvitation(deps.views, { peer: candidate.peer_id, secretHash }, at);
+        : decideUseInvitation(
+            deps.views,
+            { peer: candidate.peer_id, members: candidate.members, secretHash },
+            at,
+          );
       const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);
       for (const peer of deps.views.peers.list()) if (peer.membership === 'member') union.add(peer.id);
       if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);

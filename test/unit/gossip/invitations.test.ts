@@ -102,6 +102,16 @@ t.test('an invitation admits one host, at its issuer, until it expires or is rev
   );
 });
 
+t.test('an invitation does not admit a stranger that joined the new host first', async (t) => {
+  const { world, a, host, invite } = closedCluster();
+  const [invited, stranger] = [host(), host()];
+  world.join(stranger, invited);
+  t.match(world.tryJoin(invited, a.address, invite().secret), {
+    message: new RegExp(`${stranger.peerId} would join too.*bootstrap it again$`),
+  });
+  t.equal(a.views.peers.size, 2);
+});
+
 t.test('neither the history nor the version of a new host opens the cluster', async (t) => {
   const { world, a, host, setClosed } = closedCluster();
   const reopened = host();
