@@ -7,6 +7,7 @@ import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
 import { createIds, newCorrelationId } from '../../events/ids.ts';
 import { openLog } from '../../events/log/log.ts';
 import { createProjections } from '../../projections/runner.ts';
+import { observed } from '../desired-state/observed.ts';
 import { judgeKernel } from '../host/kernel-check.ts';
 import { createLicenseTrust, requireSoundLicense } from '../identity/license-trust.ts';
 import { createRecoveryToken } from '../identity/recovery-token.ts';
@@ -65,8 +66,10 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
   requireSoundLicense(views, trustRoots);
 
   const recovery = createRecoveryToken(join(settings.configDir, 'recovery.token'), random);
+  /** Set by location.ts. A clone writes no event. */
+  const isClone = observed(false);
   const record = (events: readonly AnyNewEvent[]): void => {
-    log.append(events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
+    if (!isClone.current()) log.append(events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
   };
 
   const kernel = createKernel({ addon });
@@ -92,6 +95,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     projections,
     views,
     recovery,
+    isClone,
     record,
     kernel,
     kernelFacts,

@@ -10,8 +10,12 @@ export type Decisions = ReturnType<typeof wireDecisions>;
 
 export function wireDecisions(core: Core, { gossip, location, scheme, advertise }: Peering) {
   const { settings, logger, undo, clock, random, ids, version } = core;
-  const { identity, log, projections, views, licenseTrust } = core;
-  const executor = createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId });
+  const { identity, log, projections, views, licenseTrust, isClone } = core;
+  const executor = createHeldExecutor(
+    createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId }),
+    gossip.requireAppendable,
+    isClone.current,
+  );
   const licenseWatch = createLicenseWatch({
     clock,
     ids,
@@ -20,7 +24,6 @@ export function wireDecisions(core: Core, { gossip, location, scheme, advertise 
     executor,
     onError: (error) => logger.error({ err: error }, 'could not record the state of the license'),
   });
-  const appending = createHeldExecutor(executor, () => gossip.requireAppendable());
   const announcement = createAnnouncement(
     {
       peerId: identity.peerId,
@@ -33,14 +36,14 @@ export function wireDecisions(core: Core, { gossip, location, scheme, advertise 
       ids,
       log,
       views,
-      executor: appending,
+      executor,
       isActive: (peer) => location.isConfirmed() && gossip.observed(peer).state === 'active',
       onError: (error) =>
         logger.error({ err: error }, 'could not announce the address and version of this host'),
     },
   );
   return {
-    executor: appending,
+    executor,
     announcement,
     watchLicense(): void {
       licenseWatch.start();

@@ -6,7 +6,6 @@ import type { PeerView } from '../../projections/views.ts';
 import { decideMove } from '../commands/move.ts';
 import { isMember } from '../commands/peers.ts';
 import type { Observed } from '../desired-state/contract.ts';
-import { observed } from '../desired-state/observed.ts';
 import type { GossipService } from '../gossip/gossip.ts';
 import { chooseAddress, findAddress, type HostAddress, readAddresses } from '../host/address.ts';
 import type { Core } from './core.ts';
@@ -46,8 +45,7 @@ export interface Location {
 }
 
 export async function createLocation(core: Core, gossip: GossipService): Promise<Location> {
-  const { settings, logger, clock, kernel, identity, log, projections, views } = core;
-  const isClone = observed(false);
+  const { settings, logger, clock, kernel, identity, log, projections, views, isClone } = core;
   let addresses = await readAddresses(kernel.rt, settings.parentInterface);
   let memory: Memory = JSON.parse(log.meta.get(MEMORY_KEY) ?? '{}');
   let confirmed: string | undefined;

@@ -4,13 +4,17 @@ import type { Executor } from './execute.ts';
 /**
  * What a command would append for the cluster waits while this host has forgotten events of its own and is fetching them back, or
  * its clock is wrong. One that appends nothing does not: adding a peer is how a host that knows none any more gets them back. Nor
- * does what stays here, above all the note that the recovery token was used: it is for such times.
+ * does what stays here, above all the note that the recovery token was used: it is for such times. A clone drops those local events.
  */
-export const createHeldExecutor = (executor: Executor, requireAppendable: () => void): Executor => ({
+export const createHeldExecutor = (
+  executor: Executor,
+  requireAppendable: () => void,
+  isClone: () => boolean,
+): Executor => ({
   execute: (request, decide) =>
     executor.execute(request, (views, context) => {
       const decision = decide(views, context);
       if (decision.events.some(({ type }) => CATALOGUE[type].stream === 'config')) requireAppendable();
-      return decision;
+      return isClone() ? { ...decision, events: [] } : decision;
     }),
 });

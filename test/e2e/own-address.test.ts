@@ -2,6 +2,7 @@ import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { backUpLog } from '../../events/log/backup.ts';
+import { openLogReader } from '../../events/log/log.ts';
 import { arcticCommand } from '../../ops/lab/agent.ts';
 import { callerOf, createCluster, eventually, type Member } from './cluster.ts';
 import { learns, renumber } from './renumber.ts';
@@ -26,6 +27,13 @@ t.test('an agent follows its address, and a clone does not', { timeout: 200_000 
   cpSync(exit.agent.configDir, join(directory, 'config'), { recursive: true });
   cpSync(join(exit.agent.dataDir, 'peer.key'), join(directory, 'data', 'peer.key'));
   await backUpLog(join(exit.agent.dataDir, 'arctic.db'), join(directory, 'data', 'arctic.db'));
+  const head = () => {
+    const log = openLogReader({ path: join(directory, 'data', 'arctic.db') });
+    const position = log.head;
+    log.close();
+    return position;
+  };
+  const copied = head();
   const clone = { ...exit, agent: await lab.startAgent('server', { env }) };
   await eventually('the clone knows', async () =>
     (await status(clone)).includes(`original answered at ${moved}`),
@@ -36,6 +44,7 @@ t.test('an agent follows its address, and a clone does not', { timeout: 200_000 
   await callerOf(clone)('POST', '/v1/cluster/sync');
   t.equal(await interfaces(), '', 'the clone has not created the interface of the service');
   await clone.agent.stop();
+  t.equal(head(), copied, 'the clone has written no event');
   t.match(
     JSON.parse(await status(entry)).peers[1],
     { address: moved, state: 'active' },
