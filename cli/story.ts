@@ -51,7 +51,7 @@ export function carriageText(service: Omit<Service, 'routes'>): string {
   const tunnel = service.tunnel?.unreachable;
   const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
   if (stuck !== undefined && !(tunnel && stuck.reconciler === 'iptun'))
-    return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}`;
+    return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}${service.on_failure === 'reject' ? '; on_failure is reject' : ''}`;
   const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
   return `encrypted over ${carriage?.transport ?? service.transport_type}${carriage?.skipped ? ' to a fallback exit' : ''}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
 }

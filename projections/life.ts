@@ -1,6 +1,6 @@
 /** The life of a thing or a network: its events in the order of time, each with the values it replaced. */
 import ipaddr from 'ipaddr.js';
-import type { Cidr, Position, RouteKey } from '../events/brand.ts';
+import type { Cidr, Position, RouteKey, ServiceId } from '../events/brand.ts';
 import { isCidr } from '../events/cidr.ts';
 import { actorName, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
@@ -94,12 +94,11 @@ export function isDefaultOfNewRoutes(log: History, { type, data, correlation_id 
   return added?.correlation_id === correlation_id;
 }
 
-/** Undefined unless the route is in force: it exists, can match, and both ends of its service are members. */
+/** Undefined unless the route exists and can match. */
 export function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath | undefined {
   const route = views.routes.get(key);
   const service = route && views.services.get(route.service_id);
   if (route === undefined || service === undefined || !matchesTraffic(route)) return undefined;
-  if (!isCarried(views, service)) return undefined;
   const name = (id: string): string => nameOf(id) ?? id;
   return {
     service_id: service.id,
@@ -140,7 +139,8 @@ export async function lifeOf(log: History, nameOf: NameOf, question: LifeQuestio
 
   const review = (key: RouteKey, network: Cidr, event: LifeEvent): void => {
     const path = pathOf(fold, key, nameOf);
-    const now = path && leadsTo(path, network) ? path : undefined;
+    const service = path && fold.services.get(path.service_id as ServiceId);
+    const now = service && isCarried(fold, service) && leadsTo(path, network) ? path : undefined;
     const before = open.get(key);
     if (before?.path === JSON.stringify(now)) return;
     if (before !== undefined) before.period.closed = event;

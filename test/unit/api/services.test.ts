@@ -377,3 +377,21 @@ t.test('routes: added together or not at all, changed, deleted', async (t) => {
   );
   t.equal((await send('GET', '/v1/services/svc_01JD0000000000000000000000/routes', { token })).status, 404);
 });
+
+t.test('which names the route of a stopped service that rejects', async (t) => {
+  const { admin, admit, send } = createHarness(t);
+  const token = await admin();
+  const exit = admit('exit');
+  const routes = [{ priority: 1, dest_cidr: '10.2.0.0/16' }];
+  const changes = [
+    { kind: 'create_service', name: 'web', target_peer_id: exit, on_failure: 'reject', routes },
+  ];
+  await send('POST', '/v1/changes', { token, body: { changes } });
+  await send('DELETE', `/v1/peers/${exit}`, { token });
+  t.match((await send('GET', '/v1/which?address=10.2.0.1', { token })).body.now, {
+    route: { service: 'web' },
+  });
+  t.match((await send('GET', '/v1/history?of=10.2.0.1', { token })).body.access, [
+    { closed: { type: 'peer.removed' } },
+  ]);
+});
