@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
 import type { ClientId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -53,9 +54,19 @@ export function credentialEndpoints(app: App, context: ApiContext): void {
       .send({ ...credentialResource(context, credential), client_secret: secret });
   });
 
+  /** A listed credential may be written back. Edited scopes are refused, because ignoring them would look like success. */
+  const requireSameScopes = async ({ body, params }: { body: unknown; params: { client_id: string } }) => {
+    if (typeof body !== 'object' || body === null || !('scopes' in body)) return;
+    if (isDeepStrictEqual(body.scopes, requireCredential(views, params.client_id as ClientId).scopes)) return;
+    const message = 'cannot be changed; create another credential and revoke this one';
+    throw new ArcticError('INVALID_REQUEST', `the scopes of a credential ${message}.`, [
+      { pointer: '/scopes', message },
+    ]);
+  };
+
   app.put(
     '/v1/credentials/:client_id',
-    { schema: { params: CredentialParams, body: RenameCredentialBody } },
+    { schema: { params: CredentialParams, body: RenameCredentialBody }, preValidation: requireSameScopes },
     (request, reply) => {
       const clientId = request.params.client_id as ClientId;
       const command = { clientId, name: request.body.name, callerScopes: request.caller.scopes };

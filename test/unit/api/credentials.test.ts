@@ -261,3 +261,16 @@ t.test('when a client was last seen is read from the log, also after a start wit
   t.equal(use().lastUsedAt(client), new Date(log.recordedAt(log.head) ?? 0).toISOString());
   t.end();
 });
+
+t.test('a credential can be written back, but not with other scopes', async (t) => {
+  const { admin, send } = createHarness(t);
+  const token = await admin();
+  const [listed] = (await send('GET', '/v1/credentials', { token })).body.credentials;
+  const put = (change: object) =>
+    send('PUT', `/v1/credentials/${listed.client_id}`, { token, body: { ...listed, ...change } });
+  t.match(await put({ name: 'ops' }), { status: 200, body: { name: 'ops' } });
+  t.match(await put({ scopes: ['peers.read'] }), {
+    status: 400,
+    body: { details: [{ pointer: '/scopes' }] },
+  });
+});
