@@ -103,7 +103,7 @@ export function newestGroup(rows: readonly Change[]): Group | undefined {
   const group = rows.filter((row) => row.correlation_id === correlationId);
   return {
     correlationId,
-    before: Math.min(...group.map((row) => row.position)) - 1,
+    before: (group.at(-1) ?? newest).position - 1,
     touched: new Set(group.map(subjectOf)),
     count: group.length,
     kept: group.some((row) => UNDONE_TYPES.some((type) => type === row.type)) ? undefined : newest,

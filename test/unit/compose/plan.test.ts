@@ -439,6 +439,8 @@ t.test('the newest group is what one run or request changed', async (t) => {
     data,
   });
   t.equal(newestGroup([]), undefined);
+  const large = Array.from({ length: 200_000 }, (_, i) => row(200_010 - i, 'cor_b', 'svc_1'));
+  t.equal(newestGroup(large)?.before, 10, 'a run that replaced 100,000 routes');
   t.same(
     newestGroup([
       row(9, 'cor_b', 'rte_1', { service_id: 'svc_2' }),
