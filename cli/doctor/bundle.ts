@@ -33,6 +33,7 @@ const PROGRAMS: readonly Program[] = [
   { name: 'ip-rule', argv: ['ip', 'rule', 'show'] },
   { name: 'nft-arctic', argv: ['nft', 'list', 'table', 'inet', 'arctic'] },
   { name: 'nft-arctic_iptun', argv: ['nft', 'list', 'table', 'inet', 'arctic_iptun'] },
+  { name: 'nft-arctic_guard', argv: ['nft', 'list', 'table', 'inet', 'arctic_guard'] },
   { name: 'ss-listening', argv: ['ss', '-tulnp'] },
 ];
 

@@ -14,8 +14,8 @@ const SHAPES: readonly (readonly [RegExp, string])[] = [
     /((?:client_secret|secret(?:_hash)?|password|passwd|access_token|recovery_token|private_key|seed|x-arctic-recovery)["']?\s*[:=]\s*)("[^"]*"|'[^']*'|[^\s,}]+)/gi,
     `$1"${MASK}"`,
   ],
-  // Of a license: with it whoever reads the bundle could join. Of events it tells nothing that is asked of a bundle.
-  [/("signature"\s*:\s*)"[^"]*"/g, `$1"${MASK}"`],
+  // A license's signature admits a host to an open cluster. The evidence of a fork has it between escaped quotes.
+  [/("signature\\*"\s*:\s*\\*")[^"\\]*/g, `$1${MASK}`],
   // A user and password inside a URL.
   [/(\b[a-z][a-z0-9+.-]*:\/\/)[^\s/@]+:[^\s/@]+@/gi, `$1${MASK}@`],
 ];

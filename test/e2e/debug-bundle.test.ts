@@ -53,6 +53,7 @@ clusters:
     ['ip-addr.txt', /10\.91\.2\.1/],
     ['ip-route.txt', /default via/],
     ['nft-arctic.txt', /^\$ nft list table inet arctic\n/],
+    ['nft-arctic_guard.txt', /^\$ nft list table inet arctic_guard\n/],
     ['nft-arctic_iptun.txt', /^\$ nft list table inet arctic_iptun\n/],
     ['peers.json', /"name": "exit"/],
     ['services.json', /"services"/],

@@ -238,3 +238,9 @@ t.test('the report: what only the agent can tell of a peer is taken from it', as
     'and what can be judged here is not',
   );
 });
+
+t.test('a license loses its signature also where the evidence of a fork quotes it', async (t) => {
+  const evidence = (signature: string) =>
+    JSON.stringify({ body: JSON.stringify({ license: { signature } }) });
+  t.equal(createScrub([])(evidence('c2ln/bmF0+dXJl==')), evidence('[removed]'));
+});
