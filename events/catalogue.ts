@@ -176,7 +176,7 @@ export const CATALOGUE = {
     'local',
     1,
     TunnelPassedBy,
-    'Nothing comes out of the tunnel to a peer, and what is not TCP goes directly.',
+    'The tunnel to a peer is silent, so non-TCP traffic goes directly.',
   ),
   'tunnel.resumed': row('local', 1, TunnelResumed, 'The tunnel to a peer is used again.'),
   'clock.skew_detected': row('local', 1, ClockSkewDetected, 'A peer clock is too far from ours.'),

@@ -350,7 +350,7 @@ function stateThen(
         };
       }
       const later = next(['reconcile.applied']);
-      const text = `what was desired was not applied yet: the last pass was at ${at}${later === undefined ? '' : `, the next at ${whenOf(later)}`}`;
+      const text = `the desired state was not applied yet: the last pass was at ${at}${later === undefined ? '' : `, the next at ${whenOf(later)}`}`;
       return {
         ...told,
         state: 'pending',

@@ -52,7 +52,7 @@ export function createAuditRows(): AuditRows {
       physical += 1;
       const faults: string[] = [];
       const marked = physical === 1 && given.startsWith('\ufeff');
-      if (marked) faults.push('a byte order mark stands before it: saved by another program');
+      if (marked) faults.push('a byte order mark precedes it: saved by another program');
       const text = marked ? given.slice(1) : given;
       csv ??= beginsCsv(text);
       if (flaw === 'unended')

@@ -123,7 +123,7 @@ class Verifier implements AuditVerifier {
       this.#fault('the export ends here without the seal its header announces');
     // Whoever takes a seal off takes off as well what announces it.
     else if (this.#ended !== 'seal' && this.#rootKeys.length > 0)
-      this.#fault('the export is not sealed: whoever had it may have taken events out');
+      this.#fault('the export is not sealed: events may have been removed');
     const keys = this.#keys.report(this.#sealed ? this.#header?.exporter : undefined);
     for (const { origin, trust, contradictedBy } of keys) {
       if (this.#rootKeys.length > 0 && trust === 'unvouched')
@@ -183,7 +183,7 @@ class Verifier implements AuditVerifier {
       this.#fault(
         this.#found(line)
           ? `it is line ${line}, which is missing from its place: it was moved here`
-          : `it is numbered ${line}, but stands where ${this.#due} is due: it was put in or repeated`,
+          : `it is numbered ${line}, but ${this.#due} is due: it was put in or repeated`,
       );
       return;
     }
@@ -201,7 +201,7 @@ class Verifier implements AuditVerifier {
     if (before !== undefined && linkOf(before, split.core) !== split.link)
       faults.push('it was altered, or the line before it was: its link does not follow');
     if (this.#ended !== undefined && !(this.#ended === 'trailer' && parsed.head.kind === 'seal'))
-      faults.push('it stands after the end of the export');
+      faults.push('it comes after the end of the export');
     if (this.#rows.lines === 1 && parsed.head.kind !== 'header')
       faults.push('the header is missing before it');
     try {
@@ -299,7 +299,7 @@ class Verifier implements AuditVerifier {
     const { before, after } = this.#changes.take(body);
     return JSON.stringify(before) === prefix.before && JSON.stringify(after) === prefix.after
       ? []
-      : ['what it says changed (before, after) is not what the events up to it give'];
+      : ['its before and after values do not follow from the events up to it'];
   }
 
   #takeLeftOut(line: LeftOutLine): readonly string[] {
@@ -307,8 +307,8 @@ class Verifier implements AuditVerifier {
     this.#counts.left_out += line.hashes.length;
     const chain = this.#chain(line.origin, line.stream, line.first_seq, GENESIS_HASH);
     if (chain.certain && line.first_seq !== chain.head.seq + 1)
-      faults.push(`it goes on with event ${line.first_seq} where ${chain.head.seq + 1} is due`);
-    if (chain.unproven > 0) faults.push(unprovenText(chain, 'no signature stands before it'));
+      faults.push(`it continues with event ${line.first_seq} where ${chain.head.seq + 1} is due`);
+    if (chain.unproven > 0) faults.push(unprovenText(chain, 'no signature precedes it'));
     const hash = line.hashes.at(-1);
     if (hash === undefined) return [...faults, 'it leaves nothing out'];
     const seq = line.first_seq + line.hashes.length - 1;
