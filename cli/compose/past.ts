@@ -1,12 +1,13 @@
+import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
-import { ADDED_SETTINGS } from '../../events/service-settings.ts';
+import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
-import { withPeersRenamed } from './spec.ts';
+import { SERVICE_FIELDS, withPeersRenamed } from './spec.ts';
 
 /** Events that a rollback undoes and that every agent knows. */
 const RELEASED_TYPES = [
@@ -149,7 +150,11 @@ export function wantedPast(
     .map((row): WantedService => {
       const own = routes.filter((route) => route.service_id === row.id);
       const service = readService({ ...row, routes: own }, finalNames);
-      for (const id of [service.source_peer_id, service.target_peer_id])
+      // A service that runs on a fallback exit may keep its removed target.
+      const now = state.services.find(({ id }) => id === row.id);
+      const then = readService({ ...row, routes: [] }, names);
+      const written = SERVICE_FIELDS.filter(({ field }) => !isDeepStrictEqual(then[field], now?.[field]));
+      for (const id of written.flatMap(({ setting }) => peersIn(setting, row[setting.field])))
         if (!names.has(id))
           throw new Failure(
             EXIT.general,
