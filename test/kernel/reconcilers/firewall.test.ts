@@ -358,7 +358,12 @@ t.test(
       'the guard stays; the capturing table goes where it has an owner',
     );
     await refusedEverywhere('agent dead');
-    t.equal(await lab.ask(lab.router, '10.2.0.1', '172.17.9.9'), 'direct', 'own connection, direct');
+    // Before Linux 5.12 the capturing table stays, and still leads the host's own connections to loopback.
+    t.equal(
+      await lab.ask(lab.router, '10.2.0.1', '172.17.9.9'),
+      nftOwner ? 'direct' : 'ETIMEDOUT',
+      'own connection',
+    );
 
     await lab.kernel.start();
     const again = firewallOf(lab, { firewallOwner: true });
