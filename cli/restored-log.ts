@@ -3,7 +3,6 @@ import { lookup } from 'node:dns/promises';
 import { formatAddress, parseAddress } from '../events/address.ts';
 import { type Clock, systemRandom } from '../events/clock.ts';
 import { createIds, newCorrelationId } from '../events/ids.ts';
-import { openLog } from '../events/log/log.ts';
 import { Fold } from '../projections/fold.ts';
 import type { Identity } from '../src/identity/contract.ts';
 import type { AgentSettings } from './agent-settings.ts';
@@ -13,12 +12,13 @@ import { isThisHost } from './this-host.ts';
  * Appends `log.restored`, which makes the agent refuse changes until it has caught up.
  * @returns the address of the peer in the backup; undefined before bootstrap
  */
-export function recordRestore(
+export async function recordRestore(
   path: string,
   identity: Identity,
   backupCreatedAt: string,
   clock: Clock,
-): string | undefined {
+): Promise<string | undefined> {
+  const { openLog } = await import('../events/log/log.ts');
   const { peerId } = identity;
   const deps = { clock, random: systemRandom };
   // The log has no subscribers here that could fail.

@@ -90,7 +90,7 @@ export const DOCTOR = Type.Object(
           severity: Severity,
           area: Type.String(),
           subject: Nullable(Type.String()),
-          text: Type.String({ description: 'What is the matter.' }),
+          text: Type.String({ description: 'The problem.' }),
           remedy: Type.String({ description: 'What to do about it.' }),
           symptoms: Type.Array(Type.String(), {
             description: 'Headings of the troubleshooting page that it answers.',

@@ -69,7 +69,7 @@ function requireBelonging(views: Views, context: DecisionContext): void {
   if (departure === undefined) return;
   throw new ArcticError(
     'FORBIDDEN',
-    `${departure}, so members ignore its changes; add it again from a member with: arctic peers add HOST:PORT, or bootstrap it anew`,
+    `${departure}, so members ignore its changes; add it again from a member with: arctic peers add HOST:PORT, or bootstrap it again`,
   );
 }
 
