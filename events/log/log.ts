@@ -47,8 +47,8 @@ export interface LogDeps {
   readonly connect?: typeof openDatabase;
 }
 
-/** Most events of one append; a received transaction is held whole in memory, so there has to be a limit. */
-const MAX_TRANSACTION = 11_000;
+/** Most events of one append, since a received transaction is held in memory: 10,000 new routes, each with its setting. */
+const MAX_TRANSACTION = 20_000;
 /** How long an append can be repeated under its key, ms. */
 const IDEMPOTENCY_TTL_MS = 7 * 24 * 3_600_000;
 const SNAPSHOTS_KEPT = 2;

@@ -124,7 +124,7 @@ t.test('a stale version and unfit data are refused and leave nothing', async (t)
   t.throws(
     () =>
       log.append(
-        Array.from({ length: 11_001 }, () => agentStarted),
+        Array.from({ length: 20_001 }, () => agentStarted),
         operator,
       ),
     { code: 'TOO_LARGE' },
