@@ -167,7 +167,7 @@ t.test('from three bare agents to applied by one command, and what follows', LON
   await t.test('one correlated group of events', async (t) => {
     const events = await configEvents(scene);
     const group = events.filter(({ type }) => type.startsWith('service.') || type.startsWith('route.'));
-    t.equal(group.length, 5);
+    t.equal(group.length, 7, 'two services, three routes, and include_local for the routes of each service');
     t.equal(new Set(group.map(({ correlation_id }) => correlation_id)).size, 1);
   });
 

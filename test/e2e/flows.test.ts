@@ -8,9 +8,9 @@ import { callerOf, createCluster, eventually, type TestCluster } from './cluster
 const ECHO = `import { createServer } from 'node:net';
 createServer((socket) => { socket.on('error', () => {}); socket.pipe(socket); }).listen(7000, '::', () => console.log('ready'));
 `;
-/** Says \`echo N\` for each answer, and how it ended. */
+/** Says \`echo N\` for each answer, and how it ended. libuv takes data followed by a reset for EOF; the next write gets the error. */
 const CLIENT = `import { connect } from 'node:net';
-const socket = connect(7000, process.argv[2]);
+const socket = connect({ port: 7000, host: process.argv[2], allowHalfOpen: true });
 let count = 0;
 socket.on('connect', () => setInterval(() => socket.write('x'), 20));
 socket.on('data', () => console.log('echo ' + ++count));
