@@ -93,7 +93,9 @@ export const CREDENTIALS: Group = {
           summary: 'Save the new secret to the configuration instead of showing it.',
         },
       ],
-      examples: [{ line: 'arctic credentials rotate --update-config', says: 'rotate and use the new secret' }],
+      examples: [
+        { line: 'arctic credentials rotate --update-config', says: 'rotate and use the new secret' },
+      ],
       json: {
         anyOf: [{ api: 'RotatedCredential' }, { api: 'RotatedCredential', without: ['client_secret'] }],
       },

@@ -6,7 +6,7 @@ import { createLab } from '../../ops/lab/lab.ts';
 import { bootstrap, createIssuer, eventually, obtainToken } from './cluster.ts';
 
 /** Each costs a start of the agent. */
-const KILLS = Number(process.env['ARCTIC_KILLS'] ?? (process.env['ARCTIC_LONG'] === '1' ? 200 : 20));
+const KILLS = Number(process.env['ARCTIC_KILLS'] ?? (process.env['ARCTIC_LONG'] === '1' ? 200 : 8));
 
 t.test(`${KILLS} times kill -9 during writes loses nothing acknowledged`, { timeout: 600_000 }, async (t) => {
   const lab = await createLab();

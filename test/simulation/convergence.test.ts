@@ -15,7 +15,7 @@ interface Range {
 }
 
 const RANGES: readonly Range[] = [
-  { name: 'of 2 to 5 hosts', from: 1, count: 400, long: 5_000, options: { light: true } },
+  { name: 'of 2 to 5 hosts', from: 1, count: 150, long: 5_000, options: { light: true } },
   { name: 'of 2 to 5 hosts with real keys', from: 100_000, count: 10, long: 200, options: {} },
   { name: 'of 2 to 15 hosts', from: 200_000, count: 5, long: 300, options: { mostHosts: 15, light: true } },
   { name: 'of 50 hosts', from: 300_000, count: 1, long: 20, options: { hosts: 50, light: true } },

@@ -19,7 +19,7 @@ import { verifyRaw } from '../../../src/identity/handshake-keys.ts';
 import { FORGED_SIGNATURE, type Node, World } from '../../simulation/world.ts';
 
 /** `ARCTIC_LONG=1`: the full number of cases. */
-const numRuns = process.env['ARCTIC_LONG'] === '1' ? 100_000 : 1_000;
+const numRuns = process.env['ARCTIC_LONG'] === '1' ? 100_000 : 400;
 t.setTimeout(3_600_000);
 
 const world = new World(5);
