@@ -1,12 +1,12 @@
 /** Debian root file systems, in which packages are compiled and tested. Nothing is installed on this host. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { debianMirror } from '../lab/debian-mirror.ts';
 import { cached, run } from './steps.ts';
 
 const SUITES = { 11: 'bullseye', 12: 'bookworm', 13: 'trixie' } as const;
 export type DebianRelease = keyof typeof SUITES;
 
-const MIRROR = `${process.env['DEBIAN_MIRROR'] ?? 'http://mirror.invalid'}/debian`;
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** Mounts and processes end with the command, so removing a root never reaches into this host. */
 const ISOLATED = ['unshare', '--mount', '--pid', '--fork', '--kill-child'];
@@ -46,7 +46,15 @@ export function debianRoot(release: DebianRelease, packages: readonly string[] =
     const tools = join(debootstrap(), 'usr');
     const options = ['--variant=minbase', `--keyring=${tools}/share/keyrings/debian-archive-keyring.gpg`];
     run(
-      [...ISOLATED, '--mount-proc', `${tools}/sbin/debootstrap`, ...options, SUITES[release], root, MIRROR],
+      [
+        ...ISOLATED,
+        '--mount-proc',
+        `${tools}/sbin/debootstrap`,
+        ...options,
+        SUITES[release],
+        root,
+        `${debianMirror()}/debian`,
+      ],
       {
         env: { ...process.env, DEBOOTSTRAP_DIR: `${tools}/share/debootstrap` },
       },

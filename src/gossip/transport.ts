@@ -62,7 +62,7 @@ export function createHttpTransport(
       keepAliveTimeout: KEEP_ALIVE,
       keepAliveMaxTimeout: KEEP_ALIVE,
       maxResponseSize: MAX_BODY,
-      // Who answers is proved by the handshake and the sealed answers, not by a certificate's name.
+      // The handshake and the sealed answers authenticate the peer, not a certificate's name.
       connect: options.connect ?? { rejectUnauthorized: false, timeout: 5_000 },
     });
   let agent = createAgent();

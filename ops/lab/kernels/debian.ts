@@ -2,11 +2,11 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { debianMirror } from '../debian-mirror.ts';
 import { ROOT } from '../lab.ts';
 import { filesBelow } from './initramfs.ts';
 
 const CACHE = join(ROOT, '.lab', 'kernels');
-const MIRROR = process.env['DEBIAN_MIRROR'] ?? 'http://mirror.invalid';
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 /** The network stack, its virtual devices, and the checksums that they need. */
 const MODULES =
@@ -18,7 +18,7 @@ function download(release: string, work: string): void {
   for (const name of ['sources', 'lists']) mkdirSync(join(work, name));
   writeFileSync(
     join(work, 'sources', 'debian.list'),
-    sources.map((source) => `deb [signed-by=${KEYRING}] ${MIRROR}/${source} main\n`).join(''),
+    sources.map((source) => `deb [signed-by=${KEYRING}] ${debianMirror()}/${source} main\n`).join(''),
   );
   const options = Object.entries({
     'Dir::Etc::SourceList': '/dev/null',
@@ -34,7 +34,7 @@ function download(release: string, work: string): void {
     execFileSync(program, argv, { cwd: work, encoding: 'utf8' });
   run('apt-get', ...options, '-qq', 'update');
   const image = /linux-image-\d\S+/.exec(run('apt-cache', ...options, 'depends', 'linux-image-amd64'))?.[0];
-  if (image === undefined) throw new Error(`${MIRROR} has no kernel for Debian ${release}`);
+  if (image === undefined) throw new Error(`${debianMirror()} has no kernel for Debian ${release}`);
   run('apt-get', ...options, '-qq', 'download', image, 'busybox-static');
   for (const name of readdirSync(work)) if (name.endsWith('.deb')) run('dpkg-deb', '-x', name, 'unpacked');
 }
