@@ -59,9 +59,7 @@ t.test('traffic tells how each tunnel stands', async (t) => {
   });
   const { peerId, handshakeAgeMs, heardAgoMs, answers: _, ...same } = tunnel;
   t.match((await send('GET', '/v1/traffic', { token: await admin() })).body, {
-    tunnels: [
-      { peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, answers: _, ...same },
-    ],
+    tunnels: [{ peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, ...same }],
   });
 });
 
