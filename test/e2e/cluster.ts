@@ -4,7 +4,14 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock, systemRandom } from '../../events/clock.ts';
 import { createIds } from '../../events/ids.ts';
-import { createLab, type Lab, type LabAgent, type LabHost, type LabOptions } from '../../ops/lab/lab.ts';
+import {
+  type ApiResponse,
+  createLab,
+  type Lab,
+  type LabAgent,
+  type LabHost,
+  type LabOptions,
+} from '../../ops/lab/lab.ts';
 import { createLicenseRoot, issueLicense } from '../../src/identity/license.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
 
@@ -113,6 +120,13 @@ export async function eventually<T>(
     await sleep(20);
   }
 }
+
+/** A message that is under way while a test moves the clocks looks like skew until the next heartbeat. */
+export const onceClocksAgree = (request: () => Promise<ApiResponse>): Promise<ApiResponse> =>
+  eventually('the clocks agree', async () => {
+    const answer = await request();
+    return !(answer.status === 503 && /its clock is .* ahead/.test(answer.text)) && answer;
+  });
 
 export interface TestCluster {
   readonly lab: Lab;

@@ -3,7 +3,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { createMovableClock, type MovableClock } from '../../ops/lab/movable-clock.ts';
-import { createCluster, createIssuer, eventually, obtainToken } from './cluster.ts';
+import { createCluster, createIssuer, eventually, obtainToken, onceClocksAgree } from './cluster.ts';
 
 const DAY = 86_400_000;
 
@@ -32,7 +32,7 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     });
   };
   const call = (method: string, path: string, body?: unknown, of = entry) =>
-    of.agent.request(method, path, { token, ...(body === undefined ? {} : { body }) });
+    onceClocksAgree(() => of.agent.request(method, path, { token, ...(body === undefined ? {} : { body }) }));
   const serviceBody = (name: string) => ({ name, target_peer_id: exit.identity.peer_id });
   const inState = (state: string) =>
     eventually(`both are ${state}`, async () => {

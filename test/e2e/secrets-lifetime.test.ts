@@ -4,7 +4,7 @@
  */
 import t from 'tap';
 import { createMovableClock, type MovableClock } from '../../ops/lab/movable-clock.ts';
-import { createCluster, eventually, type Member, obtainToken } from './cluster.ts';
+import { createCluster, eventually, type Member, obtainToken, onceClocksAgree } from './cluster.ts';
 
 const HOUR = 3_600_000;
 
@@ -31,7 +31,7 @@ t.test('tokens, secrets and session keys have their time', { timeout: 200_000 },
   };
   let secret = firstSecret;
   const call = (of: Member, method: string, path: string, token: string, body?: unknown) =>
-    of.agent.request(method, path, { token, ...(body === undefined ? {} : { body }) });
+    onceClocksAgree(() => of.agent.request(method, path, { token, ...(body === undefined ? {} : { body }) }));
   const headOf = async (of: Member) =>
     (await call(of, 'GET', '/v1/cluster/status', admin)).json<{ log_head: number }>().log_head;
 
