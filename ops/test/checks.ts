@@ -108,13 +108,13 @@ function sourcesOf(root: string, directories: readonly string[]): string[] {
 // The CLI also runs where these do not load (an operator's Mac).
 const NOT_FOR_CLI = /^src\/(native|kernel|engines|agent)\/|node_modules\/better-sqlite3\/|^better-sqlite3$/;
 
-/** True when `from` imports only types of `to`. With swc as its parser the cruiser cannot tell. */
+/** True when `from` statically imports only types of `to`. With swc as its parser the cruiser cannot tell. */
 function importsTypesOnly(root: string, from: string, to: string): boolean {
   const text = readFileSync(join(root, from), 'utf8');
   const count = (pattern: RegExp): number =>
     [...text.matchAll(pattern)].filter(([, path = '']) => join(dirname(from), path) === to).length;
   const types = count(/^(?:import|export) type [^;']*'([^']+)'/gm);
-  return types > 0 && types === count(/'(\.[^'\n]+)'/g);
+  return types > 0 && types === count(/(?<!import\(\s*)'(\.[^'\n]+)'/g);
 }
 
 /** Chains of static imports by which loading the CLI would load native code. */

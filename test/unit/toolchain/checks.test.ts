@@ -28,6 +28,8 @@ const SOUND: Readonly<Record<string, string>> = {
     "export { open } from '../../events/log/log.ts';\nexport { code } from '../api/services.ts';\nexport { load } from '../reconcilers/firewall.ts';\n",
   'cli/main.ts':
     "import { code } from '../events/errors.ts';\n\nexport const replay = async (): Promise<unknown> => (await import('../events/log/log.ts')).open();\nexport { code };\n",
+  'cli/lazy.ts':
+    "export type { open } from '../events/log/log.ts';\n\nexport const load = () => import('../events/log/log.ts');\n",
   'cli/commands/agent.ts':
     "export const run = async (): Promise<unknown> => import('../../src/agent/agent.ts');\n",
 };
