@@ -59,10 +59,12 @@ const CONTRACTS = [
   '^projections/views\\.ts$',
 ];
 const INNERMOST = ['events', 'projections'];
+/** Every room shares the event loop. */
+const SLICES = 'events/slices.ts';
 
 const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
   const from = { path: within(room) };
-  const open = [room, ...allowed].map(within).concat(room === 'cli' ? [AGENT] : []);
+  const open = [room, SLICES, ...allowed].map(within).concat(room === 'cli' ? [AGENT] : []);
   return [
     {
       name: `room-${room.replace('/', '-')}`,

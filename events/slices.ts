@@ -1,0 +1,48 @@
+/**
+ * Long work on the main thread runs in slices. All such work shares one slice per turn of the event loop, so a hundred
+ * jobs delay a heartbeat no more than one. The state is global because the event loop is.
+ */
+
+/** A request on a new connection needs three turns and should be answered within 50 ms, garbage collection included. */
+const SLICE_MS = 5;
+
+/** A computation that yields wherever it may be interrupted, at least once a millisecond. */
+export type Work<Result = void> = Generator<void, Result, void>;
+
+const waiting: (() => void)[] = [];
+let sliceEnd: number | undefined;
+
+function currentSliceEnd(): number {
+  if (sliceEnd !== undefined) return sliceEnd;
+  setImmediate(() => {
+    sliceEnd = undefined;
+    if (waiting.length > 0) currentSliceEnd();
+    waiting.shift()?.();
+  });
+  sliceEnd = performance.now() + SLICE_MS;
+  return sliceEnd;
+}
+
+/** Resolves in a later turn, after the jobs that waited before. */
+export function nextSlice(): Promise<void> {
+  currentSliceEnd();
+  return new Promise((resolve) => waiting.push(resolve));
+}
+
+/** Starts in this tick. The views may change at any `yield`. An abort is thrown into the work. */
+export async function inSlices<Result>(work: Work<Result>, signal?: AbortSignal): Promise<Result> {
+  for (;;) {
+    const end = currentSliceEnd();
+    const step = signal?.aborted ? work.throw(signal.reason) : work.next();
+    if (step.done) return step.value;
+    if (performance.now() >= end) await nextSlice();
+  }
+}
+
+/** Runs the work without interruption: for small inputs, the CLI and the simulator. */
+export function atOnce<Result>(work: Work<Result>): Result {
+  for (;;) {
+    const step = work.next();
+    if (step.done) return step.value;
+  }
+}
