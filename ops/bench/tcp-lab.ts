@@ -29,7 +29,7 @@ export interface Contender {
   readonly address: string;
   readonly port: number;
   readonly congestion: Congestion;
-  /** Whose CPU time counts; empty without a proxy. */
+  /** The proxies at the exit and at the entry, in this order; empty without a proxy. */
   readonly processes: readonly LabProcess[];
 }
 
@@ -129,11 +129,19 @@ async function untilApplied(cluster: TestCluster, id: string, mbit?: number): Pr
   }
 }
 
+interface Programs {
+  /** Of each relay and each HAProxy. */
+  readonly threads?: number;
+  /** Another `arctic` than that of this tree. */
+  readonly program?: readonly string[];
+}
+
 /** Makes the lab with the wanted peers; `link` undefined is a clean pair of veths. */
 export async function createTcpLab(
   peers: readonly PeerName[],
   link?: LinkOptions,
   transports: readonly Transport[] = ['tcp'],
+  { threads, program }: Programs = {},
 ): Promise<TcpLab> {
   const meters = mkdtempSync(join(tmpdir(), 'arctic-loop-meter-'));
   const [loadtool, preload] = await Promise.all([compileTool('loadtool'), preloadTool('congestion', meters)]);
@@ -146,7 +154,9 @@ export async function createTcpLab(
   const loopMeter = join(meters, 'p99');
   const cluster = await createCluster({
     ...(link === undefined ? {} : { link }),
+    ...(program === undefined ? {} : { programOf: async () => program }),
     env: {
+      ...(threads === undefined ? {} : { RELAY_THREADS: String(threads) }),
       ...environment('cubic'),
       NODE_OPTIONS: `--import=${new URL('loop-meter.mjs', import.meta.url).href}`,
       LOOP_METER: loopMeter,
@@ -214,6 +224,7 @@ export async function createTcpLab(
         entry: lan,
         exit: lab.host('exit').address.ipv4,
         target: `${BYPASS}:${CUBIC_PORT}`,
+        threads,
       };
       const carried: Congestion = name === 'haproxy-bbr' ? 'bbr' : 'cubic';
       const processes = await PEERS[name](lab, plan, (host, argv) =>
@@ -224,7 +235,7 @@ export async function createTcpLab(
 
     let service = '';
     for (const transport of transports) service = await addService(cluster, transport);
-    const agents = cluster.members.map(({ agent }) => agent.process);
+    const agents = cluster.members.map(({ agent }) => agent.process).reverse();
     for (const transport of transports) {
       contenders.push({
         name: transport === 'tcp' ? 'arctic' : `arctic-${transport}`,

@@ -47,6 +47,8 @@ export interface PeerPlan {
   readonly entry: string;
   readonly exit: string;
   readonly target: string;
+  /** HAProxy's `nbthread`; undefined is one for each core. */
+  readonly threads: number | undefined;
 }
 
 type StartPeer = (lab: Lab, plan: PeerPlan, start: StartProgram) => Promise<readonly LabProcess[]>;
@@ -81,6 +83,7 @@ export const haproxy =
     const head = `
 global
   maxconn 4000
+${plan.threads === undefined ? '' : `  nbthread ${plan.threads}`}
 ${bufferSize === undefined ? '' : `  tune.bufsize ${bufferSize}\n`}
 defaults
   mode tcp

@@ -2,6 +2,7 @@
 //
 //   loadtool serve PORT
 //   loadtool down ADDRESS PORT FLOWS SECONDS [WARMUP]            bulk from the server
+//   loadtool drain ADDRESS PORT FLOWS SECONDS [WARMUP]           the same, but neither end copies the bytes
 //   loadtool up   ADDRESS PORT FLOWS SECONDS [WARMUP]            bulk to the server, counted as the client's writes
 //   loadtool rr   ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE    ping-pong on open connections
 //   loadtool crr  ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE    connect, request, response, close
@@ -20,6 +21,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -30,7 +33,7 @@
 #define MAX_EVENTS 256
 #define GET_TIMEOUT_SECONDS 20
 
-enum mode { DOWN = 'D', UP = 'U', REQUESTS = 'R', GET = 'G' };
+enum mode { DOWN = 'D', DRAIN = 'Z', UP = 'U', REQUESTS = 'R', GET = 'G' };
 
 // What a client asks of the server, first thing on a connection. Both ends are this program on one machine.
 struct demand {
@@ -48,7 +51,7 @@ struct connection {
 };
 
 static char output[CHUNK], input[CHUNK];
-static int poller;
+static int poller, output_file;
 
 static void fail(const char* what) {
   fprintf(stderr, "loadtool: %s: %s\n", what, strerror(errno));
@@ -87,14 +90,15 @@ static void drop(struct connection* c) {
 
 static void serve_output(struct connection* c) {
   while (c->to_write > 0) {
-    ssize_t n = write(c->fd, output, c->to_write > CHUNK ? CHUNK : c->to_write);
+    ssize_t n = c->demand.mode == DRAIN ? sendfile(c->fd, output_file, &(off_t){0}, CHUNK)
+                                        : write(c->fd, output, c->to_write > CHUNK ? CHUNK : c->to_write);
     if (n < 0) {
       if (errno == EAGAIN) want_write(c, 1);
       else drop(c);
       return;
     }
     c->to_write -= (uint64_t)n;
-    if (c->demand.mode == DOWN) c->to_write = CHUNK;
+    if (c->demand.mode == DOWN || c->demand.mode == DRAIN) c->to_write = CHUNK;
   }
   want_write(c, 0);
   if (c->demand.mode == GET) shutdown(c->fd, SHUT_WR);
@@ -112,7 +116,7 @@ static int serve_demand(struct connection* c) {
     return 0;
   }
   c->started = 1;
-  if (c->demand.mode == DOWN) c->to_write = CHUNK;
+  if (c->demand.mode == DOWN || c->demand.mode == DRAIN) c->to_write = CHUNK;
   if (c->demand.mode == GET) c->to_write = c->demand.bytes;
   if (c->to_write > 0) serve_output(c);
   return !c->dead;
@@ -152,6 +156,8 @@ static void serve(int port) {
   setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   struct sockaddr_in6 any = {.sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port)};
   if (fd < 0 || bind(fd, (struct sockaddr*)&any, sizeof any) || listen(fd, 65535)) fail("listen");
+  output_file = memfd_create("output", MFD_CLOEXEC);
+  if (write(output_file, output, CHUNK) != CHUNK) fail("memfd");
   struct connection listener = {.fd = fd};
   watch(&listener, EPOLL_CTL_ADD, EPOLLIN);
   fprintf(stderr, "ready\n");
@@ -228,7 +234,7 @@ static void send_request(struct connection* c, int first) {
 }
 
 static void client_input(struct connection* c) {
-  ssize_t n = read(c->fd, input, CHUNK);
+  ssize_t n = recv(c->fd, input, CHUNK, demand.mode == DRAIN ? MSG_TRUNC : 0);
   if (n < 0 && errno == EAGAIN) return;
   if (n <= 0) {
     broken(c);
@@ -329,7 +335,7 @@ static void get(uint64_t bytes, int count) {
 
 static int usage(void) {
   fprintf(stderr, "usage: loadtool serve PORT\n"
-                  "       loadtool down|up ADDRESS PORT FLOWS SECONDS [WARMUP]\n"
+                  "       loadtool down|drain|up ADDRESS PORT FLOWS SECONDS [WARMUP]\n"
                   "       loadtool rr|crr ADDRESS PORT FLOWS SECONDS REQUEST RESPONSE\n"
                   "       loadtool get ADDRESS PORT BYTES COUNT\n");
   return 2;
@@ -354,11 +360,11 @@ int main(int argc, char** argv) {
 
   int flows = atoi(argv[4]);
   double seconds = atof(argv[5]), warmup = 0;
-  int bulk = !strcmp(mode, "down") || !strcmp(mode, "up");
+  int bulk = !strcmp(mode, "down") || !strcmp(mode, "drain") || !strcmp(mode, "up");
   reconnects = !strcmp(mode, "crr");
   if (flows < 1 || seconds <= 0 || (!bulk && !reconnects && strcmp(mode, "rr"))) return usage();
   if (bulk) {
-    demand.mode = mode[0] == 'd' ? DOWN : UP;
+    demand.mode = !strcmp(mode, "up") ? UP : !strcmp(mode, "down") ? DOWN : DRAIN;
     warmup = argc > 6 ? atof(argv[6]) : 0;
   } else {
     if (argc != 8) return usage();
