@@ -221,6 +221,13 @@ export function mapPeers(setting: Description, value: unknown, replace: (peer: s
   return setting.kind === 'peers' ? peers : (peers[0] ?? value);
 }
 
+export const routeWithoutAdded = ({
+  include_local: _,
+  ...route
+}: {
+  readonly include_local?: unknown;
+}): object => route;
+
 /** A service as an agent of v1.4 shows it: without the added settings, its own and its routes'. */
 export const withoutAdded = (service: {
   readonly routes: readonly { readonly include_local?: unknown }[];
@@ -228,5 +235,5 @@ export const withoutAdded = (service: {
   ...Object.fromEntries(
     Object.entries(service).filter(([key]) => !ADDED_SETTINGS.some(({ field }) => field === key)),
   ),
-  routes: service.routes.map(({ include_local: _, ...route }) => route),
+  routes: service.routes.map(routeWithoutAdded),
 });

@@ -8,6 +8,8 @@ const LIMITS = {
   /** A whole site behind one NAT fits, and still no single host can take every connection. */
   perNetwork: 512,
 };
+/** Requests on one connection that await their answers. Node reads on without limit while an earlier one is unanswered. */
+const MOST_PIPELINED = 32;
 /** A flood is one line in the log a minute, not one a connection. */
 const REPORT_EVERY_MS = 60_000;
 
@@ -15,6 +17,7 @@ interface Connection {
   readonly socket: Socket;
   /** The request that is being answered. */
   request?: IncomingMessage | undefined;
+  unanswered: number;
 }
 
 /** The same for a TCP socket and the TLS socket on top of it. */
@@ -65,7 +68,7 @@ export function limitConnections(
     const held = networks.get(network) ?? new Map<string, Connection>();
     // A client may reuse its port before the end of its last connection is reported.
     if (!held.delete(key)) total += 1;
-    networks.set(network, held.set(key, { socket }));
+    networks.set(network, held.set(key, { socket, unanswered: 0 }));
     socket.once('close', () => forget(network, key, socket));
     // The new connection is idle too: it is the one to go when all others are busy.
     if (held.size > limits.perNetwork) closeIdle([network, held]);
@@ -79,7 +82,9 @@ export function limitConnections(
     held.delete(key);
     held.set(key, connection);
     connection.request = request;
+    if (++connection.unanswered > MOST_PIPELINED) request.socket.destroy();
     response.once('close', () => {
+      connection.unanswered -= 1;
       if (connection.request === request) connection.request = undefined;
     });
   });

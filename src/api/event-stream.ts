@@ -3,10 +3,10 @@ import type { FastifyReply } from 'fastify';
 import type { Logger } from 'pino';
 import type { Position } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import type { Log, ReadFilter } from '../../events/log/contract.ts';
 import { SPAN } from './event-pages.ts';
 import type { EventRows, ListedEvent } from './event-rows.ts';
+import { clientGone } from './http/client-gone.ts';
 
 /** Comments that keep proxies from closing a silent stream. */
 const KEEPALIVE_MS = 15_000;
@@ -14,8 +14,6 @@ const KEEPALIVE_MS = 15_000;
 const PAGE = 100;
 /** Read while the request is answered, and many requests can arrive in one turn. */
 const FIRST_PAGE = 5;
-/** Each stream holds a socket and a subscription. */
-const MAX_STREAMS = 100;
 
 interface Reader {
   readonly mayGoOn: () => boolean;
@@ -71,14 +69,7 @@ export function createEventStreams(deps: {
   };
   return {
     open(reply, filter, position, reader) {
-      // The client left while its token was checked: no 'close' would ever free the slot.
-      if (reply.request.socket.destroyed) return reply.hijack();
-      if (open.size >= MAX_STREAMS) {
-        throw new ArcticError(
-          'UNAVAILABLE',
-          `${MAX_STREAMS} event streams are open already; close one, or read in pages.`,
-        );
-      }
+      clientGone(reply).throwIfAborted();
       // A log that was restored may end before what its reader has seen of it. What it writes from now on is new all the same.
       const first = partAfter(filter, Math.min(position, log.head) as Position, FIRST_PAGE);
       const requestId = reply.request.id;
@@ -179,8 +170,6 @@ function follow(
     wake();
   });
   socket.on('close', () => end());
-  // The response to a pipelined request has no socket yet, and does not report its end.
-  socket.req.socket.on('close', () => end());
   socket.on('error', () => end());
   // Sends the head at once, so that the reader knows it is connected.
   socket.write(': arctic event stream\nretry: 1000\n\n');

@@ -7,6 +7,7 @@ import { networkOf } from '../identity/network.ts';
 import type { ApiContext } from './context.ts';
 import type { Holding } from './held-bytes.ts';
 import { HOP_HEADER, writeHop } from './hop.ts';
+import { clientGone } from './http/client-gone.ts';
 import { PROXY_HEADERS } from './http/proxy.ts';
 
 /** Headers that belong to one connection (RFC 9110 7.6.1), or that we set anew. */
@@ -42,7 +43,7 @@ export async function forwardTo(
       ? context.heldBytes.begin({ key: networkOf(address), stranger: true })
       : undefined;
   try {
-    const answer = await answerOf(context, peer, request, address, await readBody(request, holding));
+    const answer = await answerOf(context, peer, reply, address, await readBody(request, holding));
     reply.code(answer.statusCode).headers(endToEnd(answer.headers));
     reply.raw.once('close', () => answer.body.destroy());
     return reply.send(answer.body);
@@ -54,10 +55,12 @@ export async function forwardTo(
 async function answerOf(
   context: ApiContext,
   peer: PeerView,
-  request: FastifyRequest,
+  reply: FastifyReply,
   address: string,
   body: Buffer,
 ): Promise<Dispatcher.ResponseData> {
+  const { request } = reply;
+  const signal = clientGone(reply);
   const headers = endToEnd(request.headers);
   headers['x-request-id'] = request.id;
   headers[HOP_HEADER] = writeHop(context.identity, {
@@ -78,11 +81,13 @@ async function answerOf(
         headers,
         body: body.length > 0 ? body : null,
         dispatcher: context.dispatcher,
+        signal,
         headersTimeout: ANSWER_TIMEOUT_MS,
         // Event streams are silent for as long as nothing happens.
         bodyTimeout: 0,
       });
     } catch (error) {
+      signal.throwIfAborted();
       // Only a request that never left may be tried elsewhere; what kept it from the first endpoint says most.
       failure ??= error;
       if (neverSent(error)) continue;

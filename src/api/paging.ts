@@ -47,6 +47,14 @@ export function pageOf<T>(
 }
 
 function startAfter<T>(items: readonly T[], after: Place, place: (item: T) => Place): number {
+  // An item that is still in its place is found by bisection, so reading all pages does not cost their number squared.
+  let low = 0;
+  for (let high = items.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (place(items[middle] as T).hlc < after.hlc) low = middle + 1;
+    else high = middle;
+  }
+  if (low < items.length && place(items[low] as T).id === after.id) return low + 1;
   const same = items.findIndex((item) => place(item).id === after.id);
   if (same !== -1) return same + 1;
   const later = items.findIndex((item) => place(item).hlc > after.hlc);

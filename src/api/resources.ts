@@ -10,6 +10,7 @@ import { interfaceNameOf } from '../commands/services.ts';
 import type { Path } from '../desired-state/contract.ts';
 import type { Finding } from '../health/contract.ts';
 import type { ApiContext } from './context.ts';
+import { lazyList } from './http/json.ts';
 import type { TunnelSide } from './ports.ts';
 
 type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
@@ -83,8 +84,8 @@ export function serviceResource(
   context: ApiContext,
   service: ServiceView,
   tunnels: TunnelsNow = context.tunnels.stats().peers,
+  routes = context.views.routes.ofService(service.id),
 ) {
-  const routes = context.views.routes.ofService(service.id);
   const { status, paths } = context.serviceState(service);
   const hasInterface = service.requires_interface;
   const isUp =
@@ -107,8 +108,8 @@ export function serviceResource(
     on_failure: service.on_failure,
     // The CLI of v1.4.0 compares this answer between hosts as text, so the fields keep their order.
     ...addedValues(service),
-    route_count: routes.length,
-    routes: routes.map(routeResource),
+    route_count: context.views.routes.countOf(service.id),
+    routes: lazyList(routes, routeResource),
     created_at: service.created_at,
     updated_at: service.updated_at,
     version: service.version,

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer as createHttpServer, type Server } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
@@ -26,9 +27,11 @@ import { eventEndpoints } from './events.ts';
 import { createGatekeeper } from './gatekeeper.ts';
 import { healthEndpoints } from './health.ts';
 import { createHeldBytes } from './held-bytes.ts';
+import { serialise } from './http/json.ts';
 import { represent } from './http/representation.ts';
 import { allowWriteBack } from './http/write-back.ts';
 import { invitationEndpoints } from './invitations.ts';
+import { createLanes } from './lanes.ts';
 import { metricEndpoints } from './metrics.ts';
 import { oauthEndpoints } from './oauth.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
@@ -88,10 +91,13 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   const sampler = sampleTraffic(context);
   const app = createFastify(options, context);
   const admit = createGatekeeper(context);
+  const putInLane = createLanes(context);
 
   app.decorateRequest('caller', null as never);
   app.addHook('onRequest', async (request, reply) => {
     reply.header('x-request-id', request.id);
+    // A pipelined request waits for the answer before it. Until then its response has no socket, and would not report a close.
+    if (reply.raw.socket === null) await once(reply.raw, 'socket');
     return admit(request, reply);
   });
   const described: Described[] = [];
@@ -101,9 +107,11 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       if (operation === undefined)
         throw new Error(`${method} ${route.url} has no row in schemas/operations.ts`);
       allowWriteBack(route, operation);
+      putInLane(route, operation);
       if (method !== 'HEAD' && !route.schema?.hide) described.push({ method, route, operation });
     }
   });
+  app.addHook('preSerialization', serialise);
   app.addHook('onSend', represent);
   app.addHook('onResponse', async (request, reply) => {
     const { caller } = request;

@@ -4,7 +4,8 @@ import { Type } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { withoutAdded } from '../../events/service-settings.ts';
+import { routeWithoutAdded, withoutAdded } from '../../events/service-settings.ts';
+import type { ServiceView } from '../../projections/views.ts';
 import type { FlowEffect } from '../commands/flows.ts';
 import {
   decideCreateService,
@@ -13,15 +14,22 @@ import {
   requireService,
 } from '../commands/services.ts';
 import { type ApiContext, type App, commandOf, etag } from './context.ts';
+import { lazyList } from './http/json.ts';
 import { partsTag } from './http/preconditions.ts';
 import { pathPrefix } from './http/proxy.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { routeResource, serviceResource } from './resources.ts';
 import { CreateServiceBody, FlowEffectQuery, ServiceParams, UpdateServiceBody } from './schemas/services.ts';
 
+const ShowQuery = Type.Object({
+  routes: Type.Optional(
+    Type.Boolean({ description: 'False: `routes` is empty, and `route_count` still counts them.' }),
+  ),
+});
 const ListQuery = Type.Object(
   {
     ...PagingQuery,
+    ...ShowQuery.properties,
     source_peer_id: Type.Optional(PeerIdField),
     target_peer_id: Type.Optional(PeerIdField),
     requires_interface: Type.Optional(Type.Boolean()),
@@ -29,11 +37,23 @@ const ListQuery = Type.Object(
   { additionalProperties: false },
 );
 
-/** `compose apply` of v1.4 waits until all peers give the same answer, older peers included. */
-const shownTo = (
-  { headers }: Pick<FastifyRequest, 'headers'>,
-  service: ReturnType<typeof serviceResource>,
-): object => (headers['user-agent']?.startsWith('arctic-cli/v1.4.') ? withoutAdded(service) : service);
+/** The result shows services in the form that the request asks for. */
+function presenter(
+  context: ApiContext,
+  { headers, query }: Pick<FastifyRequest, 'headers'> & { readonly query: Type.Static<typeof ShowQuery> },
+): (service: ServiceView) => object {
+  const tunnels = context.tunnels.stats().peers;
+  return (service) => {
+    const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
+    const resource = serviceResource(context, service, tunnels, routes);
+    if (!headers['user-agent']?.startsWith('arctic-cli/v1.4.')) return resource;
+    // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
+    return {
+      ...withoutAdded({ ...resource, routes: [] }),
+      routes: lazyList(routes, (route) => routeWithoutAdded(routeResource(route))),
+    };
+  };
+}
 
 export function serviceEndpoints(app: App, context: ApiContext): void {
   const { views, executor } = context;
@@ -43,7 +63,8 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
   const requireSameRoutes = async ({ body, params }: { body: unknown; params: { id: string } }) => {
     if (typeof body !== 'object' || body === null || !('routes' in body)) return;
     const { id } = requireService(views, params.id as ServiceId);
-    if (isDeepStrictEqual(body.routes, views.routes.ofService(id).map(routeResource))) return;
+    const isComplete = Array.isArray(body.routes) && body.routes.length === views.routes.countOf(id);
+    if (isComplete && isDeepStrictEqual(body.routes, views.routes.ofService(id).map(routeResource))) return;
     const message = `differ from the current routes; read the service again, and change routes at /v1/services/${id}/routes`;
     throw new ArcticError('CONFLICT', `the routes in the body ${message}`, [{ pointer: '/routes', message }]);
   };
@@ -62,11 +83,7 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
       hlc: one.created_hlc,
       id: one.id,
     }));
-    const tunnels = context.tunnels.stats().peers;
-    return {
-      services: items.map((service) => shownTo(request, serviceResource(context, service, tunnels))),
-      next_cursor,
-    };
+    return { services: items.map(presenter(context, request)), next_cursor };
   });
 
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
@@ -83,12 +100,16 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
       .send(serviceResource(context, service));
   });
 
-  app.get('/v1/services/:id', { schema: { params: ServiceParams } }, (request, reply) => {
-    const service = requireService(views, request.params.id as ServiceId);
-    return reply
-      .header('etag', etag(service.version, routesTag(service.id)))
-      .send(shownTo(request, serviceResource(context, service)));
-  });
+  app.get(
+    '/v1/services/:id',
+    { schema: { params: ServiceParams, querystring: ShowQuery } },
+    (request, reply) => {
+      const service = requireService(views, request.params.id as ServiceId);
+      return reply
+        .header('etag', etag(service.version, routesTag(service.id)))
+        .send(presenter(context, request)(service));
+    },
+  );
 
   app.put(
     '/v1/services/:id',

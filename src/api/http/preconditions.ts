@@ -5,7 +5,7 @@ import { canonicalJson } from '../../../events/canonical.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
 import { badHeader } from './refusal.ts';
 
-const hash = (text: string): string => createHash('sha256').update(text).digest('hex');
+const hash = (data: string | Float64Array): string => createHash('sha256').update(data).digest('hex');
 
 /** A key is bound to the caller and the whole request, so it never returns the result of another client or another change. */
 export function idempotencyOf(
@@ -46,11 +46,15 @@ export function expectedOf(
   return { entity, versions };
 }
 
-/** The end of an ETag that changes whenever one of the parts does; empty without parts. */
-export const partsTag = (parts: readonly { readonly key: string; readonly version: number }[]): string =>
-  parts.length === 0
-    ? ''
-    : `.${Number.parseInt(hash(parts.map(({ key, version }) => key + version).join()).slice(0, 10), 16)}`;
+/** The end of an ETag that changes whenever one of the parts does; empty without parts. The id of a part is never reused. */
+export function partsTag(parts: readonly { readonly id: number; readonly version: number }[]): string {
+  const numbers = new Float64Array(2 * parts.length);
+  parts.forEach(({ id, version }, at) => {
+    numbers[2 * at] = id;
+    numbers[2 * at + 1] = version;
+  });
+  return parts.length === 0 ? '' : `.${Number.parseInt(hash(numbers).slice(0, 10), 16)}`;
+}
 
 export function fenceOf({ headers }: FastifyRequest): number | undefined {
   const header = headers['x-arctic-fence'];

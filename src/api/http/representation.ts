@@ -3,6 +3,7 @@ import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { createGzip, gzip } from 'node:zlib';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { LargeBody } from './large-body.ts';
 import { weightOf } from './negotiation.ts';
 
 /** A smaller answer fits into one packet as it is. */
@@ -14,6 +15,16 @@ const TEXT = /^(application\/(json|x-ndjson)|text\/(?!event-stream))/;
  * Other methods stay uncompressed, because their answers can hold a secret beside the caller's own text.
  */
 export async function represent(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  payload: unknown,
+): Promise<unknown> {
+  const body = await representation(request, reply, payload);
+  if (body instanceof LargeBody) reply.header('content-length', body.length);
+  return body;
+}
+
+async function representation(
   request: FastifyRequest,
   reply: FastifyReply,
   payload: unknown,
@@ -31,22 +42,24 @@ export async function represent(
   const accepted = request.headers['accept-encoding'];
   const weight = weightOf(accepted, 'gzip', '*');
   const compress = weight > 0 && weight >= weightOf(accepted, 'identity');
-  if (payload instanceof Readable && compress) {
+  const isWhole = typeof payload === 'string' || Buffer.isBuffer(payload);
+  if (isWhole || payload instanceof LargeBody) {
+    const digest = isWhole ? createHash('sha256').update(payload).digest() : payload.sha256;
+    const tag = `"${digest.toString('base64url').slice(0, 22)}"`;
+    reply.header('etag', `W/${tag}`);
+    const known = request.headers['if-none-match'];
+    if (known === '*' || known?.includes(tag)) {
+      reply.code(304).removeHeader('content-type');
+      // Fastify measures the body of a HEAD answer before it drops it.
+      return request.method === 'HEAD' ? payload : null;
+    }
+  }
+  if (compress && payload instanceof Readable) {
     reply.header('content-encoding', 'gzip');
     // An error destroys the returned stream too, where Fastify handles it.
     return pipeline(payload, createGzip(), () => {});
   }
-  if (typeof payload !== 'string' && !Buffer.isBuffer(payload)) return payload;
-
-  const tag = `"${createHash('sha256').update(payload).digest('base64url').slice(0, 22)}"`;
-  reply.header('etag', `W/${tag}`);
-  const known = request.headers['if-none-match'];
-  if (known === '*' || known?.includes(tag)) {
-    reply.code(304).removeHeader('content-type');
-    // Fastify measures the body of a HEAD answer before it drops it.
-    return request.method === 'HEAD' ? payload : null;
-  }
-  if (!compress || payload.length < LEAST_COMPRESSED_BYTES) return payload;
+  if (!compress || !isWhole || payload.length < LEAST_COMPRESSED_BYTES) return payload;
   reply.header('content-encoding', 'gzip');
   return promisify(gzip)(payload);
 }

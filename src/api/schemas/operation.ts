@@ -1,5 +1,6 @@
 import type { TSchema } from 'typebox';
 import type { Scope } from '../../commands/scopes.ts';
+import type { LaneName } from './lanes.ts';
 
 /** The conditions that an operation puts on its caller. */
 export interface Access {
@@ -28,6 +29,8 @@ export interface Operation extends Access {
   readonly transient?: true;
   /** Changes one entity, and honours If-Match. */
   readonly versioned?: true;
+  /** Set if the cost grows with the cluster or its log. A request with `at` takes the lane `past` instead. */
+  readonly lane?: LaneName;
   /** By status. Tests check every answer against these; the server does not filter. */
   readonly answers: Readonly<Record<number, TSchema | MediaAnswer>>;
 }

@@ -48,6 +48,7 @@ export const OPERATIONS = {
   },
   'GET /metrics': {
     id: 'getMetrics',
+    lane: 'status',
     summary: 'Read the Prometheus metrics',
     scope: 'any',
     bare: true,
@@ -183,6 +184,7 @@ export const OPERATIONS = {
   },
   'GET /v1/services': {
     id: 'listServices',
+    lane: 'list',
     summary: 'List services',
     scope: 'services.read',
     answers: { 200: listOf('services', Service) },
@@ -195,12 +197,14 @@ export const OPERATIONS = {
   },
   'GET /v1/services/:id': {
     id: 'getService',
+    lane: 'list',
     summary: 'Show a service',
     scope: 'services.read',
     answers: { 200: Service },
   },
   'PUT /v1/services/:id': {
     id: 'updateService',
+    lane: 'change',
     versioned: true,
     summary: 'Change a service',
     scope: 'services.write',
@@ -221,12 +225,14 @@ export const OPERATIONS = {
   },
   'GET /v1/services/:id/routes': {
     id: 'listRoutes',
+    lane: 'list',
     summary: 'List the routes of a service',
     scope: 'services.read',
     answers: { 200: listOf('routes', Route) },
   },
   'POST /v1/services/:id/routes': {
     id: 'addRoutes',
+    lane: 'change',
     summary: 'Add routes to a service',
     scope: 'services.write',
     answers: { 201: RoutesAdded },
@@ -253,6 +259,7 @@ export const OPERATIONS = {
   },
   'POST /v1/changes': {
     id: 'applyChanges',
+    lane: 'change',
     summary: 'Apply several changes in one transaction',
     scope: 'admin',
     answers: { 200: ChangesAnswer },
@@ -299,6 +306,7 @@ export const OPERATIONS = {
   },
   'GET /v1/cluster/status': {
     id: 'getClusterStatus',
+    lane: 'status',
     summary: 'Show the peers and health conditions',
     scope: 'peers.read',
     suspended: true,
@@ -351,6 +359,7 @@ export const OPERATIONS = {
   },
   'GET /v1/events': {
     id: 'listEvents',
+    lane: 'search',
     summary: 'List or follow events',
     scope: 'admin',
     answers: {
@@ -370,18 +379,21 @@ export const OPERATIONS = {
   },
   'GET /v1/replay': {
     id: 'replay',
+    lane: 'past',
     summary: 'Show a past state, or compare two',
     scope: 'admin',
     answers: { 200: Type.Union([Replayed, StateCompared]) },
   },
   'GET /v1/replay/verify': {
     id: 'verifyReplay',
+    lane: 'export',
     summary: 'Compare the live state with a full replay',
     scope: 'admin',
     answers: { 200: ReplayVerified },
   },
   'POST /v1/replay/rebuild': {
     id: 'rebuildState',
+    lane: 'export',
     summary: 'Replace the live state with a full replay',
     scope: 'admin',
     transient: true,
@@ -389,6 +401,7 @@ export const OPERATIONS = {
   },
   'GET /v1/drift': {
     id: 'getDrift',
+    lane: 'search',
     summary: 'Compare the kernel with the desired state',
     scope: 'admin',
     suspended: true,
@@ -396,30 +409,35 @@ export const OPERATIONS = {
   },
   'GET /v1/activity': {
     id: 'getActivity',
+    lane: 'search',
     summary: 'List recent changes and repairs',
     scope: 'admin',
     answers: { 200: Activity },
   },
   'GET /v1/which': {
     id: 'lookUpAddress',
+    lane: 'list',
     summary: 'Find the route for an address',
     scope: 'admin',
     answers: { 200: Which },
   },
   'GET /v1/history': {
     id: 'getHistory',
+    lane: 'past',
     summary: 'Tell the history of a thing or network',
     scope: 'admin',
     answers: { 200: History },
   },
   'GET /v1/names': {
     id: 'lookUpName',
+    lane: 'search',
     summary: 'Find the ids for a name, deleted things included',
     scope: 'admin',
     answers: { 200: Found },
   },
   'GET /v1/traffic': {
     id: 'getTraffic',
+    lane: 'status',
     summary: 'Show traffic counters',
     scope: 'services.read',
     suspended: true,
@@ -427,12 +445,14 @@ export const OPERATIONS = {
   },
   'GET /v1/services/:id/flows': {
     id: 'listFlows',
+    lane: 'list',
     summary: 'List the connections of a service',
     scope: 'services.read',
     answers: { 200: Flows },
   },
   'GET /v1/audit': {
     id: 'exportAudit',
+    lane: 'export',
     summary: 'Export the history with its proof',
     scope: 'admin',
     answers: {
@@ -453,6 +473,7 @@ export const OPERATIONS = {
   },
   'GET /v1/timeline': {
     id: 'summariseTimeline',
+    lane: 'search',
     summary: 'Count the readable events over time',
     scope: 'any',
     answers: { 200: TimelineSummary },
@@ -466,36 +487,42 @@ export const OPERATIONS = {
   },
   'GET /v1/timeline/events': {
     id: 'listTimelineEvents',
+    lane: 'search',
     summary: 'List the readable events as sentences',
     scope: 'any',
     answers: { 200: TimelineEvents },
   },
   'GET /v1/timeline/export': {
     id: 'exportTimelineEvents',
+    lane: 'export',
     summary: 'Export the readable events for a spreadsheet',
     scope: 'any',
     answers: { 200: { content: { 'text/csv': text('RFC 4180, in UTF-8 with a byte order mark.') } } },
   },
   'GET /v1/timeline/state': {
     id: 'getTimelineState',
+    lane: 'list',
     summary: 'Show the readable sites, services and routes at a moment',
     scope: 'any',
     answers: { 200: TimelineState },
   },
   'GET /v1/timeline/difference': {
     id: 'getTimelineDifference',
+    lane: 'past',
     summary: 'Compare the readable resources at two moments',
     scope: 'any',
     answers: { 200: TimelineDifference },
   },
   'GET /v1/timeline/observations': {
     id: 'getTimelineObservations',
+    lane: 'status',
     summary: 'Show the reachability of readable peers and services at a moment',
     scope: 'any',
     answers: { 200: TimelineObservations },
   },
   'GET /v1/traffic/samples': {
     id: 'getTrafficSamples',
+    lane: 'status',
     summary: 'Show the last three hours of traffic of a service or peer',
     scope: 'services.read',
     answers: { 200: TrafficSamples },
