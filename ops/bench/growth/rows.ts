@@ -1,0 +1,94 @@
+/** The operations of the growth table, in the order in which they run. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { stringify } from 'yaml';
+import { eventually } from '../../../test/e2e/cluster.ts';
+import { LIMIT_MS, networkOf, ROUTES_A_SERVICE, routesFrom } from './data.ts';
+import type { Site } from './site.ts';
+
+export interface Row {
+  /** Not measured. */
+  readonly prepare?: (site: Site) => Promise<unknown>;
+  readonly run: (site: Site, round: number) => Promise<unknown>;
+  /** Time is the median of this many runs, and CPU their mean. */
+  readonly rounds?: number;
+}
+
+const command = (line: string | ((site: Site) => string), accepted?: readonly number[]): Row => ({
+  run: (site) => site.arctic(typeof line === 'string' ? line : line(site), accepted),
+});
+/** No round number, so that it does not meet a waypoint. */
+const middle = ({ size }: Site): number => Math.round(size.events * 0.5437);
+const routesOfFirst = ({ data }: Site): string => `/v1/services/${data.services[0]}/routes`;
+
+/** Runs a compose command on a file with all services, each with this many routes. */
+const compose = (line: string, routes: number, accepted?: readonly number[]): Row => ({
+  ...command(`compose ${line}`, accepted),
+  async prepare({ lab, entry, exit, data }) {
+    const file = {
+      version: 'v1',
+      peers: [entry, exit].map(({ host, address }) => ({ name: host.name, address })),
+      services: data.services.map((_, n) => ({
+        name: `s${n}`,
+        source_peer: 'entry',
+        target_peer: 'exit',
+        routes: routesFrom(n * ROUTES_A_SERVICE, routes),
+      })),
+    };
+    writeFileSync(join(lab.directory, 'cluster.yaml'), stringify(file));
+  },
+});
+
+export const isApplied = (site: Site) =>
+  eventually(
+    'the reconcilers',
+    async () => {
+      await sleep(100);
+      const { reconcilers } = JSON.parse(await site.call('GET', '/v1/reconcilers'));
+      return reconcilers.every(({ state }: { state: string }) => state === 'applied');
+    },
+    LIMIT_MS,
+  );
+
+export const ROWS: Readonly<Record<string, Row>> = {
+  'first-pass': { run: isApplied },
+  'services-list': command('services list'),
+  'routes-list': command('routes list'),
+  status: command('status'),
+  doctor: command('doctor', [0, 1, 7]),
+  metrics: { run: (site) => site.call('GET', '/metrics'), rounds: 5 },
+  which: command('which 20.0.2.1'),
+  drift: command('drift'),
+  'compose-export': command('compose export'),
+  'events-list': command(({ scale }) => `events list --limit ${1_000 * scale}`),
+  'drift-at': command((site) => `drift --at ${middle(site)}`, [0, 7]),
+  'replay-until': command((site) => `replay --until ${middle(site) + 1_000}`),
+  'replay-diff': command((site) => `replay --until ${middle(site)} --diff-with ${middle(site) - 500}`),
+  'rollback-plan': command(({ size }) => `compose rollback --dry-run --to ${size.events - 500}`),
+  history: command('history s1'),
+  'replay-verify': command('replay --verify'),
+  'audit-export': command('audit export --file audit.jsonl'),
+  backup: command('backup backup.tar.gz --yes'),
+  'one-route': {
+    run: (site, round) =>
+      site.call('POST', routesOfFirst(site), {
+        routes: [{ priority: 1, dest_cidr: networkOf(100_000 + round) }],
+      }),
+    rounds: 200,
+  },
+  'one-service': {
+    run: ({ call, data }, round) =>
+      call('POST', '/v1/services', { name: `new${round}`, target_peer_id: data.exit.peer_id }),
+    rounds: 5,
+  },
+  // Long enough for a resync of every reconciler.
+  'at-rest': { run: () => sleep(65_000) },
+  'compose-prune': compose('apply --prune --yes', ROUTES_A_SERVICE / 10),
+  'compose-validate': compose('validate', ROUTES_A_SERVICE),
+  'compose-apply': compose('apply --yes', ROUTES_A_SERVICE),
+  'compose-diff': compose('diff', ROUTES_A_SERVICE, [0, 7]),
+  'many-routes': {
+    run: (site) => site.call('POST', routesOfFirst(site), { routes: routesFrom(200_000, 100 * site.scale) }),
+  },
+};
