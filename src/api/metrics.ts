@@ -1,9 +1,13 @@
 import { Counter, Gauge, Histogram } from 'prom-client';
+import { inSlices } from '../../events/slices.ts';
 import { isMember } from '../commands/peers.ts';
 import { evaluate } from '../health/evaluate.ts';
 import { CONDITIONS } from '../health/table.ts';
 import { factsOf } from './conditions.ts';
 import type { ApiContext, App } from './context.ts';
+import { exposition } from './exposition.ts';
+import { clientGone } from './http/client-gone.ts';
+import { largeBody } from './http/large-body.ts';
 import { peerResource } from './resources.ts';
 
 /** Seconds; API answers are expected within 20 ms. */
@@ -107,7 +111,9 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     seconds.observe({ method: request.method, route }, reply.elapsedTime / 1_000);
   });
 
-  app.get('/metrics', async (_request, reply) =>
-    reply.type(registry.contentType).send(await registry.metrics()),
-  );
+  app.get('/metrics', async (_request, reply) => {
+    const lines = exposition(await registry.getMetricsAsJSON());
+    const body = await inSlices(largeBody(lines), clientGone(reply));
+    return reply.type(registry.contentType).send(body);
+  });
 }

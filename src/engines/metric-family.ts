@@ -1,4 +1,4 @@
-import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
+import { Gauge, type Registry } from 'prom-client';
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -11,26 +11,40 @@ interface Family<Sample> {
   readonly read: (give: (labels: Labels, sample: Sample) => void) => void;
 }
 
-/** Numbers that the engines count themselves: a counter where the name says so, else a gauge. */
-export function registerFigures(registry: Registry, { name, help, labelNames, read }: Family<number>): void {
-  const configuration = { name, help, labelNames: [...labelNames], registers: [registry] };
-  if (name.endsWith('_total')) {
-    new Counter({
-      ...configuration,
-      collect() {
-        this.reset();
-        read((labels, value) => this.inc(labels, value));
+interface Series {
+  readonly metricName?: string;
+  readonly labels: Labels;
+  readonly value: number;
+}
+
+/**
+ * A registry needs only `get` of a metric. prom-client's own store is bypassed, because it validates and hashes the labels of each
+ * series. The samples are read at once, and become series while the text is written.
+ */
+function register<Sample>(
+  registry: Registry,
+  { name, help, labelNames, read }: Family<Sample>,
+  type: 'counter' | 'gauge' | 'histogram',
+  seriesOf: (labels: Labels, sample: Sample) => readonly Series[],
+): void {
+  async function get() {
+    const samples: (readonly [Labels, Sample])[] = [];
+    read((labels, sample) => samples.push([labels, sample]));
+    const values = {
+      *[Symbol.iterator]() {
+        for (const [labels, sample] of samples) yield* seriesOf(labels, sample);
       },
-    });
-    return;
+    };
+    return { name, help, type, values };
   }
-  new Gauge({
-    ...configuration,
-    collect() {
-      this.reset();
-      read((labels, value) => this.set(labels, value));
-    },
-  });
+  Object.assign(new Gauge({ name, help, labelNames, registers: [registry] }), { type, get });
+}
+
+/** Numbers that the engines count themselves: a counter where the name says so, else a gauge. */
+export function registerFigures(registry: Registry, family: Family<number>): void {
+  register(registry, family, family.name.endsWith('_total') ? 'counter' : 'gauge', (labels, value) => [
+    { labels, value },
+  ]);
 }
 
 /** What a histogram has observed: how many in each bucket, the one above the last bound included, and their sum. */
@@ -45,23 +59,21 @@ export function registerHistogram(
   family: Family<Observed>,
   bounds: readonly number[],
 ): void {
-  const { name, help, labelNames, read } = family;
-  class Kept extends Histogram {
-    // What prom-client's own `get` and its registry ask a histogram for; its declarations leave it out.
-    async getForPromString() {
-      const values: { labels: Record<string, string | number>; metricName: string; value: number }[] = [];
-      read((labels, { counts, sum }) => {
-        let count = 0;
-        counts.forEach((one, bucket) => {
-          count += one;
-          const le = bounds[bucket] ?? '+Inf';
-          values.push({ labels: { ...labels, le }, metricName: `${name}_bucket`, value: count });
-        });
-        values.push({ labels: { ...labels }, metricName: `${name}_sum`, value: sum });
-        values.push({ labels: { ...labels }, metricName: `${name}_count`, value: count });
-      });
-      return { name, help, type: 'histogram', aggregator: 'sum', values };
-    }
-  }
-  new Kept({ name, help, labelNames: [...labelNames], buckets: [...bounds], registers: [registry] });
+  const { name } = family;
+  register(registry, family, 'histogram', (labels, { counts, sum }) => {
+    let count = 0;
+    const buckets = counts.map((one, bucket) => {
+      count += one;
+      return {
+        metricName: `${name}_bucket`,
+        labels: { ...labels, le: String(bounds[bucket] ?? '+Inf') },
+        value: count,
+      };
+    });
+    return [
+      ...buckets,
+      { metricName: `${name}_sum`, labels, value: sum },
+      { metricName: `${name}_count`, labels, value: count },
+    ];
+  });
 }

@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client';
 import { registerFigures } from '../metric-family.ts';
+import { oncePerTick } from '../once-per-tick.ts';
 import type { TunnelEngine, TunnelPeerStats } from './contract.ts';
 
 /** Of one peer's tunnel. What only ever grows ends in `_total`; null is left out. */
@@ -49,13 +50,14 @@ export function registerTunnelMetrics(
   engine: Pick<TunnelEngine, 'stats'>,
   peerName: (id: string) => string,
 ): void {
+  const stats = oncePerTick(() => engine.stats());
   for (const [suffix, help, read] of PEERS)
     registerFigures(registry, {
       name: `arctic_tunnel_${suffix}`,
       help,
       labelNames: ['peer', 'name'],
       read(give) {
-        for (const one of engine.stats().peers) {
+        for (const one of stats().peers) {
           const value = read(one);
           if (value !== null) give({ peer: one.peerId, name: peerName(one.peerId) }, value);
         }
@@ -66,8 +68,7 @@ export function registerTunnelMetrics(
     help: '1 for the cipher that encrypts datagrams to the peer.',
     labelNames: ['peer', 'name', 'aead'],
     read(give) {
-      for (const { peerId, aead } of engine.stats().peers)
-        give({ peer: peerId, name: peerName(peerId), aead }, 1);
+      for (const { peerId, aead } of stats().peers) give({ peer: peerId, name: peerName(peerId), aead }, 1);
     },
   });
   registerFigures(registry, {
@@ -75,7 +76,7 @@ export function registerTunnelMetrics(
     help: 'Packets not sent (unready, socket, limit) and datagrams or packets of the peer not delivered, by reason.',
     labelNames: ['peer', 'name', 'reason'],
     read(give) {
-      for (const one of engine.stats().peers)
+      for (const one of stats().peers)
         for (const [reason, read] of DROPPED)
           give({ peer: one.peerId, name: peerName(one.peerId), reason }, read(one));
     },
@@ -85,7 +86,7 @@ export function registerTunnelMetrics(
     help: 'Datagrams that belong to no peer: wrong format (foreign), unknown key (unknown), or failed authentication (forged).',
     labelNames: ['reason'],
     read(give) {
-      const { foreign, unknown, forged } = engine.stats().refused;
+      const { foreign, unknown, forged } = stats().refused;
       give({ reason: 'foreign' }, foreign);
       give({ reason: 'unknown' }, unknown);
       give({ reason: 'forged' }, forged);

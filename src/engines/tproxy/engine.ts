@@ -12,6 +12,7 @@ import type { LineLogger } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
+import { oncePerTick } from '../once-per-tick.ts';
 import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
 import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
 import type { CarrierKeys, OwnServices, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
@@ -120,7 +121,8 @@ export function createTproxyEngine(
     (token) => (slot === undefined ? '' : relay.relayFlows(slot, token)),
   );
 
-  const pathTo = (peerId: string): KcpStats | undefined => counters().kcp[peerId];
+  const kcpPaths = oncePerTick(() => counters().kcp);
+  const pathTo = (peerId: string): KcpStats | undefined => kcpPaths()[peerId];
 
   function handOver(sessionId: string): void {
     const session = keys.byId(sessionId);

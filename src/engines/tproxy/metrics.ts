@@ -1,6 +1,7 @@
 import type { Registry } from 'prom-client';
 import { registerKcpMetrics } from '../kcp/metrics.ts';
 import { registerFigures, registerHistogram } from '../metric-family.ts';
+import { oncePerTick } from '../once-per-tick.ts';
 import { type FlowCounters, type FlowDetail, OPEN_BOUNDS, type TproxyEngine } from './contract.ts';
 
 const SIDES = ['entry', 'exit'] as const;
@@ -41,11 +42,12 @@ export function registerTproxyMetrics(
   engine: Pick<TproxyEngine, 'stats'>,
   serviceName: (id: string) => string,
 ): void {
-  registerKcpMetrics(registry, engine);
+  const stats = oncePerTick(() => engine.stats());
+  registerKcpMetrics(registry, { stats });
   const services = (
     give: (labels: Record<string, string>, flow: FlowCounters & { detail?: FlowDetail }) => void,
   ) => {
-    for (const [service, sides] of Object.entries(engine.stats().services))
+    for (const [service, sides] of Object.entries(stats().services))
       for (const side of SIDES) give({ service, name: serviceName(service), side }, sides[side]);
   };
   const labelNames = ['service', 'name', 'side'];
@@ -86,7 +88,7 @@ export function registerTproxyMetrics(
     help: 'Refused without a service: connections that were not captured, links without a session, and flows that no route allows.',
     labelNames: ['kind'],
     read(give) {
-      const { connections, carriers, flows } = engine.stats().refused;
+      const { connections, carriers, flows } = stats().refused;
       for (const [kind, count] of Object.entries({ connection: connections, link: carriers, flow: flows }))
         give({ kind }, count);
     },
@@ -96,7 +98,7 @@ export function registerTproxyMetrics(
     help: 'Links to other agents by state.',
     labelNames: ['peer', 'state'],
     read(give) {
-      for (const [peer, links] of Object.entries(engine.stats().carriers)) {
+      for (const [peer, links] of Object.entries(stats().carriers)) {
         give({ peer, state: 'idle' }, links.idle);
         give({ peer, state: 'leased' }, links.leased);
       }
@@ -108,7 +110,7 @@ export function registerTproxyMetrics(
       help,
       labelNames: ['peer'],
       read(give) {
-        for (const [peer, { path }] of Object.entries(engine.stats().carriers))
+        for (const [peer, { path }] of Object.entries(stats().carriers))
           if (path !== undefined) give({ peer }, read(path));
       },
     });
