@@ -73,7 +73,7 @@ export function factsOf(context: ApiContext): Facts {
   if (!readiness.license) return common;
 
   const tunnelPort = context.tunnels.stats().port;
-  const unstated = context.coveringRoutes().filter(({ route }) => route.include_local === undefined);
+  const neighbours = neighboursByService(context);
   const silent = new Map(context.traffic.silentOverKcp().map(({ peerId, port }) => [peerId, port]));
   const rewrites = new Map(
     context.log
@@ -170,17 +170,25 @@ export function factsOf(context: ApiContext): Facts {
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
-        neighbours: unstated
-          .filter(({ route }) => route.service_id === service.id)
-          .flatMap(({ route, networks }) =>
-            networks.map(({ interface: device, cidr }) => ({ device, cidr, route: route.id })),
-          ),
+        neighbours: neighbours.get(service.id) ?? [],
         tunnelFault: paths?.tunnel.fault
           ? { reason: paths.tunnel.fault.reason, port: tunnelPort, onFailure: service.on_failure }
           : null,
       };
     }),
   };
+}
+
+/** The networks of this host that routes of v1.4 capture. */
+function neighboursByService({ coveringRoutes }: ApiContext) {
+  const found = new Map<string, { device: string; cidr: string; route: number }[]>();
+  for (const { route, networks } of coveringRoutes()) {
+    if (route.include_local !== undefined) continue;
+    const own = found.get(route.service_id) ?? [];
+    for (const { interface: device, cidr } of networks) own.push({ device, cidr, route: route.id });
+    found.set(route.service_id, own);
+  }
+  return found;
 }
 
 function fallbackFacts(views: Views, paths: ServicePaths | undefined) {

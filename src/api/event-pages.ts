@@ -1,32 +1,32 @@
-import { setImmediate as turn } from 'node:timers/promises';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { Log, ReadFilter } from '../../events/log/contract.ts';
+import type { Work } from '../../events/slices.ts';
 
-/**
- * Positions looked at in one turn of the event loop. For an actor or a time every event has to be read, which takes some 20 ms for
- * these, and a second or more for a log of a million.
- */
-export const SPAN = 20_000;
+/** Positions that one query covers. A filter by actor or time reads each of them, in about 2 ms together. */
+export const SPAN = 2_000;
+/** Events that one query decodes, about 1 ms. */
+const BATCH = 128;
 
-/** The first events that fit, or the last, newest first; other work of the agent goes on between. */
-export async function readInTurns(
+/** The first events that match, or in reverse the last. Events that arrive meanwhile are left out. */
+export function* readEvents(
   log: Pick<Log, 'head' | 'pages'>,
   filter: ReadFilter & { readonly limit: number },
   options: { readonly reverse: boolean },
-): Promise<readonly AnyEvent[]> {
-  const { limit } = filter;
+): Work<readonly AnyEvent[]> {
   const found: AnyEvent[] = [];
   let low = filter.after ?? 0;
   let high = Math.min(filter.until ?? log.head, log.head);
-  while (low < high && found.length < limit) {
-    const after = options.reverse ? Math.max(low, high - SPAN) : low;
-    const until = options.reverse ? high : Math.min(high, low + SPAN);
-    const span = { after: after as Position, until: until as Position, limit: limit - found.length };
-    found.push(...(log.pages({ ...filter, ...span }, options).next().value ?? []));
-    if (options.reverse) high = after;
-    else low = until;
-    if (low < high) await turn();
+  while (low < high && found.length < filter.limit) {
+    const after = (options.reverse ? Math.max(low, high - SPAN) : low) as Position;
+    const until = (options.reverse ? high : Math.min(high, low + SPAN)) as Position;
+    const limit = Math.min(BATCH, filter.limit - found.length);
+    const [page = []] = log.pages({ ...filter, after, until, limit }, options);
+    found.push(...page);
+    const cut = page[limit - 1]?.position;
+    if (options.reverse) high = cut === undefined ? after : cut - 1;
+    else low = cut ?? until;
+    yield;
   }
   return found;
 }

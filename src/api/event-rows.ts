@@ -4,6 +4,7 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import { happenedAt } from '../../events/event-time.ts';
 import { isoTime } from '../../events/hlc.ts';
 import type { Log } from '../../events/log/contract.ts';
+import type { Work } from '../../events/slices.ts';
 import type { Directory } from '../../projections/directory.ts';
 import { type EventSummary, summaryOf } from '../../projections/drift-history.ts';
 import { type FieldOutcome, isConflict, overridden } from '../../projections/explain.ts';
@@ -35,7 +36,7 @@ export interface EventRows {
   /** For one event: every field, whether it stands or not. */
   full(event: AnyEvent): ToldEvent & { readonly outcome: readonly ToldOutcome[] };
   /** For many: only what lost a conflict, and what one host replaced of another's. */
-  listed(events: readonly AnyEvent[]): readonly ListedEvent[];
+  listed(events: readonly AnyEvent[]): Work<readonly ListedEvent[]>;
 }
 
 /** A later write that came after it replaced it, as is usual; one that was there already kept it from changing anything. */
@@ -93,7 +94,7 @@ export function createEventRows(deps: {
         .explainConflict(event)
         .map((one) => ({ ...one, winning_event: one.stands ? null : winnerOf(one.winner) })),
     }),
-    listed(events) {
+    *listed(events) {
       // One delete may have won over many.
       const winners = new Map<EventId, EventSummary | null>();
       const resolved = (one: FieldOutcome): ToldOutcome => {
@@ -103,15 +104,21 @@ export function createEventRows(deps: {
         winners.set(one.winner, winning_event);
         return { ...one, winning_event };
       };
-      return events.map((event) => {
-        const contested = projections.contestedFields(event).map(resolved);
-        return {
-          ...told(event),
-          lost: contested.filter(lostBy(event)),
-          overridden: contested.filter(overriddenLater(event)),
-          overrides: overriddenBy(event),
-        };
-      });
+      // The conflicts are taken from the views at one moment. The log does not change behind its head.
+      const outcomes = events.map((event) => ({ event, fields: projections.contestedFields(event) }));
+      const listed: ListedEvent[] = [];
+      for (const { event, fields } of outcomes) {
+        yield;
+        const contested = fields.map(resolved);
+        listed.push(
+          Object.assign(told(event), {
+            lost: contested.filter(lostBy(event)),
+            overridden: contested.filter(overriddenLater(event)),
+            overrides: overriddenBy(event),
+          }),
+        );
+      }
+      return listed;
     },
   };
 }

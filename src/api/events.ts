@@ -4,11 +4,13 @@ import { EventIdField } from '../../events/catalogue/fields.ts';
 import { isId } from '../../events/describe.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
+import { inSlices } from '../../events/slices.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import type { ApiContext, App, Caller } from './context.ts';
-import { readInTurns } from './event-pages.ts';
+import { readEvents } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import type { EventStreams } from './event-stream.ts';
+import { clientGone } from './http/client-gone.ts';
 import { wantsEventStream } from './http/negotiation.ts';
 import { Moment, rangeIn } from './moment.ts';
 import { limitOf, PagingQuery } from './paging.ts';
@@ -47,7 +49,7 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
     const filter = await filterOf(query, context);
     if (request.method === 'GET' && wantsEventStream(request.headers.accept)) {
       const resumed = request.headers['last-event-id'];
-      return streams.open(reply, filter, resumeFrom(resumed, filter.after), {
+      return streams.serve(reply, filter, resumeFrom(resumed, filter.after), {
         mayGoOn: () => mayGoOn(request.caller),
         named: query.named !== false,
       });
@@ -58,12 +60,16 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
     const bounded: ReadFilter = descending
       ? withUpperBound(filter, cursor)
       : { ...filter, after: cursor ?? afterOf(filter.after) };
+    const gone = clientGone(reply);
     // One more than asked tells whether there is a next page.
-    const found = await readInTurns(log, { ...bounded, limit: limit + 1 }, { reverse: descending });
+    const found = await inSlices(
+      readEvents(log, { ...bounded, limit: limit + 1 }, { reverse: descending }),
+      gone,
+    );
     const events = found.slice(0, limit);
     const last = events.at(-1);
     return {
-      events: rows.listed(events),
+      events: await inSlices(rows.listed(events), gone),
       next_cursor: found.length > limit && last !== undefined ? String(last.position) : null,
     };
   });

@@ -27,15 +27,14 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
       instances.map((instance) => ({ code, severity, area, symptoms, ...instance })),
     );
   }
-  const isConsequence = (condition: Condition, finding: Finding): boolean =>
-    condition.dependsOn.some((code) =>
-      held
-        .get(code)
-        ?.some(
-          (cause) =>
-            cause.subject === undefined || cause.subject === finding.subject || finding.subject === undefined,
-        ),
-    );
+  const subjects = new Map(
+    [...held].map(([code, all]) => [code, new Set(all.map(({ subject }) => subject))]),
+  );
+  const isConsequence = (condition: Condition, { subject }: Finding): boolean =>
+    condition.dependsOn.some((code) => {
+      const causes = subjects.get(code);
+      return causes?.size && (subject === undefined || causes.has(undefined) || causes.has(subject));
+    });
   const implied = new Set<string>();
   const findings = conditions.flatMap((condition) =>
     (held.get(condition.code) ?? []).filter((finding) => {

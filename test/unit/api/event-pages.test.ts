@@ -3,7 +3,8 @@ import t from 'tap';
 import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { PageOptions, ReadFilter } from '../../../events/log/contract.ts';
-import { readInTurns, SPAN } from '../../../src/api/event-pages.ts';
+import { inSlices } from '../../../events/slices.ts';
+import { readEvents, SPAN } from '../../../src/api/event-pages.ts';
 
 t.test('events that fit are found across spans, in either order', async (t) => {
   const head = (5 * SPAN + 7) as Position;
@@ -20,7 +21,7 @@ t.test('events that fit are found across spans, in either order', async (t) => {
   };
   const read = async (filter: ReadFilter & { limit: number }, reverse = false): Promise<number[]> => {
     looks = [];
-    const found = await readInTurns(log, filter, { reverse });
+    const found = await inSlices(readEvents(log, filter, { reverse }));
     t.ok(looks.every((look) => look <= SPAN));
     return found.map(({ position }) => position);
   };
@@ -31,4 +32,7 @@ t.test('events that fit are found across spans, in either order', async (t) => {
   t.same(await read({ limit: 2 }, true), fitting.slice(-2).reverse());
   t.same(await read({ after: 1 as Position, until: (3 * SPAN) as Position, limit: 9 }), fitting.slice(1, 4));
   t.same(await read({ after: head, limit: 9 }), []);
+  fitting.splice(0, fitting.length, ...Array.from({ length: 900 }, (_, at) => 1 + 3 * at));
+  t.same(await read({ limit: 1_000 }), fitting, 'a span with more events than one query decodes');
+  t.same(await read({ limit: 800 }, true), fitting.slice(-800).reverse());
 });
