@@ -44,6 +44,7 @@ export type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
 export type Peer = Answer<'GET /v1/peers/:id'>;
 export type Service = Answer<'GET /v1/services/:id'>;
+export type BriefService = Omit<Service, 'routes'>;
 export type Route = ItemOf<Service['routes']>;
 export type License = Answer<'GET /v1/license'>;
 export type ClusterStatus = Answer<'GET /v1/cluster/status'>;

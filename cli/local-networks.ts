@@ -71,17 +71,16 @@ export async function routeNotes(
   number: number | undefined,
 ): Promise<readonly string[]> {
   try {
-    const service = await client.get(`/v1/services/${encodeURIComponent(serviceId)}`);
+    const path = `/v1/services/${encodeURIComponent(serviceId)}` as const;
+    const service = await client.get(path, { query: { routes: false } });
     const entry = await client.get(`/v1/peers/${service.source_peer_id}`);
     if (entry.state !== 'active')
       return [`Note: ${entry.name} is ${entry.state}, so the route was not compared with its own networks.`];
-    const routes = service.routes
-      .filter(({ id }) => id === number)
-      .map((route) => ({ ...route, exits: namedExits(service) }));
+    const route = await client.get(`${path}/routes/${String(number)}`);
     return await localNotes(
       client,
       entry,
-      routes,
+      [{ ...route, exits: namedExits(service) }],
       `'arctic routes update ${number} --service ${shellWord(service.name)} --include-local'`,
     );
   } catch (error) {

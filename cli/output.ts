@@ -18,6 +18,7 @@ const GAP = 2;
 
 /** Cells as wide as the terminal shows them: East Asian wide characters take two columns, combining marks none. */
 export function displayWidth(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
   let width = 0;
   for (const character of text) {
     const code = character.codePointAt(0) ?? 0;
@@ -60,7 +61,7 @@ export function renderTable<Row>(
     all.map((column) => printable(column.value(row)).replaceAll('\n', ' ')),
   );
   const wanted = all.map((column, at) =>
-    Math.max(column.title.length, ...everything.map((line) => displayWidth(line[at] ?? ''))),
+    everything.reduce((most, line) => Math.max(most, displayWidth(line[at] ?? '')), column.title.length),
   );
   const kept = fitting(all, wanted, width ?? Number.POSITIVE_INFINITY);
   const columns = kept.flatMap((at) => all[at] ?? []);

@@ -1,5 +1,6 @@
 import { EXIT } from '../events/errors.ts';
 import { didYouMean } from '../events/suggest.ts';
+import { briefServices } from './brief-services.ts';
 import type { Client } from './client.ts';
 import type { Config } from './config.ts';
 import type { Context } from './context.ts';
@@ -64,7 +65,7 @@ export async function peerId(wanted: string, client: Client): Promise<string> {
 
 export async function serviceId(wanted: string, client: Client): Promise<string> {
   if (SERVICE_ID.test(wanted)) return wanted;
-  return pick('service', wanted, await client.list('/v1/services', 'services'));
+  return pick('service', wanted, await briefServices(client));
 }
 
 export async function credentialId(wanted: string, client: Client): Promise<string> {
@@ -83,13 +84,13 @@ export const peerNames = (client: Client): Promise<ReadonlyMap<string, string>> 
 
 /** Names of peers and services by id. */
 export async function allNames(client: Client): Promise<ReadonlyMap<string, string>> {
-  return new Map([...(await peerNames(client)), ...(await namesOf(client.list('/v1/services', 'services')))]);
+  return new Map([...(await peerNames(client)), ...(await namesOf(briefServices(client)))]);
 }
 
 /** Names that differ only in case are allowed, and easily confused. */
 export async function noteLookalike(context: Context, client: Client, { name }: Named): Promise<void> {
   if (!context.terminal.stderrIsTerminal) return;
-  const names = [...(await namesOf(client.list('/v1/services', 'services'))).values()];
+  const names = [...(await namesOf(briefServices(client))).values()];
   const other = names.find((one) => one !== name && one.toLowerCase() === name.toLowerCase());
   if (other !== undefined)
     context.terminal.note(`Warning: service '${other}' has the same name except for case.`);

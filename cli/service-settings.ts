@@ -7,7 +7,7 @@ import {
   type Setting,
   settingOf,
 } from '../events/service-settings.ts';
-import type { Service } from './answers.ts';
+import type { BriefService } from './answers.ts';
 import type { Client } from './client.ts';
 import { show, yesNo } from './fields.ts';
 import type { Input } from './input.ts';
@@ -35,21 +35,21 @@ function flagValue({ kind, flag }: Setting, input: Input): unknown {
 }
 
 /** The FLAGS column of `services list`. */
-export const flagLetters = (service: Service): string =>
+export const flagLetters = (service: BriefService): string =>
   SERVICE_FIELDS.map(settingOf)
     .map((setting) => (isDefault(setting, service[setting.field]) ? '' : (setting.letter ?? '')))
     .join('') || '-';
 
 /** The lines of `services get`. `names`: of peers, by id. */
 export const settingLines = (
-  service: Service,
+  service: BriefService,
   names: ReadonlyMap<string, string>,
 ): readonly (readonly [string, string])[] =>
   SETTINGS.filter(
     ({ field, kind }) => service[field] !== undefined && (kind !== 'cidr' || service.requires_interface),
   ).map((setting) => [setting.title, valueText(setting, service, names)]);
 
-function valueText(setting: Setting, service: Service, names: ReadonlyMap<string, string>): string {
+function valueText(setting: Setting, service: BriefService, names: ReadonlyMap<string, string>): string {
   const { field, kind } = setting;
   if (kind === 'boolean') return yesNo(service, field);
   if (field === 'bandwidth_limit_mbps')

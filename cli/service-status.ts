@@ -1,4 +1,4 @@
-import type { Service } from './answers.ts';
+import type { BriefService } from './answers.ts';
 import type { Style } from './style.ts';
 
 export interface ReconcilerStatus {
@@ -12,7 +12,7 @@ export interface ReconcilerStatus {
 const ORDER = ['network', 'firewall', 'tproxy', 'iptun'];
 
 /** `status` of a service, one entry a reconciler. */
-export function readStatus(value: Service['status']): readonly ReconcilerStatus[] {
+export function readStatus(value: BriefService['status']): readonly ReconcilerStatus[] {
   const rank = (name: string) => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length);
   return Object.entries(value)
     .map(([reconciler, { state, reason }]) => ({ reconciler, state, reason: reason ?? '' }))
@@ -26,7 +26,7 @@ export function overallStatus(status: readonly ReconcilerStatus[]): string {
 }
 
 /** The agent's answer in one word. `direct` and `refused`: no exit is reachable. `tcp-only`: no tunnel is. */
-export function statusWord(service: Service): string {
+export function statusWord(service: BriefService): string {
   const status = overallStatus(readStatus(service.status));
   if (status === 'failed') return status;
   if (service.unreachable) return service.on_failure === 'reject' ? 'refused' : 'direct';

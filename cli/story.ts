@@ -1,6 +1,6 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
 import { utcText } from '../events/moment.ts';
-import type { Answer, ItemOf, Service } from './answers.ts';
+import type { Answer, BriefService, ItemOf } from './answers.ts';
 import { fold } from './output.ts';
 import { readStatus } from './service-status.ts';
 import { printable } from './terminal.ts';
@@ -42,7 +42,7 @@ export function repairText({ item, desired, observed, by, times }: Repair): stri
 }
 
 /** The way that new connections of a service take, as its source peer reports it. */
-export function carriageText(service: Omit<Service, 'routes'>): string {
+export function carriageText(service: BriefService): string {
   const { unreachable, carried_by: carriage } = service;
   const fate = service.on_failure === 'reject' ? 'refused' : 'direct and NOT encrypted';
   const outage = ({ since, reason }: NonNullable<typeof unreachable>) =>

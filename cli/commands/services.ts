@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
-import type { Service } from '../answers.ts';
+import type { BriefService, Service } from '../answers.ts';
+import { briefServices } from '../brief-services.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
@@ -13,10 +14,10 @@ import { flowEffect, routeColumns } from './routes.ts';
 
 type Names = ReadonlyMap<string, string>;
 
-const nameOf = (names: Names, row: Service, field: keyof Service): string =>
+const nameOf = (names: Names, row: BriefService, field: keyof BriefService): string =>
   names.get(show(row, field)) ?? show(row, field);
 
-const columns = (rows: readonly Service[], names: Names): readonly Column<Service>[] => [
+const columns = (rows: readonly BriefService[], names: Names): readonly Column<BriefService>[] => [
   idColumn(rows),
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 4 },
   { title: 'SOURCE', value: (row) => nameOf(names, row, 'source_peer_id'), shrinkTo: 6 },
@@ -34,11 +35,14 @@ export const list: Run = async (context, input) => {
   const client = await context.client();
   const source = input.text('source-peer');
   const target = input.text('target-peer');
-  const rows = await client.list('/v1/services', 'services', {
+  const query = {
     source_peer_id: source === undefined ? undefined : await peerId(source, client),
     target_peer_id: target === undefined ? undefined : await peerId(target, client),
     requires_interface: input.toggle('requires-interface'),
-  });
+  };
+  const rows = await (context.output.format === 'table'
+    ? briefServices(client, query)
+    : client.list('/v1/services', 'services', query));
   if (source === undefined && target === undefined && input.toggle('requires-interface') === undefined)
     rememberNames(
       context.configPath,

@@ -2,7 +2,8 @@ import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { utcText } from '../../events/moment.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
-import type { Answer, Immutable, Service } from '../answers.ts';
+import type { Answer, BriefService, Immutable } from '../answers.ts';
+import { briefServices } from '../brief-services.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Refusal } from '../failure.ts';
@@ -48,9 +49,9 @@ function peerSection({ peers }: Cluster): Section {
   return { title: 'Peers', entries, more: 'peers list' };
 }
 
-function serviceSection(services: readonly Service[], { peers, peer_id }: Cluster): Section {
+function serviceSection(services: readonly BriefService[], { peers, peer_id }: Cluster): Section {
   const name = (id: string): string => peers.find((peer) => peer.id === id)?.name ?? id;
-  const rank = (one: Service): number =>
+  const rank = (one: BriefService): number =>
     statusWord(one) !== 'applied' ? 0 : one.source_peer_id === peer_id ? 1 : 2;
   const entries = services
     .toSorted((a, b) => rank(a) - rank(b))
@@ -119,12 +120,12 @@ export const status: Run = async (context, input) => {
   const client = await context.hostClient();
   const cluster = await client.get('/v1/cluster/status');
   const [services, activity] = await Promise.all([
-    orRefusal(client.list('/v1/services', 'services')),
+    orRefusal(briefServices(client)),
     orRefusal(client.get('/v1/activity', { query: { since } })),
   ]);
   const answer: Immutable<Static<typeof Status>> = {
     cluster,
-    services: services instanceof Refusal ? null : services.map(({ routes: _routes, ...brief }) => brief),
+    services: services instanceof Refusal ? null : services,
     activity: activity instanceof Refusal ? null : activity,
   };
   const now = context.clock.now();

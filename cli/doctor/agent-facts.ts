@@ -3,7 +3,8 @@ import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
-import type { Client, Query } from '../client.ts';
+import { briefServices } from '../brief-services.ts';
+import type { Client } from '../client.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
@@ -46,19 +47,13 @@ export async function askAgent(
   ports: PeerPorts,
 ): Promise<Asked> {
   const gaps: string[] = [];
-  const ask = async <Path extends string>(what: string, path: Path, query?: Query) => {
-    try {
-      return await client.get(path, { query });
-    } catch (error) {
-      gaps.push(`${what}: ${toFailure(error).message}`);
-      return undefined;
-    }
-  };
+  const gap = (what: string) => (error: unknown) => void gaps.push(`${what}: ${toFailure(error).message}`);
+  const ask = <Path extends string>(what: string, path: Path) => client.get(path).catch(gap(what));
   const status = await ask('peers, clock and lock', '/v1/cluster/status');
   if (status === undefined) return { facts: { agent }, gaps, reported: [] };
   const [license, services, reconcilers, drift] = await Promise.all([
     ask('license', '/v1/license'),
-    ask('services', '/v1/services', { limit: 500 }),
+    briefServices(client).catch(gap('services')),
     ask('reconcilers', '/v1/reconcilers'),
     ask('drift', '/v1/drift'),
   ]);
@@ -79,7 +74,7 @@ export async function askAgent(
   const lock = status.lock;
   // A tunnel's port is open only while there is a tunnel: without a service that carries something between the two, a refusal means nothing.
   const served = new Set(
-    (services?.services ?? [])
+    (services ?? [])
       .filter((row) => row.route_count > 0)
       .map((row) => [row.source_peer_id, ...namedExits(row)])
       .filter((ends) => ends.includes(self ?? ''))
@@ -132,7 +127,7 @@ export async function askAgent(
     ...(services === undefined
       ? {}
       : {
-          services: services.services.map((row) => ({
+          services: services.map((row) => ({
             id: show(row, 'id'),
             name: show(row, 'name'),
             fromHere: row.source_peer_id === self,

@@ -7,7 +7,6 @@ import type { Client } from '../client.ts';
 import type { Context } from '../context.ts';
 import { createExchange } from '../exchange.ts';
 import { toFailure } from '../failure.ts';
-import { show } from '../fields.ts';
 import { backgroundLog } from '../setup/background.ts';
 import { runProgram } from '../setup/systemd.ts';
 
@@ -45,7 +44,6 @@ const REPORTS: readonly (readonly [name: string, path: string])[] = [
   ['readyz', '/readyz'],
   ['cluster-status', '/v1/cluster/status'],
   ['peers', '/v1/peers?limit=500'],
-  ['services', '/v1/services?limit=500'],
   ['license', '/v1/license'],
   ['reconcilers', '/v1/reconcilers'],
   ['drift', '/v1/drift'],
@@ -107,13 +105,13 @@ export async function agentPieces(context: Context, client: Client): Promise<rea
   };
   const pieces: Piece[] = [];
   for (const [name, path] of REPORTS) pieces.push({ name: `${name}.json`, text: json(await ask(path)) });
-  const rows = await client.get('/v1/services', { query: { limit: 500 } }).then(
-    (page) => page.services,
-    () => [],
+  const listed = await client.list('/v1/services', 'services').then(
+    (services) => ({ services, next_cursor: null }),
+    (error: unknown) => ({ error: toFailure(error).message }),
   );
-  const routes = await Promise.all(
-    rows.map(async (row) => [show(row, 'id'), await ask(`/v1/services/${show(row, 'id')}/routes?limit=500`)]),
-  );
+  const routes =
+    'error' in listed ? [] : listed.services.map(({ id, routes }) => [id, { routes, next_cursor: null }]);
+  pieces.push({ name: 'services.json', text: json(listed) });
   pieces.push({ name: 'routes.json', text: json(Object.fromEntries(routes)) });
   pieces.push({ name: 'events.json', text: json(await newestEvents(client)) });
   pieces.push({ name: 'metrics.txt', text: await metrics(context, client) });

@@ -18,12 +18,9 @@ export async function forwardFacts(
       'forward rules of iptables-legacy: doctor cannot evaluate them, and TCP on every route bypasses them',
     );
   async function exitRoutes() {
-    const routes = [];
-    for (const { id } of services.filter((service) => service.toHere === true && service.routes > 0))
-      routes.push(
-        ...(await client.get(`/v1/services/${id}/routes`, { query: { limit: MOST_ROUTES } })).routes,
-      );
-    return routes;
+    const ids = new Set(services.filter(({ toHere, routes }) => toHere && routes > 0).map(({ id }) => id));
+    const all = ids.size === 0 ? [] : await client.list('/v1/services', 'services');
+    return all.flatMap(({ id, routes }) => (ids.has(id) ? routes : []));
   }
   try {
     const { rules, complete } = await inspectForwardRules(exitRoutes, MOST_ROUTES);
