@@ -9,6 +9,8 @@ export interface Terminal {
   readonly canAsk: boolean;
   /** Columns to fit tables into; undefined when stdout is a pipe, where nothing may be cut. */
   readonly columns: number | undefined;
+  /** Lines of the screen; absent when stdout is a pipe. */
+  readonly rows?: number | undefined;
   /** Data, to stdout. */
   data(text: string): void;
   /** Waits until all data has left this process, and is on disk where stdout is a file. */
@@ -43,6 +45,9 @@ export function processTerminal(env: Environment): Terminal {
     stderrIsTerminal: process.stderr.isTTY === true,
     canAsk: process.stdin.isTTY === true && process.stderr.isTTY === true,
     columns: columnsOf(env),
+    get rows() {
+      return process.stdout.rows || undefined;
+    },
     data(text) {
       clearStatus();
       process.stdout.write(text);

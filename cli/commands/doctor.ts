@@ -167,13 +167,21 @@ export const reportResource = (result: Report) => ({
   not_checked: result.gaps,
 });
 
+/** Findings of one condition that a terminal shows. */
+const MOST_ALIKE = 3;
+
 export const doctor: Run = async (context, input) => {
   const result = await examine(context, {
     full: input.flag('full'),
     forwarded: input.text('peer') !== undefined,
   });
   await context.output.either(reportResource(result), () =>
-    renderReport(result, context.output.style, context.output.width),
+    renderReport(
+      result,
+      context.output.style,
+      context.output.width,
+      context.terminal.stdoutIsTerminal ? MOST_ALIKE : undefined,
+    ),
   );
   return result.status === 'critical' ? EXIT.general : EXIT.success;
 };

@@ -44,16 +44,15 @@ export const list: Run = async (context, input) => {
   const query = { ...(await filtersOf(context, input, client)), after: input.number('after'), ...range };
   const { format } = context.output;
   const print = await printer(context, client);
-  const rows: ListedEvent[] = [];
   let shown = 0;
   for await (const row of client.pages('/v1/events', 'events', query)) {
-    if (format === 'yaml') rows.push(row);
     // One array, written as it arrives: a log may be larger than memory.
+    if (format === 'yaml') await context.output.either([row], () => '');
     else if (format === 'json') context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${JSON.stringify(row)}`);
     else await print(row);
     if (++shown >= most) break;
   }
-  if (format === 'yaml') await context.output.either(rows, () => '');
+  if (format === 'yaml' && shown === 0) await context.output.either([], () => '');
   if (format === 'json') context.terminal.data(shown === 0 ? '[]\n' : '\n]\n');
   if (shown === 0) noteEmpty(context, query);
   return EXIT.success;

@@ -13,6 +13,8 @@ import { printable } from '../terminal.ts';
 
 const DEFAULT_INTERVAL = 2;
 const MOST_INTERVAL = 60;
+const USUAL_SCREEN = 24;
+const LEAST_ROWS = 5;
 /** Cursor to the top left, and erase to the end (ECMA-48 CUP, ED). */
 const FROM_THE_TOP = '\u001b[H\u001b[J';
 
@@ -141,7 +143,8 @@ async function present(
   names: ReadonlyMap<string, string>,
   before: Traffic,
   after: Traffic,
-  head: string,
+  /** Lines of the screen that a live view redraws. */
+  screen: number | undefined,
 ): Promise<void> {
   const busy = compare(before, after);
   const answer = {
@@ -155,11 +158,16 @@ async function present(
     })),
   };
   await output.either(answer, () => {
-    const peers = after.links;
+    const head = screen === undefined ? '' : `${FROM_THE_TOP}${utcText(after.at)}\n\n`;
+    const foot = after.links.length === 0 ? '' : `\n${output.renderTable(after.links, links(names))}`;
+    // A longer table would scroll its busiest rows away. Its titles and the line about the rest take two lines.
+    const room = screen && Math.max(LEAST_ROWS, screen - `${head}${foot}`.split('\n').length - 2);
+    const shown = busy.slice(0, room);
     return [
       head,
-      busy.length === 0 ? 'No services.\n' : output.renderTable(busy, TOP),
-      peers.length === 0 ? '' : `\n${output.renderTable(peers, links(names))}`,
+      busy.length === 0 ? 'No services.\n' : output.renderTable(shown, TOP),
+      shown.length < busy.length ? `${busy.length - shown.length} more with --once\n` : '',
+      foot,
     ].join('');
   });
 }
@@ -177,8 +185,13 @@ export const top: Run = async (context, input) => {
     await sleep(interval * 1_000);
     try {
       const after = await look(client);
-      const time = utcText(after.at);
-      await present(context, names, before, after, live ? `${FROM_THE_TOP}${time}\n\n` : '');
+      await present(
+        context,
+        names,
+        before,
+        after,
+        live ? (context.terminal.rows ?? USUAL_SCREEN) : undefined,
+      );
       before = after;
       silent = false;
     } catch (error) {

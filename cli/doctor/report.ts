@@ -66,8 +66,28 @@ export function report(facts: Facts, reported: readonly Finding[], gaps: readonl
   };
 }
 
-/** The report for a person: a line an area, and under it what is the matter and what to do. */
-export function renderReport({ areas, findings, gaps }: Report, style: Style, width: number): string {
+/** Keeps the first `most` findings of each condition: one lost exit is a finding for each of its services. */
+function findingLines(findings: readonly Finding[], most: number): readonly string[] {
+  return [...new Set(findings.map(({ code }) => code))].flatMap((code) => {
+    const alike = findings.filter((one) => one.code === code);
+    const lines = alike
+      .slice(0, most)
+      .flatMap(({ text, remedy, severity }) => [
+        `${severity === 'info' ? 'Note: ' : ''}${text}`,
+        `Fix: ${remedy}`,
+      ]);
+    const more = alike.length - most;
+    return more > 0 ? [...lines, `And ${more} more of this kind; 'arctic doctor | less' shows all.`] : lines;
+  });
+}
+
+/** The report for a person: a line for each area, with its findings and their remedies below. */
+export function renderReport(
+  { areas, findings, gaps }: Report,
+  style: Style,
+  width: number,
+  mostAlike = Number.POSITIVE_INFINITY,
+): string {
   const paint = (state: AreaReport['state']): string => {
     if (state === 'ok') return style.green('ok');
     if (state === 'critical') return style.red('CRITICAL');
@@ -76,10 +96,7 @@ export function renderReport({ areas, findings, gaps }: Report, style: Style, wi
   };
   const lines = areas.flatMap(({ area, state, findings: here }) => [
     `${area.padEnd(14)}${paint(state)}`,
-    ...here.flatMap(({ text, remedy, severity }) => [
-      fold(printable(`${severity === 'info' ? 'Note: ' : ''}${text}`), width, '    '),
-      fold(printable(`Fix: ${remedy}`), width, '    '),
-    ]),
+    ...findingLines(here, mostAlike).map((line) => fold(printable(line), width, '    ')),
   ]);
   const count = (severity: Finding['severity']) => findings.filter((one) => one.severity === severity).length;
   const plural = (n: number, word: string) => `${n} ${word}${n === 1 ? '' : 's'}`;
