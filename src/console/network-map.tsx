@@ -6,7 +6,7 @@ import { hrefOf } from './place.ts';
 import { useSession } from './session.ts';
 
 const MOST_ROWS = 3;
-const WORST_FIRST = ['down', 'degraded', 'unknown', 'up'];
+export const WORST_FIRST = ['down', 'degraded', 'unknown', 'up'];
 /** Beyond this many lines, only those of the selection and those in trouble have labels. */
 const MOST_LABELS = 12;
 

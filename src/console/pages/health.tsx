@@ -1,3 +1,5 @@
+import { useState } from 'preact/hooks';
+import type { Answer } from '../../../cli/answers.ts';
 import { utcText } from '../../../events/moment.ts';
 import { counted } from '../format.ts';
 import { Badge, Copyable, NeedsScope, Problem, Table } from '../parts.tsx';
@@ -16,6 +18,36 @@ function Remedy({ text }: { readonly text: string }) {
       {commands.map((command) => (
         <Copyable key={command} label="Run" text={command} />
       ))}
+    </>
+  );
+}
+
+const MOST_ALIKE = 3;
+
+/** The findings of one condition. One lost exit is a finding for each of its services, so many are folded behind the first. */
+function Findings({ alike }: { readonly alike: Answer<'GET /v1/cluster/status'>['conditions'] }) {
+  const [unfolded, setUnfolded] = useState(false);
+  const areMany = alike.length > MOST_ALIKE;
+  return (
+    <>
+      {(areMany && !unfolded ? alike.slice(0, 1) : alike).map(
+        ({ code, subject, severity, text, remedy }, at) => (
+          <li key={text} class="card finding">
+            <div class="heading">
+              <Badge tone={severity} />
+              <h3>{code}</h3>
+              <span class="muted grow">{subject}</span>
+              {areMany && at === 0 && (
+                <button type="button" aria-expanded={unfolded} onClick={() => setUnfolded(!unfolded)}>
+                  {unfolded ? 'Hide' : 'Show'} {alike.length - 1} more
+                </button>
+              )}
+            </div>
+            <p>{text}</p>
+            <Remedy text={remedy} />
+          </li>
+        ),
+      )}
     </>
   );
 }
@@ -42,16 +74,8 @@ export function HealthPage() {
         {place.at && <Badge tone="past">This page always shows the present</Badge>}
       </div>
       <ul class="stack">
-        {data.conditions.map(({ code, subject, severity, text, remedy }) => (
-          <li key={code + text} class="card finding">
-            <div class="heading">
-              <Badge tone={severity} />
-              <h3>{code}</h3>
-              <span class="muted">{subject}</span>
-            </div>
-            <p>{text}</p>
-            <Remedy text={remedy} />
-          </li>
+        {[...new Set(data.conditions.map(({ code }) => code))].map((code) => (
+          <Findings key={code} alike={data.conditions.filter((one) => one.code === code)} />
         ))}
       </ul>
       <section class="card events">

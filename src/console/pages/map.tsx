@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { utcText } from '../../../events/moment.ts';
 import type { Network, Observation, Observations, Service } from '../answers.ts';
 import { counted, siteName } from '../format.ts';
-import { NetworkMap } from '../network-map.tsx';
+import { NetworkMap, WORST_FIRST } from '../network-map.tsx';
 import { Badge, Empty, Link, NeedsScope, Table } from '../parts.tsx';
 import { useAnswer, useLoad, useSession } from '../session.ts';
 
@@ -119,6 +119,9 @@ export function MapPage({ network }: { readonly network: Network }) {
       ([undefined, one.source_peer_id, one.target_peer_id].includes(focus) &&
         one.name.toLowerCase().includes(search.toLowerCase())),
   );
+  const rank = ({ id }: Service) => WORST_FIRST.indexOf(observations.get(id)?.state ?? 'unknown');
+  // A shortened list must not hide a service that is down.
+  if (services.length > MOST_SERVICES) services.sort((a, b) => rank(a) - rank(b));
   return (
     <div class="map-page">
       <section class="card map" aria-label="Map">
