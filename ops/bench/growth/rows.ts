@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
 import { eventually } from '../../../test/e2e/cluster.ts';
 import { LIMIT_MS, networkOf, ROUTES_A_SERVICE, routesFrom } from './data.ts';
@@ -40,6 +41,17 @@ const compose = (line: string, routes: number, accepted?: readonly number[]): Ro
   },
 });
 
+/** The words are the arguments of clients.mjs after the port. */
+const clients = (words: (site: Site) => string): Row => ({
+  run(site) {
+    const program = fileURLToPath(new URL('./clients.mjs', import.meta.url));
+    const argv = [process.execPath, program, String(site.entry.apiPort), ...words(site).split(' ')];
+    return site.lab.exec('entry', argv, { env: { ARCTIC_TOKEN: site.token }, timeout: LIMIT_MS });
+  },
+});
+const EXPENSIVE =
+  '/v1/services?limit=500,/metrics,/v1/cluster/status,/v1/events?limit=1000,/v1/which?address=20.0.2.1';
+
 export const isApplied = (site: Site) =>
   eventually(
     'the reconcilers',
@@ -62,6 +74,10 @@ export const ROWS: Readonly<Record<string, Row>> = {
   drift: command('drift'),
   'compose-export': command('compose export'),
   'events-list': command(({ scale }) => `events list --limit ${1_000 * scale}`),
+  'idle-clients': clients(({ scale }) => `${50 * scale} idle /metrics`),
+  'stalled-streams': clients(({ scale }) => `${5 * scale} stall /v1/events text/event-stream`),
+  'reset-streams': clients(({ scale }) => `${2 * scale} reset /v1/events text/event-stream`),
+  'many-readers': clients(({ scale }) => `${2 * scale} read ${EXPENSIVE}`),
   'drift-at': command((site) => `drift --at ${middle(site)}`, [0, 7]),
   'replay-until': command((site) => `replay --until ${middle(site) + 1_000}`),
   'replay-diff': command((site) => `replay --until ${middle(site)} --diff-with ${middle(site) - 500}`),
