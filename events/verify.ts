@@ -5,6 +5,7 @@ import { type ChainHead, GENESIS_HASH, hashPreimage, linkFault, verifyTransactio
 import { publicKeyObject } from './ed25519.ts';
 import type { AnyEvent, Stream } from './envelope.ts';
 import { ZERO_HLC } from './hlc.ts';
+import { firstUntagged } from './log/blocks.ts';
 import { createCheckpointReads } from './log/checkpoints.ts';
 import type { StoredCheckpoint } from './log/contract.ts';
 import { damaged, logError } from './log/errors.ts';
@@ -123,7 +124,11 @@ function verifyAll(queries: RowQueries, path: string, onProgress?: (position: nu
     if (rows.length < size) break;
   }
   return result(
-    endFault(seen, pinned) ?? keysFault(queries, events) ?? trees.cutOff(seen) ?? structureFault(queries),
+    endFault(seen, pinned) ??
+      keysFault(queries, events) ??
+      tagsFault(queries) ??
+      trees.cutOff(seen) ??
+      structureFault(queries),
   );
 }
 
@@ -249,6 +254,13 @@ const keysFault = (queries: RowQueries, newest: number): LogFault | undefined =>
   keysEnd(queries) > newest
     ? fileFault(`the keys events are looked up by reach past the newest event, ${newest}`)
     : undefined;
+
+function tagsFault(queries: RowQueries): LogFault | undefined {
+  const position = firstUntagged(queries);
+  return position === undefined
+    ? undefined
+    : fileFault('the event is missing from the index of tags', position);
+}
 
 const newestOf = (queries: RowQueries, { origin, stream }: ChainHead): EventRow | undefined =>
   lookUp(queries, {
@@ -399,11 +411,9 @@ function acceptableKey(base64: string): KeyObject | undefined {
 }
 
 function findKeyConflicts(queries: RowQueries, pinned: Chains): Verification['keyConflicts'] {
-  const types = JSON.stringify(['peer.admitted', 'peer.registered']);
-  const rows = lookUp(queries, {
-    terms: [['type', 'IN (SELECT value FROM json_each(?))', types]],
-    limit: Number.MAX_SAFE_INTEGER,
-  });
+  const rows = ['peer.admitted', 'peer.registered']
+    .flatMap((type) => lookUp(queries, { terms: [['type', '= ?', type]], limit: Number.MAX_SAFE_INTEGER }))
+    .sort(([a], [b]) => a - b);
   return rows.flatMap((row) => {
     const position = row[0];
     const { peer_id: peerId, public_key: publicKey } = JSON.parse(row[3]).data as {

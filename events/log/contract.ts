@@ -26,6 +26,10 @@ export interface ReadFilter {
   readonly stream?: Stream;
   readonly entity?: string;
   readonly actor?: string;
+  /** Events of the routes of this service. Indexed for `route.added`. */
+  readonly service?: string;
+  /** Events that set a source or destination. Indexed for `route.updated`. */
+  readonly setsNetwork?: true;
   readonly limit?: number;
 }
 
@@ -179,6 +183,8 @@ export interface Log extends LogReader {
     latest(name: string): Snapshot | undefined;
   };
   readonly checkpoints: CheckpointStore;
+  /** Resolves once the index of blocks has caught up or cannot be written. Until then some searches read many rows. */
+  indexed(): Promise<void>;
   readonly waypoints: WaypointStore;
 }
 

@@ -1,6 +1,7 @@
 import type Database from 'better-sqlite3';
 import type { AnyEvent } from '../envelope.ts';
 import type { RowQueries } from '../row-queries.ts';
+import { blocksEnd } from './blocks.ts';
 import { COLUMNS, type EventRow, eventAsWritten } from './rows.ts';
 
 /**
@@ -23,10 +24,6 @@ CREATE INDEX event_keys_id ON event_keys (id);
 CREATE INDEX event_keys_entity ON event_keys (entity, stream);
 CREATE INDEX event_keys_type ON event_keys (type);
 `;
-
-/** Without it, a search for a rare type reads every event of the entity. */
-export const TYPE_OF_ENTITY_INDEX =
-  'CREATE INDEX IF NOT EXISTS event_keys_type_entity ON event_keys (type, entity)';
 
 /** Length of the tail without entries: a lookup reads through 64 rows in 0.1 ms, and a batch costs 6 us an event. */
 const KEYS_BATCH = 64;
@@ -112,6 +109,8 @@ export type KeyTerm = readonly [column: KeyColumn, test: string, value: string |
 
 export interface Lookup {
   readonly terms: readonly KeyTerm[];
+  /** A tag (blocks.ts) that every matching event has. It only makes the lookup faster. */
+  readonly tag?: string | undefined;
   /** SQL on the row itself, for what has no entry; may name `body`. */
   readonly also?: string;
   readonly alsoValues?: readonly (string | number)[];
@@ -137,50 +136,63 @@ const BY_POSITION: readonly KeyColumn[] = ['id', 'entity', 'type'];
  * The columns as a lookup names them. By position SQLite must not search by one that gives another order: it would read and sort all
  * that fits for every page. A plus keeps it from that (https://sqlite.org/optoverview.html#disqualifying_terms_using_unary_).
  */
-function namesOf({ terms, order = 'position' }: Lookup): (column: KeyColumn) => string {
+function namesOf({
+  terms,
+  order = 'position',
+}: Pick<Lookup, 'terms' | 'order'>): (column: KeyColumn) => string {
   const leading = BY_POSITION.find((column) => terms.some(([one]) => one === column));
-  const second = terms.some(([one]) => one === 'type') ? 'type' : 'stream';
   const isSearched = (column: KeyColumn): boolean =>
-    order === 'seq' || column === leading || (column === second && leading === 'entity');
+    order === 'seq' || column === leading || (column === 'stream' && leading === 'entity');
   return (column) => (isSearched(column) ? `k.${column}` : `+k.${column}`);
 }
 
-/** Rows that fit, from the entries and then from the tail without them (the other way round in reverse). */
+/** The matching rows: by their tag as far as tags are written, then by their entries, then from the tail without entries. */
 export function lookUp(queries: RowQueries, lookup: Lookup): EventRow[] {
-  const { terms, also = '', alsoValues = [], low = 0, high = Number.MAX_SAFE_INTEGER, limit } = lookup;
-  const end = keysEnd(queries);
-  const direction = lookup.reverse === true ? 'DESC' : 'ASC';
-  const values = [...terms.map(([, , value]) => value), ...alsoValues];
-  const columns = COLUMNS.replace('position', 'events.position');
-  const rest = also === '' ? '' : ` AND ${also}`;
-  const name = namesOf(lookup);
-  const listed = (most: number): EventRow[] =>
-    most <= 0 || low >= end
-      ? []
-      : queries.all<EventRow>(
-          `SELECT ${columns} FROM event_keys AS k CROSS JOIN events ON events.position = k.position ` +
-            `WHERE k.position > ? AND k.position <= ?${terms.map(([column, test]) => ` AND ${name(column)} ${test}`).join('')}${rest} ` +
-            `ORDER BY k.${lookup.order ?? 'position'} ${direction} LIMIT ?`,
-          low,
-          Math.min(high, end),
-          ...values,
-          most,
-        );
-  const tail = (most: number): EventRow[] =>
-    most <= 0 || high <= end
-      ? []
-      : queries.all<EventRow>(
-          `SELECT ${columns} FROM events ` +
-            `WHERE position > ? AND position <= ?${terms.map(([column, test]) => ` AND ${row(column)} ${test}`).join('')}${rest} ` +
-            `ORDER BY position ${direction} LIMIT ?`,
-          Math.max(low, end),
-          high,
-          ...values,
-          most,
-        );
-  const [first, second] = lookup.reverse === true ? [tail, listed] : [listed, tail];
-  const found = first(limit);
-  return found.length === limit ? found : [...found, ...second(limit - found.length)];
+  const { terms, tag, also = '', alsoValues = [], low = 0, high = Number.MAX_SAFE_INTEGER, limit } = lookup;
+  const tagged = tag === undefined ? 0 : blocksEnd(queries);
+  const listed = Math.max(tagged, keysEnd(queries));
+  const joined = (table: string) => `${table} AS k CROSS JOIN events ON events.position = k.position WHERE`;
+  const sources = [
+    {
+      after: 0,
+      until: tagged,
+      from: `${joined('event_tags')} tag = ? AND`,
+      given: [tag],
+      by: 'k',
+      name: row,
+    },
+    {
+      after: tagged,
+      until: listed,
+      from: joined('event_keys'),
+      by: 'k',
+      name: namesOf(lookup),
+      order: lookup.order,
+    },
+    { after: listed, until: high, from: 'events WHERE', by: 'events', name: row },
+  ];
+  let found: EventRow[] = [];
+  for (const source of lookup.reverse === true ? sources.reverse() : sources) {
+    const { from, given = [], by, name, order = 'position' } = source;
+    const [after, until] = [Math.max(low, source.after), Math.min(high, source.until)];
+    if (after >= until || found.length >= limit) continue;
+    const tests = [
+      ...terms.map(([column, test]) => `${name(column)} ${test}`),
+      ...(also === '' ? [] : [also]),
+    ];
+    const rows = queries.all<EventRow>(
+      `SELECT events.${COLUMNS} FROM ${from} ${by}.position > ? AND ${by}.position <= ? AND ${tests.join(' AND ')} ` +
+        `ORDER BY ${by}.${order} ${lookup.reverse === true ? 'DESC' : 'ASC'} LIMIT ?`,
+      ...given,
+      after,
+      until,
+      ...terms.map(([, , value]) => value),
+      ...alsoValues,
+      limit - found.length,
+    );
+    found = found.concat(rows);
+  }
+  return found;
 }
 
 /** How many fit. */
@@ -193,7 +205,7 @@ export function countOf(queries: RowQueries, terms: readonly KeyTerm[]): number 
     terms.map(([column, test]) => `${name(column)} ${test}`).join(' AND ');
   return (
     count(
-      `SELECT count(*) FROM event_keys AS k WHERE ${where((column) => `k.${column}`)} AND k.position <= ?`,
+      `SELECT count(*) FROM event_keys AS k WHERE ${where(namesOf({ terms }))} AND k.position <= ?`,
       end,
     ) + count(`SELECT count(*) FROM events WHERE ${where(row)} AND position > ?`, end)
   );

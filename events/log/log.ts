@@ -13,6 +13,7 @@ import { createIds, isPeerId, newEventId } from '../ids.ts';
 import { peerIdOf } from '../peer-id.ts';
 import { createRowQueries, type RowQueries } from '../row-queries.ts';
 import { expectSound, type Scope, startChecksPages } from '../verify.ts';
+import { createIndexer } from './blocks.ts';
 import { CHECKPOINTS_KEPT, createCheckpointReads } from './checkpoints.ts';
 import type { AppendContext, Log, LogReader, PinnedChain, ReceiveOutcome, Snapshot } from './contract.ts';
 import { type Draft, draftEvent } from './draft.ts';
@@ -153,6 +154,15 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     expectOpen();
     store.durably(run);
   };
+  const indexed = createIndexer({
+    db,
+    queries,
+    head: () => store.position,
+    write: durably,
+    onError: deps.onError,
+  });
+  subscribers.add(store.position as Position, indexed);
+  void indexed();
   /** The head of a chain; before its first event one that leads to it. */
   const headOf = (of: PeerId, stream: Stream, publicKey: string): PinnedChain =>
     store.heads.get(chainKey(of, stream)) ?? {
@@ -344,6 +354,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
           pruneSnapshots.run(name, name);
         }),
     },
+    indexed,
     waypoints: createWaypointStore(db, queries, durably),
     checkpoints: {
       ...checkpointReads,

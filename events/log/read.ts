@@ -1,8 +1,9 @@
 import type { EventId, PeerId, Position } from '../brand.ts';
-import { CATALOGUE } from '../catalogue.ts';
+import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
 import { timeOf } from '../hlc.ts';
 import type { RowQueries } from '../row-queries.ts';
+import { lastOlderThan, SETS_NETWORK, tagOf } from './blocks.ts';
 import type {
   Forks,
   LogReader,
@@ -46,12 +47,13 @@ export function createReads(queries: RowQueries, path: string): Reads {
   function* rowPages(filter: ReadFilter, reverse: boolean): IterableIterator<readonly EventRow[]> {
     const size = filter.limit ?? PAGE_SIZE;
     const { choices, also, alsoValues } = conditions(filter);
-    const unkeyed = choices.length === 1 && choices[0]?.length === 0;
+    const unkeyed = choices.length === 1 && choices[0]?.terms.length === 0;
     const dense = unkeyed && also === '';
     const order = reverse ? 'position DESC' : 'position ASC';
     const sql = `${SELECT} WHERE position > ? AND position <= ?${also === '' ? '' : ` AND ${also}`} ORDER BY ${order} LIMIT ?`;
     let low: number = filter.after ?? 0;
     let high: number = filter.until ?? Number.MAX_SAFE_INTEGER;
+    if (filter.sinceHlc !== undefined) low = lastOlderThan(queries, low, high, filter.sinceHlc);
     let begun = false;
     while (true) {
       const rows = unkeyed
@@ -161,24 +163,33 @@ export const chainTerms = (origin: PeerId, stream: Stream, test: string, seq: nu
   ['seq', test, seq],
 ];
 
+type Choice = Pick<Lookup, 'terms' | 'tag'>;
+
 /**
  * What fits any of several lists of terms, of which no event fits two: an index has the entries of one value by position, not those
  * of several.
  */
 function lookUpAny(
   queries: RowQueries,
-  choices: readonly (readonly KeyTerm[])[],
+  choices: readonly Choice[],
   lookup: Omit<Lookup, 'terms'>,
 ): EventRow[] {
   const [only] = choices;
-  if (choices.length === 1 && only !== undefined) return lookUp(queries, { ...lookup, terms: only });
+  if (choices.length === 1 && only !== undefined) return lookUp(queries, { ...lookup, ...only });
   // Of one moment, also while another process appends.
   const end = queries.get<[number | null]>('SELECT max(position) FROM events')?.[0] ?? 0;
-  const high = Math.min(lookup.high ?? end, end);
-  return choices
-    .flatMap((terms) => lookUp(queries, { ...lookup, high, terms }))
-    .sort(([a], [b]) => (lookup.reverse === true ? b - a : a - b))
-    .slice(0, lookup.limit);
+  const range = { low: lookup.low ?? 0, high: Math.min(lookup.high ?? end, end) };
+  let found: EventRow[] = [];
+  for (const choice of choices) {
+    found = found
+      .concat(lookUp(queries, { ...lookup, ...range, ...choice }))
+      .sort(([a], [b]) => (lookup.reverse === true ? b - a : a - b))
+      .slice(0, lookup.limit);
+    // Once the page is full, the other choices can only add rows before its end.
+    const last = found[lookup.limit - 1];
+    if (last !== undefined) range[lookup.reverse === true ? 'low' : 'high'] = last[0];
+  }
+  return found;
 }
 
 const STREAMS: readonly Stream[] = ['config', 'local'];
@@ -189,20 +200,23 @@ function conditions(filter: ReadFilter) {
   const shared: KeyTerm[] = [];
   if (origin !== undefined) shared.push(['origin', '= ?', origin]);
   if (entity !== undefined) shared.push(['entity', '= ?', entity]);
-  // The index by entity has its streams apart; the one by type and entity has not.
-  const streams =
-    stream !== undefined
-      ? [stream]
-      : entity !== undefined && filter.types === undefined
-        ? STREAMS
-        : [undefined];
+  // The index by entity keeps the streams apart.
+  const streamsOf = (type: string | undefined): readonly (Stream | undefined)[] => {
+    if (stream !== undefined || entity === undefined) return [stream];
+    return type !== undefined && isKnownType(type) ? [CATALOGUE[type].stream] : STREAMS;
+  };
   const types = filter.types === undefined ? [undefined] : [...new Set(filter.types)];
   const choices = types.flatMap((type) =>
-    streams.map((one): readonly KeyTerm[] => [
-      ...shared,
-      ...(type === undefined ? [] : [['type', '= ?', type] as const]),
-      ...(one === undefined ? [] : [['stream', '= ?', one] as const]),
-    ]),
+    streamsOf(type).map(
+      (one): Choice => ({
+        tag: type && tagOf(type, one, filter),
+        terms: [
+          ...shared,
+          ...(type === undefined ? [] : [['type', '= ?', type] as const]),
+          ...(one === undefined ? [] : [['stream', '= ?', one] as const]),
+        ],
+      }),
+    ),
   );
   const also: string[] = [];
   const alsoValues: (string | number)[] = [];
@@ -215,6 +229,11 @@ function conditions(filter: ReadFilter) {
     also.push("body ->> 'hlc' >= ? AND (recorded_at_ms >= ? OR body ->> 'stream' = 'config')");
     alsoValues.push(filter.sinceHlc, timeOf(filter.sinceHlc));
   }
+  if (filter.service !== undefined) {
+    also.push("body ->> '$.data.service_id' = ?");
+    alsoValues.push(filter.service);
+  }
+  if (filter.setsNetwork) also.push(SETS_NETWORK);
   // A client or peer by its id; `system` and `recovery`, which have none, by their kind.
   if (filter.actor !== undefined) {
     also.push(

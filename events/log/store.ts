@@ -2,12 +2,11 @@ import type Database from 'better-sqlite3';
 import type { AnyEvent } from '../envelope.ts';
 import type { RowQueries } from '../row-queries.ts';
 import type { PinnedChain } from './contract.ts';
-import { logError, sqliteCode } from './errors.ts';
+import { logError } from './errors.ts';
 import { chainKey, createHeadWriter, readHeads } from './heads.ts';
-import { createKeyWriter, TYPE_OF_ENTITY_INDEX } from './keys.ts';
+import { createKeyWriter } from './keys.ts';
 import { type EventRow, INSERT_EVENT } from './rows.ts';
 import { WAL_BYTES } from './schema.ts';
-import { INDEX_TIMES, TIME_BLOCK } from './times.ts';
 import { createWalLayout } from './wal.ts';
 
 /** The tables an append writes, and what of them is kept in memory. */
@@ -41,16 +40,6 @@ export function createStore(db: Database.Database, queries: RowQueries, path: st
   const ahead = new Map(heads);
   const keys = createKeyWriter(db, queries, () => putHeads(heads.values()));
   let position = queries.get<[number | null]>('SELECT max(position) FROM events')?.[0] ?? 0;
-
-  /** These indexes only make questions faster, so a full disk may postpone them. Older agents ignore them. */
-  const catchUp = (): void => {
-    try {
-      transaction.immediate(() => db.exec(`${TYPE_OF_ENTITY_INDEX}; ${INDEX_TIMES}`));
-    } catch (error) {
-      if (sqliteCode(error) === undefined) throw error;
-    }
-  };
-  if (position >= TIME_BLOCK) catchUp();
 
   const durably = (run: () => void): void => {
     try {
@@ -102,7 +91,6 @@ export function createStore(db: Database.Database, queries: RowQueries, path: st
         if (!full) ahead.set(key, head);
       }
       position += rows.length;
-      if (position % TIME_BLOCK < rows.length) catchUp();
     },
     settle() {
       try {

@@ -3,18 +3,20 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t, { type Test } from 'tap';
-import type { AnyEvent } from '../../../events/envelope.ts';
+import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { formatHlc } from '../../../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { openLogReader } from '../../../events/log/log.ts';
-import { createReads } from '../../../events/log/read.ts';
-import { createRowQueries } from '../../../events/row-queries.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,
+  agentStopped,
   openHost,
   operator,
   routeAdded,
   routeUpdated,
+  SERVICE,
+  setClock,
   temporaryDirectory,
 } from './given-log.ts';
 
@@ -89,43 +91,44 @@ t.test('a lookup finds the same before and after every batch', async (t) => {
   t.equal(verifyLog({ path }).fault, undefined);
 });
 
-t.test('a page costs what it holds: nothing that fits is sorted to find its beginning', async (t) => {
+t.test('the index of blocks changes no answer, and verification finds a missing tag', async (t) => {
   const path = join(temporaryDirectory(t), 'a.db');
-  const log = openHost({ path });
-  for (let i = 1; i <= 100; i += 1) log.append([routeAdded(i), agentStarted], operator);
-  const { origin } = log;
-  log.close();
-  const db = new Database(path, { readonly: true });
-  t.teardown(() => db.close());
-  const plans: string[] = [];
-  const queries = createRowQueries(db, path);
-  const reads = createReads(
-    {
-      ...queries,
-      all(sql, ...parameters) {
-        const steps = db.prepare(`EXPLAIN QUERY PLAN ${sql}`).all(...parameters) as { detail: string }[];
-        plans.push(steps.map(({ detail }) => detail).join('; '));
-        return queries.all(sql, ...parameters);
-      },
-    },
-    path,
-  );
-  const entity = routeAdded(3).entity;
-  const types = ['agent.started', 'route.added'];
-  const filters: readonly ReadFilter[] = [
-    { types },
-    { types: ['agent.started'], stream: 'local', origin },
-    { origin },
-    { origin, stream: 'config' },
-    { entity },
-    { entity, types, origin },
+  const clock = setClock();
+  const start = clock.now();
+  const log = openHost({ path, clock });
+  for (let i = 1; i <= 42; i += 1) {
+    // The clock is a day behind from the 18th start to the 32nd.
+    clock.set(start + i * 1_000 - (i >= 18 && i < 33 ? 86_400_000 : 0));
+    const moved = { ...routeUpdated(i, 1), data: { service_id: SERVICE, source_cidr: null } } as AnyNewEvent;
+    const others = Array.from({ length: 96 }, (_, n) => routeUpdated(i, n));
+    log.append([agentStarted, routeAdded(i), moved, ...others, agentStopped('test')], operator);
+  }
+  const tagged: readonly ReadFilter[] = [
+    { types: ['route.added'], service: SERVICE },
+    { types: ['route.updated'], setsNetwork: true },
+    { types: ['agent.stopped'], entity: 'agent' },
+    { types: ['agent.started'], entity: 'agent' },
   ];
-  for (const filter of filters)
-    for (const reverse of [false, true]) {
-      plans.length = 0;
-      t.ok([...reads.pages({ ...filter, limit: 10 }, { reverse })].length > 0);
-      t.notMatch(plans.join('\n'), /ORDER BY/, `${JSON.stringify(filter)} ${reverse}`);
-    }
+  const times = Array.from({ length: 44 }, (_, i) => start + i * 1_000);
+  const answers = () => [
+    ...tagged.flatMap((filter) =>
+      [false, true].map((reverse) => positions([...log.pages({ ...filter, limit: 7 }, { reverse })].flat())),
+    ),
+    times.map((ms) => log.positionAt(ms)),
+    times.flatMap((ms) => positions(log.read({ sinceHlc: formatHlc(ms, 0), limit: 1 }))),
+  ];
+  const before = answers();
+  t.same(
+    before.slice(0, 8).map(({ length }) => length),
+    Array(8).fill(42),
+  );
+  t.equal(log.positionAt(start + 5_000), 500);
+  await log.indexed();
+  t.same(answers(), before);
+  log.close();
+  t.equal(verifyLog({ path }).fault, undefined);
+  new Database(path).exec('DELETE FROM event_tags WHERE position = 200').close();
+  t.match(verifyLog({ path }).fault, { position: 200, reason: /index of tags/ });
 });
 
 t.test('entries that are missing or not the events own are found', async (t) => {

@@ -107,10 +107,11 @@ t.test('a damaged waypoint is reported and skipped', async (t) => {
 });
 
 t.test('the index of times finds every position', async (t) => {
+  await log.indexed();
   t.equal(log.positionAt(START - 1), 0);
   for (let second = 0; second <= 16; second += 1)
     t.equal(log.positionAt(START + second * 1_000), second * 1_000 + (second < 12 ? 2 : 3));
   const db = new Database(path, { readonly: true });
-  t.equal(db.prepare('SELECT count(*) FROM event_times').pluck().get(), 15);
+  t.equal(db.prepare('SELECT count(*) FROM event_blocks').pluck().get(), 15);
   db.close();
 });
