@@ -1,5 +1,5 @@
 import type { Hlc } from '../events/brand.ts';
-import { describeEvent, printable } from '../events/describe.ts';
+import { dampedSentences, describeEvent, printable } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { timeOf } from '../events/hlc.ts';
 import { utcText } from '../events/moment.ts';
@@ -24,8 +24,13 @@ const valueText = (value: unknown): string =>
   typeof value === 'string' ? value : (JSON.stringify(value) ?? '-');
 
 /** What happened. The agent knows the names and numbers of that time better than who asks it; one of before says nothing. */
-const sentence = (row: ListedEvent, names: Names): string =>
-  row.text ?? describeEvent(row as unknown as AnyEvent, (id) => names.get(id));
+function sentence(row: ListedEvent, names: Names): string {
+  const event = row as unknown as AnyEvent;
+  const nameOf = (id: string) => names.get(id);
+  if (event.type === 'flapping.summarised')
+    return ['while flapping:', ...dampedSentences(event.data, nameOf)].join('\n        ');
+  return row.text ?? describeEvent(event, nameOf);
+}
 
 /** One event for a person: position, time, origin and actor, what happened, and which event stands in its place where it lost or was overridden. */
 export function eventLine(row: ListedEvent, names: Names, style: Style): string {

@@ -12,6 +12,7 @@ import {
   CredentialRotated,
   CredentialUsed,
 } from './catalogue/credential.ts';
+import { Flapping, FlappingSummarised } from './catalogue/flapping.ts';
 import {
   AdmissionClosed,
   AdmissionOpened,
@@ -201,6 +202,24 @@ export const CATALOGUE = {
   'reconcile.failed': row('local', 1, ReconcileFailed, 'A reconciler could not apply the desired state.'),
   'drift.found': row('local', 1, DriftFound, 'The kernel or an engine differed from the desired state.'),
   'drift.repaired': row('local', 1, DriftRepaired, 'A difference was repaired.'),
+  'flapping.started': row(
+    'local',
+    1,
+    Flapping,
+    'Events of these entities keep recurring, so they go into summaries.',
+  ),
+  'flapping.summarised': row(
+    'local',
+    1,
+    FlappingSummarised,
+    'The damped events of some minutes, each with its time.',
+  ),
+  'flapping.ended': row(
+    'local',
+    1,
+    Flapping,
+    'Damping ended. The rest of the transaction repeats the last state of each entity.',
+  ),
   'recovery.used': row('local', 1, RecoveryUsed, 'The recovery token was used for one request.'),
 } as const;
 

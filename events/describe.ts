@@ -41,6 +41,25 @@ const time = (ms: number): string => new Date(ms).toISOString();
 const count = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
 const short = (digest: string): string => digest.slice(0, 12);
 
+const andMore = ({ length }: readonly string[]): string => (length > 1 ? ` (and ${length - 1} more)` : '');
+const some = (ids: readonly string[], name: (id: string) => string): string =>
+  `${name(ids[0] ?? '')}${andMore(ids)}`;
+
+/** Each event of a summary behind its times of day, in UTC. */
+export const dampedSentences = (
+  { events, occurrences }: EventData['flapping.summarised'],
+  nameOf: NameOf,
+): readonly string[] =>
+  events.flatMap(({ type, entities, data }, index) => {
+    const [entity] = entities;
+    if (entity === undefined) return [];
+    const times = occurrences
+      .filter(({ event }) => event === index)
+      .map(({ at_ms }) => time(at_ms).slice(11, 19));
+    const text = describeEvent({ type, entity, data, version: 1 } as AnyEvent, nameOf);
+    return `at ${times.join(', ')} ${text}${andMore(entities)}`;
+  });
+
 const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'cluster.created': (d) => `cluster ${d.name ?? d.cluster_id} created for ${d.customer_id}`,
   'cluster.initialised': (d) => `cluster ${d.cluster_id} initialised${d.forced ? ' by force' : ''}`,
@@ -122,6 +141,11 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   },
   'drift.repaired': (d) =>
     `${d.reconciler} repaired ${count(d.total, 'difference')} (digest ${short(d.digest)})`,
+  'flapping.started': (d, _, name) => `flapping of ${some(d.entities, name)}: further events are summarised`,
+  'flapping.summarised': (d, _, name) =>
+    `while flapping: ${dampedSentences(d, name).join('; ') || 'events of another scope'}`,
+  'flapping.ended': (d, _, name) =>
+    `damping of ${some(d.entities, name)} ended: the last state is recorded again`,
   'recovery.used': (d) => `recovery token used for ${d.method} ${d.path}`,
 };
 

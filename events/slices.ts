@@ -39,6 +39,21 @@ export async function inSlices<Result>(work: Work<Result>, signal?: AbortSignal)
   }
 }
 
+/** A sorted copy; stable. */
+export function* sorting<Item>(items: readonly Item[], compare: (a: Item, b: Item) => number): Work<Item[]> {
+  yield;
+  if (items.length <= 1_024) return items.toSorted(compare);
+  const left = yield* sorting(items.slice(0, items.length >> 1), compare);
+  const right = yield* sorting(items.slice(left.length), compare);
+  const merged: Item[] = [];
+  let [l, r] = [0, 0];
+  while (l < left.length && r < right.length) {
+    const next = compare(left[l] as Item, right[r] as Item) <= 0 ? left[l++] : right[r++];
+    if (merged.push(next as Item) % 4_096 === 0) yield;
+  }
+  return merged.concat(left.slice(l), right.slice(r));
+}
+
 /** Runs the work without interruption: for small inputs, the CLI and the simulator. */
 export function atOnce<Result>(work: Work<Result>): Result {
   for (;;) {

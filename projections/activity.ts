@@ -1,17 +1,14 @@
-/** The recent past of one host: the changes of the configuration, and the drift that was repaired. */
+/** The recent changes of the configuration, as one host received them. */
 import type { Position } from '../events/brand.ts';
 import type { NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import { happenedAt } from '../events/event-time.ts';
-import { isoTime } from '../events/hlc.ts';
 import type { ReadFilter } from '../events/log/contract.ts';
 import { applyChange } from './change.ts';
 import { eachEvent } from './directory.ts';
-import type { Culprit } from './drift-history.ts';
 import { Fold } from './fold.ts';
 import { type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
 
-/** Entries of each list. */
+/** Entries of the list. */
 const MOST = 50;
 /** Earlier events of a thing that are folded to find the values an event replaced. */
 const MOST_EARLIER = 256;
@@ -47,43 +44,4 @@ export async function recentChanges(log: History, range: ReadFilter, nameOf: Nam
     if (similar && entry !== undefined) entry.similar += 1;
   }
   return { changes: changes.sort((a, b) => b.time.localeCompare(a.time)), change_count: count };
-}
-
-/** The latest repair of one item. */
-export interface Repair {
-  readonly reconciler: string;
-  readonly item: string;
-  readonly desired: string | null;
-  readonly observed: string | null;
-  readonly found_at: string;
-  readonly repaired_at: string;
-  readonly by: Culprit | null;
-  times: number;
-}
-
-/** Newest first. */
-export async function recentRepairs(log: History, range: ReadFilter) {
-  const repairs = new Map<string, Repair>();
-  const nextPass = new Map<string, AnyEvent>();
-  const types = ['drift.found', 'drift.repaired', 'reconcile.applied'];
-  for await (const event of eachEvent(log.pages({ ...range, types }, { reverse: true }))) {
-    const pass = nextPass.get(event.entity);
-    if (event.type !== 'drift.found') nextPass.set(event.entity, event);
-    if (event.type !== 'drift.found' || pass === undefined) continue;
-    const { reconciler, differences, pid, program } = event.data;
-    for (const difference of differences) {
-      const key = `${reconciler} ${difference.item}`;
-      const repair = repairs.get(key) ?? {
-        reconciler,
-        ...difference,
-        found_at: isoTime(happenedAt(log, event)),
-        repaired_at: isoTime(happenedAt(log, pass)),
-        by: program === null ? null : { pid, program },
-        times: 0,
-      };
-      repair.times += 1;
-      repairs.set(key, repair);
-    }
-  }
-  return { repaired: [...repairs.values()].slice(0, MOST), repaired_count: repairs.size };
 }

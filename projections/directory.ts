@@ -4,10 +4,10 @@ import { CATALOGUE } from '../events/catalogue.ts';
 import { isId, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { LogReader } from '../events/log/contract.ts';
+import { nextSlice } from '../events/slices.ts';
 import { nearest } from '../events/suggest.ts';
 import { Fold } from './fold.ts';
 import { namesIn } from './names.ts';
-import { turn } from './past.ts';
 import type { Views } from './views.ts';
 
 export type ThingKind = 'service' | 'route' | 'peer' | 'credential';
@@ -78,7 +78,9 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     const all = new Map<string, Thing>(
       views.services.list().map(({ id }) => [id, thing('service', id, false)]),
     );
-    for await (const { entity } of eachEvent(log.pages({ types: ['service.deleted'] }, { reverse: true })))
+    for await (const { entity } of eachEvent(
+      log.pages({ types: ['service.deleted'], limit: 64 }, { reverse: true }),
+    ))
       if (!all.has(entity)) all.set(entity, thing('service', entity, true));
     return [...all.values()];
   }
@@ -87,15 +89,19 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     const [, service, number] = /^(.+)\/(\d+)$/.exec(text) ?? [];
     if (service === undefined && !text.startsWith('rte_')) return [];
     const found: Thing[] = [];
-    const filter = { types: ['route.added'], ...(service === undefined && { entity: text }) };
-    for await (const { type, entity: id, data } of eachEvent(log.pages(filter, { reverse: true }))) {
-      if (type !== 'route.added') continue;
-      const own = String(nameOf(id) ?? data.number);
-      if (id !== text && own !== number) continue;
-      const owner = nameOf(data.service_id) ?? data.service_id;
-      const gone = !views.routes.get(id as RouteKey) || !views.services.get(data.service_id as ServiceId);
-      if (id === text || service === owner || service === data.service_id)
-        found.push({ kind: 'route', id, name: `${owner}/${own}`, gone });
+    const owners =
+      service === undefined ? [] : (await services()).filter(({ id, name }) => [id, name].includes(service));
+    for (const filter of service === undefined
+      ? [{ entity: text }]
+      : owners.map(({ id }) => ({ service: id }))) {
+      const pages = log.pages({ ...filter, types: ['route.added'] }, { reverse: true });
+      for await (const { type, entity: id, data } of eachEvent(pages)) {
+        if (type !== 'route.added') continue;
+        const own = String(nameOf(id) ?? data.number);
+        if (id !== text && own !== number) continue;
+        const gone = !views.routes.get(id as RouteKey) || !views.services.get(data.service_id as ServiceId);
+        found.push({ kind: 'route', id, name: `${nameOf(data.service_id) ?? data.service_id}/${own}`, gone });
+      }
     }
     return found;
   }
@@ -147,6 +153,6 @@ export function directoryOf(log: Pick<LogReader, 'pages' | 'forks'>): Directory 
 export async function* eachEvent(pages: Iterable<readonly AnyEvent[]>): AsyncGenerator<AnyEvent> {
   for (const page of pages) {
     yield* page;
-    await turn();
+    await nextSlice();
   }
 }

@@ -3,6 +3,7 @@ import type { EventData } from '../events/catalogue.ts';
 import { actorName, describeEvent, type NameOf } from '../events/describe.ts';
 import type { AnyEvent, ArcticEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
+import { type DampedLog, type Surroundings, surroundings } from '../events/flapping.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import type { DesiredName } from './desired/contract.ts';
@@ -22,7 +23,7 @@ const FOLLOWS = {
 } as const satisfies Record<string, DesiredName>;
 export type FollowerName = keyof typeof FOLLOWS;
 
-type History = Pick<LogReader, 'head' | 'pages' | 'positionAt' | 'recordedAt'> & EventSource;
+type History = Pick<LogReader, 'head' | 'positionAt'> & DampedLog;
 type Passed = 'reconcile.applied' | 'drift.repaired';
 type Transition = { [T in Passed | 'reconcile.failed' | 'drift.found']: ArcticEvent<T> }[
   | Passed
@@ -30,6 +31,7 @@ type Transition = { [T in Passed | 'reconcile.failed' | 'drift.found']: ArcticEv
   | 'drift.found'];
 
 const TRANSITIONS = ['reconcile.applied', 'reconcile.failed', 'drift.found', 'drift.repaired'] as const;
+export const PASSES: readonly Passed[] = ['reconcile.applied', 'drift.repaired'];
 const AGENT = ['agent.started', 'agent.stopped'] as const;
 
 export interface Culprit {
@@ -51,7 +53,7 @@ export interface DriftSince {
 /** Since when a reconciler's part differs, given that it does now. `lastPass`: when a pass last ended. */
 export function driftSince(log: History, reconciler: string, lastPass: string | null): DriftSince | null {
   let failed: ArcticEvent<'reconcile.failed'> | undefined;
-  for (const event of transitions(log, reconciler, { reverse: true })) {
+  for (const event of latest(log, reconciler)) {
     if (event.type === 'reconcile.failed') {
       failed = event;
       continue;
@@ -78,7 +80,7 @@ export function itemsSince(
 ): ReadonlyMap<string, ItemSince> {
   const found = new Map<string, ItemSince>();
   const open = new Set(items);
-  for (const event of transitions(log, reconciler, { reverse: true })) {
+  for (const event of latest(log, reconciler)) {
     if (open.size === 0 || event.type === 'reconcile.applied' || event.type === 'drift.repaired') break;
     if (event.type !== 'drift.found') continue;
     const { exact: _, ...since } = placed(log, event);
@@ -95,11 +97,9 @@ export function itemsSince(
 
 /** A fight is over when so long nothing was undone: what was undone before is another story. */
 const FIGHT_GAP_MS = 120_000;
-/** Findings looked at; one that goes on for days has more, and nobody needs the number of them. */
-const FINDINGS_MOST = 500;
 
 export interface Undoing {
-  /** At most the last 500 are counted. */
+  /** A long fight is counted in part. */
   readonly times: number;
   /** Who did it last, where the kernel tells. */
   readonly by: Culprit | null;
@@ -107,7 +107,7 @@ export interface Undoing {
 
 /** How often each of these items was changed back after its repair, until now and with no long peace between. */
 export function undoings(
-  log: Pick<LogReader, 'pages' | 'recordedAt'>,
+  log: History,
   reconciler: string,
   items: readonly string[],
 ): ReadonlyMap<string, Undoing> {
@@ -115,11 +115,11 @@ export function undoings(
   const wanted = new Set(items);
   let findings = 0;
   let laterMs = Number.POSITIVE_INFINITY;
-  for (const event of transitions(log, reconciler, { reverse: true, types: ['drift.found'] })) {
+  for (const event of latest(log, reconciler, ['drift.found'])) {
     if (event.type !== 'drift.found') continue;
     const ms = happenedAt(log, event);
     findings += 1;
-    if (findings > FINDINGS_MOST || (findings > 1 && laterMs - ms > FIGHT_GAP_MS)) break;
+    if (findings > 1 && laterMs - ms > FIGHT_GAP_MS) break;
     laterMs = ms;
     for (const { item } of event.data.differences) {
       if (!wanted.has(item)) continue;
@@ -134,7 +134,7 @@ const placed = (log: Pick<LogReader, 'recordedAt'>, event: Transition): Omit<Dri
   time: isoTime(happenedAt(log, event)),
   exact: true,
   event_id: event.id,
-  position: event.position,
+  position: Math.floor(event.position) as Position,
   by: culpritOf(event),
 });
 
@@ -221,7 +221,8 @@ export async function driftAt(
     .pages({ types: AGENT, until: position, origin: local, limit: 1 }, { reverse: true })
     .next().value ?? [undefined];
   const names = Object.keys(FOLLOWS) as FollowerName[];
-  const last = new Map(names.map((name) => [name, newest(log, name, position)]));
+  const around = surroundings(log, { ...moment, position });
+  const last = new Map(names.map((name) => [name, newest(around, name)]));
   const desired = await digestsAt(source, local, [
     position,
     ...[...last.values()].flatMap((event) =>
@@ -231,7 +232,7 @@ export async function driftAt(
   const reconcilers = names.map((name) =>
     stateThen(
       log,
-      { name, position, ms, last: last.get(name), agent: agent as AnyEvent | undefined },
+      { name, position, ms, around, last: last.get(name), agent: agent as AnyEvent | undefined },
       (at) => desired.get(at)?.[FOLLOWS[name]],
     ),
   );
@@ -243,8 +244,8 @@ export async function driftAt(
   };
 }
 
-const newest = (log: History, reconciler: string, until: Position): Transition | undefined =>
-  transitions(log, reconciler, { until, reverse: true }).next().value as Transition | undefined;
+const newest = (around: Surroundings, reconciler: string) =>
+  around.before({ entity: entityOf(reconciler), types: TRANSITIONS }).next().value as Transition | undefined;
 
 /** Digest of each part of the desired state at several positions. */
 async function digestsAt(
@@ -265,13 +266,14 @@ interface Then {
   readonly name: FollowerName;
   readonly position: Position;
   readonly ms: number;
+  readonly around: Surroundings;
   readonly last: Transition | undefined;
   readonly agent: AnyEvent | undefined;
 }
 
 function stateThen(
   log: History,
-  { name: reconciler, position, ms, last, agent }: Then,
+  { name: reconciler, position, ms, around, last, agent }: Then,
   desiredAt: (position: Position) => string | undefined,
 ): StateThen {
   const whenOf = (event: AnyEvent): string => isoTime(happenedAt(log, event));
@@ -301,10 +303,9 @@ function stateThen(
     return { reconciler, state: 'unknown', text, ...digests, event_id: null, ...nothing };
   }
   const next = (types: readonly Transition['type'][]) =>
-    transitions(log, reconciler, { after: position, types }).next().value;
+    around.next({ entity: entityOf(reconciler), types }) as Transition | undefined;
   const ended = (event: Transition | undefined): StateThen['until'] =>
     event === undefined ? null : { time: whenOf(event), event_id: event.id };
-  const passed: readonly Passed[] = ['reconcile.applied', 'drift.repaired'];
   const told = { reconciler, desired_digest: desired, event_id: last.id, by: culpritOf(last) };
   const at = whenOf(last);
   switch (last.type) {
@@ -316,7 +317,7 @@ function stateThen(
         state: 'drifted',
         text,
         applied_digest: null,
-        until: ended(next(passed)),
+        until: ended(next(PASSES)),
         differences,
       };
     }
@@ -327,7 +328,7 @@ function stateThen(
         state: 'failed',
         text,
         applied_digest: null,
-        until: ended(next(passed)),
+        until: ended(next(PASSES)),
         differences: [],
       };
     }
@@ -363,19 +364,21 @@ function stateThen(
   }
 }
 
-/** What a reconciler wrote down, in order or newest first. */
-function* transitions(
-  log: Pick<LogReader, 'pages'>,
+const entityOf = (reconciler: string): string => `reconciler:${reconciler}`;
+
+/** Bounds the cost of a fault that has lasted for months. */
+const MOST_LATEST = 500;
+
+/** The latest events of a reconciler, newest first. */
+function* latest(
+  log: History,
   reconciler: string,
-  range: {
-    readonly after?: Position;
-    readonly until?: Position;
-    readonly reverse?: boolean;
-    readonly types?: readonly Transition['type'][];
-  },
-): Generator<Transition, undefined, void> {
-  const { reverse = false, ...between } = range;
-  const filter = { entity: `reconciler:${reconciler}`, types: TRANSITIONS, limit: 20, ...between };
-  for (const page of log.pages(filter, { reverse })) for (const event of page) yield event as Transition;
-  return undefined;
+  types: readonly Transition['type'][] = TRANSITIONS,
+): Generator<Transition> {
+  const now = surroundings(log, { position: log.head, ms: Number.POSITIVE_INFINITY });
+  let count = 0;
+  for (const event of now.before({ entity: entityOf(reconciler), types })) {
+    yield event as Transition;
+    if (++count === MOST_LATEST) return;
+  }
 }

@@ -5,17 +5,18 @@ import { isCidr } from '../events/cidr.ts';
 import { actorName, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
+import { type DampedLog, dampedOf } from '../events/flapping.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Moment } from '../events/moment.ts';
 import { type FieldChange, narrate } from '../events/narration.ts';
+import { sorting, type Work } from '../events/slices.ts';
 import { applyChange } from './change.ts';
 import { matchesTraffic } from './desired/precedence.ts';
 import { isCarried } from './desired/relevant.ts';
-import { eachEvent, type Thing } from './directory.ts';
+import type { Thing } from './directory.ts';
 import type { EventSummary } from './drift-history.ts';
 import { Fold } from './fold.ts';
-import { turn } from './past.ts';
 import type { Views } from './views.ts';
 
 export type History = Pick<LogReader, 'head' | 'pages' | 'read' | 'recordedAt' | 'forks'>;
@@ -66,8 +67,6 @@ const MEMBERSHIP = [
   'peer.left',
   'peer.removed',
 ];
-/** Events or routes handled between two turns of the event loop: about 10 ms. */
-const STEPS_A_TURN = 200;
 /** Looking one entity up in the index takes about as long as reading so many rows in sequence. */
 const ROWS_A_LOOKUP = 20;
 
@@ -78,7 +77,7 @@ export const lifeEvent = (
   change: FieldChange = { before: null, after: null },
 ): LifeEvent => ({
   id: event.id,
-  position: event.position,
+  position: Math.floor(event.position) as Position,
   time: isoTime(happenedAt(log, event)),
   type: event.type,
   actor: event.actor,
@@ -112,117 +111,162 @@ export function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath |
   };
 }
 
-/** Folds only the events that concern the question, and yields to other work meanwhile. */
-export async function lifeOf(log: History, nameOf: NameOf, question: LifeQuestion): Promise<Life> {
+/** An event with its time. Only those that reach the answer are put into words. */
+interface Entry {
+  readonly event: AnyEvent;
+  readonly ms: number;
+  readonly change?: FieldChange;
+}
+
+const inOrder = (a: Entry, b: Entry): number => a.ms - b.ms || a.event.position - b.event.position;
+
+/** Folds only the events that concern the question. */
+export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: LifeQuestion): Work<Life> {
   const { of, since, until, limit } = question;
-  const { entities, routesOf } = await concerned(log, of);
-  // The outages of a service belong to its own life, not to that of its routes and networks.
-  const own = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
+  const { entities, routesOf } = yield* concerned(log, of);
   const isTold = (event: AnyEvent): boolean =>
     event.type === 'route.include_local_set'
       ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
-      : !ROUTINE.has(event.type) && (event.stream === 'config' ? entities : own).has(event.entity);
+      : event.stream === 'config' && entities.has(event.entity);
   const matters = (event: AnyEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
   const filters: readonly ReadFilter[] =
     entities.size * ROWS_A_LOOKUP > log.head
       ? [{}]
       : [
-          { types: [...MEMBERSHIP, 'route.include_local_set'] },
-          ...[...entities].map((entity) => ({ entity })),
+          { types: MEMBERSHIP },
+          ...[...routesOf.keys()].map((service) => ({ entity: `routes:${service}`, limit: 16 })),
+          ...[...entities].map((entity) => ({ entity, stream: 'config' as const })),
         ];
   const fold = new Fold(log.forks());
-  const events: LifeEvent[] = [];
   const periods: Access[] = [];
   const open = new Map<RouteKey, { readonly path: string; readonly period: Access }>();
+  let newest: Entry[] = [];
   let count = 0;
-  let steps = 0;
 
-  const review = (key: RouteKey, network: Cidr, event: LifeEvent): void => {
+  const tell = ({ event, change }: Entry) => lifeEvent(log, event, nameOf, change);
+  const keep = (entry: Entry): void => {
+    const at = { position: Math.floor(entry.event.position), ms: entry.ms };
+    if (isBefore(at, since) || isAfter(at, until)) return;
+    count += 1;
+    if (newest.push(entry) >= 2 * limit) newest = newest.sort(inOrder).slice(-limit);
+  };
+
+  const review = (key: RouteKey, network: Cidr, cause: () => LifeEvent): void => {
     const path = pathOf(fold, key, nameOf);
     const service = path && fold.services.get(path.service_id as ServiceId);
     const now = service && isCarried(fold, service) && leadsTo(path, network) ? path : undefined;
     const before = open.get(key);
     if (before?.path === JSON.stringify(now)) return;
-    if (before !== undefined) before.period.closed = event;
+    if (before !== undefined) before.period.closed = cause();
     open.delete(key);
     if (now === undefined) return;
-    const period = { ...now, opened: event, closed: null };
+    const period = { ...now, opened: cause(), closed: null };
     open.set(key, { path: JSON.stringify(now), period });
     periods.push(period);
   };
 
-  for (const position of await inOrderOfTime(log, filters, matters)) {
-    if (++steps % STEPS_A_TURN === 0) await turn();
+  for (const position of yield* inOrderOfTime(log, filters, matters)) {
     const [event] = log.read({ after: (position - 1) as Position, limit: 1 });
     if (event === undefined) continue;
-    const told = lifeEvent(log, event, nameOf, applyChange(fold, event));
-    if (isTold(event) && !isBefore(told, since) && !isAfter(told, until)) {
-      count += 1;
-      if (events.push(told) >= 2 * limit) events.splice(0, limit);
-    }
-    if (typeof of !== 'string') continue;
+    const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
+    if (isTold(event)) keep(entry);
+    yield;
+    if (typeof of !== 'string' || event.type === 'route.include_local_set') continue;
     const affected = entities.has(event.entity)
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
       : routesOf.values();
+    let told: LifeEvent | undefined;
     for (const keys of affected)
       for (const key of keys) {
-        review(key, of, told);
-        if (++steps % STEPS_A_TURN === 0) await turn();
+        review(key, of, () => (told ??= tell(entry)));
+        yield;
       }
   }
-  const access = periods.filter(
-    ({ opened, closed }) => !isAfter(opened, until) && !(closed && hasEnded(closed, since)),
-  );
-  return {
-    events: events.slice(-limit),
-    event_count: count,
-    access: access.slice(-limit),
-    access_count: access.length,
-  };
+  // The outages of a service belong to its own life, not to that of its routes and networks.
+  for (const { id: entity } of typeof of === 'string' ? [] : of)
+    for (const pages of [log.pages({ entity, stream: 'local' }), dampedOf(log, entity)])
+      for (const page of pages) {
+        for (const event of page) if (!ROUTINE.has(event.type)) keep({ event, ms: happenedAt(log, event) });
+        yield;
+      }
+  const events: LifeEvent[] = [];
+  for (const entry of newest.sort(inOrder).slice(-limit)) {
+    events.push(tell(entry));
+    yield;
+  }
+  const access: Access[] = [];
+  for (const period of periods) {
+    const { opened, closed } = period;
+    if (!isAfter(whenOf(opened), until) && !(closed && hasEnded(whenOf(closed), since))) access.push(period);
+    yield;
+  }
+  return { events, event_count: count, access: access.slice(-limit), access_count: access.length };
 }
 
-const isBefore = ({ position, time }: LifeEvent, since: Moment | undefined): boolean =>
-  since !== undefined && ('position' in since ? position < since.position : Date.parse(time) < since.first);
-const isAfter = ({ position, time }: LifeEvent, until: Moment | undefined): boolean =>
-  until !== undefined && ('position' in until ? position > until.position : Date.parse(time) > until.last);
+interface When {
+  readonly position: number;
+  readonly ms: number;
+}
+
+const whenOf = ({ position, time }: LifeEvent): When => ({ position, ms: Date.parse(time) });
+const isBefore = ({ position, ms }: When, since: Moment | undefined): boolean =>
+  since !== undefined && ('position' in since ? position < since.position : ms < since.first);
+const isAfter = ({ position, ms }: When, until: Moment | undefined): boolean =>
+  until !== undefined && ('position' in until ? position > until.position : ms > until.last);
 /** The state at a moment includes the event at that moment. */
-const hasEnded = ({ position, time }: LifeEvent, since: Moment | undefined): boolean =>
-  since !== undefined && ('position' in since ? position <= since.position : Date.parse(time) <= since.first);
+const hasEnded = ({ position, ms }: When, since: Moment | undefined): boolean =>
+  since !== undefined && ('position' in since ? position <= since.position : ms <= since.first);
 
 /** A service comes with its routes and a route with its service. A network comes with every route that ever touched it. */
-async function concerned(log: History, of: LifeQuestion['of']) {
-  const asked = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
-  const entities = new Set(asked);
+function* concerned(log: History, of: LifeQuestion['of']) {
+  const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
   const routesOf = new Map<string, Set<RouteKey>>();
-  const hasRoutes = typeof of === 'string' || of.some(({ kind }) => kind === 'service' || kind === 'route');
-  const types = typeof of === 'string' ? ['route.added', 'route.updated'] : ['route.added'];
-  for await (const { type, entity, data } of eachEvent(hasRoutes ? log.pages({ types }) : [])) {
-    if (type !== 'route.added' && type !== 'route.updated') continue;
-    const wanted =
-      typeof of === 'string'
-        ? data.dest_cidr === null || overlaps(data.dest_cidr, of) || overlaps(data.source_cidr, of)
-        : asked.has(entity) || asked.has(data.service_id);
-    if (!wanted) continue;
-    entities.add(entity).add(data.service_id);
-    routesOf.set(
-      data.service_id,
-      (routesOf.get(data.service_id) ?? new Set<RouteKey>()).add(entity as RouteKey),
-    );
-  }
+  const types = ['route.added'];
+  const filters: readonly ReadFilter[] =
+    typeof of === 'string'
+      ? [{ types }, { types: ['route.updated'], setsNetwork: true }]
+      : of.map(({ kind, id }) => (kind === 'service' ? { types, service: id } : { types, entity: id }));
+  for (const filter of filters)
+    for (const page of log.pages(filter)) {
+      for (const { type, entity, data } of page) {
+        if (type !== 'route.added' && type !== 'route.updated') continue;
+        const wanted =
+          typeof of !== 'string' ||
+          data.dest_cidr === null ||
+          overlaps(data.dest_cidr, of) ||
+          overlaps(data.source_cidr, of);
+        if (!wanted) continue;
+        entities.add(entity).add(data.service_id);
+        routesOf.set(
+          data.service_id,
+          (routesOf.get(data.service_id) ?? new Set<RouteKey>()).add(entity as RouteKey),
+        );
+      }
+      yield;
+    }
   return { entities, routesOf };
 }
 
 /** Positions, not events: a long life must fit into memory. After a partition the order of arrival is not the order of time. */
-async function inOrderOfTime(
+function* inOrderOfTime(
   log: History,
   filters: readonly ReadFilter[],
   matters: (event: AnyEvent) => boolean,
-): Promise<readonly number[]> {
-  const times = new Map<number, number>();
+): Work<readonly number[]> {
+  const until = log.head;
+  const positions: number[] = [];
+  // The kernel maps only the pages that are written.
+  const times = new Float64Array(until + 1);
   for (const filter of filters)
-    for await (const event of eachEvent(log.pages(filter)))
-      if (matters(event)) times.set(event.position, happenedAt(log, event));
-  return [...times.keys()].sort((a, b) => (times.get(a) ?? 0) - (times.get(b) ?? 0) || a - b);
+    for (const page of log.pages({ ...filter, until })) {
+      for (const event of page) {
+        if (times[event.position] !== 0 || !matters(event)) continue;
+        times[event.position] = happenedAt(log, event);
+        positions.push(event.position);
+      }
+      yield;
+    }
+  return yield* sorting(positions, (a, b) => (times[a] ?? 0) - (times[b] ?? 0) || a - b);
 }
 
 /** A route without a destination leads to every network of its address family. */

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { containsLicense } from '../../events/audit/selection.ts';
 import { EXIT } from '../../events/errors.ts';
+import { FLAPPING } from '../../events/flapping.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client.ts';
 import type { Run } from '../command.ts';
@@ -36,6 +37,19 @@ async function printer(context: Context, client: Client): Promise<Print> {
 const noteEmpty = (context: Context, filters: Parameters<typeof emptyHint>[0]): void =>
   context.terminal.note(`No events${rangeText(filters)}.${emptyHint(filters)}`);
 
+/** A filter by type or entity does not look into summaries. */
+async function noteFlapping(context: Context, client: Client, query: Query): Promise<void> {
+  const filter = query['entity'] ?? query['type'];
+  if (filter === undefined || String(filter).includes(FLAPPING)) return;
+  const { events } = await client.get('/v1/events', {
+    query: { ...query, type: undefined, entity: FLAPPING, limit: 1 },
+  });
+  if (events[0]?.entity === FLAPPING)
+    context.terminal.note(
+      `Recurring events were summarised in this period. See 'arctic events list --entity ${FLAPPING}' or 'arctic history NAME'.`,
+    );
+}
+
 export const list: Run = async (context, input) => {
   const range = readRange(context, input);
   const most = input.number('limit') ?? Number.POSITIVE_INFINITY;
@@ -55,6 +69,7 @@ export const list: Run = async (context, input) => {
   if (format === 'yaml' && shown === 0) await context.output.either([], () => '');
   if (format === 'json') context.terminal.data(shown === 0 ? '[]\n' : '\n]\n');
   if (shown === 0) noteEmpty(context, query);
+  await noteFlapping(context, client, query);
   return EXIT.success;
 };
 

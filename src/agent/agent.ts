@@ -52,7 +52,8 @@ async function assemble(
   const decisions = wireDecisions(core, peering);
   const api = wireApi(core, peering, engines, enforcement, decisions);
 
-  const { identity, version, record } = core;
+  const { identity, version, record, damper } = core;
+  await undo.start('damper', damper);
   record([
     {
       type: 'agent.started',
@@ -71,6 +72,7 @@ async function assemble(
   return {
     async stop(reason) {
       logger.info({ reason }, 'stopping');
+      damper.stop();
       try {
         record([{ type: 'agent.stopped', entity: identity.peerId, data: { reason } }]);
       } catch (error) {

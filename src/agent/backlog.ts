@@ -43,6 +43,7 @@ export function createBacklog({ clock, append, logger }: BacklogDeps) {
 
   return {
     record(events: readonly AnyNewEvent[]): void {
+      if (events.length === 0) return;
       waiting.push(events);
       if (waiting.length > MOST_RECORDS) waiting.shift();
       if (waiting.length === 1) flush();

@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import { collectDefaultMetrics, Registry } from 'prom-client';
 import { systemClock, systemRandom } from '../../events/clock.ts';
 import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
-import { createIds, newCorrelationId } from '../../events/ids.ts';
+import { createIds, newCorrelationId, newEventId } from '../../events/ids.ts';
 import { openLog } from '../../events/log/log.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { observed } from '../desired-state/observed.ts';
@@ -17,6 +17,7 @@ import { loadAddon } from '../native/addon.ts';
 import { loadRelayAddon } from '../native/relay/addon.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
+import { createDamper } from './damper.ts';
 import { loadIdentity } from './identity.ts';
 import type { Unwinding } from './unwinding.ts';
 
@@ -71,6 +72,13 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
   const record = (events: readonly AnyNewEvent[]): void => {
     if (!isClone.current()) log.append(events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
   };
+  const damper = createDamper({
+    clock,
+    log,
+    newId: () => newEventId(ids),
+    append: record,
+    onError: (error) => logger.warn({ err: error }, 'could not record flapping'),
+  });
 
   const kernel = createKernel({ addon });
   await undo.start('kernel', kernel);
@@ -97,6 +105,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     recovery,
     isClone,
     record,
+    damper,
     kernel,
     kernelFacts,
   };

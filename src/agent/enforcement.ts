@@ -27,8 +27,9 @@ export function wireEnforcement(
   { engine, tunnel }: Engines,
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
-  const { record, stop } = createBacklog({ clock, append: core.record, logger });
-  undo.add('backlog', stop);
+  const backlog = createBacklog({ clock, append: core.record, logger });
+  undo.add('backlog', backlog.stop);
+  const record: Core['record'] = (events) => backlog.record(core.damper.damp(events));
   const failover = createFailover({
     clock,
     projections,

@@ -77,6 +77,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
       verifyLicense: licenseTrust.trusts,
       projectionDigest: () => (projections.caughtUp ? projections.digest() : null),
       report,
+      damp: core.damper.damp,
       witness: createWitness({ log, signer: identity, clock }),
       mark: createHistoryMark(join(settings.dataDir, 'history.mark'), {
         peerId: identity.peerId,

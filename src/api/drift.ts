@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { recentRepairs } from '../../projections/activity.ts';
+import { inSlices } from '../../events/slices.ts';
 import {
   driftAt,
   driftSince,
@@ -7,6 +7,7 @@ import {
   lastEventBehind,
   undoings,
 } from '../../projections/drift-history.ts';
+import { recentRepairs } from '../../projections/repairs.ts';
 import type { ApiContext, App } from './context.ts';
 import { Moment, momentIn, recentIn } from './moment.ts';
 
@@ -37,7 +38,7 @@ export function driftEndpoints(app: App, context: ApiContext): void {
     return {
       drift: reports.some((report) => report.differences.length > 0),
       repaired_since: since,
-      ...(await recentRepairs(log, range)),
+      ...(await inSlices(recentRepairs(log, range))),
       reconcilers: reports.map(({ reconciler, differences, repair_at }) => {
         const names = differences.map(({ item }) => item);
         const items = itemsSince(log, reconciler, names);

@@ -5,10 +5,12 @@ import { checkNetwork, familyOf } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import { momentText, upTo } from '../../events/moment.ts';
-import { recentChanges, recentRepairs, tellChange } from '../../projections/activity.ts';
+import { inSlices } from '../../events/slices.ts';
+import { recentChanges, tellChange } from '../../projections/activity.ts';
 import { lifeOf, pathOf } from '../../projections/life.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
 import { foldAt } from '../../projections/past.ts';
+import { recentRepairs } from '../../projections/repairs.ts';
 import type { Views } from '../../projections/views.ts';
 import type { ApiContext, App } from './context.ts';
 import { Moment, momentIn, rangeIn, recentIn } from './moment.ts';
@@ -64,7 +66,11 @@ export function questionEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/activity', { schema: { querystring: ActivityQuery } }, async ({ query }) => {
     const { since, range } = recentIn(query.since, log, clock.now());
-    return { since, ...(await recentChanges(log, range, nameOf)), ...(await recentRepairs(log, range)) };
+    return {
+      since,
+      ...(await recentChanges(log, range, nameOf)),
+      ...(await inSlices(recentRepairs(log, range))),
+    };
   });
 
   app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }) => {
@@ -72,7 +78,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
     const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
     const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
-    return { ...found, network, ...(await lifeOf(log, nameOf, question)) };
+    return { ...found, network, ...(await inSlices(lifeOf(log, nameOf, question))) };
   });
 
   function routing(state: Views, { route, others }: Lookup, range: ReadFilter) {

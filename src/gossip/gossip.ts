@@ -1,5 +1,6 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { createIds } from '../../events/ids.ts';
 import type { Witness } from '../../events/witness.ts';
@@ -40,6 +41,8 @@ export interface GossipDeps {
   /** Digest of the projections, for `cluster status`. */
   readonly projectionDigest: () => string | null;
   readonly report: Report;
+  /** Takes the events of a flapping peer out of those that are about to be appended. */
+  readonly damp?: (events: readonly AnyNewEvent[]) => readonly AnyNewEvent[];
   /** Makes and judges checkpoints. */
   readonly witness?: Witness;
   /** Tries the ports of the data planes, at a join and while one is closed. */
@@ -108,6 +111,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.protocols === undefined ? {} : { protocols: deps.protocols }),
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
+      ...(deps.damp === undefined ? {} : { damp: deps.damp }),
       ...(deps.mark === undefined ? {} : { mark: deps.mark }),
     },
   );

@@ -6,6 +6,7 @@ import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts
 import { ArcticError } from '../../../events/errors.ts';
 import { isoTime } from '../../../events/hlc.ts';
 import type { Span } from '../../../events/moment.ts';
+import { inSlices } from '../../../events/slices.ts';
 import { foldAt } from '../../../projections/past.ts';
 import type { ApiContext, App } from '../context.ts';
 import { Moment, momentIn, rangeIn } from '../moment.ts';
@@ -157,11 +158,12 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
     const { at } = request.query;
     const reader = readerFor(request);
     const reached = reach(at, 'at');
+    const ms = Date.parse(reached.time);
     const all =
       at === undefined
         ? observedNow(context)
-        : observedThen(context, reader, await viewsAt(reached), reached.position);
-    const rateOf = reader.maySee('services') ? sampler.ratesAt(Date.parse(reached.time)) : () => null;
+        : await inSlices(observedThen(context, reader, await viewsAt(reached), { ...reached, ms }));
+    const rateOf = reader.maySee('services') ? sampler.ratesAt(ms) : () => null;
     return {
       observations: all
         .filter(({ id }) => reader.maySee(id))

@@ -47,6 +47,13 @@ export async function summarise(
   return { since: isoTime(first), until: isoTime(last), buckets };
 }
 
+/** A summary holds events of several scopes. */
+function redacted(reader: Reader, event: AnyEvent): AnyEvent {
+  if (event.type !== 'flapping.summarised') return event;
+  const events = event.data.events.map((one) => (reader.maySee(one.type) ? one : { ...one, entities: [] }));
+  return { ...event, data: { ...event.data, events } };
+}
+
 function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
   // The sentence of a newer version quotes its data.
   const isNewer = isKnownType(event.type) && event.version > CATALOGUE[event.type].version;
@@ -55,7 +62,7 @@ function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
     type: event.type,
     kind: kindOf(event.type),
-    text: isNewer && !reader.isAdmin ? event.type : describeEvent(event, reader.nameOf),
+    text: isNewer && !reader.isAdmin ? event.type : describeEvent(redacted(reader, event), reader.nameOf),
     differences: reader.isAdmin && event.type === 'drift.found' ? event.data.differences : [],
   };
 }

@@ -1,8 +1,8 @@
 /** Whether this host reaches its peers and the exits of its services: now, or as its log recorded it. */
 import type { Static } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
 import { describeEvent } from '../../../events/describe.ts';
-import type { ReadFilter } from '../../../events/log/contract.ts';
+import { type DampedFilter, surroundings } from '../../../events/flapping.ts';
+import type { Work } from '../../../events/slices.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext } from '../context.ts';
@@ -42,19 +42,17 @@ export function observedNow(context: ApiContext): readonly Observation[] {
   return [...peers, ...services];
 }
 
-export function observedThen(
+export function* observedThen(
   context: ApiContext,
   reader: Reader,
   then: Views,
-  until: Position,
-): readonly Observation[] {
-  const last = (filter: ReadFilter) => {
-    const [[event] = []] = context.log.pages({ ...filter, until, limit: 1 }, { reverse: true });
-    return event;
-  };
+  moment: Parameters<typeof surroundings>[1],
+): Work<readonly Observation[]> {
+  const around = surroundings(context.log, moment);
+  const last = (filter: DampedFilter) => around.before(filter).next().value;
   const run = last({ types: ['agent.started', 'agent.stopped'] });
   // The log knows nothing of the time between a backup and its restore.
-  const [next] = context.log.read({ after: until, limit: 1 });
+  const [next] = context.log.read({ after: moment.position, limit: 1 });
   if (run?.type === 'agent.stopped' || next?.type === 'log.restored') return [];
   // A new run of the agent reports its faults again.
   const fault = (entity: string, began: string, ended: string) => {
@@ -67,17 +65,15 @@ export function observedThen(
       ? describeEvent(event, reader.nameOf)
       : undefined;
   };
-  return [
-    ...then.peers
-      .list()
-      .filter(isMember)
-      .map(({ id }) => judged(id, fault(id, 'peer.unreachable', 'peer.reachable'))),
-    ...entering(context, then).map(({ id, target_peer_id }) =>
-      judged(
-        id,
-        fault(id, 'service.unreachable', 'service.reachable'),
-        fallback(id) ?? fault(target_peer_id, 'tunnel.passed_by', 'tunnel.resumed'),
-      ),
-    ),
-  ];
+  const found: Observation[] = [];
+  for (const { id } of then.peers.list().filter(isMember)) {
+    found.push(judged(id, fault(id, 'peer.unreachable', 'peer.reachable')));
+    yield;
+  }
+  for (const { id, target_peer_id } of entering(context, then)) {
+    const degraded = fallback(id) ?? fault(target_peer_id, 'tunnel.passed_by', 'tunnel.resumed');
+    found.push(judged(id, fault(id, 'service.unreachable', 'service.reachable'), degraded));
+    yield;
+  }
+  return found;
 }

@@ -8,8 +8,11 @@ import type { TimelineEvent } from '../schemas/timeline.ts';
 
 /** By the noun of an event type, the prefix of an id, or the name of a view. All others need `admin`. */
 const NOUNS: readonly (readonly [Scope, readonly string[]])[] = [
-  ['peers.read', ['peer', 'peers', 'handshake', 'clock', 'agent']],
-  ['services.read', ['service', 'services', 'svc', 'route', 'routes', 'rte', 'tunnel', 'reconcile', 'drift']],
+  ['peers.read', ['peer', 'peers', 'handshake', 'clock', 'agent', 'flapping']],
+  [
+    'services.read',
+    ['service', 'services', 'svc', 'route', 'routes', 'rte', 'tunnel', 'reconcile', 'drift', 'flapping'],
+  ],
   ['credentials.read', ['credential', 'credentials', 'cli']],
 ];
 
@@ -18,6 +21,7 @@ export const KINDS: readonly Kind[] = ['change', 'drift', 'repair', 'fault', 'ot
 
 export function kindOf(type: string): Kind {
   if (type === 'drift.found') return 'drift';
+  if (type === 'flapping.started' || type === 'flapping.summarised') return 'fault';
   if (/\.(repaired|reachable|resumed)$/.test(type)) return 'repair';
   if (
     /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored|exit_changed)$/.test(

@@ -26,6 +26,8 @@ export interface MachineDeps {
   readonly transport: Transport;
   /** How far this host has signed, kept beside the log; without it a restored copy of the log is only noticed by its peers. */
   readonly mark?: HistoryMark;
+  /** Takes the events of a flapping peer out of those that are about to be appended. */
+  readonly damp?: (events: readonly AnyNewEvent[]) => readonly AnyNewEvent[];
   /** Makes and judges checkpoints; without it none are exchanged. */
   readonly witness?: Witness;
   /** Tries the data planes' ports; without it they are named at most. */

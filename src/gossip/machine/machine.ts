@@ -109,7 +109,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   /** A log that cannot be written (a full disk) must not end the process from within a timer: the sessions and the data plane go on. */
   const record = (events: readonly AnyNewEvent[]): void => {
     try {
-      log.append(events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
+      log.append(deps.damp?.(events) ?? events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       deps.report('warn', 'could not record events', {

@@ -1,0 +1,227 @@
+/**
+ * Damps the recording of local events that keep recurring. They go into one summary, which is saved after each of them and
+ * appended every few minutes. Nothing that acts on an outage reads these events, so failover is not delayed.
+ */
+import type { EventId } from '../../events/brand.ts';
+import type { EventType } from '../../events/catalogue.ts';
+import type { Clock } from '../../events/clock.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { CALM_MS, FLAPPING, openSummary, type Summary } from '../../events/flapping.ts';
+import type { Log } from '../../events/log/contract.ts';
+import { MAX_DATA_BYTES } from '../../events/schema-check.ts';
+
+const REVIEW_MS = 60_000;
+/** 288 summaries a day, of about 7 KB for a peer with 50 services that flaps every minute. */
+const SUMMARY_MS = 300_000;
+/** Bounds the size of one event: 1,000 ids are 33 KB. */
+const MOST_ENTITIES = 1_000;
+
+interface Rule {
+  /** Events of one entity and topic are counted together. */
+  readonly topic: string;
+  /** Events of a series that are written as usual. */
+  readonly free: number;
+  /** The state of the entity that the event sets. Its last damped event is written again when the series ends. */
+  readonly sets?: string;
+}
+
+/** Three outages. */
+const outage = (topic: string): Rule => ({ topic, free: 6, sets: topic });
+/** One outage can take four passes of a reconciler. */
+const pass = (topic: string): Rule => ({ topic, free: 20, sets: 'pass' });
+
+const RULES: Partial<Record<EventType, Rule>> = {
+  'peer.unreachable': outage('contact'),
+  'peer.reachable': outage('contact'),
+  'service.unreachable': outage('contact'),
+  'service.reachable': outage('contact'),
+  'tunnel.passed_by': outage('tunnel'),
+  'tunnel.resumed': outage('tunnel'),
+  'handshake.succeeded': { topic: 'session', free: 6 },
+  'handshake.failed': { topic: 'refusal', free: 6 },
+  'clock.skew_detected': { topic: 'clock', free: 6 },
+  'reconcile.applied': pass('applied'),
+  'reconcile.failed': pass('failed'),
+  'drift.found': pass('found'),
+  'drift.repaired': pass('repaired'),
+};
+
+const ruleOf = (event: AnyNewEvent): Rule | undefined =>
+  event.type === 'service.exit_changed' ? outage(event.data.plane) : RULES[event.type];
+
+/** Damping begins with a recovery, so a program that knows no summaries sees one long outage. */
+const beginsOutage = ({ type }: AnyNewEvent): boolean => /\.(unreachable|passed_by)$/.test(type);
+
+/** Events of one entity and topic, with no pause of `CALM_MS` between them. */
+interface Series {
+  readonly entity: string;
+  count: number;
+  lastAt: number;
+  damped: boolean;
+}
+
+export interface DamperDeps {
+  readonly clock: Clock;
+  readonly log: Pick<Log, 'origin' | 'head' | 'pages' | 'recordedAt' | 'meta' | 'subscribe'>;
+  readonly newId: () => EventId;
+  readonly append: (events: readonly AnyNewEvent[]) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+const inChunks = <T>(all: readonly T[]): T[][] =>
+  Array.from({ length: Math.ceil(all.length / MOST_ENTITIES) }, (_, n) =>
+    all.slice(n * MOST_ENTITIES, (n + 1) * MOST_ENTITIES),
+  );
+
+const notices = (type: 'flapping.started' | 'flapping.ended', series: readonly Series[]): AnyNewEvent[] =>
+  inChunks([...new Set(series.map(({ entity }) => entity))]).map((entities) => ({
+    type,
+    entity: FLAPPING,
+    data: { entities },
+  }));
+
+type Packed = Summary['data']['events'][number];
+
+function pack(events: readonly AnyNewEvent[]): Packed[] {
+  const groups = new Map<string, Packed>();
+  for (const { type, entity, data } of events) {
+    const key = JSON.stringify([type, data]);
+    const group: Packed = groups.get(key) ?? { type, entities: [], data: { ...data } };
+    group.entities.push(entity);
+    groups.set(key, group);
+  }
+  return [...groups.values()].flatMap((one) =>
+    inChunks(one.entities).map((entities) => ({ ...one, entities })),
+  );
+}
+
+function extended({ id, data }: Summary, packed: Packed, at_ms: number, after: number): Summary {
+  const text = JSON.stringify(packed);
+  const known = data.events.findIndex((one) => one.type === packed.type && JSON.stringify(one) === text);
+  const events = known < 0 ? [...data.events, packed] : data.events;
+  const event = known < 0 ? data.events.length : known;
+  return { id, data: { events, occurrences: [...data.occurrences, { event, at_ms, after }] } };
+}
+
+export function createDamper({ clock, log, newId, append, onError }: DamperDeps) {
+  const allSeries = new Map<string, Series>();
+  /** By entity and state: the newest event, if it was damped. */
+  const unwritten = new Map<string, { readonly event: AnyNewEvent; readonly series: Series }>();
+  /** By reconciler: the position of its last pass, unless a fault was written since. */
+  const passes = new Map<string, number>();
+  let lastChange = 0;
+  let open: Summary | undefined;
+  let summaryDue = 0;
+  let cancelReview: (() => void) | undefined;
+  let unsubscribe: (() => void) | undefined;
+
+  /** On a full disk the summary stays in memory, and the next review tries again. */
+  function attempt(write: () => void): void {
+    try {
+      write();
+    } catch (error) {
+      onError(error);
+    }
+  }
+
+  function appendSummary(): void {
+    if (open !== undefined) append([{ type: 'flapping.summarised', entity: FLAPPING, ...open }]);
+    open = undefined;
+  }
+
+  function hold(packed: Packed): void {
+    const longer = open && extended(open, packed, clock.now(), log.head);
+    if (longer !== undefined && Buffer.byteLength(JSON.stringify(longer)) <= MAX_DATA_BYTES) {
+      open = longer;
+      return;
+    }
+    attempt(appendSummary);
+    open = extended({ id: newId(), data: { events: [], occurrences: [] } }, packed, clock.now(), log.head);
+    summaryDue = clock.monotonic() + SUMMARY_MS;
+  }
+
+  /** Ends the series that have had no event since a time. */
+  function review(calmSince: number): void {
+    const isOver = ({ lastAt }: Series): boolean => lastAt <= calmSince;
+    const ended = [...allSeries.values()].filter((series) => series.damped && isOver(series));
+    if (ended.length > 0 || clock.monotonic() >= summaryDue) appendSummary();
+    const last = [...unwritten].filter(([, { series }]) => isOver(series));
+    if (ended.length > 0)
+      append([...notices('flapping.ended', ended), ...last.map(([, { event }]) => event)]);
+    for (const [key] of last) unwritten.delete(key);
+    for (const [key, series] of allSeries) if (isOver(series)) allSeries.delete(key);
+  }
+
+  function schedule(): void {
+    if (allSeries.size === 0 && open === undefined) return;
+    cancelReview ??= clock.after(REVIEW_MS, () => {
+      cancelReview = undefined;
+      attempt(() => review(clock.monotonic() - CALM_MS));
+      schedule();
+    });
+  }
+
+  /** Undefined for a pass that follows a change of the configuration or a written fault: that is no repetition. */
+  function count(event: AnyNewEvent, { topic }: Rule): Series | undefined {
+    const { entity } = event;
+    if (event.type === 'reconcile.applied') {
+      const previous = passes.get(entity) ?? -1;
+      passes.set(entity, event.data.position);
+      if (previous < lastChange) return undefined;
+    }
+    const series = allSeries.get(`${entity} ${topic}`) ?? { entity, count: 0, lastAt: 0, damped: false };
+    allSeries.set(`${entity} ${topic}`, series);
+    series.count += 1;
+    series.lastAt = clock.monotonic();
+    return series;
+  }
+
+  return {
+    /** Appends the summary that a crash left open. */
+    start(): void {
+      unsubscribe = log.subscribe((events) => {
+        lastChange = events.findLast(({ stream }) => stream === 'config')?.position ?? lastChange;
+      });
+      attempt(() => {
+        open = openSummary(log);
+        appendSummary();
+      });
+    },
+
+    /** Keeps the damped events, and returns those that the caller must append. Never throws. */
+    damp(events: readonly AnyNewEvent[]): readonly AnyNewEvent[] {
+      if (unsubscribe === undefined) return events;
+      const written: AnyNewEvent[] = [];
+      const held: AnyNewEvent[] = [];
+      const begun: Series[] = [];
+      for (const event of events) {
+        const rule = ruleOf(event);
+        const series = rule && count(event, rule);
+        if (rule && series?.damped === false && series.count > rule.free && !beginsOutage(event)) {
+          series.damped = true;
+          begun.push(series);
+        }
+        const state = `${event.entity} ${rule?.sets}`;
+        if (series?.damped) {
+          held.push(event);
+          if (rule?.sets !== undefined) unwritten.set(state, { event, series });
+        } else {
+          written.push(event);
+          unwritten.delete(state);
+          if (event.type !== 'reconcile.applied') passes.delete(event.entity);
+        }
+      }
+      for (const packed of pack(held)) hold(packed);
+      if (held.length > 0) attempt(() => log.meta.set(FLAPPING, JSON.stringify(open)));
+      schedule();
+      return [...written, ...notices('flapping.started', begun)];
+    },
+
+    stop(): void {
+      unsubscribe?.();
+      unsubscribe = undefined;
+      cancelReview?.();
+      attempt(() => review(Number.POSITIVE_INFINITY));
+    },
+  };
+}
