@@ -19,6 +19,7 @@ import { EXIT } from '../events/errors.ts';
 import { writePrivateFile } from '../src/identity/private-file.ts';
 import { Failure, systemReason } from './failure.ts';
 import { isRow } from './fields.ts';
+import { percent, type Report } from './progress.ts';
 import { readTar, type TarEntry, writeTar } from './tar.ts';
 import { temporarily } from './temporary.ts';
 
@@ -49,13 +50,18 @@ async function sha256Of(path: string): Promise<string> {
 }
 
 /** Writes through a private temporary file, so that FILE is whole or not there. */
-export async function writeArchive(file: string, entries: readonly TarEntry[]): Promise<void> {
+export async function writeArchive(
+  file: string,
+  entries: readonly TarEntry[],
+  onBytes?: (bytes: number) => void,
+): Promise<void> {
   const temporary = join(dirname(file), `.${basename(file)}.${process.pid}`);
   try {
     await temporarily(temporary, async () => {
+      const gzip = createGzip();
       await pipeline(
         writeTar(entries),
-        createGzip(),
+        gzip.on('drain', () => onBytes?.(gzip.bytesWritten)),
         createWriteStream(temporary, { mode: 0o600, flags: 'wx' }),
       );
       renameSync(temporary, file);
@@ -89,7 +95,7 @@ function makeWorkDirectory(file: string, dataDir: string): string {
 }
 
 /** A verified copy of the log of one moment, the key it is written with, and what else the host cannot do without. */
-export async function makeBackup(file: string, source: Source): Promise<Manifest> {
+export async function makeBackup(file: string, source: Source, report: Report): Promise<Manifest> {
   const { dataDir, configDir, now } = source;
   const [{ backUpLog }, { openLogReader }] = await Promise.all([
     import('../events/log/backup.ts'),
@@ -98,7 +104,10 @@ export async function makeBackup(file: string, source: Source): Promise<Manifest
   const work = makeWorkDirectory(file, dataDir);
   return temporarily(work, async () => {
     const copy = join(work, DATABASE);
-    await backUpLog(join(dataDir, DATABASE), copy);
+    await backUpLog(join(dataDir, DATABASE), copy, (done, all) =>
+      report(`copying the event log: ${percent(done, all)}`),
+    );
+    report('checking the copy');
     const log = openLogReader({ path: copy, verify: 'tail' });
     const { origin, head } = log;
     log.close();
@@ -121,16 +130,26 @@ export async function makeBackup(file: string, source: Source): Promise<Manifest
       head,
       files: await Promise.all(files.map(async ({ name, path }) => ({ name, sha256: await sha256Of(path) }))),
     };
+    const { size } = statSync(copy);
     const mtime = Math.floor(now / 1000);
-    await writeArchive(file, [
-      { name: MANIFEST, mode: 0o600, mtime, content: Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`) },
-      ...files.map(({ name, path, mode }) => ({
-        name,
-        mode,
-        mtime,
-        content: { path, size: statSync(path).size },
-      })),
-    ]);
+    await writeArchive(
+      file,
+      [
+        {
+          name: MANIFEST,
+          mode: 0o600,
+          mtime,
+          content: Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`),
+        },
+        ...files.map(({ name, path, mode }) => ({
+          name,
+          mode,
+          mtime,
+          content: { path, size: statSync(path).size },
+        })),
+      ],
+      (bytes) => report(`compressing: ${percent(bytes, size)}`),
+    );
     return manifest;
   });
 }

@@ -6,6 +6,7 @@ import type { Config, ConfigCluster } from './config.ts';
 import { type Answer, type Exchange, type Request, secured, Unreachable } from './exchange.ts';
 import { connectionFailure, type Failure, Refusal } from './failure.ts';
 import { isRow } from './fields.ts';
+import { startProgress } from './progress.ts';
 import { clusterOfIdentity, type Endpoint, type Target } from './target.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -354,17 +355,25 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
 
   async function* pages<Item>(path: string, key: string, query?: Query): AsyncGenerator<Item> {
     let cursor: string | undefined;
-    do {
-      const page = await get(path, { query: { limit: PAGE, ...query, cursor } });
-      const items = isRow(page) ? page[key] : undefined;
-      if (!isRow(page) || !Array.isArray(items))
-        throw connectionFailure(
-          `${answered.base}${path} returned no '${key}'; the agent may be a different version.`,
-        );
-      yield* items;
-      const next = page['next_cursor'];
-      cursor = typeof next === 'string' && next !== '' && next !== cursor ? next : undefined;
-    } while (cursor !== undefined);
+    let read = 0;
+    const progress = startProgress(deps, `reading ${key}`);
+    try {
+      do {
+        const page = await get(path, { query: { limit: PAGE, ...query, cursor } });
+        const items = isRow(page) ? page[key] : undefined;
+        if (!isRow(page) || !Array.isArray(items))
+          throw connectionFailure(
+            `${answered.base}${path} returned no '${key}'; the agent may be a different version.`,
+          );
+        yield* items;
+        read += items.length;
+        progress.report(`${read} ${key} read`);
+        const next = page['next_cursor'];
+        cursor = typeof next === 'string' && next !== '' && next !== cursor ? next : undefined;
+      } while (cursor !== undefined);
+    } finally {
+      progress.end();
+    }
   }
 
   /** A stream that breaks in the middle says so as a connection failure. */

@@ -1,7 +1,8 @@
-import { mkdirSync, readFileSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { writePrivateFile } from '../src/identity/private-file.ts';
+import { readBounded } from './bounded-read.ts';
 import { type Config, EMPTY_CONFIG } from './config.ts';
 import { configurationFailure, errorCode, Failure, systemReason } from './failure.ts';
 import { withFileLock } from './file-lock.ts';
@@ -36,7 +37,7 @@ export function exposure(path: string): string | undefined {
 export async function readConfig(path: string, warn: (text: string) => void): Promise<Config> {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = readBounded(path).toString();
     const exposed = exposure(path);
     if (exposed !== undefined) warn(`Warning: ${exposed}`);
   } catch (error) {
@@ -65,7 +66,7 @@ export const writeOwnFile = (path: string, text: string): void =>
 
 function contentOf(path: string): string | undefined {
   try {
-    return readFileSync(path, 'utf8');
+    return readBounded(path).toString();
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return undefined;
     throw configurationFailure(`cannot read ${path}: ${systemReason(error)}.`);

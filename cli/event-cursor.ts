@@ -1,5 +1,6 @@
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { writePrivateFile } from '../src/identity/private-file.ts';
+import { readBounded } from './bounded-read.ts';
 import type { Client } from './client.ts';
 import { configurationFailure, systemReason } from './failure.ts';
 import type { Terminal } from './terminal.ts';
@@ -76,7 +77,7 @@ function readMark(path: string): Mark | undefined {
   try {
     // Saving replaces the file, which must not happen to a device such as /dev/null.
     if (!statSync(path).isFile()) throw new Error('it is not a regular file');
-    text = readFileSync(path, 'utf8').trim();
+    text = readBounded(path).toString().trim();
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
     throw configurationFailure(`cannot read the cursor file ${path}: ${systemReason(error)}.`);

@@ -3,6 +3,7 @@ import type { Clock } from '../events/clock.ts';
 import { openConnector } from './connector.ts';
 import { connectionFailure, errorCode, type Failure } from './failure.ts';
 import { maskBody, maskHeader } from './masking.ts';
+import { startProgress } from './progress.ts';
 import type { Terminal } from './terminal.ts';
 
 /** One HTTP request to one agent. */
@@ -38,8 +39,6 @@ export interface ExchangeOptions {
 
 /** Longest wait for a connection: an agent on the far side of the world answers in well under this. */
 const CONNECT_MS = 5_000;
-/** After this a person at a terminal is told what is being waited for. */
-const QUIET_MS = 1_000;
 
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -151,22 +150,6 @@ export function createExchange(
     for (const line of body === '' ? [] : ['', ...body.split('\n')]) terminal.note(`< ${line}`.trimEnd());
   };
 
-  /** Shows what is waited for once it takes longer than a person expects. */
-  const whileWaiting = (request: Request): (() => void) => {
-    const began = clock.monotonic();
-    let cancel = () => {};
-    const show = () => {
-      const seconds = Math.round((clock.monotonic() - began) / 1_000);
-      terminal.status(`waiting for ${request.base} ... ${seconds} s`);
-      cancel = clock.after(1_000, show);
-    };
-    cancel = clock.after(QUIET_MS, show);
-    return () => {
-      cancel();
-      terminal.status('');
-    };
-  };
-
   const start = (request: Request, signal: AbortSignal | undefined): Promise<IncomingMessage> =>
     connector.request({
       method: request.method,
@@ -191,7 +174,7 @@ export function createExchange(
 
   const observed = async <T>(request: Request, run: () => Promise<{ status: number; result: T }>) => {
     const began = clock.monotonic();
-    const done = whileWaiting(request);
+    const done = startProgress(deps, `waiting for ${request.base}`).end;
     traceRequest(request);
     const log = (outcome: string) => {
       if (options.debug)

@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import type { Clock } from '../events/clock.ts';
 import { EXIT } from '../events/errors.ts';
+import { readBounded } from './bounded-read.ts';
 import { cachePath, openCache } from './cache.ts';
 import type { Authority, Client } from './client.ts';
 import type { Config } from './config.ts';
@@ -33,7 +33,7 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 /** A secret given in a file: its text without the line end. */
 function readSecretFile(path: string, warn: (text: string) => void): string {
   try {
-    const text = readFileSync(path, 'utf8').trim();
+    const text = readBounded(path).toString().trim();
     const exposed = exposure(path);
     if (exposed !== undefined) warn(`Warning: ${exposed}`);
     return text;

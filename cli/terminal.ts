@@ -1,5 +1,6 @@
 import { fdatasyncSync, fstatSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { SMALL_FILE_BYTES, tooLarge } from './bounded-read.ts';
 
 /** The way to the person: stdout for data, stderr for everything else, and a question when there is a terminal. */
 export interface Terminal {
@@ -21,8 +22,8 @@ export interface Terminal {
   status(text: string): void;
   /** Asks on stderr; the answer without its line end, or undefined when the input ended. */
   ask(question: string): Promise<string | undefined>;
-  /** All of stdin as text. */
-  readAll(): Promise<string>;
+  /** All of stdin as text. Throws when there is more. */
+  readAll(mostBytes?: number): Promise<string>;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -36,6 +37,8 @@ function columnsOf(env: Environment): number | undefined {
 
 export function processTerminal(env: Environment): Terminal {
   let statusShown = false;
+  let dataGoesTo: 'terminal' | 'pipe' | 'file' | undefined;
+  let endsInLine = false;
   const clearStatus = () => {
     if (statusShown) process.stderr.write('\r\u001b[K');
     statusShown = false;
@@ -49,7 +52,13 @@ export function processTerminal(env: Environment): Terminal {
       return process.stdout.rows || undefined;
     },
     data(text) {
-      clearStatus();
+      dataGoesTo ??= process.stdout.isTTY
+        ? 'terminal'
+        : fstatSync(process.stdout.fd).isFIFO()
+          ? 'pipe'
+          : 'file';
+      if (dataGoesTo !== 'file') clearStatus();
+      if (dataGoesTo === 'terminal' && text !== '') endsInLine = !text.endsWith('\n');
       process.stdout.write(text);
     },
     async flush() {
@@ -63,7 +72,8 @@ export function processTerminal(env: Environment): Terminal {
       process.stderr.write(`${text}\n`);
     },
     status(text) {
-      if (!process.stderr.isTTY) return;
+      // The line would overwrite data: our own, or that of a pager or filter.
+      if (!process.stderr.isTTY || endsInLine || dataGoesTo === 'pipe') return;
       clearStatus();
       if (text === '') return;
       process.stderr.write(text.slice(0, (process.stderr.columns || 80) - 1));
@@ -86,9 +96,14 @@ export function processTerminal(env: Environment): Terminal {
         });
       });
     },
-    async readAll() {
+    async readAll(mostBytes = SMALL_FILE_BYTES) {
       const chunks: Buffer[] = [];
-      for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk));
+      let length = 0;
+      for await (const chunk of process.stdin) {
+        length += chunk.length;
+        if (length > mostBytes) throw tooLarge(mostBytes);
+        chunks.push(chunk);
+      }
       return Buffer.concat(chunks).toString('utf8');
     },
   };

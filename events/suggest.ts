@@ -24,6 +24,8 @@ export function nearest(typed: string, known: Iterable<string>): string | undefi
   let bestDistance = Number.POSITIVE_INFINITY;
   for (const spelled of known) {
     const candidate = spelled.toLowerCase();
+    // No rule below accepts a word this long, and its distance is costly.
+    if (word.length > 2 * candidate.length + 1) continue;
     const start = candidate.slice(0, word.length + 1);
     const whole = distance(word, candidate);
     // A long name is often begun right and left off: `--targt` for `--target-peer`.

@@ -1,15 +1,22 @@
-import { createReadStream, readFileSync } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import type { HeaderLine } from '../../events/audit/format.ts';
 import { REPORT_HEAD } from '../../events/audit/report.ts';
 import { checkReport } from '../../events/audit/report-check.ts';
-import { type AuditReport, createAuditVerifier, MOST_FAULTS } from '../../events/audit/verify.ts';
+import {
+  type AuditReport,
+  createAuditVerifier,
+  MOST_FAULTS,
+  MOST_FOREIGN_FAULTS,
+} from '../../events/audit/verify.ts';
 import { EXIT } from '../../events/errors.ts';
 import { createChanges } from '../../projections/change.ts';
+import { readBounded } from '../bounded-read.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, systemReason, usageFailure } from '../failure.ts';
 import { type Lines, readLines } from '../line-reader.ts';
 import { momentLabel } from '../moment.ts';
+import { mebibytes, type Report, withProgress } from '../progress.ts';
 import { printable } from '../terminal.ts';
 
 const PUBLIC_KEY = /(?<![A-Za-z0-9+/])[A-Za-z0-9+/]{43}=(?![A-Za-z0-9+/=])/g;
@@ -20,7 +27,7 @@ function readRootKeys(given: readonly string[]): readonly string[] {
     if (new RegExp(`^${PUBLIC_KEY.source}$`).test(one)) return [one];
     let text: string;
     try {
-      text = readFileSync(one, 'utf8');
+      text = readBounded(one).toString();
     } catch (error) {
       throw usageFailure(
         `--root-key: '${one}' is not a public key (base64, 32 bytes) and cannot be read as a file: ${systemReason(error)}.`,
@@ -46,7 +53,7 @@ async function* linesOf(path: string): AsyncGenerator<string> {
 
 const isReportHead = (line: string | undefined): boolean => line?.trimEnd() === REPORT_HEAD;
 
-async function verified(context: Context, path: string, rootKeys: readonly string[]): Promise<AuditReport> {
+async function verified(path: string, rootKeys: readonly string[], report: Report): Promise<AuditReport> {
   const verifier = createAuditVerifier({ rootKeys, changes: createChanges() });
   let bytes = 0;
   for await (const lines of batchesOf(path)) {
@@ -54,11 +61,13 @@ async function verified(context: Context, path: string, rootKeys: readonly strin
       throw usageFailure(
         `${path} is a report, which carries no proof. Check it against a full export: arctic audit verify ${path} --against EXPORT`,
       );
-    for (const [index, line] of lines.texts.entries()) verifier.push(line, lines.flaws.get(index));
+    for (const [index, line] of lines.texts.entries()) {
+      verifier.push(line, lines.flaws.get(index));
+      if (verifier.isForeign()) return verifier.finish();
+    }
     bytes += lines.bytes;
-    context.terminal.status(`${Math.round(bytes / 1_048_576)} MiB read`);
+    report(`${mebibytes(bytes)} verified`);
   }
-  context.terminal.status('');
   return verifier.finish();
 }
 
@@ -69,7 +78,7 @@ async function verifiedReport(path: string, against: string, full: AuditReport) 
       `--against needs a full export, but ${against} is filtered. Export again without filters and without --without-license.`,
     );
   const rows: string[] = [];
-  for await (const line of linesOf(path)) rows.push(line);
+  for await (const line of linesOf(path)) if (rows.push(line) === 1 && !isReportHead(line)) break;
   const faults = isReportHead(rows.shift())
     ? await checkReport(rows, () => linesOf(against))
     : [{ line: 1, what: 'the file is not a report, or another program has saved it again' }];
@@ -90,10 +99,10 @@ export const verifyExport: Run = async (context, input) => {
   if (against === '-')
     throw usageFailure('--against needs a file, because the export is read several times.');
   let path = against ?? input.arg(0);
-  let report: Verdict = await verified(context, path, rootKeys);
+  let report: Verdict = await withProgress(context, 'verifying', (show) => verified(path, rootKeys, show));
   if (against !== undefined && report.sound) {
     path = input.arg(0);
-    report = await verifiedReport(path, against, report);
+    report = await withProgress(context, 'comparing the report', () => verifiedReport(path, against, report));
   }
   await context.output.either(reportData(report), () =>
     reportText(report, path === '-' ? 'stdin' : path, rootKeys.length > 0, context),
@@ -147,6 +156,9 @@ function reportText(report: Verdict, path: string, pinned: boolean, context: Con
   if (header === undefined && report.lines > 0 && report.events + report.context + report.signatures === 0)
     return (
       style.red(`${path} is no audit export, or not as it was written.\n`) +
+      (report.faultCount >= MOST_FOREIGN_FAULTS
+        ? `The check ends after ${MOST_FOREIGN_FAULTS} faults without a header or an event.\n`
+        : '') +
       'A file that a spreadsheet or an editor has saved again proves nothing. Give the original file, ' +
       'and unpack it first if it is compressed.\n'
     );

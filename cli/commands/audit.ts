@@ -10,6 +10,7 @@ import type { Context } from '../context.ts';
 import { connectionFailure, Failure, systemReason, usageFailure } from '../failure.ts';
 import { emptyHint, type Find, findOn, type Range, rangeText, readName, readRange } from '../filters.ts';
 import type { Input } from '../input.ts';
+import { mebibytes, type Report, withProgress } from '../progress.ts';
 
 type Piece = string | Uint8Array;
 type Format = AuditOptions['format'];
@@ -143,7 +144,12 @@ const stdoutSink = (context: Context): Sink => ({
   abandon() {},
 });
 
-async function copy(pieces: AsyncIterable<Piece> | Iterable<Piece>, sink: Sink, format: Format) {
+async function copy(
+  pieces: AsyncIterable<Piece> | Iterable<Piece>,
+  sink: Sink,
+  format: Format,
+  report: Report,
+) {
   let tail = '';
   let bytes = 0;
   let license = false;
@@ -156,6 +162,7 @@ async function copy(pieces: AsyncIterable<Piece> | Iterable<Piece>, sink: Sink, 
       license ||= containsLicense(tail.slice(-OVERLAP) + text);
       tail = tail.slice(-TAIL) + text;
       await sink.write(text);
+      report(`${mebibytes(bytes)} exported`);
     }
     const end = endOf(tail, format);
     if (end === undefined)
@@ -202,10 +209,9 @@ export const exportHistory: Run = async (context, input) => {
       ...(input.flag('without-license') && { without_license: true }),
     };
     const pieces = await source.open(wanted);
-    const { bytes, license, empty } = await copy(
-      pieces,
-      target === undefined ? stdoutSink(context) : fileSink(target),
-      format,
+    const sink = target === undefined ? stdoutSink(context) : fileSink(target);
+    const { bytes, license, empty } = await withProgress(context, 'exporting', (report) =>
+      copy(pieces, sink, format, report),
     );
     if (target !== undefined) terminal.note(`${bytes} bytes written to ${target}.`);
     if (replaces) terminal.note(`Note: the earlier ${target} was replaced.`);

@@ -4,20 +4,17 @@ import { EXIT } from '../../events/errors.ts';
 import { requireAgentSettings } from '../agent-settings.ts';
 import { makeBackup } from '../backup-archive.ts';
 import type { Run } from '../command.ts';
+import { withProgress } from '../progress.ts';
 
 /** Needs the files of the agent, so it runs on its host, as root; the agent may go on. */
 export const backup: Run = async (context, input) => {
   const file = resolve(input.arg(0));
   const { dataDir, configDir } = requireAgentSettings(context.env);
   if (existsSync(file)) await context.confirm(`Replace ${file}?`);
-  context.terminal.status('copying the event log ...');
-  const manifest = await makeBackup(file, {
-    dataDir,
-    configDir,
-    version: context.version,
-    now: context.clock.now(),
-  });
-  context.terminal.status('');
+  const source = { dataDir, configDir, version: context.version, now: context.clock.now() };
+  const manifest = await withProgress(context, 'copying the event log', (report) =>
+    makeBackup(file, source, report),
+  );
   const { files, ...shown } = manifest;
   await context.output.fields({ file, ...shown, files: files.map(({ name }) => name) }, [
     ['Backup', file],

@@ -1,9 +1,9 @@
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
 import { parseLicense } from '../../src/identity/license.ts';
 import { readAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Answer } from '../answers.ts';
+import { readBounded } from '../bounded-read.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Config, ConfigCluster } from '../config.ts';
@@ -19,7 +19,7 @@ import { isThisHost } from '../this-host.ts';
 export async function readLicenseFile(context: Context, path: string): Promise<Row> {
   let text: string;
   try {
-    text = path === '-' ? await context.terminal.readAll() : readFileSync(path, 'utf8');
+    text = path === '-' ? await context.terminal.readAll() : readBounded(path).toString();
   } catch (error) {
     throw usageFailure(`cannot read the license file ${path}: ${systemReason(error)}.`);
   }

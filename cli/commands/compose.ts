@@ -5,7 +5,7 @@ import type { Run } from '../command.ts';
 import { createSource } from '../compose/diagnostic.ts';
 import { parseFile } from '../compose/document.ts';
 import { fileData, formatText, renderFile, specOf } from '../compose/export.ts';
-import { fileArgument, InvalidFile, loadSpec, readText } from '../compose/load.ts';
+import { fileArgument, InvalidFile, loadSpec, readText, whileReading } from '../compose/load.ts';
 import { planData, renderPlan } from '../compose/plan-text.ts';
 import { prepare } from '../compose/prepare.ts';
 import { readCluster } from '../compose/run.ts';
@@ -84,7 +84,7 @@ export const exportCluster: Run = async (context, input) => {
 export const fmt: Run = async (context, input) => {
   const path = fileArgument(input);
   const text = await readText(context, path);
-  const formatted = formatText(text);
+  const formatted = await whileReading(context, path, text, (onOffset) => formatText(text, onOffset));
   if (formatted === undefined) {
     const source = createSource(path === '-' ? '(stdin)' : path, text);
     const parsed = parseFile(source, {});

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Random } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
@@ -8,6 +8,7 @@ import { calendarSpan, durationOf } from '../../events/moment.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
+import { readBounded } from '../bounded-read.ts';
 import type { Run } from '../command.ts';
 import { exposure } from '../config-file.ts';
 import { errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
@@ -66,7 +67,7 @@ const DEFAULT_SERVICES = 100;
 function readRoot(path: string, warn: (text: string) => void) {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = readBounded(path).toString();
   } catch (error) {
     throw usageFailure(`cannot read the license root ${path}: ${systemReason(error)}.`);
   }

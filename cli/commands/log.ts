@@ -3,28 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import type { Verification } from '../../events/verification.ts';
 import { readAgentSettings } from '../agent-settings.ts';
 import type { Run } from '../command.ts';
-import type { Context } from '../context.ts';
-
-/** How often progress is written to a terminal, ms. */
-const PROGRESS_MS = 500;
-
-/** A line that replaces itself; nothing where nobody watches. */
-function progress(context: Context): { at(position: number): void; end(): void } {
-  const watched = context.terminal.stderrIsTerminal;
-  let next = 0;
-  let shown = false;
-  return {
-    at(position) {
-      if (!watched || context.clock.monotonic() < next) return;
-      next = context.clock.monotonic() + PROGRESS_MS;
-      shown = true;
-      process.stderr.write(`\r${position} events verified`);
-    },
-    end() {
-      if (shown) process.stderr.write('\r\x1b[K');
-    },
-  };
-}
+import { withProgress } from '../progress.ts';
 
 const plain = (path: string, peer: string, found: Verification) => ({
   path,
@@ -62,9 +41,9 @@ export const verify: Run = async (context, input) => {
     );
     return EXIT.success;
   }
-  const line = progress(context);
-  const found = verifyLog({ path, onProgress: line.at });
-  line.end();
+  const found = await withProgress(context, 'verifying', (report) =>
+    verifyLog({ path, onProgress: (position) => report(`${position} events verified`) }),
+  );
   const { fault } = found;
   if (fault !== undefined) {
     const { position = null, id = null, origin = null, stream = null, seq = null, reason } = fault;

@@ -10,6 +10,7 @@ import { type Row, show, showTime } from '../fields.ts';
 import { type Find, findOn } from '../filters.ts';
 import type { Input } from '../input.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
+import { withProgress } from '../progress.ts';
 import type { Style } from '../style.ts';
 
 type Verified = Answer<'GET /v1/replay/verify'> | Awaited<ReturnType<typeof verifyFolds>>;
@@ -46,7 +47,9 @@ async function agentSource(context: Context): Promise<Source> {
   };
 }
 
-async function fileSource(path: string, now: number): Promise<Source> {
+async function fileSource(context: Context, path: string): Promise<Source> {
+  const now = context.clock.now();
+  const shown = <Result>(work: Promise<Result>) => withProgress(context, `replaying ${path}`, () => work);
   const [{ openLogReader }, { momentOf, upTo }, { replay: fold }, { compareMoments }, { verifyFolds }] =
     await Promise.all([
       import('../../events/log/log.ts'),
@@ -63,11 +66,13 @@ async function fileSource(path: string, now: number): Promise<Source> {
   return {
     find: async (name, as) =>
       (await import('../../projections/directory.ts')).directoryOf(log).find(name, as),
-    state: async ({ until, projection }) => ({ ...(await fold(log, log.origin, at(until), projection)) }),
-    compare: async ({ until, diffWith, projection }) => ({
-      ...(await compareMoments(log, log.origin, { from: at(diffWith), to: at(until), projection })),
+    state: async ({ until, projection }) => ({
+      ...(await shown(fold(log, log.origin, at(until), projection))),
     }),
-    verify: async () => ({ ...(await verifyFolds(log)) }),
+    compare: async ({ until, diffWith, projection }) => ({
+      ...(await shown(compareMoments(log, log.origin, { from: at(diffWith), to: at(until), projection }))),
+    }),
+    verify: async () => ({ ...(await shown(verifyFolds(log))) }),
     close: () => log.close(),
   };
 }
@@ -103,8 +108,7 @@ export const replay: Run = async (context, input) => {
     await context.output.either(result, () => verified(result, 'rebuilt', context.output.style));
     return EXIT.success;
   }
-  const source =
-    path === undefined ? await agentSource(context) : await fileSource(path, context.clock.now());
+  const source = path === undefined ? await agentSource(context) : await fileSource(context, path);
   try {
     if (verify) {
       const result = await source.verify();

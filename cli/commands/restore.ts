@@ -7,6 +7,7 @@ import { openBackup, putInPlace } from '../backup-archive.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, toFailure } from '../failure.ts';
+import { percent, withProgress } from '../progress.ts';
 import { untilTrue } from '../setup/background.ts';
 import { answers } from '../setup/carry-out.ts';
 import { systemctl, unitIsActive } from '../setup/install.ts';
@@ -44,7 +45,15 @@ export const restore: Run = async (context, input) => {
   const { dataDir, configDir } = requireAgentSettings(context.env);
   const logPath = join(dataDir, 'arctic.db');
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  const [{ lockLog }, { openLogReader }, { addressWarning, recordRestore }] = await Promise.all([
+  const [
+    { describeFault, verifyLog },
+    { damaged },
+    { lockLog },
+    { openLogReader },
+    { addressWarning, recordRestore },
+  ] = await Promise.all([
+    import('../../events/verify.ts'),
+    import('../../events/log/errors.ts'),
     import('../../events/log/lock.ts'),
     import('../../events/log/log.ts'),
     import('../restored-log.ts'),
@@ -52,13 +61,16 @@ export const restore: Run = async (context, input) => {
   // On the file system of the data directory, so that putting it in place is a rename.
   const work = mkdtempSync(join(dataDir, '.restore-'));
   return temporarily(work, async () => {
-    context.terminal.status('checking the backup ...');
-    const manifest = await openBackup(file, work);
-    const log = openLogReader({ path: join(work, 'arctic.db'), verify: 'full' });
+    const manifest = await withProgress(context, 'unpacking the backup', () => openBackup(file, work));
+    const path = join(work, 'arctic.db');
+    const { fault } = await withProgress(context, 'verifying', (report) =>
+      verifyLog({ path, onProgress: (position) => report(`verifying: ${percent(position, manifest.head)}`) }),
+    );
+    if (fault !== undefined) throw damaged(path, describeFault(fault), fault.position);
+    const log = openLogReader({ path });
     const { origin, head } = log;
     log.close();
     const key = readPeerKey(join(work, 'peer.key'));
-    context.terminal.status('');
     if (key?.peerId !== origin)
       throw new Failure(EXIT.general, `${file} holds the log of ${origin} with the key of another peer.`);
     const own = existsSync(join(dataDir, 'peer.key')) ? readPeerKey(join(dataDir, 'peer.key')) : undefined;
@@ -73,7 +85,7 @@ export const restore: Run = async (context, input) => {
       dataDir,
       `before-restore-${new Date(context.clock.now()).toISOString().replaceAll(/[:.]/g, '-')}`,
     );
-    const address = await recordRestore(join(work, 'arctic.db'), key, manifest.created_at, context.clock);
+    const address = await recordRestore(path, key, manifest.created_at, context.clock);
     const wasActive = await withUnitStopped(context, () => {
       // Held while files change places: an agent that is started meanwhile must not see half of it.
       const lock = lockLog(logPath);

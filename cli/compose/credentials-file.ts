@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readBounded } from '../bounded-read.ts';
 import { exposure, replaceSecrets } from '../config-file.ts';
 import { configurationFailure, errorCode, systemReason } from '../failure.ts';
 import { isRow, textOf } from '../fields.ts';
@@ -13,7 +13,7 @@ export interface Credentials {
 export function readCredentials(path: string, warn: (text: string) => void): Credentials | undefined {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = readBounded(path).toString();
     const exposed = exposure(path);
     if (exposed !== undefined) warn(`Warning: ${exposed}`);
   } catch (error) {

@@ -52,7 +52,8 @@ const lineAt = (source: Source, offset: number) => {
 
 export function locate(source: Source, fault: Fault): Diagnostic {
   const { number, before } = lineAt(source, fault.at.start);
-  return { file: source.path, line: number, column: [...before].length + 1, message: fault.message };
+  const column = before.replaceAll(/[\udc00-\udfff]/g, '').length + 1;
+  return { file: source.path, line: number, column, message: fault.message };
 }
 
 const visible = (text: string): string => printable(text.replaceAll('\t', ' '));
@@ -67,7 +68,10 @@ export function renderFault(source: Source, fault: Fault): string {
   const shown = visible(text.slice(cutBefore, cutBefore + SHOWN));
   const lead = visible(before.slice(cutBefore));
   const wanted = Math.max(1, fault.at.end - fault.at.start);
-  const marked = visible(text.slice(before.length, before.length + wanted)).slice(0, SHOWN - lead.length);
+  const marked = visible(text.slice(before.length, before.length + Math.min(wanted, SHOWN))).slice(
+    0,
+    SHOWN - lead.length,
+  );
   const gutter = String(number).padStart(5);
   const carets = '^'.repeat(Math.max(1, displayWidth(marked.trimEnd())));
   return `${head}\n${gutter} | ${shown}\n      | ${' '.repeat(displayWidth(lead))}${carets}`;

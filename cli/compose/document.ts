@@ -1,9 +1,9 @@
-import { parseDocument } from 'yaml';
 import { parseAddress } from '../../events/address.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
-import { MOST_FAULTS, type Placed, Reader } from './reader.ts';
+import { type Placed, Reader } from './reader.ts';
 import { type ApiAccess, type FileField, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
+import { parseYaml } from './yaml.ts';
 
 /**
  * A compose file as it is written, every value with its place. A required text that could not be read is empty, so that the rest
@@ -50,50 +50,20 @@ const NAME_LENGTH = 63;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
 const CONTROL = /[\u0000-\u001f\u007f]/;
 
-/** Larger than any cluster the product is made for, and small enough to be parsed at once. */
-export const MOST_BYTES = 8 * 1_048_576;
-
 const WHOLE_START: Range = { start: 0, end: 1 };
 
 /** Reads a compose file's text. Returns the faults in its shape, and as much of the file as could be read. */
 export function parseFile(
   source: Source,
   variables: Variables,
+  onOffset?: (offset: number) => void,
 ): { readonly file?: ParsedFile | undefined; readonly faults: readonly Fault[] } {
-  let document: ReturnType<typeof parseDocument>;
-  try {
-    // Its own warnings are of JavaScript and go to stderr; what is wrong with a file is said below.
-    document = parseDocument(source.text, {
-      prettyErrors: false,
-      strict: true,
-      uniqueKeys: true,
-      logLevel: 'error',
-    });
-  } catch (error) {
-    // The parser recurses once a level.
-    const reason = error instanceof RangeError ? 'it is nested too deeply' : 'it cannot be parsed';
-    return { faults: [{ at: WHOLE_START, message: `not valid YAML: ${reason}` }] };
-  }
-  const deep = document.errors.find(({ message }) => /call stack/i.test(message));
-  if (deep !== undefined)
-    return {
-      faults: [
-        { at: { start: deep.pos[0], end: deep.pos[1] }, message: 'not valid YAML: it is nested too deeply' },
-      ],
-    };
-  if (document.errors.length > 0)
-    return {
-      faults: document.errors.slice(0, MOST_FAULTS).map(({ message, pos }) => ({
-        at: { start: pos[0], end: Math.max(pos[0] + 1, pos[1]) },
-        message: `not valid YAML: ${lowerFirst((message.split(/\n|; please/)[0] ?? '').replace(/[.:]$/, ''))}`,
-      })),
-    };
-  const reader = new Reader(document, variables);
-  const file = readTop(reader, document.contents ?? undefined);
+  const yaml = parseYaml(source.text, onOffset);
+  if ('faults' in yaml) return yaml;
+  const reader = new Reader(yaml.targets, variables);
+  const file = readTop(reader, yaml.document.contents ?? undefined);
   return { file, faults: reader.faults };
 }
-
-const lowerFirst = (text: string): string => text.slice(0, 1).toLowerCase() + text.slice(1);
 
 type YamlNode = Parameters<Reader['mapping']>[0];
 

@@ -1,4 +1,4 @@
-import { Document, isCollection, isMap, isScalar, parseDocument } from 'yaml';
+import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { EXIT } from '../../events/errors.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
@@ -7,6 +7,7 @@ import { type ClusterState, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
 import { nestFields, SERVICE_FIELDS } from './spec.ts';
+import { parseYaml } from './yaml.ts';
 
 /** What a file can say of a cluster, and what it cannot. */
 export interface Exported {
@@ -135,14 +136,16 @@ export function renderFile(spec: ClusterSpec, comments: readonly string[] = []):
  * The text in the common layout: two spaces, no folding, blank lines and comments where they were. Never changes what the
  * file says: the result is read again and compared. Undefined for a text that is not YAML, whose faults others report.
  */
-export function formatText(text: string): string | undefined {
+export function formatText(text: string, onOffset?: (offset: number) => void): string | undefined {
+  const before = parseYaml(text, onOffset);
+  if ('faults' in before) return undefined;
   try {
-    const document = parseDocument(text, { prettyErrors: false });
-    if (document.errors.length > 0) return undefined;
-    const formatted = document.toString(LAYOUT);
-    const again = parseDocument(formatted, { prettyErrors: false });
+    const formatted = before.document.toString(LAYOUT);
+    const after = formatted === text ? before : parseYaml(formatted, onOffset);
+    // The contents keep their aliases, which a whole document would expand.
     const same =
-      again.errors.length === 0 && JSON.stringify(again.toJS()) === JSON.stringify(document.toJS());
+      'document' in after &&
+      JSON.stringify(after.document.contents) === JSON.stringify(before.document.contents);
     return same ? formatted : undefined;
   } catch {
     return undefined;

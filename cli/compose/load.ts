@@ -1,14 +1,16 @@
-import { readFileSync, statSync } from 'node:fs';
 import { EXIT } from '../../events/errors.ts';
+import { readBounded } from '../bounded-read.ts';
 import type { Context } from '../context.ts';
-import { configurationFailure, Failure, systemReason, usageFailure } from '../failure.ts';
+import { configurationFailure, errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
 import type { Input } from '../input.ts';
+import { percent, withProgress } from '../progress.ts';
 import { createSource, type Diagnostic, type Fault, locate, renderFault, type Source } from './diagnostic.ts';
-import { MOST_BYTES, parseFile } from './document.ts';
+import { parseFile } from './document.ts';
 import { parseEnvFile, type Variables } from './interpolation.ts';
 import { MOST_FAULTS } from './reader.ts';
 import { checkRules } from './rules.ts';
 import type { ClusterSpec } from './spec.ts';
+import { MOST_BYTES } from './yaml.ts';
 
 const DEFAULT_FILE = 'cluster.yaml';
 
@@ -41,15 +43,15 @@ export function fileArgument(input: Input): string {
 
 /** The text of a file, or of stdin for `-`. @throws Failure (configuration) naming the file */
 export async function readText(context: Context, path: string): Promise<string> {
-  if (path === '-') return context.terminal.readAll();
   let bytes: Buffer;
   try {
-    if (statSync(path).size > MOST_BYTES)
-      throw configurationFailure(`${path} is larger than ${MOST_BYTES / 1_048_576} MiB.`);
-    bytes = readFileSync(path);
+    if (path === '-') return await context.terminal.readAll(MOST_BYTES);
+    bytes = readBounded(path, MOST_BYTES);
   } catch (error) {
-    if (error instanceof Failure) throw error;
-    const hint = path === DEFAULT_FILE ? " 'arctic compose init' writes one to start from." : '';
+    const hint =
+      path === DEFAULT_FILE && errorCode(error) === 'ENOENT'
+        ? " 'arctic compose init' writes one to start from."
+        : '';
     throw configurationFailure(`cannot read ${path}: ${systemReason(error)}.${hint}`);
   }
   try {
@@ -65,7 +67,7 @@ function readVariables(context: Context, input: Input): Variables {
   if (path === undefined) return context.env;
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = readBounded(path).toString();
   } catch (error) {
     throw configurationFailure(`cannot read the variables in ${path}: ${systemReason(error)}.`);
   }
@@ -75,9 +77,14 @@ function readVariables(context: Context, input: Input): Variables {
 }
 
 /** Reads a compose file's text. Pure. @throws InvalidFile */
-export function readSpec(path: string, text: string, variables: Variables): ClusterSpec {
+export function readSpec(
+  path: string,
+  text: string,
+  variables: Variables,
+  onOffset?: (offset: number) => void,
+): ClusterSpec {
   const source = createSource(path === '-' ? '(stdin)' : path, text);
-  const { file, faults } = parseFile(source, variables);
+  const { file, faults } = parseFile(source, variables, onOffset);
   if (file === undefined || faults.length === MOST_FAULTS) throw new InvalidFile(source, faults);
   const checked = checkRules(file);
   if ('spec' in checked && faults.length === 0) return checked.spec;
@@ -88,6 +95,16 @@ export function readSpec(path: string, text: string, variables: Variables): Clus
   );
 }
 
+export const whileReading = <Result>(
+  context: Context,
+  path: string,
+  text: string,
+  parse: (onOffset: (offset: number) => void) => Result,
+): Promise<Result> =>
+  withProgress(context, `reading ${path}`, (report) =>
+    parse((offset) => report(`reading ${path}: ${percent(offset, text.length)}`)),
+  );
+
 /** The file of a command, read and checked. */
 export async function loadSpec(
   context: Context,
@@ -95,5 +112,9 @@ export async function loadSpec(
 ): Promise<{ readonly path: string; readonly spec: ClusterSpec }> {
   const path = fileArgument(input);
   const variables = readVariables(context, input);
-  return { path, spec: readSpec(path, await readText(context, path), variables) };
+  const text = await readText(context, path);
+  const spec = await whileReading(context, path, text, (onOffset) =>
+    readSpec(path, text, variables, onOffset),
+  );
+  return { path, spec };
 }

@@ -1,4 +1,4 @@
-import { type Document, isAlias, isMap, isPair, isScalar, isSeq, type Node } from 'yaml';
+import { type Alias, isAlias, isMap, isPair, isScalar, isSeq, type Node } from 'yaml';
 import { didYouMean, nearest } from '../../events/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import { interpolate, type Variables } from './interpolation.ts';
@@ -28,11 +28,11 @@ export const MOST_FAULTS = 20;
 /** Takes typed values out of a parsed YAML document and collects what does not fit, with its place. */
 export class Reader {
   readonly faults: Fault[] = [];
-  readonly #document: Document;
+  readonly #targets: ReadonlyMap<Alias, Node>;
   readonly #variables: Variables;
 
-  constructor(document: Document, variables: Variables) {
-    this.#document = document;
+  constructor(targets: ReadonlyMap<Alias, Node>, variables: Variables) {
+    this.#targets = targets;
     this.#variables = variables;
   }
 
@@ -49,6 +49,7 @@ export class Reader {
 
   /** A mapping with no other keys than these. */
   mapping(node: Node | undefined, what: string, parent: Range, keys: readonly string[]): Mapping | undefined {
+    if (this.faults.length === MOST_FAULTS) return undefined;
     const found = this.#resolve(node, parent);
     const at = this.rangeOf(found, parent);
     if (!isMap(found)) return this.refuse(at, `${what} must be a mapping (key: value)`);
@@ -181,7 +182,7 @@ export class Reader {
 
   #resolve(node: Node | undefined, at: Range): Node | undefined {
     if (!isAlias(node)) return node;
-    const target = node.resolve(this.#document);
+    const target = this.#targets.get(node);
     if (target === undefined) this.refuse(this.rangeOf(node, at), `there is no anchor &${node.source}`);
     return target;
   }

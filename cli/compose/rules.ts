@@ -8,8 +8,8 @@ import { MOST_FAULTS, type Placed } from './reader.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
 import { routeKey, SERVICE_FIELDS, settingsFrom, statedLocal } from './spec.ts';
 
-/** Collects faults; answers undefined, so that a check can refuse and end in one line. */
-type Refuse = (at: Range, message: string) => undefined;
+/** Collects faults; answers undefined, so that a check can refuse and end in one line. A costly message is a function. */
+type Refuse = (at: Range, message: string | (() => string)) => undefined;
 
 /**
  * Checks the meaning of a file, skipping faults that would only follow from one in its shape: unique names, references that exist, CIDRs in
@@ -20,7 +20,8 @@ export function checkRules(
 ): { readonly spec: ClusterSpec } | { readonly faults: readonly Fault[] } {
   const faults: Fault[] = [];
   const refuse: Refuse = (at, message) => {
-    if (faults.length < MOST_FAULTS) faults.push({ at, message });
+    if (faults.length < MOST_FAULTS)
+      faults.push({ at, message: typeof message === 'string' ? message : message() });
     return undefined;
   };
   const peers = checkPeers(file.peers, refuse);
@@ -112,7 +113,7 @@ function checkEnds(service: ParsedService, peers: ReadonlySet<string>, refuse: R
     const { value, at } = service[field];
     if (value === '' && !service.complete) continue;
     for (const name of peersIn(setting, value).filter((one) => !peers.has(one)))
-      refuse(at, `${label} names '${name}', which is not one of the peers.${didYouMean(name, peers)}`);
+      refuse(at, () => `${label} names '${name}', which is not one of the peers.${didYouMean(name, peers)}`);
   }
   const { source_peer, target_peer, fallback_peers } = service;
   for (const end of ['source_peer', 'target_peer'] as const)

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import ipaddr from 'ipaddr.js';
@@ -7,6 +7,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { type License, parseLicense, verifyLicense } from '../../src/identity/license.ts';
 import { loadTrustRoots, parsePublicRoot, type TrustRoot } from '../../src/identity/trust-roots.ts';
 import { parseTyped } from '../address.ts';
+import { readBounded } from '../bounded-read.ts';
 import { systemReason } from '../failure.ts';
 
 /** What is wrong with an answer, in words; undefined when it holds. */
@@ -53,7 +54,7 @@ export interface CheckedLicense {
 
 const readRoot = (path: string): TrustRoot => ({
   name: path,
-  publicKey: parsePublicRoot(readFileSync(path, 'utf8'), path),
+  publicKey: parsePublicRoot(readBounded(path).toString(), path),
 });
 
 const faultOf = (error: unknown, path: string): string =>
@@ -69,7 +70,7 @@ export function checkLicense(
   const refuse = (fault: string): CheckedLicense => ({ license: undefined, fault, rootFile: undefined });
   let document: unknown;
   try {
-    document = parseLicense(readFileSync(path, 'utf8'), path);
+    document = parseLicense(readBounded(path).toString(), path);
   } catch (error) {
     return refuse(faultOf(error, path));
   }

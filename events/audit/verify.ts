@@ -56,6 +56,8 @@ export interface AuditReport {
 export interface AuditVerifier {
   /** Takes the next line, without its line feed. */
   push(text: string, flaw?: LineFlaw): void;
+  /** So many lines were not those of an export that the rest need not be read. */
+  isForeign(): boolean;
   finish(): AuditReport;
 }
 
@@ -67,6 +69,7 @@ export interface AuditVerifierOptions {
 }
 
 export const MOST_FAULTS = 100;
+export const MOST_FOREIGN_FAULTS = 1_000;
 /** Entities whose state is folded for comparison; past it only the seal speaks for `before` and `after`. */
 const MOST_ENTITIES = 200_000;
 
@@ -111,6 +114,10 @@ class Verifier implements AuditVerifier {
     for (const what of faults) this.#fault(what);
     if (row !== undefined) this.#take(row);
     else if (lost) this.#unreadable();
+  }
+
+  isForeign(): boolean {
+    return this.#faultCount >= MOST_FOREIGN_FAULTS && this.#header === undefined && this.#counts.events === 0;
   }
 
   finish(): AuditReport {

@@ -78,6 +78,8 @@ const { metafile } = await build({
   target: 'node20.18',
   // Holds a binary of its own, which it finds beside itself.
   external: ['better-sqlite3'],
+  // Its build for Node reads the environment for every token, and prints the file, secrets included, if LOG_STREAM is set.
+  alias: { yaml: './node_modules/yaml/browser/index.js' },
   // CommonJS packages in the bundle ask for Node's own modules by require().
   banner: {
     js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",

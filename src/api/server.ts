@@ -7,6 +7,7 @@ import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify, { type FastifyError } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
 import { newCorrelationId } from '../../events/ids.ts';
+import { exceededJsonLimit } from '../../events/json-limits.ts';
 import { createDirectory } from '../../projections/directory.ts';
 import { isMember } from '../commands/peers.ts';
 import { createTokens } from '../identity/tokens.ts';
@@ -238,8 +239,10 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
   app.removeContentTypeParser('text/plain');
   app.addContentTypeParser('application/json', { parseAs: 'string' }, (request, body, done) => {
     // Clients that always send the header also send it with nothing.
-    if (body === '') done(null, undefined);
-    else parseJson(request, body as string, done);
+    if (body === '') return done(null, undefined);
+    const excess = exceededJsonLimit(body as string);
+    if (excess === undefined) parseJson(request, body as string, done);
+    else done(new ArcticError('INVALID_REQUEST', `the request body ${excess}, so nothing was changed.`));
   });
   return app;
 }

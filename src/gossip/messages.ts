@@ -11,6 +11,7 @@ import {
   PublicKeyField,
 } from '../../events/catalogue/fields.ts';
 import { LicenseDocument } from '../../events/catalogue/license.ts';
+import { exceededJsonLimit } from '../../events/json-limits.ts';
 
 /**
  * What two agents say to each other. Handshake messages are plain JSON and prove themselves by signatures; everything else is
@@ -199,7 +200,8 @@ export const readReply = reader(Reply);
 /** Parses a plain JSON body; undefined when it is none. */
 export function parseJson(body: Uint8Array): unknown {
   try {
-    return JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8'));
+    const text = Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8');
+    return exceededJsonLimit(text) === undefined ? JSON.parse(text) : undefined;
   } catch {
     return undefined;
   }

@@ -151,14 +151,14 @@ t.test('no text makes it fall over: a clear first line and exit code 3, or a fil
 });
 
 t.test('nesting without end and aliases without end are refused at once', async (t) => {
-  t.match(faultOf('['.repeat(50_000))?.message, /^cluster\.yaml:\d+:\d+: not valid YAML/);
+  t.match(faultOf('['.repeat(50_000))?.message, /^cluster\.yaml:1:33: .* more than 32 levels/);
   t.match(faultOf(`${'a: '.repeat(3_000)}b`)?.message, /^cluster\.yaml:1:/);
   const laughs = ['a: &a [x,x,x,x,x,x,x,x,x]'];
   for (let at = 1; at < 12; at++)
     laughs.push(
       `${'abcdefghijkl'[at]}: &${'abcdefghijkl'[at]} [${Array(9).fill(`*${'abcdefghijkl'[at - 1]}`)}]`,
     );
-  t.match(faultOf(laughs.join('\n'))?.message, /the file has no key 'a'/);
+  t.match(faultOf(laughs.join('\n'))?.message, /aliases repeat more than 8 MiB/);
   t.equal(formatText(laughs.join('\n')), undefined);
   t.match(faultOf('version: v1\npeers: &p [*p]\n')?.message, /^cluster\.yaml:2:/, 'a list in itself');
 });
