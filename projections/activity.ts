@@ -3,8 +3,8 @@ import type { Position } from '../events/brand.ts';
 import type { NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { ReadFilter } from '../events/log/contract.ts';
+import type { Work } from '../events/slices.ts';
 import { applyChange } from './change.ts';
-import { eachEvent } from './directory.ts';
 import { Fold } from './fold.ts';
 import { type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
 
@@ -12,6 +12,9 @@ import { type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from '.
 const MOST = 50;
 /** Earlier events of a thing that are folded to find the values an event replaced. */
 const MOST_EARLIER = 256;
+/** Events that share one tally, and the tallies kept: 3 MB at most. */
+const BLOCK = 1_024;
+const MOST_BLOCKS = 1_024;
 
 /** Tells one event with the values it replaced, unless the thing has too long a past. */
 export function tellChange(log: History, event: AnyEvent, nameOf: NameOf): LifeEvent {
@@ -30,18 +33,73 @@ const isChange = ({ stream, type }: AnyEvent): boolean =>
     ? !type.startsWith('cluster.lock_')
     : type === 'log.restored' || type === 'agent.started';
 
-/** Newest first. Consecutive events of one type and request are one entry, so that 700 new routes do not hide the rest. */
-export async function recentChanges(log: History, range: ReadFilter, nameOf: NameOf) {
-  const changes: (LifeEvent & { similar: number })[] = [];
-  let count = 0;
-  let later: AnyEvent | undefined;
-  for await (const event of eachEvent(log.pages(range, { reverse: true }))) {
-    if (!isChange(event) || isDefaultOfNewRoutes(log, event)) continue;
-    const similar = later?.type === event.type && later.correlation_id === event.correlation_id;
-    later = event;
-    if (!similar && ++count <= MOST) changes.push({ ...tellChange(log, event, nameOf), similar: 0 });
-    const entry = changes[count - 1];
-    if (similar && entry !== undefined) entry.similar += 1;
+/** The changes in a stretch of the log. A run is a series of events of one type and request. */
+interface Tally {
+  count: number;
+  /** The newest runs, each with the position of its newest event. */
+  readonly runs: { readonly position: Position; events: number }[];
+  /** Type and request at both ends, where a run may continue. */
+  newest?: string | undefined;
+  oldest?: string | undefined;
+}
+
+/** Adds the stretch that lies just before. */
+function extend(tally: Tally, older: Readonly<Tally>): void {
+  if (older.count === 0) return;
+  const joined = Number(tally.oldest === older.newest);
+  const open = tally.runs[tally.count - 1];
+  if (joined && open) open.events += older.runs[0]?.events ?? 0;
+  for (const run of older.runs.slice(joined, joined + MOST - tally.runs.length)) tally.runs.push({ ...run });
+  tally.count += older.count - joined;
+  tally.newest ??= older.newest;
+  tally.oldest = older.oldest;
+}
+
+/**
+ * The result lists changes, newest first. A run is one entry, so that 700 new routes do not hide the rest. The log never changes
+ * behind its head, so each whole block is read only once.
+ */
+export function createRecentChanges(log: History, nameOf: NameOf) {
+  const blocks = new Map<number, Tally>();
+
+  function* tallyOf(after: Position, until: Position): Work<Tally> {
+    const isBlock = until - after === BLOCK;
+    const known = isBlock ? blocks.get(after) : undefined;
+    if (known !== undefined) return known;
+    const tally: Tally = { count: 0, runs: [] };
+    for (const page of log.pages({ after, until }, { reverse: true })) {
+      for (const event of page) {
+        if (!isChange(event) || isDefaultOfNewRoutes(log, event)) continue;
+        const kind = `${event.type} ${event.correlation_id}`;
+        extend(tally, {
+          count: 1,
+          runs: [{ position: event.position, events: 1 }],
+          newest: kind,
+          oldest: kind,
+        });
+      }
+      yield;
+    }
+    if (isBlock && blocks.set(after, tally).size > MOST_BLOCKS) blocks.delete(Math.min(...blocks.keys()));
+    return tally;
   }
-  return { changes: changes.sort((a, b) => b.time.localeCompare(a.time)), change_count: count };
+
+  return function* recentChanges({
+    after = 0 as Position,
+    until = log.head,
+  }: Pick<ReadFilter, 'after' | 'until'>) {
+    const tally: Tally = { count: 0, runs: [] };
+    for (let high = until; high > after; ) {
+      const low = Math.max(after, Math.floor((high - 1) / BLOCK) * BLOCK) as Position;
+      extend(tally, yield* tallyOf(low, high));
+      high = low;
+    }
+    const changes: (LifeEvent & { similar: number })[] = [];
+    for (const { position, events } of tally.runs) {
+      for (const event of log.read({ after: (position - 1) as Position, limit: 1 }))
+        changes.push({ ...tellChange(log, event, nameOf), similar: events - 1 });
+      yield;
+    }
+    return { changes: changes.sort((a, b) => b.time.localeCompare(a.time)), change_count: tally.count };
+  };
 }

@@ -1,21 +1,34 @@
 import type { Cidr, PeerId } from '../events/brand.ts';
 import { familyOf, widerNetworks } from '../events/cidr.ts';
 import { coverageOf, type LocalNetwork } from './desired/local-networks.ts';
-import { compareClasses, compareRoutes, matchesTraffic, prefixLength } from './desired/precedence.ts';
+import { compareRoutes, matchesTraffic, prefixLength, type Ranked } from './desired/precedence.ts';
 import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
-import type { RouteView, Views } from './views.ts';
+import type { RouteView, ServiceView, Views } from './views.ts';
 
 export interface Lookup {
   /** The route that takes the traffic on the host asked. */
   readonly route: RouteView | undefined;
-  /** Other routes to the destination, each with the reason why it does not. */
+  /** The first of the other routes to the destination, each with the reason why it does not. */
   readonly others: readonly {
     readonly route: RouteView;
     readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local';
   }[];
+  readonly otherCount: number;
   /** The network of the host that a route excludes, if the destination is in one. */
   readonly local: LocalNetwork | undefined;
 }
+
+const MOST_OTHERS = 10;
+
+interface Candidate extends Ranked {
+  readonly route: RouteView;
+  readonly service: ServiceView;
+  readonly here: boolean;
+  readonly fits: boolean;
+}
+
+const compare = (a: Candidate, b: Candidate): number =>
+  Number(b.here) - Number(a.here) || compareRoutes(a, b);
 
 const lengthOf = (cidr: string | null): number | null => (cidr === null ? null : prefixLength(cidr));
 
@@ -35,38 +48,54 @@ export function lookUpRoute(
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks.filter(({ cidr }) => destinations.has(cidr as Cidr)));
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
-  const candidates = [];
+  /** By prefixes: of routes with the same ones the kernel holds only the first. */
+  const held = new Map<string, Candidate>();
+  // Every route without a destination is a candidate, so only the first few are kept in order.
+  const first: Candidate[] = [];
+  let count = 0;
   for (const service of views.services.list().filter((one) => isCarried(views, one) || refusing.has(one.id)))
-    for (const route of views.routes.eachOf(service.id)) {
-      if (!destinations.has(route.dest_cidr) || !matchesTraffic(route)) continue;
-      if (route.source_cidr !== null && familyOf(route.source_cidr) !== family) continue;
-      const rank = {
-        ...route,
-        source_length: lengthOf(route.source_cidr),
-        dest_length: lengthOf(route.dest_cidr),
-      };
-      candidates.push({
+    for (const route of views.routes.ofService(service.id)) {
+      const { source_cidr, dest_cidr, priority, created_hlc, key } = route;
+      if (!destinations.has(dest_cidr) || !matchesTraffic(route)) continue;
+      const fits = sources.has(source_cidr);
+      if (
+        !fits &&
+        (traffic.source !== undefined || (source_cidr !== null && familyOf(source_cidr) !== family))
+      )
+        continue;
+      const one: Candidate = {
         route,
-        rank,
+        service,
         here: service.source_peer_id === host,
-        local: route.include_local === false ? coverage(route, namedExits(service))[0] : undefined,
-        fits: sources.has(route.source_cidr),
-      });
+        fits,
+        source_length: lengthOf(source_cidr),
+        dest_length: lengthOf(dest_cidr),
+        priority,
+        created_hlc,
+        key,
+      };
+      count += 1;
+      const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
+      if (place <= MOST_OTHERS) first.splice(place, 0, one);
+      if (first.length > MOST_OTHERS + 1) first.pop();
+      if (!one.here || !fits) continue;
+      const prefixes = `${source_cidr} ${dest_cidr}`;
+      if (compare(one, held.get(prefixes) ?? one) <= 0) held.set(prefixes, one);
     }
-  candidates.sort((a, b) => Number(b.here) - Number(a.here) || compareRoutes(a.rank, b.rank));
-  // Of routes with the same prefixes the kernel holds only the first.
-  const held = candidates
-    .filter(({ here, fits }) => here && fits)
-    .filter((one, at, all) => all.findIndex(({ rank }) => compareClasses(rank, one.rank) === 0) === at);
-  const winner = held.find(({ local }) => local === undefined);
+  const localOf = ({ route, service }: Candidate) =>
+    route.include_local === false ? coverage(route, namedExits(service))[0] : undefined;
+  const ranked = [...held.values()].sort(compare);
+  const winner = ranked.find((one) => localOf(one) === undefined);
   return {
     route: winner?.route,
-    local: winner ? undefined : held[0]?.local,
-    others: candidates
-      .filter((one) => one !== winner && (one.fits || traffic.source === undefined))
-      .map(({ route, here, fits, local }) => ({
-        route,
-        reason: !here ? 'other_host' : !fits ? 'other_source' : local ? 'local' : 'outranked',
+    local: winner ? undefined : ranked[0] && localOf(ranked[0]),
+    others: first
+      .filter((one) => one !== winner)
+      .slice(0, MOST_OTHERS)
+      .map((one) => ({
+        route: one.route,
+        reason: !one.here ? 'other_host' : !one.fits ? 'other_source' : localOf(one) ? 'local' : 'outranked',
       })),
+    otherCount: winner ? count - 1 : count,
   };
 }

@@ -16,6 +16,7 @@ import { GROUPS } from '../../cli/table.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import { ERRORS, EXIT } from '../../events/errors.ts';
 import { REQUEST_HEADERS } from '../../src/api/openapi/headers.ts';
+import { LANES, MOST_WAITING, STALLED_SECONDS } from '../../src/api/schemas/lanes.ts';
 import type { Access, Operation } from '../../src/api/schemas/operation.ts';
 import { OPERATIONS } from '../../src/api/schemas/operations.ts';
 import { outputSchemas, type Schema, sharedTypes } from '../schema/cli-schema.ts';
@@ -116,6 +117,14 @@ function api(): string {
     table(
       ['Header', 'Meaning'],
       Object.entries(REQUEST_HEADERS).map(([name, { description }]) => [code(name), description]),
+    ),
+    '## Concurrent requests',
+    `Expensive requests run in lanes (*new*). When all slots of a lane are taken, up to ${MOST_WAITING} requests wait in order. A request that finds no\n` +
+      'room, or waits too long, gets 503 with `Retry-After`. While requests wait, the agent disconnects a client in that lane that has read\n' +
+      `nothing for ${STALLED_SECONDS} s. A request with \`at\` counts as one for a past state.`,
+    table(
+      ['Lane', 'Slots', 'Longest wait'],
+      Object.values(LANES).map(({ of, slots, waitSeconds }) => [of, String(slots), `${waitSeconds} s`]),
     ),
     '## Routes and scopes',
     table(

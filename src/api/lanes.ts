@@ -44,14 +44,14 @@ function createLane(name: LaneName, { clock, logger }: Deps) {
     stopWatching = clock.after(1_000, watch);
     let wanted = waiting.size;
     for (const slot of taken.values()) {
-      const { socket, id, caller } = slot.reply.request;
+      const { socket, id } = slot.reply.request;
       const isStalled = socket.writableLength > 0 && socket.bytesWritten === slot.written;
       slot.stalledSeconds = isStalled ? slot.stalledSeconds + 1 : 0;
       slot.written = socket.bytesWritten;
       if (slot.stalledSeconds < STALLED_SECONDS || wanted === 0) continue;
       wanted -= 1;
       logger.warn(
-        { request_id: id, address: caller.address, lane: name },
+        { request_id: id, address: socket.remoteAddress, lane: name },
         'a client that stopped reading was disconnected, because other requests wait',
       );
       socket.destroy();

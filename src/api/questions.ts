@@ -6,20 +6,20 @@ import { ArcticError } from '../../events/errors.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
 import { momentText, upTo } from '../../events/moment.ts';
 import { inSlices } from '../../events/slices.ts';
-import { recentChanges, tellChange } from '../../projections/activity.ts';
+import { createRecentChanges, tellChange } from '../../projections/activity.ts';
 import { lifeOf, pathOf } from '../../projections/life.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
 import { foldAt } from '../../projections/past.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import type { Views } from '../../projections/views.ts';
 import type { ApiContext, App } from './context.ts';
+import { clientGone } from './http/client-gone.ts';
 import { Moment, momentIn, rangeIn, recentIn } from './moment.ts';
 import { serviceResource } from './resources.ts';
 import { strict } from './schemas/fields.ts';
 
 const text = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
 const DEFAULT_EVENTS = 200;
-const MOST_OTHERS = 10;
 
 const NamesQuery = Type.Object(
   {
@@ -64,12 +64,14 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     directory.find(query.name, query.as),
   );
 
-  app.get('/v1/activity', { schema: { querystring: ActivityQuery } }, async ({ query }) => {
+  const recentChanges = createRecentChanges(log, nameOf);
+  app.get('/v1/activity', { schema: { querystring: ActivityQuery } }, async ({ query }, reply) => {
     const { since, range } = recentIn(query.since, log, clock.now());
+    const untilNow = { ...range, until: log.head };
     return {
       since,
-      ...(await recentChanges(log, range, nameOf)),
-      ...(await inSlices(recentRepairs(log, range))),
+      ...(await inSlices(recentChanges(untilNow), clientGone(reply))),
+      ...(await inSlices(recentRepairs(log, untilNow), clientGone(reply))),
     };
   });
 
@@ -81,7 +83,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     return { ...found, network, ...(await inSlices(lifeOf(log, nameOf, question))) };
   });
 
-  function routing(state: Views, { route, others }: Lookup, range: ReadFilter) {
+  function routing(state: Views, { route, others, otherCount }: Lookup, range: ReadFilter) {
     const firstAndLast = (entity: string) =>
       [false, true].flatMap((reverse) => {
         const [page = []] = log.pages({ ...range, entity, stream: 'config', limit: 1 }, { reverse });
@@ -94,11 +96,11 @@ export function questionEndpoints(app: App, context: ApiContext): void {
       .map((event) => tellChange(log, event, nameOf));
     return {
       route: route && path ? { ...path, priority: route.priority, events } : null,
-      others: others.slice(0, MOST_OTHERS).flatMap((other) => {
+      others: others.flatMap((other) => {
         const shown = pathOf(state, other.route.key, nameOf);
         return shown === undefined ? [] : [{ ...shown, reason: other.reason }];
       }),
-      other_count: others.length,
+      other_count: otherCount,
     };
   }
 

@@ -1,5 +1,6 @@
-import { Registry } from 'prom-client';
+import { Gauge, Histogram, Registry } from 'prom-client';
 import t from 'tap';
+import { exposition } from '../../../src/api/exposition.ts';
 import type { FlowCounters, FlowDetail, TproxyStats } from '../../../src/engines/tproxy/contract.ts';
 import { OPEN_BOUNDS } from '../../../src/engines/tproxy/contract.ts';
 import { registerTproxyMetrics } from '../../../src/engines/tproxy/metrics.ts';
@@ -59,6 +60,20 @@ t.test('what only grows is a counter, and to ask again adds nothing', async (t) 
     'arctic_tproxy_stray_refusals_total{kind="link"} 2',
   ])
     t.ok(text.split('\n').includes(line), line);
+});
+
+t.test('a scrape reads the engine once, and has the text that prom-client writes', async (t) => {
+  const registry = new Registry();
+  const read = t.captureFn(() => stats as unknown as TproxyStats);
+  registerTproxyMetrics(registry, { stats: read }, () => 'a"b\\c\nd');
+  const common = { help: 'two\nlines \\', labelNames: ['kind'], registers: [registry] };
+  new Histogram({ name: 'seconds', ...common }).observe({ kind: 'x' }, 0.3);
+  const gauge = new Gauge({ name: 'odd', ...common });
+  for (const kind of [Number.NaN, 1 / 0, -1 / 0, 1e-9]) gauge.set({ kind }, kind);
+  gauge.set(7);
+  const text = [...exposition(await registry.getMetricsAsJSON())].join('');
+  t.equal(read.calls.length, 1);
+  t.equal(text, await registry.metrics());
 });
 
 t.test('open latency is a histogram as Prometheus reads one', async (t) => {
