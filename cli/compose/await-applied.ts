@@ -46,6 +46,7 @@ const REASON_MS = 3_000;
 /** A peer that cannot be asked for so long is not only restarting. */
 const SILENCE_MS = 20_000;
 const POLL_MS = 150;
+const LONGEST_POLL_MS = 1_000;
 
 /** The part of a service that every peer has alike, as one text. */
 export const configOf = (row: Partial<Service>): string => {
@@ -63,7 +64,8 @@ export const configOf = (row: Partial<Service>): string => {
 
 /** Either answer may come from an agent of v1.4. */
 const isSameConfig = (a: Service, b: Service): boolean =>
-  [a, withoutAdded(a)].map(configOf).includes(configOf(b)) || configOf(a) === configOf(withoutAdded(b));
+  [a, withoutAdded(a)].some((one) => configOf(one) === configOf(b)) ||
+  configOf(a) === configOf(withoutAdded(b));
 
 /** Waits until every peer has received the changes and each of its reconcilers has applied them. */
 export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Promise<readonly PeerProgress[]> {
@@ -73,6 +75,7 @@ export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Prom
   const watchers = request.peers.map((member) => createWatcher(member, wanted, request.touched, deps));
   let shown = '';
   for (;;) {
+    const asked = clock.monotonic();
     const states = await Promise.all(watchers.map((watch) => watch()));
     const text = JSON.stringify(states);
     if (text !== shown) progress(states);
@@ -85,7 +88,8 @@ export async function awaitApplied(request: AwaitRequest, deps: AwaitDeps): Prom
           : { ...state, failed: true, note: state.note || `not applied within ${PATIENCE_MS / 1_000} s` },
       );
     await deps.keepLease();
-    await sleep(POLL_MS);
+    // Large answers must leave the agents time to apply the change.
+    await sleep(Math.max(POLL_MS, Math.min(LONGEST_POLL_MS, clock.monotonic() - asked)));
   }
 }
 

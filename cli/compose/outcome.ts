@@ -5,7 +5,7 @@ import { paintStatus } from '../service-status.ts';
 import type { PeerProgress } from './await-applied.ts';
 import type { Plan } from './plan.ts';
 import { countsOf, planData, renderPlan } from './plan-text.ts';
-import type { RunDeps, RunOutcome } from './run.ts';
+import { MOST_LISTED, type RunDeps, type RunOutcome } from './run.ts';
 
 /** One line a peer: what each of its reconcilers says. */
 function progressLine(context: Context, width: number, one: PeerProgress): string {
@@ -111,7 +111,8 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
     throw new Failure(failure.exit, `${failure.message.replace(/\.$/, '')}. Nothing was changed.`);
   if (failure !== undefined) {
     const open = outcome.steps.filter(({ state }) => state === 'not tried').map(({ step }) => step);
-    const rest = open.length === 0 ? '' : ` Not tried: ${open.join('; ')}.`;
+    const listed = open.length > MOST_LISTED ? `${open.length} steps, from '${open[0]}' on` : open.join('; ');
+    const rest = open.length === 0 ? '' : ` Not tried: ${listed}.`;
     throw new Failure(
       EXIT.partial,
       `done in part: ${done} of ${outcome.steps.length} steps were made, then it failed: ${failure.message.replace(/\.$/, '')}.${rest} ` +

@@ -6,6 +6,7 @@ import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
+import { groupBy } from './group-by.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 import { SERVICE_FIELDS, withPeersRenamed } from './spec.ts';
 
@@ -144,14 +145,14 @@ export function wantedPast(
   });
   const finalNames = new Map(peers.map((peer) => [peer.id ?? '', peer.name]));
   const renamed = new Map(state.members.map(({ id, name }) => [name, finalNames.get(id) ?? name]));
-  const routes = past.routes;
+  const routes = groupBy(past.routes, ({ service_id }) => service_id);
+  const current = new Map(state.services.map((service) => [service.id, service]));
   const pastServices = past.services
     .filter((row) => isTouched(show(row, 'id')))
     .map((row): WantedService => {
-      const own = routes.filter((route) => route.service_id === row.id);
-      const service = readService({ ...row, routes: own }, finalNames);
+      const service = readService({ ...row, routes: routes.get(row.id) ?? [] }, finalNames);
       // A service that runs on a fallback exit may keep its removed target.
-      const now = state.services.find(({ id }) => id === row.id);
+      const now = current.get(row.id);
       const then = readService({ ...row, routes: [] }, names);
       const written = SERVICE_FIELDS.filter(({ field }) => !isDeepStrictEqual(then[field], now?.[field]));
       for (const id of written.flatMap(({ setting }) => peersIn(setting, row[setting.field])))

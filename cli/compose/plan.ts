@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { Failure } from '../failure.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
+import { groupBy } from './group-by.ts';
 import {
   type PeerSpec,
   type RouteSpec,
@@ -217,36 +218,33 @@ function matchServices<W extends WantedService, S extends ServiceState>(
   removable: (service: S) => boolean,
 ): ReadonlyMap<W, S> {
   const matched = new Map<W, S>();
-  const taken = new Set<string>();
-  for (const service of wanted) {
-    const own = current.find(({ id }) => id === service.id);
-    if (own === undefined) continue;
-    matched.set(service, own);
-    taken.add(own.id);
-  }
-  for (const service of wanted) {
-    if (matched.has(service)) continue;
-    const named = current.filter(({ id, name }) => name === service.name && !taken.has(id));
-    if (named.length > 1)
+  const free = new Set(current);
+  const matchBy = (keyOf: (service: W | S) => string | undefined, choose: (found: S[]) => S | undefined) => {
+    if (matched.size === wanted.length || free.size === 0) return;
+    const groups = groupBy(free, keyOf);
+    for (const service of wanted.filter((one) => !matched.has(one))) {
+      const chosen = choose(groups.get(keyOf(service))?.filter((one) => free.has(one)) ?? []);
+      if (chosen === undefined) continue;
+      matched.set(service, chosen);
+      free.delete(chosen);
+    }
+  };
+  matchBy(
+    ({ id }) => id,
+    ([own]) => own,
+  );
+  matchBy(
+    ({ name }) => name,
+    (named) => {
+      if (named.length <= 1) return named[0];
       throw new Failure(
         EXIT.general,
-        `${named.length} services of the cluster have the name '${service.name}' (${named.map(({ id }) => id).join(', ')}); ` +
+        `${named.length} services of the cluster have the name '${named[0]?.name}' (${named.map(({ id }) => id).join(', ')}); ` +
           'rename one with: arctic services update ID --name NAME',
       );
-    const [only] = named;
-    if (only === undefined) continue;
-    matched.set(service, only);
-    taken.add(only.id);
-  }
-  for (const service of wanted) {
-    if (matched.has(service)) continue;
-    const before = current.find(
-      (one) => !taken.has(one.id) && removable(one) && placeOf(one) === placeOf(service),
-    );
-    if (before === undefined) continue;
-    matched.set(service, before);
-    taken.add(before.id);
-  }
+    },
+  );
+  matchBy(placeOf, (same) => same.find(removable));
   return matched;
 }
 
@@ -277,14 +275,16 @@ const trafficOf = (route: RouteSpec): string => `${route.source_cidr} ${route.de
 
 /** Routes are compared as a set. One that only changed its priority is changed, so that it keeps its place among equals. */
 function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]): RouteChanges {
+  if (wanted === current) return { added: [], changed: [], removed: [] };
   const wantedKeys = new Set(wanted.map(routeKey));
-  const currentByKey = new Map(current.map((route) => [routeKey(route), route]));
-  const spare = new Map<string, RouteState[]>();
+  const currentByKey = new Map<string, RouteState>();
+  const unwanted: RouteState[] = [];
   for (const route of current) {
-    if (wantedKeys.has(routeKey(route))) continue;
-    const traffic = trafficOf(route);
-    spare.set(traffic, [...(spare.get(traffic) ?? []), route]);
+    const key = routeKey(route);
+    if (wantedKeys.has(key)) currentByKey.set(key, route);
+    else unwanted.push(route);
   }
+  const spare = groupBy(unwanted, trafficOf);
   const added: RouteSpec[] = [];
   const changed: { before: RouteState; after: RouteSpec }[] = [];
   for (const route of wanted) {

@@ -20,7 +20,7 @@ import type { PastState } from './past.ts';
 import { type Group, newestGroup, readNewestRun, staysInForce, wantedPast } from './past.ts';
 import { type Plan, planChanges } from './plan.ts';
 import { credentialsOf, openContacts, refuseForwarding } from './prepare.ts';
-import { readCluster } from './run.ts';
+import { readCluster, readOutline } from './run.ts';
 import { showWarnings } from './warnings.ts';
 
 /** One agent and no other: positions are those of its log. */
@@ -142,7 +142,7 @@ async function run(
   const began = context.clock.monotonic();
   const runId = newRunId(context);
   const { contacts, close } = openContacts(context, input);
-  const local = (await readCluster(client)).members.find(({ is_local }) => is_local)?.name ?? '';
+  const local = (await readOutline(client)).members.find(({ is_local }) => is_local)?.name ?? '';
   const done = await runConfirmed(
     context,
     {

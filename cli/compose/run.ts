@@ -1,4 +1,5 @@
 import type { Clock } from '../../events/clock.ts';
+import { briefServices } from '../brief-services.ts';
 import type { Client } from '../client.ts';
 import { type Failure, toFailure } from '../failure.ts';
 import type { Row } from '../fields.ts';
@@ -53,8 +54,18 @@ export interface RunDeps {
   readonly stopped: () => boolean;
 }
 
+/** More steps than these are counted for a person; --json has them all. */
+export const MOST_LISTED = 100;
+
 export const readCluster = async (client: Client): Promise<ClusterState> =>
   readState(await client.list('/v1/peers', 'peers'), await client.list('/v1/services', 'services'));
+
+/** The cluster without its routes. */
+export const readOutline = async (client: Client): Promise<ClusterState> =>
+  readState(
+    await client.list('/v1/peers', 'peers'),
+    (await briefServices(client)).map((service) => ({ ...service, routes: [] })),
+  );
 
 const isChange = (step: Step): step is ChangeStep =>
   step.kind !== 'bootstrap' && step.kind !== 'join' && step.kind !== 'close api';
@@ -91,7 +102,7 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
     if (failure === undefined) {
       // A peer that joins can bring the services of its own cluster along.
       const arrived = arrivals.length === 0 ? locked : await readPatiently();
-      const plan = request.replan(arrived);
+      const plan = arrived === locked ? current : request.replan(arrived);
       if (!isSamePlan(request.plan, plan)) return { steps: outcomes, failure, peers, newPlan: plan };
       const steps = stepsOf(plan, request.host).filter((step) => !isArrival(step));
       const closing = steps.filter((step) => step.kind === 'close api');
@@ -102,7 +113,8 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
       );
       // Asked while everybody can still be asked.
       if (failure === undefined) peers = await settle(plan, arrived);
-      if (failure === undefined) failure = await performAll(closing, await readPatiently(), outcomes);
+      if (failure === undefined && closing.length > 0)
+        failure = await performAll(closing, await readPatiently(), outcomes);
     }
   } catch (error) {
     failure ??= toFailure(error);
@@ -133,7 +145,7 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
       step: describeStep(step),
       state: 'not tried' as StepOutcome['state'],
     }));
-    account.push(...rows);
+    for (const row of rows) account.push(row);
     let at = 0;
     for (const part of partsOf(steps)) {
       const own = rows.slice(at, at + part.length);
@@ -142,10 +154,9 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
       deps.working(own.length === 1 ? (own[0]?.step ?? '') : `${own.length} changes in one transaction`);
       try {
         await performPart(performer, part);
-        for (const row of own) {
-          row.state = 'done';
-          note(`  done  ${row.step}`);
-        }
+        for (const row of own) row.state = 'done';
+        if (own.length > MOST_LISTED) note(`  done  ${own.length} changes (${at} of ${steps.length})`);
+        else for (const row of own) note(`  done  ${row.step}`);
       } catch (error) {
         const row = own[stepAtFault(error) ?? 0];
         if (row !== undefined) row.state = 'failed';
@@ -173,7 +184,7 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
   }
 
   async function settle(plan: Plan, arrived: ClusterState): Promise<readonly PeerProgress[]> {
-    const now = await readPatiently();
+    const now = await patiently(clock, () => readOutline(client));
     const { touchedPeers, touchedServices } = touchedBy([request.plan, plan], arrived, now);
     // One that went only meanwhile is waited for, and told of.
     const asked = touchedPeers.filter(({ id, unreachable }) => !unreachable || !absent.has(id));
@@ -192,7 +203,7 @@ function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterSta
   const endsOf = (service: ServiceSettings) => {
     for (const name of peersOf(service)) peers.add(name);
   };
-  const idOf = (name: string) => now.services.find((service) => service.name === name)?.id;
+  const ids = new Map(now.services.map(({ name, id }) => [name, id]));
   for (const change of plans.flatMap((plan) => plan.changes)) {
     if (change.kind === 'peer') {
       const after =
@@ -208,7 +219,7 @@ function touchedBy(plans: readonly Plan[], before: ClusterState, now: ClusterSta
     const after = change.action === 'add' ? change.service : change.after;
     endsOf(after);
     if (change.action === 'change') endsOf(change.before);
-    const id = change.action === 'change' ? change.before.id : idOf(after.name);
+    const id = change.action === 'change' ? change.before.id : ids.get(after.name);
     if (id !== undefined) services.add(id);
   }
   const known = new Map<string, MemberState>();

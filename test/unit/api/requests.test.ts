@@ -30,6 +30,13 @@ t.test('what is not a request of ours changes nothing', async (t) => {
     ['/colour', '/name', '/target_peer_id'],
     'all faults are told at once',
   );
+  for (const [text, error] of [
+    ['['.repeat(400_000), /more than 64 levels/],
+    [`[${'[],'.repeat(300_000)}0]`, /more than 150000 values/],
+    [JSON.stringify({ ...Array(50_000).fill([]) }), /more than 1000 keys/],
+  ] as const)
+    t.match(await post(text), { status: 400, body: { code: 'INVALID_REQUEST', error } });
+  t.notMatch((await post(JSON.stringify({ name: '\\"['.repeat(200) }))).body.error, /levels/, 'text is text');
   const huge = await post(JSON.stringify({ name: 'x'.repeat(1_100_000) }));
   t.match(huge, { status: 413, body: { code: 'TOO_LARGE' } });
   t.match(await send('PATCH', '/v1/services', { token }), { status: 405, body: { code: 'NOT_FOUND' } });
