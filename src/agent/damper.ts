@@ -11,7 +11,7 @@ import type { Log } from '../../events/log/contract.ts';
 import { MAX_DATA_BYTES } from '../../events/schema-check.ts';
 
 const REVIEW_MS = 60_000;
-/** 288 summaries a day, of about 7 KB for a peer with 50 services that flaps every minute. */
+/** 288 summaries a day, of about 8 KB for a peer with 50 services that flaps every minute. */
 const SUMMARY_MS = 300_000;
 /** Bounds the size of one event: 1,000 ids are 33 KB. */
 const MOST_ENTITIES = 1_000;
