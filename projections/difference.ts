@@ -3,8 +3,7 @@ import type { AnyEvent } from '../events/envelope.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import type { Fold } from './fold.ts';
 import { type ComparedItem, itemsOf } from './items.ts';
-import type { Trusts } from './license.ts';
-import { type EventSource, eachBetween, foldAt, type Moment, type Past } from './past.ts';
+import { type EventSource, eachBetween, type Moment, type Past, pastAt } from './past.ts';
 import { PROJECTION_NAMES } from './projection-names.ts';
 import { type ProjectionName, stateOf } from './replay.ts';
 import { compareStamps, type Stamp } from './stamp.ts';
@@ -61,10 +60,9 @@ export async function compareMoments(
     readonly to: Moment;
     readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
   },
-  trusts?: Trusts,
 ): Promise<StateDifference> {
-  const from = await foldAt(log, moments.from, trusts);
-  const to = await foldAt(log, moments.to, trusts);
+  const from = await pastAt(log, moments.from);
+  const to = await pastAt(log, moments.to);
   const between = new Authors();
   let ahead = 0;
   const note = (direction: number) => (event: AnyEvent) => {

@@ -2,6 +2,7 @@ import type { PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Forks } from '../events/log/contract.ts';
+import { atOnce, type Work } from '../events/slices.ts';
 import { Admission } from './admission.ts';
 import { Cluster } from './cluster.ts';
 import { Credentials } from './credentials.ts';
@@ -13,7 +14,7 @@ import { readable } from './readable.ts';
 import { Routes } from './routes.ts';
 import { SequenceSet } from './sequences.ts';
 import { Services } from './services.ts';
-import { type StampDump, StampReader, StampWriter } from './snapshot-codec.ts';
+import { linesOf, type StampDump, StampReader, StampWriter } from './snapshot-codec.ts';
 import type { Stamp } from './stamp.ts';
 import type { Views } from './views.ts';
 
@@ -29,7 +30,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 8;
+const REVISION = 9;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -41,16 +42,13 @@ export const FOLD_VERSION: number = Number.parseInt(
   16,
 );
 
-/** Some 3 ms. */
-const STAMPS_A_TURN = 5_000;
-
+/** The first line of a snapshot. Each further line holds some routes. */
 interface Dump {
   readonly forks: readonly (readonly [PeerId, number])[];
   readonly stamps: StampDump;
   readonly seen: readonly [PeerId, readonly number[]][];
   readonly peers: readonly unknown[];
   readonly services: readonly unknown[];
-  readonly routes: readonly unknown[];
   readonly credentials: readonly unknown[];
   readonly license: unknown;
   readonly cluster: unknown;
@@ -238,7 +236,7 @@ export class Fold implements Views {
   }
 
   /**
-   * The same in pieces of JSON text that take a few milliseconds each. They tell how things stood when the first was asked
+   * The same in lines of JSON that take a millisecond each. They tell how things stood when the first was asked
    * for, whatever is folded between them. One at a time: another call ends the one before.
    */
   *encodeInTurns(): Generator<string, undefined> {
@@ -253,38 +251,34 @@ export class Fold implements Views {
       cluster: this.#cluster.dump(stamps),
       admission: this.#admission.dump(),
     };
-    const routes = this.routes.dumpInTurns(stamps);
+    const routes = this.routes.dumpInTurns();
     const first = routes.next();
-    yield `${JSON.stringify(parts).slice(0, -1)},"routes":[`;
-    let written = '';
-    for (let slice = first; slice.done !== true; slice = routes.next()) {
-      const text = JSON.stringify(slice.value).slice(1, -1);
-      if (text === '') continue;
-      yield `${written}${text}`;
-      written = ',';
-    }
-    const { origins, flat } = stamps.dump();
-    yield `],"stamps":{"origins":${JSON.stringify(origins)},"flat":[`;
-    for (let from = 0; from < flat.length; from += STAMPS_A_TURN * 3) {
-      const text = JSON.stringify(flat.slice(from, from + STAMPS_A_TURN * 3)).slice(1, -1);
-      yield `${from === 0 ? '' : ','}${text}`;
-    }
-    yield ']}}';
+    yield `${JSON.stringify({ ...parts, stamps: stamps.dump() })}\n`;
+    for (let slice = first; slice.done !== true; slice = routes.next())
+      yield `${JSON.stringify(slice.value)}\n`;
   }
 
   /** The inverse of `encode`. Throws when the bytes are not what it wrote. */
-  static decode(state: Uint8Array, trusts: Trusts = TRUSTS_ALL): Fold {
-    const dump = JSON.parse(Buffer.from(state.buffer, state.byteOffset, state.byteLength).toString()) as Dump;
+  static decode(state: Uint8Array, trusts?: Trusts): Fold {
+    return atOnce(Fold.decoding(linesOf(state), trusts));
+  }
+
+  /** The first line alone gives a fold without routes. */
+  static *decoding(lines: IterableIterator<string>, trusts: Trusts = TRUSTS_ALL): Work<Fold> {
+    const dump = JSON.parse(lines.next().value) as Dump;
     const stamps = new StampReader(dump.stamps);
     const fold = new Fold(new Map(dump.forks), trusts);
     for (const [origin, ranges] of dump.seen) fold.#seen.set(origin, new SequenceSet(ranges));
     fold.services.load(dump.services, stamps);
     fold.peers.load(dump.peers, stamps);
-    fold.routes.load(dump.routes, stamps);
     fold.credentials.load(dump.credentials, stamps);
     fold.#licenses.load(dump.license);
     fold.#admission.load(dump.admission);
     fold.#cluster.load(dump.cluster, stamps);
+    for (const line of lines) {
+      yield;
+      fold.routes.load(JSON.parse(line));
+    }
     return fold;
   }
 }

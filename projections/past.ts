@@ -1,6 +1,8 @@
 import type { Hlc, Position } from '../events/brand.ts';
+import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import type { Waypoint } from '../events/log/contract.ts';
+import type { ReadFilter, Waypoint } from '../events/log/contract.ts';
+import { inSlices, type Work } from '../events/slices.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import { Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
@@ -10,18 +12,31 @@ export type Moment = { readonly position: Position } | { readonly hlc: Hlc } | u
 
 /** The part of a log that replay reads; an offline copy serves as well as a running agent's. */
 export interface EventSource {
-  pages(filter: {
-    readonly after: Position;
-    readonly until?: Position;
-  }): IterableIterator<readonly AnyEvent[]>;
+  pages(filter: Pick<ReadFilter, 'after' | 'until' | 'types'>): IterableIterator<readonly AnyEvent[]>;
+  /** Ends the work when nobody waits for its answer. */
+  readonly signal?: AbortSignal | undefined;
   /** Stored states to start from (waypoints.ts). Without them every fold starts at the first event. */
   readonly shortcuts?: {
     /** The waypoints, in order, complete up to a position (default: the head). */
     upTo(position?: Position): Promise<readonly Waypoint[]>;
     /** Undefined when the stored state is damaged. */
-    load(waypoint: Waypoint, trusts: Trusts | undefined): Past | undefined;
+    load(waypoint: Waypoint, options: FoldOptions): Promise<Past | undefined>;
   };
+  /** Like `foldAt`, but questions about the same moment share the result. They must not change it. */
+  at?(moment: Moment): Promise<Past>;
 }
+
+export interface FoldOptions {
+  readonly trusts?: Trusts | undefined;
+  /** Far cheaper. Only the other views of the result are valid. */
+  readonly withoutRoutes?: boolean;
+  /** The state of an earlier position, which the fold may take over. */
+  readonly from?: Past | undefined;
+}
+
+const ALL_BUT_ROUTES = Object.entries(CATALOGUE).flatMap(([type, { stream }]) =>
+  stream === 'config' && !type.startsWith('route.') ? [type] : [],
+);
 
 /** The fold of every event up to a moment. */
 export interface Past {
@@ -43,9 +58,6 @@ export const beginning = (trusts?: Trusts): Past => ({
   last_change: null,
   events: 0,
 });
-
-/** Lets other work of the process go first. */
-export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 export const isBy = (event: Pick<AnyEvent, 'position' | 'hlc'>, moment: Moment): boolean =>
   moment === undefined ||
@@ -75,13 +87,13 @@ export function* pagesAfter(
   }
 }
 
-/** Folds `pages`, which lead from `past` to `moment`, into `past`. Yields between pages. */
-export async function advance(
+/** Folds `pages`, which lead from `past` to `moment`, into `past`. */
+export function* advance(
   log: EventSource,
   past: Past,
   moment: Moment,
   pages: Iterable<readonly AnyEvent[]>,
-): Promise<Past> {
+): Work<Past> {
   let last: AnyEvent | undefined;
   for (const page of pages) {
     for (const event of page) {
@@ -91,7 +103,7 @@ export async function advance(
       last = event;
       if (past.hlc === null || event.hlc > past.hlc) past.hlc = event.hlc;
     }
-    await turn();
+    yield;
   }
   if (last !== undefined) past.last_change = markOf(last);
   // A fork came to light: the events that it excludes can only be left out by starting again.
@@ -99,7 +111,7 @@ export async function advance(
     past.fold = new Fold(past.fold.forks, past.fold.trusts);
     for (const page of pagesAfter(log, 0 as Position, { position: past.position })) {
       for (const event of page) if (isBy(event, moment)) past.fold.apply(event);
-      await turn();
+      yield;
     }
   }
   return past;
@@ -114,11 +126,23 @@ async function locate(log: EventSource, moment: Moment) {
 }
 
 /** The views at a moment, on a fold of their own. Starts at the nearest waypoint. */
-export async function foldAt(log: EventSource, moment: Moment, trusts?: Trusts): Promise<Past> {
+export async function foldAt(log: EventSource, moment: Moment, options: FoldOptions = {}): Promise<Past> {
+  const { from, trusts, withoutRoutes } = options;
   const { waypoints, start } = await locate(log, moment);
-  const past = (start && log.shortcuts?.load(start, trusts)) ?? beginning(trusts);
-  return advance(log, past, moment, pagesAfter(log, past.position, moment, waypoints));
+  const isNearer = start !== undefined && start.position > (from?.position ?? 0);
+  const past = (isNearer ? await log.shortcuts?.load(start, options) : from) ?? beginning(trusts);
+  const source: EventSource = withoutRoutes
+    ? { pages: (filter) => log.pages({ ...filter, types: ALL_BUT_ROUTES }) }
+    : log;
+  return inSlices(
+    advance(source, past, moment, pagesAfter(source, past.position, moment, waypoints)),
+    log.signal,
+  );
 }
+
+/** The views at a moment, for reading only. */
+export const pastAt = (log: EventSource, moment: Moment): Promise<Past> =>
+  log.at?.(moment) ?? foldAt(log, moment);
 
 /** Visits the events that had happened by `to` and not yet by `from`. */
 export async function eachBetween(
@@ -129,8 +153,11 @@ export async function eachBetween(
 ): Promise<void> {
   const { waypoints, start } = await locate(log, from);
   const after = 'position' in from ? from.position : (start?.position ?? (0 as Position));
-  for (const page of pagesAfter(log, after, to, waypoints)) {
-    for (const event of page) if (!isBy(event, from)) visit(event);
-    await turn();
+  function* visiting(): Work {
+    for (const page of pagesAfter(log, after, to, waypoints)) {
+      for (const event of page) if (!isBy(event, from)) visit(event);
+      yield;
+    }
   }
+  await inSlices(visiting(), log.signal);
 }

@@ -1,10 +1,11 @@
 import type { PeerId, Position } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { atOnce, inSlices, type Work } from '../events/slices.ts';
 import type { DesiredState } from './desired/contract.ts';
 import { deriveOne } from './desired/derive.ts';
 import { Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
-import { type EventSource, foldAt, type Moment, type Past, pagesAfter, turn } from './past.ts';
+import { advance, beginning, type EventSource, type Moment, type Past, pagesAfter, pastAt } from './past.ts';
 import { PROJECTION_NAMES, type ProjectionName } from './projection-names.ts';
 import type {
   ClusterView,
@@ -51,9 +52,8 @@ export async function replay(
   local: PeerId,
   until?: Moment,
   projection?: ProjectionName,
-  trusts?: Trusts,
 ): Promise<Replayed> {
-  const { fold, ...summary } = await foldAt(log, until, trusts);
+  const { fold, ...summary } = await pastAt(log, until);
   return { ...summary, digest: fold.digest(), state: stateOf(fold, local, projection) };
 }
 
@@ -81,27 +81,18 @@ export function stateOf(
 }
 
 /** A fold of everything up to the head as it is when this ends; `finish` runs in the same tick, before anything is appended. */
-export async function foldAll<T>(
+export function foldAll<T>(
   log: EventSource,
   finish: (fold: Fold, position: Position, events: number) => T,
   trusts?: Trusts,
 ): Promise<T> {
-  const fold = new Fold(undefined, trusts);
-  let position = 0 as Position;
-  let events = 0;
-  for (const page of pagesAfter(log, position)) {
-    for (const event of page) if (fold.apply(event)) events += 1;
-    position = page.at(-1)?.position ?? position;
-    await turn();
+  function* folding(): Work<T> {
+    const past = beginning(trusts);
+    const catchUp = () => advance(log, past, undefined, pagesAfter(log, past.position));
+    yield* catchUp();
+    // The events that were appended meanwhile.
+    atOnce(catchUp());
+    return finish(past.fold, past.position, past.events);
   }
-  // What came while the last page yielded its turn.
-  for (const page of pagesAfter(log, position)) {
-    for (const event of page) if (fold.apply(event)) events += 1;
-    position = page.at(-1)?.position ?? position;
-  }
-  return finish(
-    settled(fold, () => pagesAfter(log, 0 as Position)),
-    position,
-    events,
-  );
+  return inSlices(folding(), log.signal);
 }

@@ -13,7 +13,7 @@ import {
   restoreFields,
   writeFields,
 } from './route-entry.ts';
-import { dumpRegisters, loadRegisters, type StampReader, type StampWriter } from './snapshot-codec.ts';
+import { dumpRegisters, loadRegisters, type StampDump, StampReader, StampWriter } from './snapshot-codec.ts';
 import { compareStamps, earlier, type Stamp, timeOf } from './stamp.ts';
 import type { RouteCollection, RouteView } from './views.ts';
 
@@ -24,8 +24,10 @@ const MODULUS = 1n << 256n;
 /** Numbers proposed more than once are told apart by their rank, in steps of this. */
 const RANK_STEP = 2 ** 32;
 
-/** Entries dumped before the event loop gets its turn, some 3 ms. */
-const ENTRIES_A_TURN = 2_000;
+/** Entries dumped before the event loop gets its turn, about a millisecond. */
+const ENTRIES_A_TURN = 500;
+
+type Slice = readonly [services: readonly ServiceId[], stamps: StampDump, entries: readonly unknown[]];
 
 interface OfService {
   readonly live: OldestFirst<RouteEntry, RouteView>;
@@ -193,16 +195,22 @@ export class Routes implements RouteCollection {
    * Everything in slices, as it stands when the first is asked for: an entry that is about to change meanwhile is written
    * before it does. The first call of another dump ends this one.
    */
-  *dumpInTurns(stamps: StampWriter): Generator<unknown[], undefined> {
-    const services = [...this.#services.keys()];
-    const indexes = new Map(services.map((service, index) => [service, index]));
+  *dumpInTurns(): Generator<Slice, undefined> {
     this.#dumps += 1;
     const number = this.#dumps;
-    let slice: unknown[] = [services];
+    const services: ServiceId[] = [];
+    const slice: unknown[] = [];
+    let stamps = new StampWriter();
+    const take = (): Slice => {
+      const used = stamps.dump();
+      stamps = new StampWriter();
+      return [services.splice(0), used, slice.splice(0)];
+    };
     const writeEntry = (entry: RouteEntry): void => {
       if (entry.dumped === number) return;
       entry.dumped = number;
-      const service = entry.service === undefined ? -1 : (indexes.get(entry.service) ?? -1);
+      if (entry.service !== undefined && entry.service !== services.at(-1)) services.push(entry.service);
+      const service = entry.service === undefined ? -1 : services.length - 1;
       slice.push(
         entry.key,
         entry.version,
@@ -223,18 +231,16 @@ export class Routes implements RouteCollection {
       left -= 1;
       if (left > 0) continue;
       left = ENTRIES_A_TURN;
-      const done = slice;
-      slice = [];
-      yield done;
+      yield take();
       if (this.#dumping !== mine) return;
     }
     this.#dumping = undefined;
-    yield slice;
+    yield take();
   }
 
-  load(from: readonly unknown[], stamps: StampReader): void {
-    const services = from[0] as readonly ServiceId[];
-    for (let at = 1; at < from.length; ) {
+  load([services, used, from]: Slice): void {
+    const stamps = new StampReader(used);
+    for (let at = 0; at < from.length; ) {
       const entry = this.#entry(from[at++] as RouteKey);
       entry.version = from[at++] as number;
       entry.service = services[from[at++] as number];

@@ -72,13 +72,16 @@ export interface Projections {
   readonly history: EventSource;
   replay(options?: { readonly until?: Moment; readonly projection?: ProjectionName }): Promise<Replayed>;
   /** What differs between two moments, with the event that made each difference. */
-  compare(moments: {
-    readonly from: Moment;
-    readonly to: Moment;
-    readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
-  }): Promise<StateDifference>;
+  compare(
+    moments: {
+      readonly from: Moment;
+      readonly to: Moment;
+      readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
+    },
+    signal?: AbortSignal,
+  ): Promise<StateDifference>;
   /** Folds the log from zero and compares with what is live. */
-  verify(): Promise<Verification>;
+  verify(signal?: AbortSignal): Promise<Verification>;
   /** Folds the log from zero and puts the result in the place of what is live. */
   rebuild(): Promise<Verification>;
 }
@@ -119,6 +122,8 @@ class Runner implements Projections {
     this.#fold = new Fold(undefined, this.#trusts);
     this.history = createWaypoints({
       log: deps.log,
+      clock: deps.clock,
+      trusts: this.#trusts,
       isRunning: () => this.#caughtUp,
       onProblem: (reason) => this.#problem(reason),
     });
@@ -218,15 +223,17 @@ class Runner implements Projections {
   }
 
   replay(options: { readonly until?: Moment; readonly projection?: ProjectionName } = {}): Promise<Replayed> {
-    return replay(this.history, this.#local, options.until, options.projection, this.#trusts);
+    return replay(this.history, this.#local, options.until, options.projection);
   }
 
-  compare(moments: Parameters<Projections['compare']>[0]): Promise<StateDifference> {
-    return compareMoments(this.history, this.#local, moments, this.#trusts);
+  compare(moments: Parameters<Projections['compare']>[0], signal?: AbortSignal): Promise<StateDifference> {
+    return compareMoments({ ...this.history, signal }, this.#local, moments);
   }
 
-  verify(): Promise<Verification> {
-    return foldAll(this.#deps.log, (fold, position, events) => this.#compare(fold, position, events));
+  verify(signal?: AbortSignal): Promise<Verification> {
+    return foldAll({ ...this.history, signal }, (fold, position, events) =>
+      this.#compare(fold, position, events),
+    );
   }
 
   rebuild(): Promise<Verification> {

@@ -1,8 +1,10 @@
 import { hash } from 'node:crypto';
 import { finished } from 'node:stream/promises';
-import { createDeflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib';
+import { promisify } from 'node:util';
+import { createDeflateRaw, deflateRawSync, inflateRaw, inflateRawSync } from 'node:zlib';
 import type { Position } from '../events/brand.ts';
 import type { Log } from '../events/log/contract.ts';
+import { nextSlice } from '../events/slices.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
 
@@ -57,7 +59,7 @@ export async function packInTurns(
       await new Promise<void>((resolve, reject) => {
         deflate.write(room.subarray(0, length), (error) => (error ? reject(error) : resolve()));
       });
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextSlice();
       if (!isWanted()) return undefined;
     }
     deflate.end();
@@ -70,11 +72,18 @@ export async function packInTurns(
 
 const withChecksum = (state: Buffer): Buffer => Buffer.concat([hash('sha256', state, 'buffer'), state]);
 
-/** The inverse of `packInTurns`; undefined when the checksum is wrong. */
-export function unpack(packed: Uint8Array): Buffer | undefined {
+/** The bytes behind the checksum; undefined when it is wrong. */
+function checked(packed: Uint8Array): Uint8Array | undefined {
   const state = packed.subarray(CHECK_LENGTH);
-  const intact = hash('sha256', state, 'buffer').equals(packed.subarray(0, CHECK_LENGTH));
-  return intact ? inflateRawSync(state) : undefined;
+  return hash('sha256', state, 'buffer').equals(packed.subarray(0, CHECK_LENGTH)) ? state : undefined;
+}
+
+/** The inverse of `packInTurns`; inflates on the thread pool. */
+export async function unpack(packed: Uint8Array): Promise<Buffer> {
+  const state = checked(packed);
+  if (state === undefined) throw new Error('its checksum is wrong');
+  // The text is about six times as long. In one chunk it is not copied, and the unused rest is never mapped.
+  return promisify(inflateRaw)(state, { chunkSize: 12 * packed.length });
 }
 
 function put(snapshots: Log['snapshots'], position: Position, digest: string, state: Buffer): void {
@@ -97,8 +106,9 @@ export function loadSnapshot(
     return undefined;
   }
   try {
-    const state = unpack(row.state);
-    if (state !== undefined) return { fold: Fold.decode(state, trusts), position: row.position };
+    const state = checked(row.state);
+    if (state !== undefined)
+      return { fold: Fold.decode(inflateRawSync(state), trusts), position: row.position };
     onProblem(`snapshot of position ${row.position} is damaged; folding the log instead`);
     return undefined;
   } catch (error) {

@@ -1,37 +1,56 @@
 import type { Hlc, Position } from '../events/brand.ts';
+import type { Clock } from '../events/clock.ts';
 import { ZERO_HLC } from '../events/hlc.ts';
 import type { Log, Waypoint } from '../events/log/contract.ts';
+import { inSlices, nextSlice } from '../events/slices.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
-import { advance, beginning, type EventSource, type Past, pagesAfter, turn } from './past.ts';
+import {
+  advance,
+  beginning,
+  type EventSource,
+  type FoldOptions,
+  foldAt,
+  type Moment,
+  type Past,
+  pagesAfter,
+} from './past.ts';
 import { packInTurns, unpack } from './snapshot.ts';
+import { linesOf } from './snapshot-codec.ts';
 
 /** Events between two waypoints, at least: 5,000 fold in about 25 ms. */
 const SPACING = 5_000;
 /** Large states are stored more rarely, so that waypoints add at most this much to an event's 900 bytes. */
-const BYTES_AN_EVENT = 20;
-/** Questions write the waypoints that they need. Unasked, the agent writes them when it is this far behind: 0.5 s of folding. */
-const MOST_BEHIND = 100_000;
+const BYTES_AN_EVENT = 80;
+/** Questions write the waypoints that they need. Unasked, the agent writes them when it is this far behind: 0.1 s of folding. */
+const MOST_BEHIND = 20_000;
+/** Lets a burst of changes pass first. */
+const UNASKED_AFTER_MS = 10_000;
+/** A rollback and the console ask several questions about one moment. */
+const SHARED_MS = 3_000;
 
 /** A log with stored states along it, so that a past state costs the same however long the log is. */
-export interface Waypoints extends Required<EventSource> {
+export interface Waypoints extends Required<Omit<EventSource, 'signal'>> {
   /** Call when the log has grown. */
   keepUp(): void;
-  /** Drops every waypoint; they are written again when needed. */
+  /** Drops every waypoint; they are written again. */
   clear(): void;
 }
 
 export function createWaypoints(deps: {
   readonly log: Pick<Log, 'pages' | 'head' | 'waypoints'>;
+  readonly clock: Pick<Clock, 'after'>;
+  readonly trusts?: Trusts;
   /** False once the log may be closed. */
   readonly isRunning: () => boolean;
   readonly onProblem: (reason: string) => void;
 }): Waypoints {
-  const { log, isRunning, onProblem } = deps;
+  const { log, clock, trusts, isRunning, onProblem } = deps;
   let known: Waypoint[] | undefined;
   /** Questions share the step under way. It gives its state to the next one, or undefined when it has failed. */
   let step: Promise<Past | undefined> | undefined;
-  let checkedAt = 0;
+  let checkAt = MOST_BEHIND;
+  let shared: { readonly key: string; readonly past: Promise<Past> } | undefined;
 
   const list = (): Waypoint[] => (known ??= [...log.waypoints.list(FOLD_VERSION)]);
   const nextDue = (): Position => {
@@ -42,13 +61,12 @@ export function createWaypoints(deps: {
     if (isRunning()) onProblem(`${what} (${error instanceof Error ? error.message : String(error)})`);
   };
 
-  function load({ position }: Waypoint, trusts?: Trusts): Past | undefined {
+  async function load({ position }: Waypoint, options: FoldOptions = {}): Promise<Past | undefined> {
     try {
-      const text = unpack(log.waypoints.state(position) ?? new Uint8Array());
-      if (text === undefined) throw new Error('its checksum is wrong');
-      const end = text.indexOf('\n');
-      const summary = JSON.parse(text.toString('utf8', 0, end)) as Omit<Past, 'fold'>;
-      return { ...summary, fold: Fold.decode(text.subarray(end + 1), trusts) };
+      const lines = linesOf(await unpack(log.waypoints.state(position) ?? new Uint8Array()));
+      const summary = JSON.parse(lines.next().value ?? '') as Omit<Past, 'fold'>;
+      const wanted = options.withoutRoutes ? [lines.next().value ?? ''].values() : lines;
+      return { ...summary, fold: await inSlices(Fold.decoding(wanted, options.trusts)) };
     } catch (error) {
       return report(`waypoint ${position} is unusable; 'arctic replay --rebuild' replaces it`, error);
     }
@@ -57,7 +75,9 @@ export function createWaypoints(deps: {
   async function writeNext(held: Past | undefined): Promise<Past | undefined> {
     const waypoints = list();
     const last = waypoints.at(-1);
-    const past = (held?.position === last?.position ? held : last && load(last)) ?? beginning();
+    while (isRunning() && log.waypoints.dropOne(waypoints.length > 0 ? FOLD_VERSION : undefined))
+      await nextSlice();
+    const past = (held?.position === last?.position ? held : last && (await load(last))) ?? beginning();
     const position = nextDue();
     let oldest: Hlc | undefined;
     let newest = last?.newest ?? ZERO_HLC;
@@ -70,7 +90,7 @@ export function createWaypoints(deps: {
         yield page;
       }
     }
-    const { fold, ...summary } = await advance(log, past, { position }, measured());
+    const { fold, ...summary } = await inSlices(advance(log, past, { position }, measured()));
     function* pieces() {
       yield `${JSON.stringify(summary)}\n`;
       yield* fold.encodeInTurns();
@@ -97,20 +117,46 @@ export function createWaypoints(deps: {
     return [...list()];
   }
 
+  const source = { pages: (filter) => log.pages(filter), shortcuts: { upTo, load } } satisfies EventSource;
+
+  function forgetLater(key: string): void {
+    clock.after(SHARED_MS, () => {
+      if (shared?.key === key) shared = undefined;
+    });
+  }
+
+  function at(moment: Moment = { position: log.head }): Promise<Past> {
+    // A new event can belong to any earlier time.
+    const key = 'position' in moment ? `${Math.min(moment.position, log.head)}` : `${moment.hlc} ${log.head}`;
+    if (shared?.key !== key) {
+      const fixed = 'position' in moment ? { position: Number(key) as Position } : moment;
+      shared = { key, past: foldAt(source, fixed, { trusts }).finally(() => forgetLater(key)) };
+    }
+    return shared.past;
+  }
+
+  async function catchUp(): Promise<void> {
+    checkAt = log.head + MOST_BEHIND;
+    try {
+      await upTo();
+      if (nextDue() > log.head) checkAt = Math.max(nextDue(), (list().at(-1)?.position ?? 0) + MOST_BEHIND);
+    } catch (error) {
+      report('could not read the waypoints', error);
+    }
+  }
+
   return {
-    pages: (filter) => log.pages(filter),
-    shortcuts: { upTo, load },
+    ...source,
+    at,
     keepUp() {
-      if (log.head - checkedAt < MOST_BEHIND) return;
-      checkedAt = log.head;
-      // Outside the tick of the append.
-      turn()
-        .then(() => upTo())
-        .catch((error: unknown) => report('could not read the waypoints', error));
+      if (log.head < checkAt) return;
+      checkAt = Number.POSITIVE_INFINITY;
+      clock.after(UNASKED_AFTER_MS, catchUp);
     },
     clear() {
-      log.waypoints.clear();
-      known = undefined;
+      known = [];
+      shared = undefined;
+      void Promise.resolve(step).then(catchUp);
     },
   };
 }

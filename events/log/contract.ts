@@ -94,9 +94,9 @@ export interface Waypoint {
 export interface WaypointStore {
   list(foldVersion: number): readonly Waypoint[];
   state(position: Position): Uint8Array | undefined;
-  /** Also drops the waypoints of other fold versions. */
   put(foldVersion: number, waypoint: Waypoint, state: Uint8Array): void;
-  clear(): void;
+  /** Drops the last waypoint that is not of this fold version; false if there is none. */
+  dropOne(keptVersion?: number): boolean;
 }
 
 /** A checkpoint that was made or witnessed here (checkpoint.ts). */

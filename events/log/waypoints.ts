@@ -35,7 +35,6 @@ export function createWaypointStore(
     put: (foldVersion, { position, oldest, newest }, state) =>
       durably(() => {
         db.exec(TABLE);
-        db.prepare('DELETE FROM waypoints WHERE fold_version <> ?').run(foldVersion);
         db.prepare('INSERT INTO waypoints VALUES (?, ?, ?, ?, ?)').run(
           position,
           foldVersion,
@@ -44,8 +43,15 @@ export function createWaypointStore(
           state,
         );
       }),
-    clear() {
-      if (exists()) durably(() => db.exec('DELETE FROM waypoints'));
+    dropOne(keptVersion = -1) {
+      const row =
+        exists() &&
+        queries.get<[number]>(
+          'SELECT position FROM waypoints WHERE fold_version <> ? ORDER BY position DESC LIMIT 1',
+          keptVersion,
+        );
+      if (row) durably(() => db.prepare('DELETE FROM waypoints WHERE position = ?').run(row));
+      return Boolean(row);
     },
   };
 }

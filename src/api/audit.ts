@@ -1,10 +1,9 @@
 import { Readable } from 'node:stream';
-import { setImmediate as turn } from 'node:timers/promises';
 import { Type } from 'typebox';
 import { type AuditOptions, exportAudit } from '../../events/audit/export.ts';
 import type { AuditFilter } from '../../events/audit/format.ts';
-import { ArcticError } from '../../events/errors.ts';
 import { momentText, type Span } from '../../events/moment.ts';
+import { nextSlice } from '../../events/slices.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import { createChanges } from '../../projections/change.ts';
 import type { ApiContext, App } from './context.ts';
@@ -33,24 +32,15 @@ const CONTENT_TYPES = {
   jsonl: 'application/x-ndjson; charset=utf-8',
   csv: 'text/csv; charset=utf-8; header=present',
 };
-/** Each folds the history anew beside the live views. */
-const MAX_EXPORTS = 4;
 
 /** The history with its proof, streamed: a page of the log is read when the one before it is on its way. */
 export function auditEndpoints(app: App, { log, identity, clock, directory }: ApiContext): void {
-  let running = 0;
-
   async function* pieces(filter: AuditFilter, format: AuditOptions['format']): AsyncGenerator<string> {
-    // Here and not at the request: what is never read is never ended either.
-    running += 1;
-    try {
-      const options = { format, filter, exportedAtMs: clock.now(), seal: identity };
-      for (const piece of exportAudit(log, createChanges(), options)) {
-        if (piece !== '') yield piece;
-        await turn();
-      }
-    } finally {
-      running -= 1;
+    await log.indexed();
+    const options = { format, filter, exportedAtMs: clock.now(), seal: identity };
+    for (const piece of exportAudit(log, createChanges(), options)) {
+      if (piece !== '') yield piece;
+      await nextSlice();
     }
   }
 
@@ -75,12 +65,6 @@ export function auditEndpoints(app: App, { log, identity, clock, directory }: Ap
         ...(query.without_license && { without_license: true }),
       };
       if (types !== null) expectTypes(types, log);
-      if (running >= MAX_EXPORTS) {
-        throw new ArcticError(
-          'UNAVAILABLE',
-          `${MAX_EXPORTS} exports are under way already; wait for one to end.`,
-        );
-      }
       const format = query.format ?? 'jsonl';
       const extension = format === 'jsonl' ? format : 'csv';
       const day = new Date(clock.now()).toISOString().slice(0, 10);

@@ -9,6 +9,7 @@ import {
 } from '../../projections/drift-history.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import type { ApiContext, App } from './context.ts';
+import { clientGone } from './http/client-gone.ts';
 import { Moment, momentIn, recentIn } from './moment.ts';
 
 const DriftQuery = Type.Object(
@@ -24,13 +25,15 @@ export function driftEndpoints(app: App, context: ApiContext): void {
     reconcilers: reconcilers.status(),
   }));
 
-  app.get('/v1/drift', { schema: { querystring: DriftQuery } }, async (request) => {
+  app.get('/v1/drift', { schema: { querystring: DriftQuery } }, async (request, reply) => {
+    const signal = clientGone(reply);
+    await log.indexed();
     const { at } = request.query;
     if (at !== undefined) {
       const moment = momentIn(at, 'at', clock.now());
       // Of a day that is not over, the time until now: what comes after it nobody knows.
       const then = 'position' in moment ? moment : { ms: Math.min(moment.last, clock.now()) };
-      return driftAt(log, identity.peerId, then, context.projections.history);
+      return driftAt(log, identity.peerId, then, { ...context.projections.history, signal });
     }
     const lastPass = new Map(reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
     const { since, range } = recentIn(request.query.since, log, clock.now());
@@ -38,7 +41,7 @@ export function driftEndpoints(app: App, context: ApiContext): void {
     return {
       drift: reports.some((report) => report.differences.length > 0),
       repaired_since: since,
-      ...(await inSlices(recentRepairs(log, range))),
+      ...(await inSlices(recentRepairs(log, range), signal)),
       reconcilers: reports.map(({ reconciler, differences, repair_at }) => {
         const names = differences.map(({ item }) => item);
         const items = itemsSince(log, reconciler, names);

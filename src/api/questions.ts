@@ -9,7 +9,7 @@ import { inSlices } from '../../events/slices.ts';
 import { createRecentChanges, tellChange } from '../../projections/activity.ts';
 import { lifeOf, pathOf } from '../../projections/life.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
-import { foldAt } from '../../projections/past.ts';
+import { pastAt } from '../../projections/past.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import type { Views } from '../../projections/views.ts';
 import type { ApiContext, App } from './context.ts';
@@ -75,12 +75,13 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     };
   });
 
-  app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }) => {
+  app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }, reply) => {
+    await log.indexed();
     const range = { since: moment(query.since, 'since'), until: moment(query.until, 'until') };
     const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
     const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
     const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
-    return { ...found, network, ...(await inSlices(lifeOf(log, nameOf, question))) };
+    return { ...found, network, ...(await inSlices(lifeOf(log, nameOf, question), clientGone(reply))) };
   });
 
   function routing(state: Views, { route, others, otherCount }: Lookup, range: ReadFilter) {
@@ -111,7 +112,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
       throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
     const at = moment(query.at, 'at');
     const until = at && momentText(at, 'last');
-    const past = at && (await foldAt(projections.history, upTo(at))).fold;
+    const past = at && (await pastAt(projections.history, upTo(at))).fold;
     const found = lookUpRoute(views, identity.peerId, { destination, source }, context.networks());
     const service = found.route && views.services.get(found.route.service_id);
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;

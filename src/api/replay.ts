@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import { upTo } from '../../events/moment.ts';
 import { PROJECTION_NAMES } from '../../projections/replay.ts';
 import { type ApiContext, type App, emptyBody } from './context.ts';
+import { clientGone } from './http/client-gone.ts';
 import { Moment, momentIn } from './moment.ts';
 
 const ReplayQuery = Type.Object(
@@ -20,15 +21,18 @@ export function replayEndpoints(app: App, { projections, clock }: ApiContext): v
     {
       schema: { querystring: ReplayQuery },
     },
-    async (request) => {
+    async (request, reply) => {
       const { until, projection, diff_with } = request.query;
       const to = until === undefined ? undefined : upTo(momentIn(until, 'until', clock.now()));
       if (diff_with !== undefined)
-        return projections.compare({
-          from: upTo(momentIn(diff_with, 'diff_with', clock.now())),
-          to,
-          projection,
-        });
+        return projections.compare(
+          {
+            from: upTo(momentIn(diff_with, 'diff_with', clock.now())),
+            to,
+            projection,
+          },
+          clientGone(reply),
+        );
       return projections.replay({
         ...(to === undefined ? {} : { until: to }),
         ...(projection === undefined ? {} : { projection }),
@@ -36,7 +40,7 @@ export function replayEndpoints(app: App, { projections, clock }: ApiContext): v
     },
   );
 
-  app.get('/v1/replay/verify', () => projections.verify());
+  app.get('/v1/replay/verify', (_, reply) => projections.verify(clientGone(reply)));
 
   // Every reader keeps its answer: the new fold takes the place of the old one within one tick.
   app.post(

@@ -3,12 +3,12 @@ import type { FastifyRequest } from 'fastify';
 import { type Static, type TProperties, Type } from 'typebox';
 import type { Position } from '../../../events/brand.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import { isoTime } from '../../../events/hlc.ts';
 import type { Span } from '../../../events/moment.ts';
 import { inSlices } from '../../../events/slices.ts';
-import { foldAt } from '../../../projections/past.ts';
+import { pastAt } from '../../../projections/past.ts';
 import type { ApiContext, App } from '../context.ts';
+import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, rangeIn } from '../moment.ts';
 import { limitOf, PagingQuery } from '../paging.ts';
 import { strict } from '../schemas/fields.ts';
@@ -17,9 +17,6 @@ import { asCsv, search, summarise } from './events.ts';
 import { observedNow, observedThen } from './observations.ts';
 import { KINDS, readerOf } from './reader.ts';
 import { differenceOf, networkOf, type Reached } from './states.ts';
-
-/** Every token may ask, and a question holds up to two states in memory and takes a part of every turn. */
-const MOST_QUESTIONS = 24;
 
 const query = <P extends TProperties>(properties: P) => ({
   schema: { querystring: Type.Object(properties, strict) },
@@ -48,21 +45,6 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
   const { log, clock, views, projections, directory, identity } = context;
   const readerFor = (request: FastifyRequest) => readerOf(request.caller.scopes, directory.nameOf);
 
-  let running = 0;
-  async function bounded<T>(answer: () => PromiseLike<T>): Promise<T> {
-    if (running >= MOST_QUESTIONS)
-      throw new ArcticError(
-        'UNAVAILABLE',
-        `the agent is already answering ${MOST_QUESTIONS} questions about its history; try again.`,
-      );
-    running += 1;
-    try {
-      return await answer();
-    } finally {
-      running -= 1;
-    }
-  }
-
   /** A time means the position that this host's log had reached by then. */
   function reach(text: string | undefined, name: string, edge: keyof Span = 'last'): Reached {
     const now = clock.now();
@@ -78,7 +60,7 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
     return { first: Math.min(last, Date.parse(reach(since, 'since', 'first').time)), last };
   }
   const viewsAt = async ({ position }: Reached) =>
-    position === log.head ? views : (await bounded(() => foldAt(projections.history, { position }))).fold;
+    position === log.head ? views : (await pastAt(projections.history, { position })).fold;
 
   function found(request: FastifyRequest, filter: Static<typeof Filter> & { cursor?: string }) {
     const reverse = filter.order === 'desc';
@@ -100,35 +82,40 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
   }));
 
   const buckets = Type.Optional(Type.Integer({ minimum: 1, maximum: 500, description: '120 by default.' }));
-  app.get('/v1/timeline', query({ ...Range, buckets }), (request) =>
-    bounded(() => summarise(log, readerFor(request), spanIn(request.query), request.query.buckets ?? 120)),
-  );
+  app.get('/v1/timeline', query({ ...Range, buckets }), async (request, reply) => {
+    await log.indexed();
+    return inSlices(
+      summarise(log, readerFor(request), spanIn(request.query), request.query.buckets ?? 120),
+      clientGone(reply),
+    );
+  });
 
   const cursor = Type.Optional(Type.String({ pattern: '^[0-9]{1,15}$' }));
   app.get(
     '/v1/timeline/events',
     query({ ...Filter.properties, limit: PagingQuery.limit, cursor }),
-    (request) =>
-      bounded(async () => {
-        const limit = limitOf(request.query);
-        const events = [];
-        for await (const rows of found(request, request.query))
-          if (events.push(...rows) > limit || request.socket.destroyed) break;
-        return {
-          events: events.slice(0, limit),
-          next_cursor: events.length > limit ? String(events[limit - 1]?.position) : null,
-        };
-      }),
+    async (request) => {
+      const limit = limitOf(request.query);
+      const events = [];
+      for await (const rows of found(request, request.query))
+        if (events.push(...rows) > limit || request.socket.destroyed) break;
+      return {
+        events: events.slice(0, limit),
+        next_cursor: events.length > limit ? String(events[limit - 1]?.position) : null,
+      };
+    },
   );
 
-  app.get('/v1/timeline/export', { ...query(Filter.properties), exposeHeadRoute: false }, (request, reply) =>
-    bounded(async () => {
+  app.get(
+    '/v1/timeline/export',
+    { ...query(Filter.properties), exposeHeadRoute: false },
+    async (request, reply) => {
       const text = Readable.from(asCsv(found(request, request.query)));
       await reply
         .type('text/csv; charset=utf-8; header=present')
         .header('cache-control', 'no-store')
         .send(text);
-    }),
+    },
   );
 
   const route = Type.Optional(
@@ -138,24 +125,21 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
     '/v1/timeline/state',
     query({ at: When, service: Type.Optional(ServiceIdField), route }),
     async (request) => {
+      if (request.query.at !== undefined) await log.indexed();
       const reached = reach(request.query.at, 'at');
       return { ...reached, ...networkOf(context, readerFor(request), await viewsAt(reached), request.query) };
     },
   );
 
-  app.get('/v1/timeline/difference', query({ from: Moment, to: When }), (request) =>
-    bounded(() =>
-      differenceOf(
-        context,
-        readerFor(request),
-        reach(request.query.from, 'from'),
-        reach(request.query.to, 'to'),
-      ),
-    ),
-  );
+  app.get('/v1/timeline/difference', query({ from: Moment, to: When }), async (request, reply) => {
+    await log.indexed();
+    const [from, to] = [reach(request.query.from, 'from'), reach(request.query.to, 'to')];
+    return differenceOf(context, readerFor(request), from, to, clientGone(reply));
+  });
 
   app.get('/v1/timeline/observations', query({ at: When }), async (request) => {
     const { at } = request.query;
+    if (at !== undefined) await log.indexed();
     const reader = readerFor(request);
     const reached = reach(at, 'at');
     const ms = Date.parse(reached.time);

@@ -9,23 +9,22 @@ import { happenedAt } from '../../../events/event-time.ts';
 import { isoTime } from '../../../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { type Span, utcText } from '../../../events/moment.ts';
-import { turn } from '../../../projections/past.ts';
+import { nextSlice, type Work } from '../../../events/slices.ts';
 import { SPAN } from '../event-pages.ts';
 import type { TimelineEvent, TimelineSummary } from '../schemas/timeline.ts';
 import { kindOf, type Reader } from './reader.ts';
 
 type Row = Static<typeof TimelineEvent>;
 
-/** Positions searched in one turn: few at first, because most questions want the nearest events; at most some 20 ms. */
-const FIRST_STRIDE = 64;
-const LONGEST_STRIDE = 2_048;
+/** Events put into words in one turn: 1 ms, or 10 ms if all are summaries of flapping. */
+const BATCH = 64;
 
-export async function summarise(
+export function* summarise(
   log: LogReader,
   reader: Reader,
   { first, last }: Span,
   count: number,
-): Promise<Static<typeof TimelineSummary>> {
+): Work<Static<typeof TimelineSummary>> {
   const buckets = Array.from({ length: count }, () => ({
     change: 0,
     drift: 0,
@@ -41,7 +40,7 @@ export async function summarise(
       for (const [type, events] of log.countTypes(after, until))
         if (reader.maySee(type)) bucket[kindOf(type)] += events;
       after = until;
-      await turn();
+      yield;
     } while (after < end);
   }
   return { since: isoTime(first), until: isoTime(last), buckets };
@@ -90,20 +89,21 @@ export async function* search(
   };
   let low: number = range.after ?? 0;
   let high = Math.min(range.until ?? log.head, log.head);
-  for (let stride = FIRST_STRIDE; low < high; stride = Math.min(2 * stride, LONGEST_STRIDE)) {
-    const after = (reverse ? Math.max(low, high - stride) : low) as Position;
-    const until = Math.min(high, after + stride) as Position;
+  while (low < high) {
+    const after = (reverse ? Math.max(low, high - SPAN) : low) as Position;
+    const until = Math.min(high, after + SPAN) as Position;
     const [events = []] = log.pages(
-      { ...range, ...(types && { types }), after, until, limit: stride },
+      { ...range, ...(types && { types }), after, until, limit: BATCH },
       { reverse },
     );
     yield events
       .filter(({ type }) => reader.maySee(type))
       .map((event) => rowOf(log, reader, event))
       .filter(matches);
-    if (reverse) high = after;
-    else low = until;
-    await turn();
+    const cut = events[BATCH - 1]?.position;
+    if (reverse) high = cut === undefined ? after : cut - 1;
+    else low = cut ?? until;
+    await nextSlice();
   }
 }
 

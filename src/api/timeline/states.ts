@@ -99,21 +99,24 @@ export function networkOf(
 const shownOf = ({ projection }: ItemChange): readonly string[] => SHOWN[projection as Resource];
 
 /** Of a new or deleted thing, the fields that say more than its label and the defaults do. */
+function differs(change: ItemChange, field: string): boolean {
+  if (change.kind === 'changed') return change.fields.some((one) => one.field === field);
+  return !['id', 'service_id', 'name'].includes(field) && Boolean((change.before ?? change.after)?.[field]);
+}
+
 const differingFields = (change: ItemChange): readonly string[] =>
-  shownOf(change).filter((field) => {
-    if (change.kind === 'changed') return change.fields.some((one) => one.field === field);
-    return !['id', 'service_id', 'name'].includes(field) && Boolean((change.before ?? change.after)?.[field]);
-  });
+  shownOf(change).filter((field) => differs(change, field));
 
 export async function differenceOf(
   { projections }: ApiContext,
   reader: Reader,
   from: Reached,
   to: Reached,
+  signal: AbortSignal,
 ): Promise<Static<typeof TimelineDifference>> {
   const projection = (Object.keys(SHOWN) as Resource[]).filter(reader.maySee);
-  const all = (await projections.compare({ from, to, projection })).changes.filter(
-    (change) => differingFields(change).length > 0,
+  const all = (await projections.compare({ from, to, projection }, signal)).changes.filter((change) =>
+    shownOf(change).some((field) => differs(change, field)),
   );
   const changes = all.slice(0, MOST_ROWS).map((change) => {
     const { projection: resource, item: id, kind, before, after, event } = change;

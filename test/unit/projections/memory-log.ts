@@ -34,7 +34,12 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
   }
 
   /** Not kept: the tests of waypoints use the real log. */
-  readonly waypoints: Log['waypoints'] = { list: () => [], state: () => undefined, put() {}, clear() {} };
+  readonly waypoints: Log['waypoints'] = {
+    list: () => [],
+    state: () => undefined,
+    put() {},
+    dropOne: () => false,
+  };
 
   readonly snapshots: Log['snapshots'] = {
     put: (name, row) => void this.stored.set(name, row),

@@ -80,7 +80,7 @@ t.test('a rebuild answers from what was until all is folded, with what came mean
     [{ type: 'service.created', entity: service, data: serviceSettings(1, peer(1), peer(2)) }],
     operator,
   );
-  let routes = 700;
+  let routes = 9_000;
   log.append(
     Array.from({ length: routes }, (_, k) => route(k + 1)),
     operator,
