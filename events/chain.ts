@@ -3,6 +3,7 @@ import type { Hlc, PeerId } from './brand.ts';
 import { canonicalJson, eventPreimage, type HashedFields } from './canonical.ts';
 import { type Signer, signatureBytes, verify } from './ed25519.ts';
 import type { AnyEvent, Stream } from './envelope.ts';
+import { isPause, type Work } from './slices.ts';
 
 /** `prev_hash` of the first event of every chain. */
 export const GENESIS_HASH = '0'.repeat(64);
@@ -63,11 +64,11 @@ export interface ChainFault {
  * Verifies a run of events of one chain that starts right after `head`: content, links, and every signature there is.
  * Returns how many leading events are covered by a signature; the rest is an unfinished transaction.
  */
-export function verifyRun(
+export function* verifyRun(
   head: ChainHead,
   key: KeyObject,
   events: readonly AnyEvent[],
-): { readonly signed: number } | ChainFault {
+): Work<{ readonly signed: number } | ChainFault> {
   let at: ChainHead = head;
   let signed = 0;
   for (const [index, event] of events.entries()) {
@@ -75,6 +76,7 @@ export function verifyRun(
     if (fault !== undefined) return { seq: event.seq, reason: fault };
     if (event.signature !== null) signed = index + 1;
     at = event;
+    if (isPause(index)) yield;
   }
   return { signed };
 }

@@ -9,6 +9,7 @@ export const FEATURES = {
   tunnelProbes: { since: '1.5.0', title: 'probes of the tunnel' },
   localNetworks: { since: '1.5.0', title: 'routes that leave local networks alone' },
   fallbackExits: { since: '1.5.0', title: 'fallback exits' },
+  transactionParts: { since: '1.5.0', title: 'large changes that travel in parts' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -61,3 +61,25 @@ export function atOnce<Result>(work: Work<Result>): Result {
     if (step.done) return step.value;
   }
 }
+
+/** A short computation as work that never yields. */
+export function* calling<Result>(compute: () => Result): Work<Result> {
+  yield* [];
+  return compute();
+}
+
+/** True after every 16th item of a loop, so that a short loop never waits for a slice. */
+export const isPause = (index: number): boolean => index % 16 === 15;
+
+/** `items.map(convert)` as work. */
+export function* mapping<Item, Result>(
+  items: Iterable<Item>,
+  convert: (item: Item, index: number) => Result,
+): Work<Result[]> {
+  const results: Result[] = [];
+  for (const item of items) {
+    if (isPause(results.length)) yield;
+    results.push(convert(item, results.length));
+  }
+  return results;
+}

@@ -1,6 +1,7 @@
 import type { EventId, Hlc, PeerId, Position } from '../brand.ts';
 import type { ChainHead } from '../chain.ts';
 import type { Actor, AnyEvent, AnyNewEvent, Stream } from '../envelope.ts';
+import type { Work } from '../slices.ts';
 import type { EventRow } from './rows.ts';
 
 export interface AppendContext {
@@ -127,8 +128,11 @@ export interface LogReader {
   /** Position of the newest event; 0 when empty. */
   readonly head: Position;
   versionVector(): VersionVector;
-  /** Events of one origin's `config` stream from `fromSeq` as they were written, whole transactions, at most about `maxEvents`. */
-  range(origin: PeerId, fromSeq: number, maxEvents: number): readonly AnyEvent[];
+  /**
+   * Events of one origin's `config` stream from `fromSeq` as they were written: whole transactions, at most `maxEvents`. A
+   * larger transaction comes whole, or only its beginning with `inParts`.
+   */
+  range(origin: PeerId, fromSeq: number, maxEvents: number, inParts?: boolean): readonly AnyEvent[];
   get(id: EventId): AnyEvent | undefined;
   /** In order of position; all that fit the filter unless it has a limit. */
   read(filter: ReadFilter): readonly AnyEvent[];
@@ -158,20 +162,39 @@ export interface LogReader {
   close(): void;
 }
 
-/** The append-only log. Synchronous on purpose: an append, its folds and its wake-ups are one tick. */
+/** Most events of one transaction, which is held in memory: 10,000 new routes, each with its setting. */
+export const MAX_TRANSACTION = 20_000;
+
+/**
+ * Gives one writer at a time the log, so that no event comes between a decision and its write. A job runs in slices, and
+ * readers see the state before it until its transaction is durable.
+ */
+export interface WriteQueue {
+  /** Starts in this tick if the log is free. Commands go `last`, so that many of them cannot delay a heartbeat. */
+  run<Result>(job: Work<Result>, priority?: 'first' | 'normal' | 'last'): Promise<Result>;
+  /** Calls back between two jobs, in order; in this tick if there is none. */
+  whenFree(callback: () => void): void;
+  /** Runs the rest of the current job at once, for a writer that cannot wait. Every synchronous write of the log does so first. */
+  finishCurrent(): void;
+}
+
+/** The append-only log. A transaction becomes visible, is folded and wakes its subscribers in one tick. */
 export interface Log extends LogReader {
   /** Appends events of this host in one durable, signed transaction. Streams follow the catalogue. */
   append(events: readonly AnyNewEvent[], context: AppendContext): readonly AnyEvent[];
+  /** The same as a part of a job of `writes`. */
+  appending(events: readonly AnyNewEvent[], context: AppendContext): Work<readonly AnyEvent[]>;
+  readonly writes: WriteQueue;
   /** What an append under this idempotency key gave; undefined when there was none in the last 7 days. */
-  recall(idempotencyKey: string): readonly AnyEvent[] | undefined;
+  recalling(idempotencyKey: string): Work<readonly AnyEvent[] | undefined>;
   /** Whether an idempotency key with this prefix is stored. */
   recallsPrefix(prefix: string): boolean;
   /**
    * Takes events of one origin's `config` stream, in order and without holes, verifies everything, and stores the whole
    * signed transactions. `publicKey` is the 32-byte key pinned for that origin. Duplicates are harmless. The own origin
-   * is taken too: an agent restored from a backup gets its later events back from its peers.
+   * is taken too: an agent restored from a backup gets its later events back from its peers. Part of a job of `writes`.
    */
-  receive(origin: PeerId, publicKey: Uint8Array, events: readonly AnyEvent[]): ReceiveOutcome;
+  receiving(origin: PeerId, publicKey: Uint8Array, events: readonly AnyEvent[]): Work<ReceiveOutcome>;
   /** Calls back inside the append's own tick, in order, after the transaction is durable. Returns the unsubscriber. */
   subscribe(listener: (events: readonly AnyEvent[]) => void): () => void;
   /** Reads everything after `position` first, then follows. */

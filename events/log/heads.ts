@@ -1,8 +1,8 @@
-import type Database from 'better-sqlite3';
 import type { Hlc, PeerId } from '../brand.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
 import type { RowQueries } from '../row-queries.ts';
 import type { PinnedChain } from './contract.ts';
+import type { Statement } from './rows.ts';
 
 /**
  * Where each chain ends. `chain_heads` holds a chain from its first event on, with the key pinned for its origin; how far it
@@ -49,14 +49,9 @@ function parsed(body: string): Pick<AnyEvent, 'origin' | 'stream' | 'seq' | 'hlc
   }
 }
 
-/** Writes ends of chains; call it in the transaction that stores what they end with. */
-export function createHeadWriter(db: Database.Database): (heads: Iterable<PinnedChain>) => void {
-  const put = db.prepare(
-    'INSERT INTO chain_heads (origin, stream, seq, hash, hlc, public_key) VALUES (?, ?, ?, ?, ?, ?) ' +
-      'ON CONFLICT (origin, stream) DO UPDATE SET seq = excluded.seq, hash = excluded.hash, hlc = excluded.hlc',
-  );
-  return (heads) => {
-    for (const { origin, stream, seq, hash, hlc, publicKey } of heads)
-      put.run(origin, stream, seq, hash, hlc, publicKey);
-  };
-}
+/** Writes the ends of chains. It belongs in the transaction that stores their last events. */
+export const headStatement = (heads: readonly PinnedChain[]): Statement => [
+  'INSERT INTO chain_heads (origin, stream, seq, hash, hlc, public_key) VALUES (?, ?, ?, ?, ?, ?) ' +
+    'ON CONFLICT (origin, stream) DO UPDATE SET seq = excluded.seq, hash = excluded.hash, hlc = excluded.hlc',
+  heads.map(({ origin, stream, seq, hash, hlc, publicKey }) => [origin, stream, seq, hash, hlc, publicKey]),
+];

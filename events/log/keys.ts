@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import type { AnyEvent } from '../envelope.ts';
 import type { RowQueries } from '../row-queries.ts';
 import { blocksEnd } from './blocks.ts';
-import { COLUMNS, type EventRow, eventAsWritten } from './rows.ts';
+import { COLUMNS, type EventRow, eventAsWritten, type Statement } from './rows.ts';
 
 /**
  * What events are looked up by, apart from their position. It is derived from `events`, can be built again at any time, and
@@ -56,11 +56,11 @@ const keyOf = (event: AnyEvent): KeyRow => [
 ];
 
 export interface KeyWriter {
-  /** Whether these events make the batch full: then call `write` in the transaction that stores them. */
+  /** Whether these events make the batch full: then `statement` belongs in the transaction that stores them. */
   due(count: number): boolean;
   /** Writes the entries of all that have none yet, and of these. */
-  write(events: readonly AnyEvent[]): void;
-  /** Call when the transaction is durable, with the same events and whether `write` was part of it. */
+  statement(events: readonly AnyEvent[]): Statement;
+  /** Call when the transaction is durable, with the same events and whether `statement` was part of it. */
   done(events: readonly AnyEvent[], written: boolean): void;
 }
 
@@ -93,10 +93,7 @@ export function createKeyWriter(
   }
   return {
     due: (count) => pending.length + count >= KEYS_BATCH,
-    write(events) {
-      for (const key of pending) insert.run(key);
-      for (const event of events) insert.run(keyOf(event));
-    },
+    statement: (events) => [INSERT_KEY, pending.concat(events.map(keyOf))],
     done(events, written) {
       if (written) pending = [];
       else for (const event of events) pending.push(keyOf(event));

@@ -12,22 +12,27 @@ import { createHostClocks, ZERO_HLC } from '../hlc.ts';
 import { createIds, isPeerId, newEventId } from '../ids.ts';
 import { peerIdOf } from '../peer-id.ts';
 import { createRowQueries, type RowQueries } from '../row-queries.ts';
+import { atOnce, mapping, type Work } from '../slices.ts';
 import { expectSound, type Scope, startChecksPages } from '../verify.ts';
 import { createIndexer } from './blocks.ts';
 import { CHECKPOINTS_KEPT, createCheckpointReads } from './checkpoints.ts';
 import type { AppendContext, Log, LogReader, PinnedChain, ReceiveOutcome, Snapshot } from './contract.ts';
+import { MAX_TRANSACTION } from './contract.ts';
 import { type Draft, draftEvent } from './draft.ts';
 import { LogError, logError } from './errors.ts';
 import { chainKey } from './heads.ts';
+import { createIdempotency, keyStatements } from './idempotency.ts';
 import { lookUp } from './keys.ts';
 import { lockLog } from './lock.ts';
 import { chainTerms, createReads, vectorOf } from './read.ts';
 import { examineBatch } from './receive.ts';
 import { eventAsWritten, eventOf, rowOf } from './rows.ts';
 import { openDatabase, openDatabaseReadOnly } from './schema.ts';
-import { createStore } from './store.ts';
+import { createStore, type Transaction } from './store.ts';
 import { createSubscribers } from './subscribers.ts';
 import { createWaypointStore } from './waypoints.ts';
+import { createWriteQueue } from './write-queue.ts';
+import { createWriteThread } from './write-thread.ts';
 
 export interface LogOptions {
   /** `$DATA_DIR/arctic.db`; created, with mode 0600, when it is not there. */
@@ -48,10 +53,8 @@ export interface LogDeps {
   readonly connect?: typeof openDatabase;
 }
 
-/** Most events of one append, since a received transaction is held in memory: 10,000 new routes, each with its setting. */
-const MAX_TRANSACTION = 20_000;
-/** How long an append can be repeated under its key, ms. */
-const IDEMPOTENCY_TTL_MS = 7 * 24 * 3_600_000;
+/** From this many events on, a job's transaction runs on the write thread. Fewer take under 5 ms. */
+const THREAD_FROM = 200;
 const SNAPSHOTS_KEPT = 2;
 
 /**
@@ -120,10 +123,6 @@ function createLog(opened: Opened, deps: LogDeps): Log {
   const { db, queries, path, origin, ids } = opened;
   const reads = createReads(queries, path);
   const subscribers = createSubscribers(reads.pages, deps.onError);
-  const putKey = db.prepare(
-    'INSERT INTO idempotency (key, first_position, last_position, created_at_ms) VALUES (?, ?, ?, ?)',
-  );
-  const forgetKeys = db.prepare('DELETE FROM idempotency WHERE created_at_ms < ?');
   const putMeta = db.prepare(
     'INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
   );
@@ -145,13 +144,16 @@ function createLog(opened: Opened, deps: LogDeps): Log {
   );
 
   let closed = false;
-  const expectOpen = (): void => {
+  const { writes, isInJob, drain } = createWriteQueue(deps.onError);
+  const thread = createWriteThread(path, deps.clock);
+  const beginWrite = (): void => {
+    writes.finishCurrent();
     if (closed)
       throw new ArcticError('UNAVAILABLE', `the event log ${path} is closed; the agent is stopping`);
   };
   const store = createStore(db, queries, path);
   const durably = (run: () => void): void => {
-    expectOpen();
+    beginWrite();
     store.durably(run);
   };
   const indexed = createIndexer({
@@ -179,43 +181,12 @@ function createLog(opened: Opened, deps: LogDeps): Log {
   const hlc = clocks.config;
   const keys = new Map<string, KeyObject>();
 
-  const recall = (idempotencyKey: string): readonly AnyEvent[] | undefined => {
-    const span = queries.get<[Position, Position]>(
-      'SELECT first_position, last_position FROM idempotency WHERE key = ?',
-      idempotencyKey,
-    );
-    return span && reads.read({ after: (span[0] - 1) as Position, until: span[1] });
-  };
+  const { recalling, recallsPrefix, repeated } = createIdempotency(queries, reads, origin);
 
-  const repeated = (
-    events: readonly AnyNewEvent[],
-    context: AppendContext,
-  ): readonly AnyEvent[] | undefined => {
-    if (context.idempotencyKey !== undefined) {
-      const earlier = recall(context.idempotencyKey);
-      if (earlier !== undefined) return earlier;
-    }
-    if (events.every((event) => event.id === undefined)) return undefined;
-    const known = events
-      .flatMap(({ id }) => (id === undefined ? [] : [id]))
-      .flatMap((id) =>
-        lookUp(queries, {
-          terms: [
-            ['id', '= ?', id],
-            ['origin', '= ?', origin],
-          ],
-          limit: 1,
-        }),
-      )
-      .map(eventOf);
-    if (known.length === 0) return undefined;
-    const same = known.length === events.length && known.every((event, i) => event.type === events[i]?.type);
-    if (same) return known;
-    throw new ArcticError(
-      'CONFLICT',
-      `event ${known[0]?.id} is in the log already, as part of another change`,
-    );
-  };
+  function* committing(transaction: Transaction, publish: () => void): Work {
+    const isLarge = transaction.rows.length >= THREAD_FROM && isInJob();
+    yield* store.putting(transaction, publish, isLarge && (yield* thread.starting()) ? thread : undefined);
+  }
 
   const expectVersion = (context: AppendContext): void => {
     if (context.expectedVersion === undefined) return;
@@ -228,6 +199,44 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     );
   };
 
+  function* appending(events: readonly AnyNewEvent[], context: AppendContext): Work<readonly AnyEvent[]> {
+    beginWrite();
+    if (events.length === 0) return [];
+    if (events.length > MAX_TRANSACTION) {
+      throw new ArcticError(
+        'TOO_LARGE',
+        `one change may have ${MAX_TRANSACTION} events, not ${events.length}; split it`,
+      );
+    }
+    const earlier = yield* repeated(events, context);
+    if (earlier !== undefined) return earlier;
+    expectVersion(context);
+
+    const now = deps.clock.now();
+    const staged = new Map<Stream, Draft>();
+    const drafts = yield* mapping(events, (event, index) => {
+      const { stream } = CATALOGUE[event.type];
+      const draft = draftEvent(event, context, {
+        id: event.id ?? newEventId(ids),
+        position: (store.position + 1 + index) as Position,
+        hlc: clocks.tick(stream),
+        head: staged.get(stream)?.head ?? headOf(origin, stream, opened.publicKey),
+      });
+      staged.set(stream, draft);
+      return draft;
+    });
+    for (const { event, head } of staged.values()) event.signature = signTransaction(deps.signer, head.hash);
+    const appended = drafts.map((draft) => draft.event);
+    const transaction = {
+      events: appended,
+      rows: yield* mapping(drafts, (draft) => rowOf(draft.event, draft.body, now)),
+      changed: [...staged.values()].map(({ head }) => head),
+      also: keyStatements(context.idempotencyKey, appended, now),
+    };
+    yield* committing(transaction, () => subscribers.publish(appended));
+    return appended;
+  }
+
   return {
     origin,
     get head() {
@@ -237,59 +246,14 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     chains: () => [...store.heads.values()].sort(byChain),
     versionVector: () => vectorOf(store.heads.values()),
 
-    recall,
-    recallsPrefix: (prefix) =>
-      queries
-        .get<[string]>('SELECT key FROM idempotency WHERE key >= ? ORDER BY key LIMIT 1', prefix)?.[0]
-        .startsWith(prefix) === true,
-    append(events, context) {
-      expectOpen();
-      if (events.length === 0) return [];
-      if (events.length > MAX_TRANSACTION) {
-        throw new ArcticError(
-          'TOO_LARGE',
-          `one change may have ${MAX_TRANSACTION} events, not ${events.length}; split it`,
-        );
-      }
-      const earlier = repeated(events, context);
-      if (earlier !== undefined) return earlier;
-      expectVersion(context);
+    writes,
+    recalling,
+    recallsPrefix,
+    appending,
+    append: (events, context) => atOnce(appending(events, context)),
 
-      const now = deps.clock.now();
-      const staged = new Map<Stream, Draft>();
-      const drafts: Draft[] = [];
-      for (const event of events) {
-        const { stream } = CATALOGUE[event.type];
-        const draft = draftEvent(event, context, {
-          id: event.id ?? newEventId(ids),
-          position: (store.position + 1 + drafts.length) as Position,
-          hlc: clocks.tick(stream),
-          head: staged.get(stream)?.head ?? headOf(origin, stream, opened.publicKey),
-        });
-        drafts.push(draft);
-        staged.set(stream, draft);
-      }
-      for (const { event, head } of staged.values())
-        event.signature = signTransaction(deps.signer, head.hash);
-      const appended = drafts.map((draft) => draft.event);
-      const { idempotencyKey } = context;
-      store.put(
-        appended,
-        drafts.map((draft) => rowOf(draft.event, draft.body, now)),
-        [...staged.values()].map(({ head }) => head),
-        idempotencyKey === undefined
-          ? undefined
-          : () => {
-              forgetKeys.run(now - IDEMPOTENCY_TTL_MS);
-              putKey.run(idempotencyKey, appended[0]?.position, appended.at(-1)?.position, now);
-            },
-      );
-      subscribers.publish(appended);
-      return appended;
-    },
-
-    receive(from, publicKey, batch) {
-      expectOpen();
+    *receiving(from, publicKey, batch) {
+      beginWrite();
       const pinned = Buffer.from(publicKey).toString('base64');
       const head = headOf(from, 'config', from === origin ? opened.publicKey : pinned);
       const refuse = (reason: string): ReceiveOutcome => ({
@@ -316,26 +280,26 @@ function createLog(opened: Opened, deps: LogDeps): Log {
         });
         return row && eventAsWritten(row);
       };
-      const outcome = examineBatch(head, key, batch, { hlc, held });
+      const outcome = yield* examineBatch(head, key, batch, { hlc, held });
       if (outcome.kind !== 'fresh') return outcome;
 
       const now = deps.clock.now();
-      const rows = outcome.events.map((event, index) =>
+      const rows = yield* mapping(outcome.events, (event, index) =>
         rowOf(
           { ...event, position: (store.position + 1 + index) as Position },
           eventPreimage(event, canonicalJson(event.data)),
           now,
         ),
       );
-      const events = rows.map(eventOf);
+      const events = yield* mapping(rows, eventOf);
       const last = events.at(-1);
       if (last !== undefined) {
         const { seq, hash } = last;
-        store.put(events, rows, [
-          { origin: from, stream: 'config', seq, hash, hlc: last.hlc, publicKey: pinned },
-        ]);
-        hlc.observe(last.hlc);
-        subscribers.publish(events);
+        const changed = [{ ...head, seq, hash, hlc: last.hlc }];
+        yield* committing({ events, rows, changed, also: [] }, () => {
+          hlc.observe(last.hlc);
+          subscribers.publish(events);
+        });
       }
       return { kind: 'appended', events, duplicates: outcome.duplicates, ignored: outcome.ignored };
     },
@@ -366,7 +330,9 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     },
     close() {
       if (closed) return;
+      drain();
       closed = true;
+      thread.stop();
       subscribers.clear();
       store.settle();
       db.close();

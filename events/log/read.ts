@@ -119,7 +119,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
       const [row] = lookUp(queries, { terms: [['id', '= ?', id]], limit: 1 });
       return row && decode(row, false);
     },
-    range(origin, fromSeq, maxEvents) {
+    range(origin, fromSeq, maxEvents, inParts) {
       const events: AnyEvent[] = [];
       let from = fromSeq;
       while (true) {
@@ -128,7 +128,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
         for (const row of rows) events.push(decode(row, true));
         const end = events.findLastIndex((event) => event.signature !== null);
         if (end >= 0 || rows.length === 0) return events.slice(0, end + 1);
-        // The transaction is larger than asked for: it goes whole or not at all.
+        if (inParts) return events;
         from += rows.length;
       }
     },

@@ -3,6 +3,7 @@ import { type ChainHead, verifyRun } from '../chain.ts';
 import type { AnyEvent } from '../envelope.ts';
 import { type HybridClock, ZERO_HLC } from '../hlc.ts';
 import { dataFaults, envelopeFaults, streamOf } from '../schema-check.ts';
+import { isPause, mapping, type Work } from '../slices.ts';
 import type { ReceiveOutcome } from './contract.ts';
 
 /** Either the final outcome, or the whole signed transactions to store. */
@@ -19,7 +20,7 @@ export type Examination =
  * Decides about a batch of one origin's `config` events. `held` looks up what is stored under a sequence number.
  * Nothing is believed because of who handed it over: relays are not trusted, only the origin's signature is.
  */
-export function examineBatch(
+export function* examineBatch(
   head: ChainHead,
   key: KeyObject,
   batch: readonly AnyEvent[],
@@ -27,24 +28,23 @@ export function examineBatch(
     readonly hlc: Pick<HybridClock, 'tooFarAhead'>;
     readonly held: (seq: number) => AnyEvent | undefined;
   },
-): Examination {
+): Work<Examination> {
   const first = batch[0];
   if (first === undefined) return { kind: 'fresh', events: [], duplicates: 0, ignored: 0 };
-  const malformed = formFault(head, batch);
+  const malformed = yield* formFault(head, batch);
   if (malformed !== undefined) return malformed;
   if (first.seq > head.seq + 1) return { kind: 'gap', have: head.seq };
 
-  const fork = findFork(head, key, batch, deps.held);
+  const fork = yield* findFork(head, key, batch, deps.held);
   if (fork !== undefined) return fork;
 
   const fresh = batch.filter((event) => event.seq > head.seq);
   const duplicates = batch.length - fresh.length;
-  const run = verifyRun(head, key, fresh);
+  const run = yield* verifyRun(head, key, fresh);
   if ('reason' in run) return { kind: 'refused', seq: run.seq, reason: run.reason };
 
-  const early = fresh
-    .slice(0, run.signed)
-    .findIndex((event) => deps.hlc.tooFarAhead(event.hlc) !== undefined);
+  const leads = yield* mapping(fresh.slice(0, run.signed), (event) => deps.hlc.tooFarAhead(event.hlc));
+  const early = leads.findIndex((lead) => lead !== undefined);
   const inTime =
     early < 0 ? run.signed : fresh.findLastIndex((event, i) => i < early && event.signature !== null) + 1;
   const ahead = early < 0 ? undefined : fresh[early];
@@ -52,14 +52,17 @@ export function examineBatch(
     return { kind: 'ahead', seq: ahead.seq, aheadMs: deps.hlc.tooFarAhead(ahead.hlc) ?? 0 };
   }
   const events = fresh.slice(0, inTime);
-  return contentFault(events) ?? { kind: 'fresh', events, duplicates, ignored: fresh.length - inTime };
+  return (
+    (yield* contentFault(events)) ?? { kind: 'fresh', events, duplicates, ignored: fresh.length - inTime }
+  );
 }
 
 type Refusal = Extract<ReceiveOutcome, { kind: 'refused' }>;
 
-function formFault(head: ChainHead, batch: readonly AnyEvent[]): Refusal | undefined {
+function* formFault(head: ChainHead, batch: readonly AnyEvent[]): Work<Refusal | undefined> {
   let due = batch[0]?.seq;
-  for (const event of batch) {
+  for (const [index, event] of batch.entries()) {
+    if (isPause(index)) yield;
     const [fault] = envelopeFaults(event);
     if (fault !== undefined) {
       const seq = Number.isSafeInteger(event.seq) ? event.seq : 0;
@@ -85,13 +88,14 @@ function formFault(head: ChainHead, batch: readonly AnyEvent[]): Refusal | undef
  * Looks for a second history signed by the same origin. Only what the origin's own signature covers counts, or a relay
  * could get an honest peer quarantined by inventing an event for it.
  */
-function findFork(
+function* findFork(
   head: ChainHead,
   key: KeyObject,
   batch: readonly AnyEvent[],
   held: (seq: number) => AnyEvent | undefined,
-): Examination | undefined {
+): Work<Examination | undefined> {
   for (const [index, offered] of batch.entries()) {
+    if (isPause(index)) yield;
     if (offered.seq > head.seq + 1) return undefined;
     // What follows the end held here is the ordinary case, and needs no reading.
     if (offered.seq > head.seq && (head.seq === 0 || offered.prev_hash === head.hash)) return undefined;
@@ -106,7 +110,7 @@ function findFork(
       hash: offered.prev_hash,
       hlc: ZERO_HLC,
     };
-    const run = verifyRun(before, key, batch.slice(index));
+    const run = yield* verifyRun(before, key, batch.slice(index));
     if ('signed' in run && run.signed > 0)
       return { kind: 'equivocation', seq: ours.seq, held: ours, offered };
     return {
@@ -118,8 +122,9 @@ function findFork(
   return undefined;
 }
 
-function contentFault(events: readonly AnyEvent[]): Refusal | undefined {
-  for (const event of events) {
+function* contentFault(events: readonly AnyEvent[]): Work<Refusal | undefined> {
+  for (const [index, event] of events.entries()) {
+    if (isPause(index)) yield;
     const stream = streamOf(event.type);
     if (stream !== undefined && stream !== event.stream) {
       return { kind: 'refused', seq: event.seq, reason: `${event.type} belongs to the ${stream} stream` };

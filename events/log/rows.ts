@@ -7,6 +7,9 @@ export const COLUMNS = 'position, recorded_at_ms, checksum, body, hash, signatur
 
 export const INSERT_EVENT = `INSERT INTO events (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?)`;
 
+/** SQL that runs once for each row of values. */
+export type Statement = readonly [sql: string, rows: readonly (readonly unknown[])[]];
+
 /**
  * One row as better-sqlite3 gives it with `.raw()`. Few columns, as arrays: each text column costs as much as parsing a
  * quarter of the body, and an object a row costs three times the array.

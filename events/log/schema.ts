@@ -39,6 +39,17 @@ export const WAL_BYTES = 32 + (CHECKPOINT_PAGES + FRAMES_OVER) * FRAME_BYTES;
 /** A -wal file that a slow reader let grow is cut back to this, bytes. */
 const WAL_BYTES_KEPT = 64 * 2 ** 20;
 
+/** The settings of every connection that writes. */
+export const WRITER_PRAGMAS = [
+  'synchronous = FULL',
+  `wal_autocheckpoint = ${CHECKPOINT_PAGES}`,
+  `journal_size_limit = ${WAL_BYTES_KEPT}`,
+  'foreign_keys = ON',
+  // Never trust functions or virtual tables that a tampered schema might name.
+  'trusted_schema = OFF',
+  'cell_size_check = ON',
+];
+
 /**
  * `events` is the truth; the rest can be derived from it or dropped. `body` holds exactly the bytes that were hashed; what
  * is looked up by content stands in `event_keys` (keys.ts) as well. Ids are indexed without UNIQUE: an id is unique by
@@ -104,13 +115,7 @@ export function openDatabase(path: string, birth: () => Birth): Database.Databas
     db = new Database(path, { timeout: BUSY_TIMEOUT_MS });
     const format = formatOf(path, db);
     db.pragma('journal_mode = WAL');
-    db.pragma('synchronous = FULL');
-    db.pragma(`wal_autocheckpoint = ${CHECKPOINT_PAGES}`);
-    db.pragma(`journal_size_limit = ${WAL_BYTES_KEPT}`);
-    db.pragma('foreign_keys = ON');
-    // Never trust functions or virtual tables that a tampered schema might name.
-    db.pragma('trusted_schema = OFF');
-    db.pragma('cell_size_check = ON');
+    for (const pragma of WRITER_PRAGMAS) db.pragma(pragma);
     if (format === undefined) create(db, birth());
     else if (format < SCHEMA_VERSION) liftFormat(db, format, SCHEMA_VERSION);
     db.exec(CHECKPOINT_TABLE);

@@ -1,4 +1,6 @@
 /** Wires the executor of commands, and the parts that issue commands by themselves. */
+
+import { clockBetweenWrites } from '../../events/log/write-queue.ts';
 import { createAnnouncement } from '../commands/announcement.ts';
 import { createExecutor } from '../commands/execute.ts';
 import { createHeldExecutor } from '../commands/held-executor.ts';
@@ -9,8 +11,9 @@ import type { Peering } from './peering.ts';
 export type Decisions = ReturnType<typeof wireDecisions>;
 
 export function wireDecisions(core: Core, { gossip, location, scheme, advertise }: Peering) {
-  const { settings, logger, undo, clock, random, ids, version } = core;
+  const { settings, logger, undo, random, ids, version } = core;
   const { identity, log, projections, views, licenseTrust, isClone } = core;
+  const clock = clockBetweenWrites(core.clock, log.writes);
   const executor = createHeldExecutor(
     createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId }),
     gossip.requireAppendable,
@@ -50,10 +53,12 @@ export function wireDecisions(core: Core, { gossip, location, scheme, advertise 
       undo.add('license watch', () => licenseWatch.stop());
       undo.add(
         'trust roots',
-        licenseTrust.watch(() => {
-          projections.reconsiderLicenses();
-          licenseWatch.refresh();
-        }),
+        licenseTrust.watch(() =>
+          log.writes.whenFree(() => {
+            projections.reconsiderLicenses();
+            licenseWatch.refresh();
+          }),
+        ),
       );
     },
   };

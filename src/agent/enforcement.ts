@@ -27,7 +27,7 @@ export function wireEnforcement(
   { engine, tunnel }: Engines,
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
-  const backlog = createBacklog({ clock, append: core.record, logger });
+  const backlog = createBacklog({ clock, append: core.record, writes: log.writes, logger });
   undo.add('backlog', backlog.stop);
   const record: Core['record'] = (events) => backlog.record(core.damper.damp(events));
   const failover = createFailover({

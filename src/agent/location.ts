@@ -2,6 +2,7 @@
 import { hostname } from 'node:os';
 import { formatAddress, splitAddress } from '../../events/address.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { calling } from '../../events/slices.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { decideMove } from '../commands/move.ts';
 import { isMember } from '../commands/peers.ts';
@@ -116,6 +117,12 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     // A clone keeps asking, so that the original keeps reporting it.
     if ((isClone.current() || recordedHere() === undefined) && !(await confirm())) return isClone.current();
 
+    return log.writes.run(calling(followAddress));
+  }
+
+  /** Announces a new address. False: to be repeated soon. */
+  function followAddress(): boolean {
+    if (stopped) return true;
     const peer = self();
     const { home } = memory;
     if (peer === undefined || home === undefined || settings.advertiseAddress !== undefined || !wasOwn(peer))

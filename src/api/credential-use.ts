@@ -54,15 +54,17 @@ export function createCredentialUse(deps: {
       use.seen = now;
       if (now - (use.recorded ?? Number.NEGATIVE_INFINITY) < RECORD_EVERY_MS) return;
       use.recorded = now;
-      try {
-        executor.execute({ actor: { kind: 'client', id: client, address }, correlationId }, () => ({
-          events: [{ type: 'credential.used', entity: client, data: { client_id: client } }],
-          result: null,
-        }));
-      } catch (error) {
-        // A full disk must not lock the operator out; the next hour tries again.
-        logger.warn({ err: error, client_id: client }, 'the use of a credential was not recorded');
-      }
+      log.writes.whenFree(() => {
+        try {
+          executor.execute({ actor: { kind: 'client', id: client, address }, correlationId }, () => ({
+            events: [{ type: 'credential.used', entity: client, data: { client_id: client } }],
+            result: null,
+          }));
+        } catch (error) {
+          // A full disk must not lock the operator out; the next hour tries again.
+          logger.warn({ err: error, client_id: client }, 'the use of a credential was not recorded');
+        }
+      });
     },
   };
 }

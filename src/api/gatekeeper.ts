@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
 import { parsePeerId } from '../../events/ids.ts';
+import { calling } from '../../events/slices.ts';
 import { notBootstrapped, revokedCredential, suspended } from '../commands/gate.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { isMember } from '../commands/peers.ts';
@@ -47,7 +48,7 @@ export function createGatekeeper(context: ApiContext) {
     const target = otherMember(request, hop !== undefined);
     const recovery = single(request, 'x-arctic-recovery');
     if (target === undefined && recovery !== undefined) {
-      request.caller = recover(request, recovery, address);
+      request.caller = await recover(request, recovery, address);
       return undefined;
     }
     const isInternal = views.peers.get(localPeer)?.api_access === 'internal';
@@ -101,7 +102,7 @@ export function createGatekeeper(context: ApiContext) {
     return peer;
   }
 
-  function recover(request: FastifyRequest, token: string, address: string): Caller {
+  async function recover(request: FastifyRequest, token: string, address: string): Promise<Caller> {
     if (!context.recovery.matches(token)) {
       logger.warn(
         { address, method: request.method, path: pathOf(request) },
@@ -120,18 +121,19 @@ export function createGatekeeper(context: ApiContext) {
       'the recovery token was used',
     );
     try {
-      context.executor.execute(
+      await context.executor.executeInSlices(
         { actor: { kind: 'recovery', id: null, address }, correlationId: request.id },
-        () => ({
-          events: [
-            {
-              type: 'recovery.used',
-              entity: localPeer,
-              data: { method: request.method, path: path.slice(0, 500) },
-            },
-          ],
-          result: null,
-        }),
+        () =>
+          calling(() => ({
+            events: [
+              {
+                type: 'recovery.used',
+                entity: localPeer,
+                data: { method: request.method, path: path.slice(0, 500) },
+              },
+            ],
+            result: null,
+          })),
       );
     } catch (error) {
       // A full disk must not block the reads that diagnose it; the warning above remains as their record.

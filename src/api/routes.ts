@@ -34,16 +34,14 @@ export function routeEndpoints(app: App, context: ApiContext): void {
   app.post(
     '/v1/services/:id/routes',
     { schema: { params: ServiceParams, body: AddRoutesBody } },
-    (request, reply) => {
+    async (request, reply) => {
       const id = request.params.id as ServiceId;
-      const { events } = executor.execute(commandOf(request), (now, at) =>
+      const { events } = await executor.executeInSlices(commandOf(request), (now, at) =>
         decideAddRoutes(now, id, request.body.routes, at),
       );
-      const route_ids = events.flatMap((event) =>
-        event.type === 'route.added'
-          ? [views.routes.get(event.entity as RouteKey)?.id ?? event.data.number]
-          : [],
-      );
+      const route_ids = events
+        .filter((event) => event.type === 'route.added')
+        .map(({ entity, data }) => views.routes.numberOf(entity as RouteKey) ?? data.number);
       return reply.code(201).send({ route_ids, count: route_ids.length });
     },
   );

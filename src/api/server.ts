@@ -101,6 +101,11 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     if (reply.raw.socket === null) await once(reply.raw, 'socket');
     return admit(request, reply);
   });
+  // A handler that may write runs between two large writes. Gossip queues its requests itself.
+  app.addHook('preHandler', ({ method, url }, _reply, done) => {
+    if (method === 'GET' || method === 'HEAD' || /^\/v1\/(peer|oauth)\//.test(url)) done();
+    else log.writes.whenFree(done);
+  });
   const described: Described[] = [];
   app.addHook('onRoute', (route) => {
     for (const method of [route.method].flat()) {

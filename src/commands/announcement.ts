@@ -61,7 +61,7 @@ export function createAnnouncement(
     readonly log: Pick<Log, 'read'>;
     readonly views: Views;
     /** Refuses with UNAVAILABLE while this host may not append. */
-    readonly executor: Executor;
+    readonly executor: Pick<Executor, 'execute'>;
     /** Whether a peer answers this host. */
     readonly isActive: (peer: PeerId) => boolean;
     readonly onError: (error: unknown) => void;

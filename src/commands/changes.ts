@@ -1,6 +1,7 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import type { Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { decideUpdatePeer, type UpdatePeerCommand } from './peers.ts';
@@ -36,22 +37,25 @@ export type Change =
  * Several changes in their order as one decision, each seeing what those before it make: all of them, or none. A refusal is
  * that of the first change that cannot be made, with its index in the pointer of every detail (`/changes/3/...`).
  */
-export function decideChanges(
+export function* decideChanges(
   views: Views,
   changes: readonly Change[],
   context: DecisionContext,
-): Decision<null> {
+): Work<Decision<null>> {
   const staged = stageViews(views);
   const events: AnyNewEvent[] = [];
-  const take = (decided: readonly AnyNewEvent[]): void => {
-    staged.stage(decided);
+  function* take(decided: readonly AnyNewEvent[]): Work {
+    yield* staged.staging(decided);
     events.push(...decided);
-  };
+  }
   for (const [index, change] of changes.entries()) {
+    if (index > 0) yield;
     // Interfaces are named by the time in a service's id, to the millisecond: each gets one of its own.
     const at = { ...context, now: context.now + index };
     try {
-      take(decideOne(staged.views, change, change.kind === 'create_service' ? at : context, take));
+      yield* take(
+        yield* decideOne(staged.views, change, change.kind === 'create_service' ? at : context, take),
+      );
     } catch (error) {
       throw error instanceof ArcticError ? located(error, index) : error;
     }
@@ -60,27 +64,27 @@ export function decideChanges(
 }
 
 /** @param take stages what has to be there for the rest of the same change */
-function decideOne(
+function* decideOne(
   views: Views,
   change: Change,
   context: DecisionContext,
-  take: (events: readonly AnyNewEvent[]) => void,
-): readonly AnyNewEvent[] {
+  take: (events: readonly AnyNewEvent[]) => Work,
+): Work<readonly AnyNewEvent[]> {
   switch (change.kind) {
     case 'update_peer':
       return decideUpdatePeer(views, change.id, change.settings, context).events;
     case 'create_service': {
       const { events, result } = decideCreateService(views, change.settings, context);
       if (change.routes.length === 0) return events;
-      take(events);
-      return decideAddRoutes(views, result, change.routes, context).events;
+      yield* take(events);
+      return (yield* decideAddRoutes(views, result, change.routes, context)).events;
     }
     case 'update_service':
       return decideUpdateService(views, change.id, change.settings, context).events;
     case 'delete_service':
       return decideDeleteService(views, change.id, context).events;
     case 'add_routes':
-      return decideAddRoutes(views, change.service, change.routes, context).events;
+      return (yield* decideAddRoutes(views, change.service, change.routes, context)).events;
     case 'update_route':
       return decideUpdateRoute(views, change.service, change.number, change.settings, context).events;
     case 'delete_route':

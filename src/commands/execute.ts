@@ -4,6 +4,7 @@ import type { Actor, AnyEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { Ids } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
+import { atOnce, calling, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 
@@ -30,6 +31,8 @@ export interface Executed<Result> {
   readonly result: Result | undefined;
 }
 
+type Deciding<Result> = (views: Views, context: DecisionContext) => Work<Decision<Result>>;
+
 export interface Executor {
   /**
    * Decides and appends in one tick, so nothing can come between what the decision saw and what it wrote. Refusals are
@@ -39,6 +42,8 @@ export interface Executor {
     request: CommandRequest,
     decide: (views: Views, context: DecisionContext) => Decision<Result>,
   ): Executed<Result>;
+  /** The same for a command of any size. Other writers wait until it ends; readers do not. */
+  executeInSlices<Result>(request: CommandRequest, decide: Deciding<Result>): Promise<Executed<Result>>;
 }
 
 export function createExecutor(deps: {
@@ -50,34 +55,41 @@ export function createExecutor(deps: {
   readonly localPeer: PeerId;
 }): Executor {
   const { log, views, clock, ids, random, localPeer } = deps;
+  function* executing<Result>(request: CommandRequest, decide: Deciding<Result>): Work<Executed<Result>> {
+    const { actor, correlationId, idempotencyKey, expected, fence } = request;
+    try {
+      const earlier = yield* recalling(log, request);
+      if (earlier !== undefined) return { events: earlier, result: undefined };
+      // Asked before the decision too: a command that changes nothing must still fail on a stale version.
+      const expectedVersion = expected && requireVersion(expected, log.entityVersion(expected.entity));
+      const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
+      const { events, result } = yield* decide(views, context);
+      if (events.length === 0) return { events: [], result };
+      const appended = yield* log.appending(events, {
+        actor,
+        correlationId,
+        ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
+        ...(expectedVersion === undefined ? {} : { expectedVersion }),
+      });
+      return { events: appended, result };
+    } catch (error) {
+      throw isDatabaseError(error) ? unavailable(error) : error;
+    }
+  }
   return {
     execute(request, decide) {
-      const { actor, correlationId, idempotencyKey, expected, fence } = request;
-      try {
-        const earlier = recall(log, request);
-        if (earlier !== undefined) return { events: earlier, result: undefined };
-        // Asked before the decision too: a command that changes nothing must still fail on a stale version.
-        const expectedVersion = expected && requireVersion(expected, log.entityVersion(expected.entity));
-        const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
-        const { events, result } = decide(views, context);
-        if (events.length === 0) return { events: [], result };
-        const appended = log.append(events, {
-          actor,
-          correlationId,
-          ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
-          ...(expectedVersion === undefined ? {} : { expectedVersion }),
-        });
-        return { events: appended, result };
-      } catch (error) {
-        throw isDatabaseError(error) ? unavailable(error) : error;
-      }
+      log.writes.finishCurrent();
+      return atOnce(executing(request, (now, context) => calling(() => decide(now, context))));
     },
+    executeInSlices: (request, decide) => log.writes.run(executing(request, decide), 'last'),
   };
 }
 
-function recall(log: Log, { idempotencyKey, formerKey, exclusivePrefix }: CommandRequest) {
+function* recalling(log: Log, { idempotencyKey, formerKey, exclusivePrefix }: CommandRequest) {
   if (idempotencyKey === undefined) return undefined;
-  const earlier = log.recall(idempotencyKey) ?? (formerKey === undefined ? undefined : log.recall(formerKey));
+  const earlier =
+    (yield* log.recalling(idempotencyKey)) ??
+    (formerKey === undefined ? undefined : yield* log.recalling(formerKey));
   if (earlier === undefined && exclusivePrefix !== undefined && log.recallsPrefix(exclusivePrefix))
     throw new ArcticError(
       'IDEMPOTENCY_KEY_REUSED',

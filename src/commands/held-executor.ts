@@ -1,4 +1,5 @@
 import { CATALOGUE } from '../../events/catalogue.ts';
+import type { Decision } from './decision.ts';
 import type { Executor } from './execute.ts';
 
 /**
@@ -6,15 +7,20 @@ import type { Executor } from './execute.ts';
  * its clock is wrong. One that appends nothing does not: adding a peer is how a host that knows none any more gets them back. Nor
  * does what stays here, above all the note that the recovery token was used: it is for such times. A clone drops those local events.
  */
-export const createHeldExecutor = (
+export function createHeldExecutor(
   executor: Executor,
   requireAppendable: () => void,
   isClone: () => boolean,
-): Executor => ({
-  execute: (request, decide) =>
-    executor.execute(request, (views, context) => {
-      const decision = decide(views, context);
-      if (decision.events.some(({ type }) => CATALOGUE[type].stream === 'config')) requireAppendable();
-      return isClone() ? { ...decision, events: [] } : decision;
-    }),
-});
+): Executor {
+  const held = <Result>(decision: Decision<Result>): Decision<Result> => {
+    if (decision.events.some(({ type }) => CATALOGUE[type].stream === 'config')) requireAppendable();
+    return isClone() ? { ...decision, events: [] } : decision;
+  };
+  return {
+    execute: (request, decide) => executor.execute(request, (views, context) => held(decide(views, context))),
+    executeInSlices: (request, decide) =>
+      executor.executeInSlices(request, function* (views, context) {
+        return held(yield* decide(views, context));
+      }),
+  };
+}

@@ -6,6 +6,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { newRouteKey } from '../../events/ids.ts';
+import { mapping, type Work } from '../../events/slices.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -28,18 +29,18 @@ interface Rule {
 }
 
 /** Adds all of the routes, or none. The result is their numbers, in the order given. */
-export function decideAddRoutes(
+export function* decideAddRoutes(
   views: Views,
   serviceId: ServiceId,
   routes: readonly RouteSettings[],
   context: DecisionContext,
-): Decision<readonly number[]> {
+): Work<Decision<readonly number[]>> {
   requireChangeable(views, context);
   const service = requireService(views, serviceId);
-  const rules = routes.map((route, i) => checkRule(route, `/routes/${i}`));
+  const rules = yield* mapping(routes, (route, i) => checkRule(route, `/routes/${i}`));
   const asked = new Map<string, string>();
   const first = views.routes.nextNumber(serviceId);
-  const events: AnyNewEvent[] = rules.map((rule, i) => {
+  const events = yield* mapping(rules, (rule, i): AnyNewEvent => {
     refuseDuplicate(asked.get(ruleKey(rule)) ?? sameRoute(views, serviceId, rule), rule, `/routes/${i}`);
     asked.set(ruleKey(rule), `route ${i + 1} of this request`);
     return {
@@ -55,7 +56,7 @@ export function decideAddRoutes(
     includeLocalEvents(
       views,
       service,
-      events.flatMap(({ entity }, i) => (wanted[i] === value ? [entity as RouteKey] : [])),
+      events.filter((_, i) => wanted[i] === value).map(({ entity }) => entity as RouteKey),
       value,
     ),
   );

@@ -2,12 +2,13 @@ import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { fieldsWrittenBy } from '../../events/service-settings.ts';
+import { isPause, type Work } from '../../events/slices.ts';
 import type { Collection, PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
 
 /** Views as they will be once events that are decided on are in the log, for the next decision of the same transaction. */
 export interface StagedViews {
   readonly views: Views;
-  stage(events: readonly AnyNewEvent[]): void;
+  staging(events: readonly AnyNewEvent[]): Work;
 }
 
 interface Overlay<K, V> extends Collection<K, V> {
@@ -16,31 +17,22 @@ interface Overlay<K, V> extends Collection<K, V> {
 }
 
 function overlay<K, V extends { readonly id: K }>(base: Collection<K, V>): Overlay<K, V> {
-  const changed = new Map<K, V | undefined>();
-  let rows: readonly V[] | undefined;
-  const list = (): readonly V[] => {
-    rows ??= [
-      ...base.list().flatMap((row) => (changed.has(row.id) ? (changed.get(row.id) ?? []) : row)),
-      ...[...changed].flatMap(([id, row]) => (row === undefined || base.get(id) !== undefined ? [] : row)),
-    ];
-    return rows;
-  };
+  /** A copy of all rows, made at the first change. */
+  let copy: Map<K, V> | undefined;
+  const rows = () => (copy ??= new Map(base.list().map((row) => [row.id, row])));
   return {
-    get: (id) => (changed.has(id) ? changed.get(id) : base.get(id)),
-    list,
+    get: (id) => (copy ?? base).get(id),
+    list: () => (copy === undefined ? base.list() : [...copy.values()]),
     get size() {
-      return list().length;
+      return (copy ?? base).size;
     },
-    put(id, row) {
-      changed.set(id, row);
-      rows = undefined;
-    },
-    delete(id) {
-      changed.set(id, undefined);
-      rows = undefined;
-    },
+    put: (id, row) => void rows().set(id, row),
+    delete: (id) => void rows().delete(id),
   };
 }
+
+const prefixKey = (service: ServiceId, source: string | null, dest: string | null): string =>
+  `${service} ${source} ${dest}`;
 
 /** What a row gets from the log, which has not seen it yet; no decision reads it. */
 const UNWRITTEN = { created_at: '', created_hlc: '' as Hlc, version: 0 } as const;
@@ -51,13 +43,22 @@ export function stageViews(base: Views): StagedViews {
   /** Routes that change, by service and number; undefined: deleted. */
   const routes = new Map<ServiceId, Map<number, RouteView | undefined>>();
   const next = new Map<ServiceId, number>();
-  const added = new Map<RouteKey, number>();
+  const added = new Map<RouteKey, RouteView>();
+  /** Every row that was staged, by `prefixKey`. A later change may have replaced it. */
+  const byPrefixes = new Map<string, RouteView[]>();
 
   const isLive = (service: ServiceId): boolean => services.get(service) !== undefined;
   const stagedRoutes = (service: ServiceId): Map<number, RouteView | undefined> => {
     const staged = routes.get(service) ?? new Map<number, RouteView | undefined>();
     routes.set(service, staged);
     return staged;
+  };
+  const put = (row: RouteView): void => {
+    stagedRoutes(row.service_id).set(row.id, row);
+    const key = prefixKey(row.service_id, row.source_cidr, row.dest_cidr);
+    const rows = byPrefixes.get(key);
+    if (rows === undefined) byPrefixes.set(key, [row]);
+    else rows.push(row);
   };
   function* eachOf(service: ServiceId): Iterable<RouteView> {
     if (!isLive(service)) return;
@@ -86,18 +87,15 @@ export function stageViews(base: Views): StagedViews {
     const staged = routes.get(service);
     return [
       ...base.routes.withPrefixes(service, source, dest).filter(({ id }) => !staged?.has(id)),
-      ...[...(staged?.values() ?? [])].filter(
-        (route) => route !== undefined && route.source_cidr === source && route.dest_cidr === dest,
+      ...(byPrefixes.get(prefixKey(service, source, dest)) ?? []).filter(
+        (row) => staged?.get(row.id) === row,
       ),
-    ].filter((route) => route !== undefined);
+    ];
   };
   const nextNumber = (service: ServiceId): number => next.get(service) ?? base.routes.nextNumber(service);
   const byKey = (key: RouteKey): RouteView | undefined => {
-    const route = base.routes.get(key);
-    if (route !== undefined) return byNumber(route.service_id, route.id);
-    return [...routes.values()]
-      .map((staged) => staged.get(added.get(key) ?? 0))
-      .find((one) => one?.key === key);
+    const route = base.routes.get(key) ?? added.get(key);
+    return route && byNumber(route.service_id, route.id);
   };
 
   function stageService(id: ServiceId, event: AnyNewEvent): void {
@@ -113,23 +111,36 @@ export function stageViews(base: Views): StagedViews {
   function stageRoute(key: RouteKey, event: AnyNewEvent): void {
     const data = event.data as EventData['route.added'];
     const service = data.service_id as ServiceId;
-    const staged = stagedRoutes(service);
     if (event.type === 'route.added') {
-      const { number, service_id: _, ...rule } = data;
+      const { number, priority, source_cidr, dest_cidr } = data;
+      const row = {
+        key,
+        id: number,
+        service_id: service,
+        priority,
+        source_cidr,
+        dest_cidr,
+        ...UNWRITTEN,
+      } as RouteView;
       next.set(service, Math.max(nextNumber(service), number + 1));
-      added.set(key, number);
-      staged.set(number, { ...UNWRITTEN, key, id: number, service_id: service, ...rule } as RouteView);
+      added.set(key, row);
+      put(row);
       return;
     }
-    const row = byNumber(service, base.routes.get(key)?.id ?? added.get(key) ?? 0);
+    const row = byKey(key);
     if (row === undefined) return;
-    if (event.type === 'route.deleted') staged.set(row.id, undefined);
-    else staged.set(row.id, { ...row, ...(event.data as Partial<RouteView>) });
+    if (event.type === 'route.deleted') stagedRoutes(service).set(row.id, undefined);
+    else put({ ...row, ...(event.data as Partial<RouteView>) });
   }
 
-  function stageIncludeLocal({ routes: keys, include_local }: EventData['route.include_local_set']): void {
-    for (const { include_local: _, ...row } of keys.flatMap((key) => byKey(key as RouteKey) ?? []))
-      stagedRoutes(row.service_id).set(row.id, include_local === null ? row : { ...row, include_local });
+  function* stageIncludeLocal({ routes: keys, include_local }: EventData['route.include_local_set']): Work {
+    for (const [index, key] of keys.entries()) {
+      if (isPause(index)) yield;
+      const route = byKey(key as RouteKey);
+      if (route === undefined) continue;
+      const { include_local: _, ...row } = route;
+      put(include_local === null ? row : { include_local, ...row });
+    }
   }
 
   return {
@@ -144,7 +155,7 @@ export function stageViews(base: Views): StagedViews {
       routes: {
         get: byKey,
         byNumber,
-        numberOf: (key) => added.get(key) ?? base.routes.numberOf(key),
+        numberOf: (key) => added.get(key)?.id ?? base.routes.numberOf(key),
         eachOf,
         ofService: (service) => [...eachOf(service)],
         countOf,
@@ -155,13 +166,14 @@ export function stageViews(base: Views): StagedViews {
         },
       },
     },
-    stage(events) {
+    *staging(events) {
       // The setting precedes a new route in the log, and can only be staged after it.
       const isSetting = ({ type }: AnyNewEvent) => Number(type === 'route.include_local_set');
-      for (const event of events.toSorted((a, b) => isSetting(a) - isSetting(b))) {
+      for (const [index, event] of events.toSorted((a, b) => isSetting(a) - isSetting(b)).entries()) {
+        if (isPause(index)) yield;
         const { type, entity } = event;
         if (type.startsWith('service.')) stageService(entity as ServiceId, event);
-        else if (event.type === 'route.include_local_set') stageIncludeLocal(event.data);
+        else if (event.type === 'route.include_local_set') yield* stageIncludeLocal(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
         else if (type === 'peer.updated') {
           const row = peers.get(entity as PeerId);

@@ -3,6 +3,8 @@ import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { createIds } from '../../events/ids.ts';
+import type { Log } from '../../events/log/contract.ts';
+import { clockBetweenWrites } from '../../events/log/write-queue.ts';
 import type { Witness } from '../../events/witness.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import type { TunnelKeys } from '../engines/iptun/contract.ts';
@@ -31,7 +33,7 @@ export interface GossipDeps {
   /** `bytes` must be fit for secrets: challenges and ephemeral keys are made of it. */
   readonly random: Random;
   readonly identity: Identity;
-  readonly log: GossipLog;
+  readonly log: GossipLog & Pick<Log, 'writes'>;
   /** Caught up with the log before `start`, and folded in the append's own tick. */
   readonly views: Views;
   /** How other peers see and reach this host. */
@@ -78,9 +80,11 @@ const SYNC_LIMIT = 10_000;
 /** How long a stopping host waits for its peers to take its farewell, ms. */
 const LEAVE_LIMIT = 2_000;
 
-/** Runs the gossip machine over HTTP and the system's clock. */
+/** Runs the gossip machine over HTTP and the system's clock. The machine decides and writes in one tick, so its inputs wait for large writes. */
 export function createGossip(options: GossipOptions, deps: GossipDeps): GossipService {
-  const { clock, random, identity, views } = deps;
+  const { random, identity, views } = deps;
+  const { writes } = deps.log;
+  const clock = clockBetweenWrites(deps.clock, writes);
   const transport = deps.transport ?? createHttpTransport();
   const ids = createIds({ clock, random });
   const machine = createMachine(
@@ -96,7 +100,10 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       verify: verifyRaw,
       log: deps.log,
       views,
-      transport,
+      transport: {
+        post: (post, done) => transport.post(post, (outcome) => writes.whenFree(() => done(outcome))),
+      },
+      write: (job) => void writes.run(job),
       profile: deps.profile,
       verifyLicense: deps.verifyLicense,
       admit: createAdmission({
@@ -124,7 +131,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
         resolve();
       });
       const cancel = clock.after(limitMs, () => done());
-      flow(() => done());
+      writes.whenFree(() => flow(() => done()));
     });
 
   const cloneReason = (): string | undefined => {
@@ -138,9 +145,11 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
 
   return {
     async start() {
+      writes.finishCurrent();
       if (cloneReason() === undefined) machine.start();
     },
     async stop() {
+      writes.finishCurrent();
       machine.stop();
       await transport.close();
     },
@@ -157,6 +166,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       await within(limitMs, machine.clones.findOriginal);
       if (cloneReason() === undefined) return false;
       // Without a farewell, which members would take for the original's.
+      writes.finishCurrent();
       machine.stop();
       return true;
     },
@@ -165,7 +175,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     resume: machine.resume,
     observed: (peer) => machine.observed(peer),
     allowance: (path, head) => allowanceOf(machine.sessions, path, head),
-    handle: async (request) => machine.handle(request),
+    handle: (request) => writes.run(machine.handling(request)),
     // After what was just appended has left: a peer that takes its leave says so in its last push.
     leave: () => within(LEAVE_LIMIT, (done) => clock.after(0, () => machine.farewell(done))),
     keys: machine.sessions,

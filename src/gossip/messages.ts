@@ -120,6 +120,13 @@ const Batch = Type.Object({
 });
 export type Batch = Static<typeof Batch>;
 
+const Parcel = Type.Object({
+  batches: Type.Array(Batch, { maxItems: 1_000 }),
+  /** The last batch ends inside a transaction, and the next message continues it (machine/parts.ts). */
+  more: Type.Optional(Type.Boolean()),
+});
+export type Parcel = Static<typeof Parcel>;
+
 /** A port of the data planes. */
 const DataPortMessage = Type.Object({
   protocol: Type.Union([Type.Literal('tcp'), Type.Literal('udp')]),
@@ -135,7 +142,7 @@ export const Request = Type.Union([
     state: State,
     recent: Type.Optional(Type.Array(Hash, { maxItems: 64 })),
   }),
-  Type.Object({ kind: Type.Literal('push'), batches: Type.Array(Batch, { maxItems: 1_000 }) }),
+  Type.Object({ kind: Type.Literal('push'), ...Parcel.properties }),
   /** The sender's vector, or the part of it that has just changed: the receiver pulls what it lacks, at its own pace. */
   Type.Object({ kind: Type.Literal('offer'), vector: Vector }),
   Type.Object({
@@ -170,7 +177,7 @@ export const Reply = Type.Union([
   }),
   /** What the receiver holds now of the origins that were pushed. */
   Type.Object({ kind: Type.Literal('ack'), have: Type.Array(Type.Tuple([PeerIdField, Seq])) }),
-  Type.Object({ kind: Type.Literal('events'), batches: Type.Array(Batch, { maxItems: 1_000 }) }),
+  Type.Object({ kind: Type.Literal('events'), ...Parcel.properties }),
   /** The checkpoint with the receiver's cosignature; null when it gives none (yet). */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
   /** Ports of the sender of the question that the receiver does not reach (null: not known yet), and whether its token came in. */

@@ -4,6 +4,7 @@
  * still agree afterwards. FUZZ_SECONDS and FUZZ_SEED set how long and from where.
  */
 import t from 'tap';
+import { atOnce } from '../../events/slices.ts';
 import { GOSSIP_PATH } from '../../src/gossip/messages.ts';
 import { open, seal, sealedHeader } from '../../src/gossip/seal.ts';
 import { seededRandom } from '../simulation/virtual-clock.ts';
@@ -131,13 +132,15 @@ t.test(`a bad member has no effect (seed ${seed})`, { timeout: (seconds + 120) *
       request,
     );
     const from = performance.now();
-    const { status } = honest.running.handle({
-      method: 'POST',
-      path: GOSSIP_PATH,
-      headers: {},
-      body,
-      remoteAddress: bad.address,
-    });
+    const { status } = atOnce(
+      honest.running.handling({
+        method: 'POST',
+        path: GOSSIP_PATH,
+        headers: {},
+        body,
+        remoteAddress: bad.address,
+      }),
+    );
     slowest = Math.max(slowest, performance.now() - from);
     statuses.set(status, (statuses.get(status) ?? 0) + 1);
     cases += 1;

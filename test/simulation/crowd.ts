@@ -3,6 +3,7 @@ import type { ClusterId, PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import { createSigner } from '../../events/ed25519.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { atOnce } from '../../events/slices.ts';
 import { Fold } from '../../projections/fold.ts';
 import type { CallResult, Channel } from '../../src/gossip/machine/channel.ts';
 import type { Mark } from '../../src/gossip/machine/core.ts';
@@ -342,13 +343,15 @@ export class Crowd {
   #ask(from: Member, to: Member, request: Request): Reply | undefined {
     this.#letter = { from: from.peerId, request };
     this.#reply = undefined;
-    to.machine.handle({
-      method: 'POST',
-      path: '/v1/peer/gossip',
-      headers: {},
-      body: EMPTY,
-      remoteAddress: '',
-    });
+    atOnce(
+      to.machine.handling({
+        method: 'POST',
+        path: '/v1/peer/gossip',
+        headers: {},
+        body: EMPTY,
+        remoteAddress: '',
+      }),
+    );
     this.#letter = undefined;
     return this.#reply;
   }

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { atOnce } from '../../events/slices.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_EVENTS } from '../../src/gossip/parameters.ts';
 import { World } from './world.ts';
 
@@ -83,13 +84,16 @@ t.test('messages that come twice, late and in any order do no harm', async (t) =
       for (let copy = 0; copy < 3; copy += 1)
         world.time.after(world.random.fraction() * 10_000, () => {
           echoes += 1;
-          to.machine?.handle({
-            method: 'POST',
-            path: options.path,
-            headers: {},
-            body: options.body,
-            remoteAddress: from.address,
-          });
+          if (to.machine)
+            atOnce(
+              to.machine.handling({
+                method: 'POST',
+                path: options.path,
+                headers: {},
+                body: options.body,
+                remoteAddress: from.address,
+              }),
+            );
         });
       return options.body;
     };

@@ -1,4 +1,5 @@
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
+import { atOnce } from '../../events/slices.ts';
 import { Fold } from '../../projections/fold.ts';
 import { settled } from '../../projections/replay.ts';
 import { createMemoryLog } from './memory-log.ts';
@@ -57,7 +58,7 @@ export function runForkScenario(seed: number, options: { readonly light?: boolea
   };
   /** Hands a history to a member by itself, as if a connection had existed for a moment. */
   const hand = (events: readonly AnyEvent[], to: Node): void => {
-    const outcome = to.log.receive(liar.peerId, liar.signer.publicKey, events);
+    const outcome = atOnce(to.log.receiving(liar.peerId, liar.signer.publicKey, events));
     tell(`host ${to.index} is handed ${events.length} events: ${outcome.kind}`);
   };
 

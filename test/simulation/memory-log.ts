@@ -7,6 +7,7 @@ import type { AnyEvent, Stream } from '../../events/envelope.ts';
 import { createHostClocks, ZERO_HLC } from '../../events/hlc.ts';
 import { createIds, newEventId } from '../../events/ids.ts';
 import { type Examination, examineBatch } from '../../events/log/receive.ts';
+import type { Work } from '../../events/slices.ts';
 import type { GossipLog } from '../../src/gossip/machine/core.ts';
 import { examineLightly } from './light.ts';
 
@@ -112,18 +113,18 @@ export function createMemoryLog(
       store(signed);
       return signed;
     },
-    receive(from, publicKey, batch) {
+    *receiving(from, publicKey, batch) {
       const held = (seq: number): AnyEvent | undefined => chain(from, 'config')[seq - 1];
       const name = Buffer.from(publicKey).toString('base64');
       if ((pins.get(from) ?? name) !== name)
         return { kind: 'refused', seq: batch[0]?.seq ?? 0, reason: 'it comes with another key than before' };
-      const examine = (): Examination => {
+      function* examine(): Work<Examination> {
         if (options.light === true) return examineLightly(headOf(from, 'config'), batch, { hlc, held });
         const key = keys.get(name) ?? publicKeyObject(publicKey);
         keys.set(name, key);
-        return examineBatch(headOf(from, 'config'), key, batch, { hlc, held });
-      };
-      const outcome = examine();
+        return yield* examineBatch(headOf(from, 'config'), key, batch, { hlc, held });
+      }
+      const outcome = yield* examine();
       if (outcome.kind !== 'fresh') return outcome;
       const added = outcome.events.map((event, index) => ({
         ...event,
@@ -145,9 +146,13 @@ export function createMemoryLog(
       }
       return vector;
     },
-    range(of, fromSeq, maxEvents) {
+    range(of, fromSeq, maxEvents, inParts) {
       const list = chain(of, 'config');
       let end = Math.min(list.length, fromSeq - 1 + maxEvents);
+      if (inParts) {
+        const part = list.slice(fromSeq - 1, end);
+        return part.slice(0, part.findLastIndex(({ signature }) => signature !== null) + 1 || part.length);
+      }
       while (end < list.length && list[end - 1]?.signature === null) end += 1;
       return list.slice(fromSeq - 1, end);
     },

@@ -1,5 +1,6 @@
 import type { PeerId, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { calling } from '../../events/slices.ts';
 import type { Fold } from '../../projections/fold.ts';
 import type { GossipLog } from '../../src/gossip/machine/core.ts';
 
@@ -79,14 +80,15 @@ export class SharedLog implements GossipLog {
     return [];
   };
 
-  receive: GossipLog['receive'] = (from, _key, batch) => {
-    const have = this.#length(from);
-    const first = batch[0];
-    if (first !== undefined && first.seq > have + 1) return { kind: 'gap', have };
-    const fresh = batch.filter((event) => event.seq > have);
-    if (fresh.length > 0) this.#store(from, fresh);
-    return { kind: 'appended', events: fresh, duplicates: batch.length - fresh.length, ignored: 0 };
-  };
+  receiving: GossipLog['receiving'] = (from, _key, batch) =>
+    calling(() => {
+      const have = this.#length(from);
+      const first = batch[0];
+      if (first !== undefined && first.seq > have + 1) return { kind: 'gap', have };
+      const fresh = batch.filter((event) => event.seq > have);
+      if (fresh.length > 0) this.#store(from, fresh);
+      return { kind: 'appended', events: fresh, duplicates: batch.length - fresh.length, ignored: 0 };
+    });
 
   versionVector: GossipLog['versionVector'] = () =>
     Object.fromEntries(

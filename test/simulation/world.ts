@@ -8,6 +8,8 @@ import { seededRandom, VirtualTime } from './virtual-clock.ts';
 
 export { FORGED_SIGNATURE, type Node, SYSTEM_CONTEXT, testLicense } from './node.ts';
 
+import { atOnce } from '../../events/slices.ts';
+
 /** How the network between two hosts behaves. */
 export interface Path {
   /** Chance that a request or an answer is lost. */
@@ -83,7 +85,9 @@ export class World {
     for (const from of nodes)
       for (const to of nodes)
         if (from !== to)
-          to.log.receive(from.peerId, from.signer.publicKey, from.log.range(from.peerId, 1, 10_000));
+          atOnce(
+            to.log.receiving(from.peerId, from.signer.publicKey, from.log.range(from.peerId, 1, 10_000)),
+          );
     for (const node of nodes) node.start();
     return nodes;
   }
@@ -154,13 +158,15 @@ export class World {
         refuse();
         return;
       }
-      const response = to.machine.handle({
-        method: 'POST',
-        path: options.path,
-        headers: {},
-        body,
-        remoteAddress: from.address,
-      });
+      const response = atOnce(
+        to.machine.handling({
+          method: 'POST',
+          path: options.path,
+          headers: {},
+          body,
+          remoteAddress: from.address,
+        }),
+      );
       if (cut(to, from)) return;
       this.fates.answered += 1;
       this.bytes += response.body.length;

@@ -3,6 +3,7 @@ import type { Clock, Random } from '../../../events/clock.ts';
 import type { Actor, AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import type { Work } from '../../../events/slices.ts';
 import type { Witness } from '../../../events/witness.ts';
 import type { LicenseDocumentView, Views } from '../../../projections/views.ts';
 import type { Identity, Verify } from '../../identity/contract.ts';
@@ -24,6 +25,8 @@ export interface MachineDeps {
   readonly log: GossipLog;
   readonly views: Pick<Views, 'admission' | 'cluster' | 'license' | 'peers'>;
   readonly transport: Transport;
+  /** Runs a job that stores events; by default at once. No timer, answer or request may reach the machine during a job. */
+  readonly write?: (job: Work) => void;
   /** How far this host has signed, kept beside the log; without it a restored copy of the log is only noticed by its peers. */
   readonly mark?: HistoryMark;
   /** Takes the events of a flapping peer out of those that are about to be appended. */
@@ -77,7 +80,7 @@ export interface Agreement {
 /** The part of the log that gossip uses. */
 export type GossipLog = Pick<
   Log,
-  'origin' | 'head' | 'append' | 'receive' | 'versionVector' | 'range' | 'read' | 'subscribe' | 'meta'
+  'origin' | 'head' | 'append' | 'receiving' | 'versionVector' | 'range' | 'read' | 'subscribe' | 'meta'
 >;
 
 export interface Profile {

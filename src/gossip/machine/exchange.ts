@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import type { Work } from '../../../events/slices.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { Batch, Reply, Request } from '../messages.ts';
 import {
@@ -16,12 +17,14 @@ import { type MachineDeps, once } from './core.ts';
 import { type Applied, type History, lagOf, tipsOf } from './history.ts';
 import { type Link, partners, sample } from './links.ts';
 import type { Tip } from './tips.ts';
+import { createTransfer, type TransferDeps } from './transfer.ts';
 
-export interface ExchangeDeps {
+export interface ExchangeDeps extends TransferDeps {
   readonly machine: MachineDeps;
   readonly history: History;
   readonly links: ReadonlyMap<PeerId, Link>;
-  readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
+  /** Runs a job that may write to the log, unless the machine has stopped by then. */
+  readonly write: (job: Work) => void;
   readonly pushAllLimit: number;
   /** How long a member must hold on to events of a removed peer before they are taken in, ms. */
   readonly beyondPatience: number;
@@ -42,7 +45,7 @@ export interface Exchange {
   flush(): void;
   ping(link: Link, done: (result: CallResult) => void): void;
   /** Answers a request of the peer. */
-  answer(link: Link, request: Request): Reply;
+  answering(link: Link, request: Request): Work<Reply>;
   /** The peer says it holds this many of our own events. */
   remembers(link: Link, seq: number): void;
   /** How many of this host's own events another host holds and this one does not. */
@@ -52,6 +55,7 @@ export interface Exchange {
 export function createExchange(deps: ExchangeDeps): Exchange {
   const { history, links } = deps;
   const { identity, random, report, log } = deps.machine;
+  const transfer = createTransfer(deps);
   /** Origins being pulled and since when, so that no range is fetched from two peers at once unless the first is slow. */
   const claims = new Map<PeerId, number>();
   const claimed = (): ReadonlySet<PeerId> => {
@@ -99,14 +103,14 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     link.known.raise(origin, { seq, hash });
   };
 
-  const apply = (link: Link, batch: Batch, by: 'push' | 'pull'): Applied => {
+  function* applying(link: Link, batch: Batch, by: 'push' | 'pull'): Work<Applied> {
     receivingFrom = link;
     receivingBy = by;
     const last = batch.events.at(-1);
     const origin = batch.origin as PeerId;
     if (last !== undefined) raise(link, origin, last.seq, last.hash);
     try {
-      const outcome = history.apply(link.peer, batch, by === 'pull' ? granted(link) : undefined);
+      const outcome = yield* history.applying(link.peer, batch, by === 'pull' ? granted(link) : undefined);
       if (outcome.kind === 'refused')
         report('warn', 'events of a peer were refused', {
           from: link.peer,
@@ -125,7 +129,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     } finally {
       receivingFrom = undefined;
     }
-  };
+  }
 
   /** Fetches range after range until nothing is wanted or nothing moves. */
   const pull = (link: Link, done: () => void): void => {
@@ -138,16 +142,19 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       return;
     }
     link.pulling = true;
-    const now = deps.machine.clock.monotonic();
-    for (const [origin] of wants) claims.set(origin, now);
-    deps.call(link, { kind: 'pull', wants }, (result) => {
+    let claimedAt = 0;
+    const claim = (): void => {
+      claimedAt = deps.machine.clock.monotonic();
+      for (const [origin] of wants) claims.set(origin, claimedAt);
+    };
+    function* storing(batches: readonly Batch[] | undefined): Work {
       link.pulling = false;
-      for (const [origin] of wants) if (claims.get(origin) === now) claims.delete(origin);
-      if (!result.ok || result.reply.kind !== 'events') return done();
+      for (const [origin] of wants) if (claims.get(origin) === claimedAt) claims.delete(origin);
+      if (batches === undefined) return done();
       let progress = false;
       const stuck = new Set(wants.map(([origin]) => origin));
-      for (const batch of result.reply.batches) {
-        const outcome = apply(link, batch, 'pull');
+      for (const batch of batches) {
+        const outcome = yield* applying(link, batch, 'pull');
         // What is dated ahead of this host's clock, or finds a full disk, is there all the same and comes in later.
         if (outcome.kind === 'appended' || outcome.kind === 'ahead' || outcome.kind === 'unwritten')
           stuck.delete(batch.origin as PeerId);
@@ -161,7 +168,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       if (!again) return done();
       // Let other work in between two ranges.
       deps.machine.clock.after(0, () => pull(link, done));
-    });
+    }
+    transfer.fetch(link, wants, claim, (batches) => deps.write(storing(batches)));
   };
 
   const pushes = (link: Link): [PeerId, number][] => {
@@ -252,18 +260,18 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       const theirs = link.known.get(origin)?.seq ?? 0;
       return theirs < tip.seq ? [[origin, theirs]] : [];
     });
-    const batches = history.batches(lacking);
-    if (batches.length === 0) {
+    const parcel = transfer.pack(link, lacking);
+    if (parcel.batches.length === 0) {
       done();
       return;
     }
-    deps.call(link, { kind: 'push', batches }, (result) => {
+    transfer.send(link, parcel, (result, batches) => {
       if (!result.ok || result.reply.kind !== 'ack') return done();
       let progress = false;
       for (const [origin, seq] of result.reply.have) {
         const before = link.known.get(origin as PeerId)?.seq ?? 0;
         const sent = batches
-          .find((batch) => batch.origin === origin)
+          .findLast((batch) => batch.origin === origin)
           ?.events.findLast((event) => event.seq <= seq);
         if (sent === undefined || sent.seq <= before) continue;
         raise(link, origin as PeerId, sent.seq, sent.hash);
@@ -368,13 +376,16 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     flush() {
       for (const link of links.values()) push(link);
     },
-    answer(link, request) {
+    *answering(link, request) {
       switch (request.kind) {
         case 'ping': {
           link.remote = request.state;
           const own = state();
           const same = own.digest === request.state.digest;
-          if (same) link.known.agree(history.tips());
+          if (same) {
+            link.known.agree(history.tips());
+            link.parts = undefined;
+          }
           if (same || request.recent?.includes(own.digest)) return { kind: 'pong', state: own };
           const added = history.addedSince(request.state.digest);
           return added === undefined
@@ -382,15 +393,16 @@ export function createExchange(deps: ExchangeDeps): Exchange {
             : { kind: 'pong', state: own, added };
         }
         case 'push': {
+          const batches = transfer.accept(link, request);
           let gap = false;
-          for (const batch of request.batches) {
-            const outcome = apply(link, batch, 'push');
+          for (const batch of batches) {
+            const outcome = yield* applying(link, batch, 'push');
             gap ||= outcome.kind === 'gap' || outcome.kind === 'unknown';
           }
           if (gap) deps.machine.clock.after(0, () => pull(link, () => {}));
           return {
             kind: 'ack',
-            have: request.batches.map((batch) => [batch.origin, history.held(batch.origin as PeerId)]),
+            have: batches.map((batch) => [batch.origin, history.held(batch.origin as PeerId)]),
           };
         }
         case 'offer': {
@@ -401,7 +413,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         case 'pull':
           return {
             kind: 'events',
-            batches: history.batches(request.wants.map(([origin, after]) => [origin as PeerId, after])),
+            ...transfer.pack(
+              link,
+              request.wants.map(([origin, after]) => [origin as PeerId, after]),
+            ),
           };
         default:
           return { kind: 'ok' };

@@ -3,6 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
 import { isMadeOfKey } from '../../../events/peer-id.ts';
+import type { Work } from '../../../events/slices.ts';
 import type { Batch, Vector } from '../messages.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_ALL_LIMIT, RECENT_DIGESTS, RECENT_FOR } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
@@ -42,9 +43,9 @@ export interface History {
     claimed: ReadonlySet<PeerId>,
     granted?: ReadonlySet<PeerId>,
   ): [PeerId, number][];
-  /** Whole transactions after the given numbers, within PULL_EVENTS and PULL_BYTES, at least one transaction. */
-  batches(wants: readonly (readonly [PeerId, number])[]): Batch[];
-  apply(from: PeerId, batch: Batch, granted?: ReadonlySet<PeerId>): Applied;
+  /** Whole transactions after the given numbers, within PULL_EVENTS and PULL_BYTES, at least one; see `Log.range` for `inParts`. */
+  batches(wants: readonly (readonly [PeerId, number])[], inParts?: boolean): Batch[];
+  applying(from: PeerId, batch: Batch, granted?: ReadonlySet<PeerId>): Work<Applied>;
   /** A batch of this peer has brought the place of a fork closer; there is more to ask. */
   searching(origin: PeerId, peer: PeerId): boolean;
   /** Last sequence number of the origin that stands; infinite for whoever was not removed and did not fork. */
@@ -104,7 +105,7 @@ export function createHistory(
   const tipAt = (origin: PeerId, seq: number): Tip | undefined => {
     const recent = recentEvents.get(origin, seq);
     if (recent !== undefined) return { seq, hash: recent.hash };
-    const event = log.range(origin, seq, 1)[0];
+    const event = log.range(origin, seq, 1, true)[0];
     return event?.seq === seq ? { seq, hash: event.hash } : undefined;
   };
   const hold = (tips: readonly (readonly [PeerId, Tip])[]): void => {
@@ -179,17 +180,22 @@ export function createHistory(
     return (peer.stated_keys ?? [peer.public_key]).map((key) => new Uint8Array(Buffer.from(key, 'base64')));
   };
   /** Takes events in under the key that they verify with; the log stays with the first one for good. */
-  const receive = (origin: PeerId, events: readonly AnyEvent[]): Applied => {
+  function* receiving(origin: PeerId, events: readonly AnyEvent[]): Work<Applied> {
     let outcome: Applied = { kind: 'unknown' };
     for (const key of keysOf(origin)) {
-      outcome = log.receive(origin, key, events);
+      outcome = yield* log.receiving(origin, key, events);
       if (outcome.kind !== 'refused') break;
     }
     return outcome;
-  };
+  }
 
   /** What stands of an origin after a number, at most so many; what has just come in is not read again. */
-  function* standingAfter(origin: PeerId, after: number, most: number): Generator<RecentEvent> {
+  function* standingAfter(
+    origin: PeerId,
+    after: number,
+    most: number,
+    inParts: boolean,
+  ): Generator<RecentEvent> {
     const last = Math.min(limitOf(origin), heads.get(origin)?.seq ?? 0);
     if (after >= last) return;
     const recent: RecentEvent[] = [];
@@ -198,11 +204,12 @@ export function createHistory(
       if (event === undefined) break;
       recent.push(event);
     }
-    if (recent.length === Math.min(most, last - after)) {
+    if (recent.length === Math.min(most, last - after) && recent.at(-1)?.signed) {
       yield* recent;
       return;
     }
-    for (const event of log.range(origin, after + 1, most)) if (event.seq <= last) yield recentOf(event);
+    for (const event of log.range(origin, after + 1, most, inParts))
+      if (event.seq <= last) yield recentOf(event);
   }
 
   /** Whole answers towards the fork: the newest events first, then halves. */
@@ -255,14 +262,19 @@ export function createHistory(
       }
       return wanted;
     },
-    batches(wants) {
+    batches(wants, inParts = false) {
       const result: Batch[] = [];
       let events = 0;
       let bytes = 0;
       for (const [origin, after] of wants) {
         if (events >= PULL_EVENTS || bytes >= PULL_BYTES) break;
         const taken: Batch['events'] = [];
-        for (const { travelling, signed, size } of standingAfter(origin, after, PULL_EVENTS - events)) {
+        for (const { travelling, signed, size } of standingAfter(
+          origin,
+          after,
+          PULL_EVENTS - events,
+          inParts,
+        )) {
           taken.push(travelling);
           bytes += size;
           // Only a signature ends a batch: what follows it unsigned could not be verified.
@@ -274,7 +286,7 @@ export function createHistory(
       }
       return result;
     },
-    apply(from, batch, granted = NONE) {
+    *applying(from, batch, granted = NONE) {
       const origin = batch.origin as PeerId;
       const events = batch.events as unknown as readonly AnyEvent[];
       // In a burst an event comes from its author and from whoever was compared with meanwhile.
@@ -293,7 +305,7 @@ export function createHistory(
       const outcome =
         last.seq > limit && (events[0]?.seq ?? 0) > limit
           ? ({ kind: 'closed' } as const)
-          : receive(origin, events);
+          : yield* receiving(origin, events);
       if (outcome.kind === 'equivocation') {
         standing = undefined;
         digest = undefined;
@@ -333,11 +345,10 @@ export function createHistory(
         if (past.length > RECENT_DIGESTS) past.shift();
       }
       changedAt = deps.clock.monotonic();
-      hold(config.map(({ origin, seq, hash }) => [origin, { seq, hash }] as const));
-      for (const event of config) {
-        recentEvents.add(event);
-        past.at(-1)?.changed.add(event.origin);
-      }
+      const ends = config.filter((event, index) => event.origin !== config[index + 1]?.origin);
+      hold(ends.map(({ origin, seq, hash }) => [origin, { seq, hash }] as const));
+      for (const { origin } of ends) past.at(-1)?.changed.add(origin);
+      recentEvents.add(config);
       // A removal moves the end of another origin's history.
       for (const event of config)
         if (event.type.startsWith('peer.')) past.at(-1)?.changed.add(event.entity as PeerId);

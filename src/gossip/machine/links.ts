@@ -4,6 +4,7 @@ import type { ClosedPort } from '../contract.ts';
 import type { State } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
 import { Known } from './known.ts';
+import type { Parts } from './parts.ts';
 
 /** What this host knows of its relation with one peer. Only the machine's own parts change it. */
 export interface Link {
@@ -57,6 +58,8 @@ export interface Link {
   remote: State | undefined;
   /** Removed origins of which the peer holds more than the removal lets stand, and since when that is seen (monotonic ms). */
   beyond: ReadonlyMap<PeerId, number>;
+  /** The beginning of a transaction that the peer is pushing. */
+  parts: Parts | undefined;
   pushing: boolean;
   pulling: boolean;
   /** Another pull is due when this one ends. */
@@ -99,6 +102,7 @@ export const createLink = (peer: PeerId): Link => ({
   known: new Known(),
   remote: undefined,
   beyond: NONE,
+  parts: undefined,
   pushing: false,
   pulling: false,
   pullAgain: false,

@@ -1,7 +1,9 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ArcticError } from '../../../events/errors.ts';
+import { supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
+import { atOnce, type Work } from '../../../events/slices.ts';
 import type { DataPort, PeerObservation, PeerRequest, PeerResponse } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
@@ -52,7 +54,8 @@ export interface Machine {
   join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
   /** One round with everybody now; `done` when each peer has answered or failed. */
   round(done: () => void): void;
-  handle(request: PeerRequest): PeerResponse;
+  /** A job like those of `MachineDeps.write`. */
+  handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
   /** Tells every peer that we go. */
   farewell(done: () => void): void;
@@ -144,11 +147,17 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     );
   };
 
+  function* whileRunning(job: Work): Work {
+    if (running) yield* job;
+  }
+
   const exchange = createExchange({
     machine: deps,
     history,
     links,
     call,
+    write: (job) => (deps.write ?? atOnce)(whileRunning(job)),
+    takesParts: (peer) => supports(sessions.forSending(peer)?.version, 'transactionParts'),
     pushAllLimit,
     beyondPatience: beyondPatience(heartbeat),
     onAhead(origin, ms) {
@@ -337,8 +346,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       const unfollow = onStop(ended);
       forEach([...links.values()], membership.contact, ended);
     },
-    handle(request) {
-      if (running && !leaving) return reception.handle(request);
+    *handling(request) {
+      if (running && !leaving) return yield* reception.handling(request);
       const body = JSON.stringify({ error: 'The agent is starting or stopping.', code: 'UNAVAILABLE' });
       return { status: 503, headers: { 'content-type': 'application/json' }, body: Buffer.from(body) };
     },

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Batch } from '../messages.ts';
+import { PUSH_EVENTS } from '../parameters.ts';
 
 export type Travelling = Batch['events'][number];
 
@@ -31,7 +32,7 @@ const MOST_EVENTS = 512;
 const MOST_SIZE = 1_048_576;
 
 export interface RecentEvents {
-  add(event: AnyEvent): void;
+  add(events: readonly AnyEvent[]): void;
   get(origin: PeerId, seq: number): RecentEvent | undefined;
 }
 
@@ -41,11 +42,14 @@ export function createRecentEvents(): RecentEvents {
   let size = 0;
   const key = (origin: PeerId, seq: number): string => `${origin}:${seq}`;
   return {
-    add(event) {
-      const recent = recentOf(event);
-      if (recent.size > MOST_SIZE / 16) return;
-      held.set(key(event.origin, event.seq), recent);
-      size += recent.size;
+    add(events) {
+      // Only the end of a longer run is asked for soon.
+      for (const event of events.slice(-PUSH_EVENTS)) {
+        const recent = recentOf(event);
+        if (recent.size > MOST_SIZE / 16) continue;
+        held.set(key(event.origin, event.seq), recent);
+        size += recent.size;
+      }
       for (const [oldest, { size: freed }] of held) {
         if (held.size <= MOST_EVENTS && size <= MOST_SIZE) break;
         held.delete(oldest);

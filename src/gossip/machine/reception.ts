@@ -4,6 +4,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import { schemeOf } from '../../../events/endpoint.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { type Ids, newCorrelationId } from '../../../events/ids.ts';
+import type { Work } from '../../../events/slices.ts';
 import type { PeerRequest, PeerResponse } from '../contract.ts';
 import { FAILURES, type HandshakeFailure, statusOf } from '../failures.ts';
 import {
@@ -55,9 +56,9 @@ export interface ReceptionDeps {
   readonly clockReason: () => string | undefined;
 }
 
-/** What other agents ask of this one. Every answer is made in the tick of its request; bad input gets a status, never a throw. */
+/** What other agents ask of this one. Bad input gets a status, never a throw. */
 export interface Reception {
-  handle(request: PeerRequest): PeerResponse;
+  handling(request: PeerRequest): Work<PeerResponse>;
   /** Forgets handshakes that were never confirmed. */
   sweep(): void;
   stop(): void;
@@ -201,7 +202,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       if (result.ok) deps.call(asker, { kind: 'probed', target: target.peer }, () => {});
     });
 
-  const answer = (link: Link, request: Request): Reply => {
+  function* answering(link: Link, request: Request): Work<Reply> {
     switch (request.kind) {
       case 'probe': {
         // After a join the other side asks for its own sake: does a connection in the other direction come through?
@@ -228,11 +229,11 @@ export function createReception(deps: ReceptionDeps): Reception {
         membership.stopped(link);
         return { kind: 'ok' };
       default:
-        return exchange.answer(link, request);
+        return yield* exchange.answering(link, request);
     }
-  };
+  }
 
-  const onGossip = (request: PeerRequest): PeerResponse => {
+  function* onGossip(request: PeerRequest): Work<PeerResponse> {
     const opened = channel.open(request.method, GOSSIP_PATH, request.body);
     if (opened === 'refused')
       return respond(403, {
@@ -253,7 +254,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       link.oneWay = false;
       link.reason = null;
     }
-    const reply = answer(link, opened.request);
+    const reply = yield* answering(link, opened.request);
     let body: Uint8Array;
     try {
       body = opened.answer(reply);
@@ -265,14 +266,14 @@ export function createReception(deps: ReceptionDeps): Reception {
     // The first word under a new session: compare the logs from this side too.
     if (fresh) clock.after(0, () => membership.contact(link, () => {}));
     return { status: 200, headers: SEALED_HEADERS, body };
-  };
+  }
 
   return {
-    handle(request) {
+    *handling(request) {
       if (request.body.length > MAX_BODY)
         return respond(413, { error: `A message has at most ${MAX_BODY} bytes.`, code: 'TOO_LARGE' });
       if (request.method === 'POST' && request.path === HANDSHAKE_PATH) return onHandshake(request);
-      if (request.method === 'POST' && request.path === GOSSIP_PATH) return onGossip(request);
+      if (request.method === 'POST' && request.path === GOSSIP_PATH) return yield* onGossip(request);
       return respond(404, { error: 'Agents have no such resource for each other.', code: 'NOT_FOUND' });
     },
     sweep() {

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
+import { atOnce } from '../../../events/slices.ts';
 import {
   agentStarted,
   agentStopped,
@@ -112,7 +113,7 @@ t.test('a list says what happened, and which event won where one lost a conflict
   ] as const) {
     t.teardown(() => host.close());
     const made = host.append([{ type: 'service.updated', entity: id, data: { name } as never }], operator);
-    log.receive(host.origin, keyOf(host === late ? 2 : 3), overTheWire(made));
+    atOnce(log.receiving(host.origin, keyOf(host === late ? 2 : 3), overTheWire(made)));
   }
   // The same once more, later, by a host that has heard of nothing: nothing is lost by it.
   const same = openHost({ path: `${temporaryDirectory(t)}/same.db`, n: 4, clock: setClock(at(1_500)) });
@@ -121,7 +122,7 @@ t.test('a list says what happened, and which event won where one lost a conflict
     [{ type: 'service.updated', entity: id, data: { name: 'late' } as never }],
     operator,
   );
-  log.receive(same.origin, keyOf(4), overTheWire(again));
+  atOnce(log.receiving(same.origin, keyOf(4), overTheWire(again)));
   await send('DELETE', `/v1/services/${id}/routes/1`, { token });
   const list = async (query: string) => (await send('GET', `/v1/events?${query}`, { token })).body.events;
   const [mine, second, third, fourth] = await list(`entity=${id}&type=service.updated`);
@@ -332,10 +333,12 @@ t.test('a request that names another member is sent on as its caller', async (t)
   near.admit('dead-end', { endpoint: 'http://127.0.0.1:1' });
   near.admit('far', { identity: far.identity, endpoint });
   far.admit('near', { identity: near.identity });
-  far.log.receive(
-    near.identity.peerId,
-    near.identity.publicKey,
-    near.log.range(near.identity.peerId, 1, 100),
+  atOnce(
+    far.log.receiving(
+      near.identity.peerId,
+      near.identity.publicKey,
+      near.log.range(near.identity.peerId, 1, 100),
+    ),
   );
 
   const there = { 'x-arctic-peer': far.identity.peerId };

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import type { ServiceId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import { newIdentity } from '../local-peer.ts';
@@ -123,7 +124,7 @@ t.test('all of them or none, as if one by one', async (t) => {
       let refused: { code: string; index: number } | undefined;
       for (const [index, make] of makers.entries()) {
         try {
-          single.run((now, at) => decideChanges(now, [make(single)], at));
+          single.run((now, at) => atOnce(decideChanges(now, [make(single)], at)));
         } catch (error) {
           if (!(error instanceof ArcticError)) throw error;
           refused = { code: error.code, index };
@@ -132,13 +133,13 @@ t.test('all of them or none, as if one by one', async (t) => {
       }
       const changes = makers.map((make) => make(together));
       if (refused === undefined) {
-        const { events } = together.run((now, at) => decideChanges(now, changes, at));
+        const { events } = together.run((now, at) => atOnce(decideChanges(now, changes, at)));
         return (
           new Set(events.map(({ signature }) => signature).filter(Boolean)).size <= 1 &&
           JSON.stringify(together.shape()) === JSON.stringify(single.shape())
         );
       }
-      const error = together.refusal((now, at) => decideChanges(now, changes, at));
+      const error = together.refusal((now, at) => atOnce(decideChanges(now, changes, at)));
       return (
         error.code === refused.code &&
         error.details[0]?.pointer.startsWith(`/changes/${refused.index}`) === true &&
@@ -172,7 +173,7 @@ t.test('services made in one transaction get interfaces of their own', async (t)
       routes: [rule(at)],
     }),
   );
-  given.run((now, at) => decideChanges(now, changes, at));
+  given.run((now, at) => atOnce(decideChanges(now, changes, at)));
   const names = given.views.services.list().map(({ id }) => id.slice(0, 15));
   t.equal(new Set(names).size, 200);
   t.equal(given.views.routes.size, 200);

@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { ServiceId } from '../../../events/brand.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { decideReplaceLicense } from '../../../src/commands/license.ts';
 import { createLicenseWatch } from '../../../src/commands/license-watch.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
@@ -80,7 +81,7 @@ t.test('connections are reset when that is asked for, also after the change itse
   t.same(carry(false), []);
   t.same(carry(true), ['service.flows_reset']);
 
-  run((now, at) => decideAddRoutes(now, id, [{ priority: 1, dest_cidr: '10.1.0.0/16' }], at));
+  run((now, at) => atOnce(decideAddRoutes(now, id, [{ priority: 1, dest_cidr: '10.1.0.0/16' }], at)));
   const prefer = (resetFlows: boolean) =>
     types(run((now, at) => decideUpdateRoute(now, id, 1, { priority: 2 }, at, { resetFlows })));
   t.same(prefer(false), ['route.updated']);

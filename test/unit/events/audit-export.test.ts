@@ -3,6 +3,7 @@ import t from 'tap';
 import { CSV_COLUMNS, createCsvRows } from '../../../events/audit/csv.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { base64, exported, FILTERS, givenLog, verified } from './audit-lab.ts';
 import {
   keyOf,
@@ -57,7 +58,7 @@ t.test('the key of any member will do, whatever was asked for', async (t) => {
       host.append([routeAdded(log.head + n + 1)], operator);
       const have = log.versionVector()[host.origin] ?? 0;
       if (host !== log && n < members)
-        log.receive(host.origin, keyOf(n + 1), overTheWire(host.range(host.origin, have + 1, 100)));
+        atOnce(log.receiving(host.origin, keyOf(n + 1), overTheWire(host.range(host.origin, have + 1, 100))));
     }
   };
   let members = 2;

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Forks, Log } from '../../../events/log/contract.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { replay } from '../../../projections/replay.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { exported, relinked, verified } from './audit-lab.ts';
@@ -28,7 +29,7 @@ function givenFork(t: Teardown): { readonly log: Log; readonly liar: PeerId } {
   const data = serviceSettings(7, log.origin, liar);
   log.append([{ type: 'service.created', entity: service, data }], operator);
   clock.advance(1_000);
-  log.receive(liar, keyOf(2), overTheWire(other.append([renamed('by-the-liar')], operator)));
+  atOnce(log.receiving(liar, keyOf(2), overTheWire(other.append([renamed('by-the-liar')], operator))));
   const branch = (n: number) => ({ id: id('evt', n), hash: 'a'.repeat(64), body: null, signature: null });
   const fork = { peer_id: liar, seq: 1, first: branch(1), second: branch(2) };
   log.append([{ type: 'peer.forked', entity: liar, data: fork }], operator);

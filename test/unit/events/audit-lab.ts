@@ -4,6 +4,7 @@ import { type AuditFilter, closeLine, FIRST_LINK, linkOf, splitLink } from '../.
 import { type AuditReport, createAuditVerifier } from '../../../events/audit/verify.ts';
 import { createSigner } from '../../../events/ed25519.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { createChanges } from '../../../projections/change.ts';
 import {
   agentStarted,
@@ -69,16 +70,18 @@ export function givenLog(t: Teardown): Log {
     });
     if (n % 4 === 0) log.append([agentStarted], operator);
     if (n % 3 === 0)
-      log.receive(
-        other.origin,
-        keyOf(2),
-        overTheWire(
-          other.range(
-            other.origin,
-            other.versionVector()[other.origin] === undefined
-              ? 1
-              : (log.versionVector()[other.origin] ?? 0) + 1,
-            1_000,
+      atOnce(
+        log.receiving(
+          other.origin,
+          keyOf(2),
+          overTheWire(
+            other.range(
+              other.origin,
+              other.versionVector()[other.origin] === undefined
+                ? 1
+                : (log.versionVector()[other.origin] ?? 0) + 1,
+              1_000,
+            ),
           ),
         ),
       );

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import { openLogReader } from '../../../events/log/log.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,
@@ -30,7 +31,7 @@ t.test('after a crash at any length of the tail every chain goes on where it end
     log.append(i % 5 === 0 ? [routeAdded(i), agentStarted] : [routeAdded(i)], operator);
     if (i % 7 === 0) {
       other.append([routeAdded(1_000 + i)], operator);
-      log.receive(other.origin, keyOf(2), overTheWire(other.range(other.origin, 1, 100)));
+      atOnce(log.receiving(other.origin, keyOf(2), overTheWire(other.range(other.origin, 1, 100))));
     }
     if (i % 9 !== 0) continue;
     const copy = crashed(path, join(directory, `crashed-${i}.db`));

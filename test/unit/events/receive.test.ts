@@ -6,6 +6,7 @@ import { hashOf, signTransaction } from '../../../events/chain.ts';
 import { createSigner } from '../../../events/ed25519.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { formatHlc } from '../../../events/hlc.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,
@@ -53,16 +54,16 @@ t.test('any split, repetition and order of delivery ends in the same log', async
       const log = openHost({ path: join(directory, `two-${file}.db`), n: 2 });
       for (const [from, count] of pieces) {
         const have = log.versionVector()[origin] ?? 0;
-        const outcome = log.receive(origin, keyOf(1), events.slice(from, from + count));
+        const outcome = atOnce(log.receiving(origin, keyOf(1), events.slice(from, from + count)));
         if (from > have ? outcome.kind !== 'gap' : outcome.kind !== 'appended') return false;
         const held = log.range(origin, 1, 100);
         if (held.some((event, i) => event.hash !== events[i]?.hash) || held.at(-1)?.signature === null)
           return false;
       }
-      log.receive(origin, keyOf(1), events);
+      atOnce(log.receiving(origin, keyOf(1), events));
       const same =
         JSON.stringify(log.range(origin, 1, 3).length) === '3' && log.range(origin, 1, 100).length === 7;
-      const again = log.receive(origin, keyOf(1), events);
+      const again = atOnce(log.receiving(origin, keyOf(1), events));
       log.close();
       return same && again.kind === 'appended' && again.events.length === 0 && again.duplicates === 7;
     }),
@@ -110,29 +111,34 @@ t.test('any altered, moved or dropped event is refused and nothing is stored', a
       };
       mine[field] = changes[field];
       return (
-        log.receive(origin, keyOf(1), altered as unknown as AnyEvent[]).kind === 'refused' && log.head === 0
+        atOnce(log.receiving(origin, keyOf(1), altered as unknown as AnyEvent[])).kind === 'refused' &&
+        log.head === 0
       );
     }),
   );
   const without = events.filter((_, i) => i !== 3);
-  t.equal(log.receive(origin, keyOf(1), without).kind, 'refused');
-  t.equal(log.receive(origin, keyOf(1), events.toReversed()).kind, 'refused');
-  t.match(log.receive(origin, keyOf(1), events.slice(3)), { kind: 'gap', have: 0 });
-  t.equal(log.receive(origin, keyOf(3), events).kind, 'refused', 'another key');
-  t.equal(log.receive(origin, new Uint8Array(32), events).kind, 'refused', 'a key of small order');
+  t.equal(atOnce(log.receiving(origin, keyOf(1), without)).kind, 'refused');
+  t.equal(atOnce(log.receiving(origin, keyOf(1), events.toReversed())).kind, 'refused');
+  t.match(atOnce(log.receiving(origin, keyOf(1), events.slice(3))), { kind: 'gap', have: 0 });
+  t.equal(atOnce(log.receiving(origin, keyOf(3), events)).kind, 'refused', 'another key');
+  t.equal(atOnce(log.receiving(origin, new Uint8Array(32), events)).kind, 'refused', 'a key of small order');
   t.equal(
-    log.receive('peer_01JD0000000000000000000000' as PeerId, keyOf(1), events).kind,
+    atOnce(log.receiving('peer_01JD0000000000000000000000' as PeerId, keyOf(1), events)).kind,
     'refused',
     'another origin',
   );
   t.equal(
-    log.receive(origin, keyOf(1), [{ ...events[0], extra: 1 } as unknown as AnyEvent]).kind,
+    atOnce(log.receiving(origin, keyOf(1), [{ ...events[0], extra: 1 } as unknown as AnyEvent])).kind,
     'refused',
     'an unknown field',
   );
   t.equal(log.head, 0);
-  t.equal(log.receive(origin, keyOf(1), events).kind, 'appended');
-  t.match(log.receive(origin, keyOf(3), events), { kind: 'refused', reason: /key/ }, 'the key is pinned');
+  t.equal(atOnce(log.receiving(origin, keyOf(1), events)).kind, 'appended');
+  t.match(
+    atOnce(log.receiving(origin, keyOf(3), events)),
+    { kind: 'refused', reason: /key/ },
+    'the key is pinned',
+  );
   log.close();
 });
 
@@ -140,11 +146,19 @@ t.test('only whole signed transactions are stored', async (t) => {
   const directory = temporaryDirectory(t);
   const { origin, events } = history(directory);
   const log = openHost({ path: join(directory, 'two.db'), n: 2 });
-  t.match(log.receive(origin, keyOf(1), events.slice(0, 5)), { kind: 'appended', ignored: 2, duplicates: 0 });
+  t.match(atOnce(log.receiving(origin, keyOf(1), events.slice(0, 5))), {
+    kind: 'appended',
+    ignored: 2,
+    duplicates: 0,
+  });
   t.equal(log.head, 3);
-  t.match(log.receive(origin, keyOf(1), events.slice(3, 5)), { kind: 'appended', events: [], ignored: 2 });
+  t.match(atOnce(log.receiving(origin, keyOf(1), events.slice(3, 5))), {
+    kind: 'appended',
+    events: [],
+    ignored: 2,
+  });
   t.equal(log.range(origin, 1, 2).at(-1)?.seq, 1, 'a range is cut at a signature');
-  t.match(log.receive(origin, keyOf(1), events.slice(3)), { kind: 'appended', ignored: 0 });
+  t.match(atOnce(log.receiving(origin, keyOf(1), events.slice(3))), { kind: 'appended', ignored: 0 });
   t.equal(log.range(origin, 4, 1).length, 3, 'a transaction larger than asked for goes whole');
   log.close();
 });
@@ -155,10 +169,10 @@ t.test(
     const directory = temporaryDirectory(t);
     const { origin, events } = history(directory);
     const log = openHost({ path: join(directory, 'two.db'), n: 2 });
-    log.receive(origin, keyOf(1), events);
+    atOnce(log.receiving(origin, keyOf(1), events));
     const last = events[6] as AnyEvent;
     const fork = forge(1, last, { data: { ...last.data, priority: 1 } });
-    const outcome = log.receive(origin, keyOf(1), [fork]);
+    const outcome = atOnce(log.receiving(origin, keyOf(1), [fork]));
     t.match(outcome, {
       kind: 'equivocation',
       seq: 7,
@@ -166,12 +180,12 @@ t.test(
       offered: { hash: fork.hash },
     });
     t.equal(
-      log.receive(origin, keyOf(1), [forge(3, last, { entity: 'rte_x' })]).kind,
+      atOnce(log.receiving(origin, keyOf(1), [forge(3, last, { entity: 'rte_x' })])).kind,
       'refused',
       'signed by a relay',
     );
     t.match(
-      log.receive(origin, keyOf(1), [{ ...fork, signature: null }]),
+      atOnce(log.receiving(origin, keyOf(1), [{ ...fork, signature: null }])),
       { kind: 'refused', reason: /no signature of the origin covers it/ },
       'what anybody can write down quarantines nobody',
     );
@@ -181,7 +195,11 @@ t.test(
       hlc: `${last.hlc.slice(0, 13)}ffff` as Hlc,
       id: 'evt_01JD0000000000000000000008',
     });
-    t.match(log.receive(origin, keyOf(1), [onward]), { kind: 'equivocation', seq: 7, offered: { seq: 8 } });
+    t.match(atOnce(log.receiving(origin, keyOf(1), [onward])), {
+      kind: 'equivocation',
+      seq: 7,
+      offered: { seq: 8 },
+    });
     t.equal(log.head, 7);
     log.close();
   },
@@ -197,10 +215,21 @@ t.test('a clock too far ahead holds the events back until time catches up', asyn
   const events = overTheWire(one.range(one.origin, 1, 10));
   const clock = setClock();
   const log = openHost({ path: join(directory, 'two.db'), n: 2, clock });
-  t.match(log.receive(one.origin, keyOf(1), events), { kind: 'appended', events: { length: 1 }, ignored: 1 });
-  t.match(log.receive(one.origin, keyOf(1), events.slice(1)), { kind: 'ahead', seq: 2, aheadMs: 90_000 });
+  t.match(atOnce(log.receiving(one.origin, keyOf(1), events)), {
+    kind: 'appended',
+    events: { length: 1 },
+    ignored: 1,
+  });
+  t.match(atOnce(log.receiving(one.origin, keyOf(1), events.slice(1))), {
+    kind: 'ahead',
+    seq: 2,
+    aheadMs: 90_000,
+  });
   clock.advance(40_000);
-  t.match(log.receive(one.origin, keyOf(1), events.slice(1)), { kind: 'appended', events: { length: 1 } });
+  t.match(atOnce(log.receiving(one.origin, keyOf(1), events.slice(1))), {
+    kind: 'appended',
+    events: { length: 1 },
+  });
   t.ok(
     (log.append([routeAdded(3)], operator)[0]?.hlc ?? '') > (events[1]?.hlc ?? ''),
     'what we write now comes after',
@@ -217,10 +246,13 @@ t.test('a transaction that begins in time and ends too far ahead waits as a whol
   const ahead = (ms: number): Hlc => formatHlc(clock.now() + ms, 0);
   const first = { ...forge(1, events[0] as AnyEvent, { hlc: ahead(59_000) }), signature: null };
   const last = forge(1, events[1] as AnyEvent, { hlc: ahead(61_000), prev_hash: first.hash });
-  t.match(log.receive(origin, keyOf(1), [first, last]), { kind: 'ahead', seq: 2, aheadMs: 61_000 });
+  t.match(atOnce(log.receiving(origin, keyOf(1), [first, last])), { kind: 'ahead', seq: 2, aheadMs: 61_000 });
   t.equal(log.head, 0);
   clock.advance(1_000);
-  t.match(log.receive(origin, keyOf(1), [first, last]), { kind: 'appended', events: { length: 2 } });
+  t.match(atOnce(log.receiving(origin, keyOf(1), [first, last])), {
+    kind: 'appended',
+    events: { length: 2 },
+  });
   log.close();
 });
 
@@ -232,7 +264,7 @@ t.test(
     const log = openHost({ path: join(directory, 'two.db'), n: 2 });
     const first = events[0] as AnyEvent;
     const unknown = forge(1, first, { type: 'tariff.changed', data: { anything: [1, { deep: true }] } });
-    t.equal(log.receive(origin, keyOf(1), [unknown]).kind, 'appended');
+    t.equal(atOnce(log.receiving(origin, keyOf(1), [unknown])).kind, 'appended');
     const newer = forge(1, first, {
       seq: 2,
       prev_hash: unknown.hash,
@@ -240,7 +272,7 @@ t.test(
       version: 9,
       data: { other: 1 },
     });
-    t.equal(log.receive(origin, keyOf(1), [newer]).kind, 'appended');
+    t.equal(atOnce(log.receiving(origin, keyOf(1), [newer])).kind, 'appended');
     t.same(
       overTheWire(log.range(origin, 1, 5)).map((e) => e.hash),
       [unknown.hash, newer.hash],
@@ -253,7 +285,7 @@ t.test(
       { ...next, type: 'tariff.changed', data: [] },
       { ...next, stream: 'local' },
     ]) {
-      t.equal(log.receive(origin, keyOf(1), [forge(1, first, bad)]).kind, 'refused');
+      t.equal(atOnce(log.receiving(origin, keyOf(1), [forge(1, first, bad)])).kind, 'refused');
     }
     t.equal(log.head, 2);
     log.close();
@@ -265,8 +297,8 @@ t.test('an agent restored from a backup gets its own later events back and goes 
   const clock = setClock();
   const { origin, events } = history(directory, clock);
   const restored = openHost({ path: join(directory, 'restored.db'), origin, clock });
-  t.match(restored.receive(origin, keyOf(1), events), { kind: 'appended', events: { length: 7 } });
-  t.equal(restored.receive(origin, keyOf(2), events).kind, 'refused', 'with the own key only');
+  t.match(atOnce(restored.receiving(origin, keyOf(1), events)), { kind: 'appended', events: { length: 7 } });
+  t.equal(atOnce(restored.receiving(origin, keyOf(2), events)).kind, 'refused', 'with the own key only');
   const [next] = restored.append([routeAdded(9)], operator);
   t.match(next, { seq: 8, prev_hash: events[6]?.hash });
   t.ok((next?.hlc ?? '') > (events[6]?.hlc ?? ''));
@@ -280,6 +312,6 @@ t.test('an id copied from another origin blocks nobody', async (t) => {
   const log = openHost({ path: join(directory, 'two.db'), n: 2 });
   const first = events[0] as AnyEvent;
   log.append([{ ...routeAdded(1), id: first.id }], operator);
-  t.equal(log.receive(origin, keyOf(1), events).kind, 'appended');
+  t.equal(atOnce(log.receiving(origin, keyOf(1), events)).kind, 'appended');
   log.close();
 });

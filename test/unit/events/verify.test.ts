@@ -5,6 +5,7 @@ import t from 'tap';
 import { linkFault } from '../../../events/chain.ts';
 import { LogError } from '../../../events/log/errors.ts';
 import { openLogReader } from '../../../events/log/log.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { startChecksPages, verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,
@@ -24,7 +25,7 @@ function madeLog(directory: string): string {
   for (let i = 0; i < 10; i += 1) other.append([routeAdded(100 + i), routeAdded(200 + i)], operator);
   const log = openHost({ path });
   for (let i = 1; i <= 20; i += 1) log.append([routeAdded(i), agentStarted], operator);
-  log.receive(other.origin, keyOf(2), overTheWire(other.range(other.origin, 1, 100)));
+  atOnce(log.receiving(other.origin, keyOf(2), overTheWire(other.range(other.origin, 1, 100))));
   other.close();
   log.close();
   return path;

@@ -10,6 +10,7 @@ import type { Log } from '../../../events/log/contract.ts';
 import { INSERT_EVENT, rowOf } from '../../../events/log/rows.ts';
 import { decodeFrontier, EMPTY_FRONTIER, extend, rootOf } from '../../../events/merkle.ts';
 import { formatNote, parseNote, signNote } from '../../../events/signed-note.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { verifyLog } from '../../../events/verify.ts';
 import { createWitness } from '../../../events/witness.ts';
 import {
@@ -29,10 +30,12 @@ const witnessFor = (log: Log, n: number) => createWitness({ log, signer: createS
 
 /** Everything of one host's that another lacks. */
 const ship = (from: Log, n: number, to: Log) =>
-  to.receive(
-    from.origin,
-    keyOf(n),
-    overTheWire(from.range(from.origin, (to.versionVector()[from.origin] ?? 0) + 1, 500)),
+  atOnce(
+    to.receiving(
+      from.origin,
+      keyOf(n),
+      overTheWire(from.range(from.origin, (to.versionVector()[from.origin] ?? 0) + 1, 500)),
+    ),
   );
 
 function grow(log: Log, count: number): void {

@@ -1,5 +1,6 @@
 /** What agents of each protocol version said to each other, byte for byte, is understood and answered by the present code. */
 import t from 'tap';
+import { atOnce } from '../../../events/slices.ts';
 import { createHost } from '../../../fixtures/conversations/host.ts';
 import {
   conversationFiles,
@@ -32,13 +33,15 @@ for (const file of conversationFiles()) {
     });
     const answerOf = ({ at, path, request }: Exchange) => {
       for (const host of [one, two]) host.setTime(at);
-      return two.machine.handle({
-        method: 'POST',
-        path,
-        headers: {},
-        body: bytes(request),
-        remoteAddress: '192.0.2.1',
-      });
+      return atOnce(
+        two.machine.handling({
+          method: 'POST',
+          path,
+          headers: {},
+          body: bytes(request),
+          remoteAddress: '192.0.2.1',
+        }),
+      );
     };
     let agreement: Agreement | undefined;
     let counter = 0;
@@ -128,13 +131,15 @@ t.test(
       let spoken: unknown;
       try {
         shakeHands({ intent: 'join', expected: undefined }, one.deps, (body) => {
-          const answer = two.machine.handle({
-            method: 'POST',
-            path: HANDSHAKE_PATH,
-            headers: {},
-            body,
-            remoteAddress: '192.0.2.1',
-          });
+          const answer = atOnce(
+            two.machine.handling({
+              method: 'POST',
+              path: HANDSHAKE_PATH,
+              headers: {},
+              body,
+              remoteAddress: '192.0.2.1',
+            }),
+          );
           spoken ??= JSON.parse(Buffer.from(answer.body).toString()).protocol;
           return answer;
         });

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { transactionMessage } from '../../../events/chain.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
@@ -26,7 +27,7 @@ const rename = (node: Node, version: string): AnyNewEvent => ({
   data: { version },
 });
 const give = (from: Node, events: readonly AnyEvent[], to: Node) =>
-  to.log.receive(from.peerId, from.signer.publicKey, events);
+  atOnce(to.log.receiving(from.peerId, from.signer.publicKey, events));
 const claims = (node: Node) => node.config().filter((event) => event.type === 'peer.forked');
 
 t.test('two events under one number: caught, kept as evidence, the origin closed', async (t) => {
@@ -50,7 +51,7 @@ t.test('two events under one number: caught, kept as evidence, the origin closed
     SYSTEM_CONTEXT,
   );
   const give = (events: readonly AnyEvent[], to: typeof a) =>
-    to.log.receive(c.peerId, c.signer.publicKey, events);
+    atOnce(to.log.receiving(c.peerId, c.signer.publicKey, events));
   t.equal(give(first, a).kind, 'appended');
   t.equal(give(forged, b).kind, 'appended');
   t.ok(
@@ -106,7 +107,7 @@ t.test(
           SYSTEM_CONTEXT,
         );
       t.equal(
-        host.log.receive(c.peerId, c.signer.publicKey, twin.range(c.peerId, fork, 10_000)).kind,
+        atOnce(host.log.receiving(c.peerId, c.signer.publicKey, twin.range(c.peerId, fork, 10_000))).kind,
         'appended',
       );
     }
@@ -138,7 +139,7 @@ t.test(
       ...same,
       signature: Buffer.from(c.signer.sign(transactionMessage(same.hash))).toString('base64'),
     };
-    t.equal(second.receive(c.peerId, c.signer.publicKey, [signed]).kind, 'appended');
+    t.equal(atOnce(second.receiving(c.peerId, c.signer.publicKey, [signed])).kind, 'appended');
     const other = second.append([rename(c, 'other')], SYSTEM_CONTEXT);
     t.equal(give(c, first, a).kind, 'appended');
     t.equal(give(c, [signed, ...other], b).kind, 'appended');

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import type { CustomerId, LicenseId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
 import { FORGED_SIGNATURE, type Node, SYSTEM_CONTEXT, testLicense, World } from '../../simulation/world.ts';
 
@@ -408,7 +409,15 @@ t.test('replayed handshake messages gain nothing', async (t) => {
   const before = configOf(b);
   const sessions = b.running.sessions.size;
   const send = (body: Uint8Array) =>
-    b.running.handle({ method: 'POST', path: HANDSHAKE_PATH, headers: {}, body, remoteAddress: '10.6.6.6' });
+    atOnce(
+      b.running.handling({
+        method: 'POST',
+        path: HANDSHAKE_PATH,
+        headers: {},
+        body,
+        remoteAddress: '10.6.6.6',
+      }),
+    );
   const [hello, confirm] = recorded;
   if (!hello || !confirm) throw new Error('two messages were recorded');
   t.equal(send(hello).status, 200, 'an answer that only the owner of the ephemeral key can use');
@@ -430,15 +439,29 @@ t.test('a flood of hellos is bounded', async (t) => {
   const statuses = Array.from(
     { length: 40 },
     () =>
-      b.running.handle({ method: 'POST', path: HANDSHAKE_PATH, headers: {}, body, remoteAddress: '10.6.6.6' })
-        .status,
+      atOnce(
+        b.running.handling({
+          method: 'POST',
+          path: HANDSHAKE_PATH,
+          headers: {},
+          body,
+          remoteAddress: '10.6.6.6',
+        }),
+      ).status,
   );
   t.equal(statuses.filter((status) => status === 200).length, 16);
   t.equal(statuses.at(-1), 429);
   world.time.advance(20_000);
   t.equal(
-    b.running.handle({ method: 'POST', path: HANDSHAKE_PATH, headers: {}, body, remoteAddress: '10.6.6.6' })
-      .status,
+    atOnce(
+      b.running.handling({
+        method: 'POST',
+        path: HANDSHAKE_PATH,
+        headers: {},
+        body,
+        remoteAddress: '10.6.6.6',
+      }),
+    ).status,
     200,
   );
 });
@@ -446,7 +469,7 @@ t.test('a flood of hellos is bounded', async (t) => {
 t.test('unknown resources, methods and sizes get their status', async (t) => {
   const { b } = strangers();
   const ask = (method: string, path: string, body = new Uint8Array()) =>
-    b.running.handle({ method, path, headers: {}, body, remoteAddress: '10.6.6.6' }).status;
+    atOnce(b.running.handling({ method, path, headers: {}, body, remoteAddress: '10.6.6.6' })).status;
   t.equal(ask('POST', '/v1/peer/nothing'), 404);
   t.equal(ask('GET', HANDSHAKE_PATH), 404);
   t.equal(ask('POST', HANDSHAKE_PATH), 400);

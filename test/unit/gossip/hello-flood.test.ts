@@ -1,6 +1,7 @@
 /** Anybody can send a hello, and each is remembered until its confirmation: a flood of them must not keep honest hosts out. */
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
+import { atOnce } from '../../../events/slices.ts';
 import type { PendingHandshake } from '../../../src/gossip/machine/handshake.ts';
 import { createPendingHandshakes } from '../../../src/gossip/machine/pending.ts';
 import { HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
@@ -44,13 +45,15 @@ t.test('an honest host joins during a flood of hellos', async (t) => {
       for (let burst = 0; burst < 4; burst += 1) {
         const remoteAddress = `192.0.2.${sent % addresses}`;
         sent += 1;
-        const { status } = a.running.handle({
-          method: 'POST',
-          path: HANDSHAKE_PATH,
-          headers: {},
-          body,
-          remoteAddress,
-        });
+        const { status } = atOnce(
+          a.running.handling({
+            method: 'POST',
+            path: HANDSHAKE_PATH,
+            headers: {},
+            body,
+            remoteAddress,
+          }),
+        );
         answers.set(status, (answers.get(status) ?? 0) + 1);
       }
       world.time.after(1, flood);

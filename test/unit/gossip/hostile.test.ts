@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
+import { atOnce } from '../../../events/slices.ts';
 import { GOSSIP_PATH, HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
 import { World } from '../../simulation/world.ts';
 
@@ -28,7 +29,7 @@ world.time.advance(5_000);
 world.tap = undefined;
 
 const send = (path: string, body: Uint8Array) =>
-  b.running.handle({ method: 'POST', path, headers: {}, body, remoteAddress: '10.6.6.6' });
+  atOnce(b.running.handling({ method: 'POST', path, headers: {}, body, remoteAddress: '10.6.6.6' }));
 const state = () => `${b.log.head} ${b.running.sessions.size} ${b.running.observed(a.peerId).state}`;
 const before = state();
 

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { timeOf, ZERO_HLC } from '../../../events/hlc.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { SKEW_LIMIT } from '../../../src/gossip/parameters.ts';
 import { World } from '../../simulation/world.ts';
@@ -205,13 +206,15 @@ t.test('a recorded gossip message does nothing a second time', async (t) => {
   const seen = b.log.head;
   for (const body of recorded) {
     const send = (bytes: Uint8Array) =>
-      b.running.handle({
-        method: 'POST',
-        path: GOSSIP_PATH,
-        headers: {},
-        body: bytes,
-        remoteAddress: '10.6.6.6',
-      }).status;
+      atOnce(
+        b.running.handling({
+          method: 'POST',
+          path: GOSSIP_PATH,
+          headers: {},
+          body: bytes,
+          remoteAddress: '10.6.6.6',
+        }),
+      ).status;
     t.equal(send(body), 403, 'replayed');
     for (const at of [20, 30, body.length - 1]) {
       const changed = Uint8Array.from(body);

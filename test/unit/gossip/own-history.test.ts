@@ -84,13 +84,13 @@ t.test('events that cannot be taken back yet are waited for, not given up', asyn
 
   b.restore(backup);
   const { receive } = b.log;
-  b.log.receive = () => {
+  b.log.receiving = () => {
     throw new Error('database or disk is full');
   };
   b.start();
   world.time.advance(60_000);
   t.match(b.running.holdReason(), /3 of its own events are missing/, 'a full disk');
-  b.log.receive = receive;
+  b.log.receiving = receive;
   t.ok(world.until(allowed(b), 20_000));
   b.write('after');
   t.ok(world.until(() => world.converged(), 10_000));

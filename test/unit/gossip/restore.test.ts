@@ -84,11 +84,11 @@ t.test('members learn that a host cannot store events, and that it can again', a
   const world = new World(1);
   const [a, b] = world.cluster(2) as [Node, Node];
   const { receive } = b.log;
-  b.log.receive = () => {
+  b.log.receiving = () => {
     throw new Error('database or disk is full');
   };
   a.write('a change');
   t.ok(world.until(() => a.running.observed(b.peerId).unwritable === true, 5_000));
-  b.log.receive = receive;
+  b.log.receiving = receive;
   t.ok(world.until(() => a.running.observed(b.peerId).unwritable === false, 5_000));
 });

@@ -2,6 +2,7 @@ import t, { type Test } from 'tap';
 import type { Position } from '../../../events/brand.ts';
 import { createSigner, type Signer } from '../../../events/ed25519.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
@@ -119,7 +120,7 @@ for (const drawnId of [false, true]) {
   t.test(`a member admits ${somebody} with a key of its own, dated before it came`, async (t) => {
     const { world, a, evil, victim } = members(2, drawnId);
     const lie = lieOf(world, evil, victim);
-    t.equal(a.log.receive(evil.peerId, evil.signer.publicKey, lie).kind, 'appended');
+    t.equal(atOnce(a.log.receiving(evil.peerId, evil.signer.publicKey, lie)).kind, 'appended');
     isItself(t, world, victim, a);
     const impostor = replace(world, victim, { signer: STOLEN, events: a.log.events });
     impostor.start();

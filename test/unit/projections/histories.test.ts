@@ -9,6 +9,7 @@ import { publicKeyObject } from '../../../events/ed25519.ts';
 import type { AnyEvent, Stream } from '../../../events/envelope.ts';
 import { ZERO_HLC } from '../../../events/hlc.ts';
 import { dataFaults, envelopeFaults } from '../../../events/schema-check.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { createUpcast } from '../../../events/upcast.ts';
 import { expectTypes } from '../../../events/wanted-types.ts';
 import {
@@ -107,14 +108,14 @@ t.test('an event of a newer peer is stored, relayed and shown, and changes nothi
     for (const log of [newer, ours, relayed]) log.close();
   });
   const events = newerEvents(newer.origin);
-  t.match(ours.receive(newer.origin, keyOf(2), overTheWire(events)), { kind: 'appended' });
+  t.match(atOnce(ours.receiving(newer.origin, keyOf(2), overTheWire(events))), { kind: 'appended' });
   const range = ours.range(newer.origin, 1, 100);
   t.same(
     range.map(({ hash, data, version, type }) => ({ hash, data, version, type })),
     events.map(({ hash, data, version, type }) => ({ hash, data, version, type })),
     'as it was written',
   );
-  t.match(relayed.receive(newer.origin, keyOf(2), overTheWire(range)), { kind: 'appended' });
+  t.match(atOnce(relayed.receiving(newer.origin, keyOf(2), overTheWire(range))), { kind: 'appended' });
   t.equal(foldDigest(ours.read({})), foldDigest([]), 'nothing of it is guessed');
   const fold = new Fold();
   for (const event of ours.read({})) fold.apply(event);

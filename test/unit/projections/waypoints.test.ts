@@ -5,6 +5,7 @@ import t from 'tap';
 import type { Position } from '../../../events/brand.ts';
 import { endOfMs } from '../../../events/hlc.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { compareMoments } from '../../../projections/difference.ts';
 import { replay } from '../../../projections/replay.ts';
 import { createWaypoints } from '../../../projections/waypoints.ts';
@@ -45,7 +46,7 @@ for (let second = 1; second <= 16; second += 1) {
     operator,
   );
   // Written in the first second, received in the twelfth.
-  if (second === 12) log.receive(far.origin, keyOf(2), far.append([routeAdded(2)], operator));
+  if (second === 12) atOnce(log.receiving(far.origin, keyOf(2), far.append([routeAdded(2)], operator)));
 }
 
 const problems: string[] = [];

@@ -1,0 +1,72 @@
+import type { PeerId } from '../../../events/brand.ts';
+import type { Batch, Parcel, Request } from '../messages.ts';
+import type { CallResult } from './channel.ts';
+import type { History } from './history.ts';
+import type { Link } from './links.ts';
+import { continues, endOf, joinParts, type Parts } from './parts.ts';
+
+/** Events of an origin after a sequence number. */
+type Wants = [PeerId, number][];
+
+export interface TransferDeps {
+  readonly history: Pick<History, 'batches'>;
+  readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
+  readonly takesParts: (peer: PeerId) => boolean;
+}
+
+/** Moves whole transactions between two peers, in as many messages as they need. */
+export function createTransfer({ history, call, takesParts }: TransferDeps) {
+  function pack(link: Link, wants: Wants): Parcel {
+    const inParts = takesParts(link.peer);
+    const batches = history.batches(wants, inParts);
+    const last = batches.at(-1)?.events.at(-1);
+    const more = inParts && last !== undefined && 'signature' in last && last.signature === null;
+    return more ? { batches, more } : { batches };
+  }
+
+  /** `onRequest` is called before each request. `done` gets nothing after a failure. */
+  function fetch(
+    link: Link,
+    wants: Wants,
+    onRequest: () => void,
+    done: (batches?: readonly Batch[]) => void,
+    parts?: Parts,
+  ): void {
+    onRequest();
+    call(link, { kind: 'pull', wants }, (result) => {
+      if (!result.ok || result.reply.kind !== 'events') return done();
+      const { reply } = result;
+      if (parts !== undefined && !continues(parts, reply)) return done(parts.batches);
+      const joined = joinParts(parts, reply);
+      const end = joined && reply.more ? endOf(joined.batches) : undefined;
+      if (end === undefined) done(joined?.batches);
+      else fetch(link, [end], onRequest, done, joined);
+    });
+  }
+
+  /** `done` gets the last answer and the batches of the first and the last message. */
+  function send(
+    link: Link,
+    first: Parcel,
+    done: (result: CallResult, sent: readonly Batch[]) => void,
+    parcel = first,
+  ): void {
+    call(link, { kind: 'push', ...parcel }, (result) => {
+      const end = result.ok && parcel.more ? endOf(parcel.batches) : undefined;
+      if (end === undefined) done(result, [...first.batches, ...parcel.batches]);
+      else send(link, first, done, pack(link, [end]));
+    });
+  }
+
+  /** The batches that a push completes. */
+  function accept(link: Link, parcel: Parcel): readonly Batch[] {
+    const parts = continues(link.parts, parcel) ? link.parts : undefined;
+    // An ordinary push may come between two parts.
+    if (parts === undefined && !parcel.more) return parcel.batches;
+    const joined = joinParts(parts, parcel);
+    link.parts = parcel.more ? joined : undefined;
+    return parcel.more ? [] : (joined?.batches ?? []);
+  }
+
+  return { pack, fetch, send, accept };
+}
