@@ -58,8 +58,15 @@ export function isoTime(ms: number): string {
   );
 }
 
+/** The events of a large transaction share few milliseconds, so their rows can share the text. */
+let lastTime = { ms: Number.NaN, text: '' };
+
 /** Wall-clock part of a clock reading as text. */
-export const timeText = (hlc: Hlc): string => isoTime(timeOf(hlc));
+export function timeText(hlc: Hlc): string {
+  const ms = timeOf(hlc);
+  if (ms !== lastTime.ms) lastTime = { ms, text: isoTime(ms) };
+  return lastTime.text;
+}
 
 /** The greatest clock value of a millisecond: everything up to and including `ms` sorts at or before it. */
 export const endOfMs = (ms: number): Hlc => formatHlc(ms, COUNTER_LIMIT);

@@ -207,6 +207,11 @@ export class Fold implements Views {
     return touched;
   }
 
+  /** Does the long part of `digest` ahead of it. */
+  digesting(): Work {
+    return this.routes.digesting();
+  }
+
   /**
    * SHA-256 of one view, or of all; equal on every peer that has folded the same events. Peers of v1.4.0 compare it too, so it
    * covers only the fields that they know, and newer event types never write those fields.

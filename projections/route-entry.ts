@@ -2,6 +2,7 @@ import type { Cidr, RouteKey, ServiceId } from '../events/brand.ts';
 import type { EventData } from '../events/catalogue.ts';
 import type { Registers } from './registers.ts';
 import { compareStamps, type Stamp } from './stamp.ts';
+import type { RouteView } from './views.ts';
 
 export type RouteFields = Pick<EventData['route.added'], 'priority' | 'source_cidr' | 'dest_cidr'>;
 export const ROUTE_FIELDS = [
@@ -11,8 +12,7 @@ export const ROUTE_FIELDS = [
 ] as const satisfies readonly (keyof RouteFields)[];
 
 /**
- * One route as the fold keeps it. Of these there may be 100,000, so its registers are fields of its own, its row is made when
- * asked for, and nothing is stored twice.
+ * One route as the fold keeps it. Of these there may be 100,000, so its registers are fields of its own.
  */
 export interface RouteEntry {
   readonly key: RouteKey;
@@ -30,7 +30,9 @@ export interface RouteEntry {
   deleted: Stamp | undefined;
   version: number;
   /** Whether it counts, as it is, in its service's sum. */
-  isCounted: boolean;
+  inSum: 'yes' | 'due' | 'no';
+  /** Made at the first read after a change. */
+  row: RouteView | undefined;
   /** Where it stands in `byPrefixes`; -1 for nowhere. */
   bucket: number;
   /** The last dump that it is written in, or that began before it was there. */
@@ -49,7 +51,8 @@ export const newEntry = (key: RouteKey, dumped: number): RouteEntry => ({
   proposed: 0,
   deleted: undefined,
   version: 0,
-  isCounted: false,
+  inSum: 'no',
+  row: undefined,
   bucket: -1,
   dumped,
 });

@@ -1,6 +1,7 @@
 import type { Hlc, RouteKey, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import { listDigest, rowDigest } from './digest.ts';
+import { atOnce, type Work } from '../events/slices.ts';
+import { listDigest } from './digest.ts';
 import { OldestFirst } from './oldest-first.ts';
 import { emptyRegisters, type Registers } from './registers.ts';
 import {
@@ -13,13 +14,12 @@ import {
   restoreFields,
   writeFields,
 } from './route-entry.ts';
+import { RouteSum } from './route-sum.ts';
 import { dumpRegisters, loadRegisters, type StampDump, StampReader, StampWriter } from './snapshot-codec.ts';
 import { compareStamps, earlier, type Stamp, timeOf } from './stamp.ts';
 import type { RouteCollection, RouteView } from './views.ts';
 
 export { ROUTE_FIELDS };
-
-const MODULUS = 1n << 256n;
 
 /** Numbers proposed more than once are told apart by their rank, in steps of this. */
 const RANK_STEP = 2 ** 32;
@@ -34,9 +34,7 @@ interface OfService {
   /** Everything that ever proposed a number, earliest first, deleted ones too: so a number, once seen, stays. */
   readonly proposals: Map<number, RouteEntry | RouteEntry[]>;
   highest: number;
-  /** The digests of the live routes added up modulo 2^256; entries of `dirty` are not in it. */
-  sum: bigint;
-  readonly dirty: Set<RouteEntry>;
+  readonly sum: RouteSum;
   /** The live ones by a hash of their prefixes: numbers, because text as key would cost as much as the routes. */
   readonly byPrefixes: Map<number, RouteEntry | RouteEntry[]>;
 }
@@ -114,7 +112,7 @@ export class Routes implements RouteCollection {
   apply(event: AnyEvent, stamp: Stamp): ServiceId | undefined {
     const entry = this.#entry(event.entity as RouteKey);
     this.#dumping?.writeEntry(entry);
-    this.#uncount(entry);
+    this.#outdate(entry);
     entry.version += 1;
     let moved = true;
     if (event.type === 'route.added') {
@@ -137,11 +135,7 @@ export class Routes implements RouteCollection {
       clearFields(entry);
     }
     const group = entry.service && this.#services.get(entry.service);
-    if (group) {
-      group.live.touch(entry);
-      group.dirty.add(entry);
-      if (moved) place(group, entry);
-    }
+    if (group && moved) place(group, entry);
     return entry.service;
   }
 
@@ -151,8 +145,8 @@ export class Routes implements RouteCollection {
       const entry = this.#entry(key);
       if (entry.local !== undefined && compareStamps(entry.local.stamp, local.stamp) >= 0) continue;
       this.#dumping?.writeEntry(entry);
+      this.#outdate(entry);
       entry.local = local;
-      if (entry.service) this.#services.get(entry.service)?.live.touch(entry);
     }
   }
 
@@ -161,34 +155,27 @@ export class Routes implements RouteCollection {
     for (const service of services) {
       const group = this.#services.get(service);
       if (!group || group.live.size === 0) continue;
-      this.#count(group);
-      parts.push(`${service} ${group.live.size} ${group.sum.toString(16)}`);
+      atOnce(group.sum.counting());
+      parts.push(`${service} ${group.live.size} ${group.sum.hex}`);
     }
     return listDigest(parts);
   }
 
-  /** Brings the sum of a service's routes to date: a change of one costs two digests, however many there are. */
-  #count(group: OfService): void {
-    for (const entry of group.dirty) {
-      if (entry.deleted !== undefined || entry.added === undefined) continue;
-      group.sum = (group.sum + this.#digestOf(entry)) % MODULUS;
-      entry.isCounted = true;
+  /** Hashes the routes that changed, so that `digest` has none left to hash. */
+  *digesting(): Work {
+    for (const { sum } of this.#services.values()) {
+      if (sum.isCurrent) continue;
+      yield* sum.counting();
+      yield;
     }
-    group.dirty.clear();
   }
 
-  /** Before a change: what it counted for goes. Rather than kept, which would cost as much as the route. */
-  #uncount(entry: RouteEntry): void {
+  /** Call before the row of an entry changes. */
+  #outdate(entry: RouteEntry): void {
     const group = entry.service && this.#services.get(entry.service);
-    if (!group || !entry.isCounted) return;
-    group.sum = (group.sum - this.#digestOf(entry) + MODULUS) % MODULUS;
-    entry.isCounted = false;
-  }
-
-  #digestOf(entry: RouteEntry): bigint {
-    const r = this.#row(entry);
-    const fields = [r.key, r.id, r.priority, r.source_cidr, r.dest_cidr, r.created_hlc, r.version];
-    return BigInt(`0x${rowDigest(fields)}`);
+    group?.sum.note(entry);
+    group?.live.touch();
+    entry.row = undefined;
   }
 
   /**
@@ -273,12 +260,10 @@ export class Routes implements RouteCollection {
       live: new OldestFirst<RouteEntry, RouteView>(
         (entry) => entry.added as Stamp,
         (entry) => this.#row(entry),
-        { weakly: true },
       ),
       proposals: new Map(),
       highest: 0,
-      sum: 0n,
-      dirty: new Set(),
+      sum: new RouteSum((entry) => this.#row(entry)),
       byPrefixes: new Map(),
     };
     this.#services.set(service, made);
@@ -290,16 +275,16 @@ export class Routes implements RouteCollection {
     const number = numberClass(entry.proposed);
     if (number > group.highest) group.highest = number;
     const rivals = entriesOf(group.proposals.get(number));
-    for (const other of rivals) this.#uncount(other);
+    for (const other of rivals) this.#outdate(other);
     group.proposals.set(
       number,
       rivals.length === 0
         ? entry
         : [...rivals, entry].sort((a, b) => compareStamps(a.added as Stamp, b.added as Stamp)),
     );
-    if (rivals.length > 0) for (const one of [...rivals, entry]) this.#renumber(one);
+    if (rivals.length > 0) for (const one of [...rivals, entry]) this.#renumbered.push(one.key);
     if (entry.deleted === undefined) group.live.add(entry);
-    group.dirty.add(entry);
+    group.sum.note(entry);
   }
 
   /** Undoes `#attach`, for the malformed history in which one key was added twice and the earlier one came second. */
@@ -308,29 +293,19 @@ export class Routes implements RouteCollection {
     if (!group) return;
     const number = numberClass(entry.proposed);
     const rivals = entriesOf(group.proposals.get(number));
-    for (const other of rivals) this.#uncount(other);
+    for (const other of rivals) this.#outdate(other);
     const left = rivals.filter((other) => other !== entry);
     const [first] = left;
     if (first === undefined) group.proposals.delete(number);
     else group.proposals.set(number, left.length === 1 ? first : left);
-    for (const other of left) this.#renumber(other);
+    for (const other of left) this.#renumbered.push(other.key);
     if (number === group.highest) {
       group.highest = 0;
       for (const proposed of group.proposals.keys()) if (proposed > group.highest) group.highest = proposed;
     }
     if (entry.deleted === undefined) group.live.remove(entry);
     unplace(group, entry);
-    group.dirty.delete(entry);
-  }
-
-  /** Its rank among those that proposed the same number may have changed; it has been uncounted before. */
-  #renumber(entry: RouteEntry): void {
-    const group = entry.service && this.#services.get(entry.service);
-    if (group) {
-      group.live.touch(entry);
-      group.dirty.add(entry);
-    }
-    this.#renumbered.push(entry.key);
+    group.sum.forget(entry);
   }
 
   /** Routes whose number events about others may have changed, since the last call. */
@@ -349,7 +324,7 @@ export class Routes implements RouteCollection {
 
   #row(entry: RouteEntry): RouteView {
     const added = entry.added as Stamp;
-    return {
+    entry.row ??= {
       key: entry.key,
       id: this.#numberOf(entry),
       service_id: entry.service as ServiceId,
@@ -361,6 +336,7 @@ export class Routes implements RouteCollection {
       version: entry.version,
       ...(entry.local?.value == null ? {} : { include_local: entry.local.value }),
     };
+    return entry.row;
   }
 }
 

@@ -3,6 +3,7 @@ import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
+import type { Work } from '../events/slices.ts';
 import type { DesiredName, DesiredState, RouteChanges } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne } from './desired/derive.ts';
 import { FirewallIndex } from './desired/firewall-index.ts';
@@ -25,7 +26,7 @@ export interface ProjectionsOptions {
 }
 
 export interface ProjectionsDeps {
-  readonly log: Pick<Log, 'pages' | 'subscribe' | 'head' | 'snapshots' | 'waypoints'>;
+  readonly log: Pick<Log, 'pages' | 'subscribe' | 'head' | 'snapshots' | 'waypoints' | 'writes'>;
   readonly clock: Pick<Clock, 'after'>;
   /** Which licenses may be in force on this host; default: all. */
   readonly trusts?: Trusts;
@@ -60,6 +61,8 @@ export interface Projections {
   firewallChanges(since: number): RouteChanges;
   /** SHA-256 of the views, or of one: the same on every peer that holds the same config events. */
   digest(view?: ViewName): string;
+  /** Does the long part of `digest` ahead of it. */
+  digesting(): Work;
   /** To be called when `trusts` may answer otherwise than before. */
   reconsiderLicenses(): void;
   /** `changed(name)`, in the tick of the append, after every fold is done. */
@@ -214,6 +217,10 @@ class Runner implements Projections {
     return view === undefined ? this.#fold.digest() : this.#memoised(view, () => this.#fold.digest(view));
   }
 
+  digesting(): Work {
+    return this.#fold.digesting();
+  }
+
   explainConflict(event: AnyEvent): readonly FieldOutcome[] {
     return explainConflict(this.#fold, event);
   }
@@ -239,9 +246,10 @@ class Runner implements Projections {
   rebuild(): Promise<Verification> {
     const adopt = (fold: Fold, position: Position, events: number): Verification => {
       const result = this.#compare(fold, position, events);
-      this.history.clear();
       this.#fold = fold;
       this.#adopt();
+      // Only now: this write may finish a large transaction, which the new fold must follow.
+      this.history.clear();
       this.#storeSnapshot();
       if (!result.matches)
         for (const name of [...VIEW_NAMES, ...DESIRED_NAMES]) this.bus.emit('changed', name);

@@ -170,9 +170,9 @@ export interface RouteCollection {
   byNumber(service: ServiceId, number: number): RouteView | undefined;
   /** Its number, or of a deleted one the number it last had. */
   numberOf(key: RouteKey): number | undefined;
-  /** As a list, which is kept until something changes or memory is needed; a page is cut from it. */
+  /** The same array until a route of the service changes. */
   ofService(service: ServiceId): readonly RouteView[];
-  /** The same one by one, kept nowhere. */
+  /** The same one by one. */
   eachOf(service: ServiceId): Iterable<RouteView>;
   countOf(service: ServiceId): number;
   /** Routes of a service that name these prefixes, oldest first; without looking at the others. */

@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { type Bootstrapped, callerOf, createCluster, eventually } from '../../../test/e2e/cluster.ts';
 import type { Lab } from '../../lab/lab.ts';
 import { openStoppedLog } from '../stopped-log.ts';
@@ -46,7 +47,7 @@ function age(entry: Log, exit: Log, events: number): void {
       Array.from({ length: 500 }, (_, index) => eventAt(entry.head + index, index)),
       { actor: { kind: 'system', id: null, address: null }, correlationId: `bench-${entry.head}` },
     );
-    exit.receive(origin, key, entry.range(origin, (exit.versionVector()[origin] ?? 0) + 1, 5_000));
+    atOnce(exit.receiving(origin, key, entry.range(origin, (exit.versionVector()[origin] ?? 0) + 1, 5_000)));
   }
 }
 

@@ -52,6 +52,24 @@ const clients = (words: (site: Site) => string): Row => ({
 const EXPENSIVE =
   '/v1/services?limit=500,/metrics,/v1/cluster/status,/v1/events?limit=1000,/v1/which?address=20.0.2.1';
 
+/** Adds routes to the second service, then changes each of them in one transaction. */
+function changeEach(first: number, change: object): Row {
+  let numbers: number[] = [];
+  return {
+    async run({ call, data }) {
+      const service_id = data.services[1];
+      const changes = numbers.map((id) => ({ service_id, id, ...change }));
+      await call('POST', '/v1/changes', { changes });
+    },
+    async prepare({ call, data, scale }) {
+      const routes = routesFrom(first, 100 * scale);
+      numbers = JSON.parse(
+        await call('POST', `/v1/services/${data.services[1]}/routes`, { routes }),
+      ).route_ids;
+    },
+  };
+}
+
 export const isApplied = (site: Site) =>
   eventually(
     'the reconcilers',
@@ -106,5 +124,18 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'compose-diff': compose('diff', ROUTES_A_SERVICE, [0, 7]),
   'many-routes': {
     run: (site) => site.call('POST', routesOfFirst(site), { routes: routesFrom(200_000, 100 * site.scale) }),
+  },
+  'many-deletions': changeEach(220_000, { kind: 'delete_route' }),
+  'many-updates': changeEach(240_000, { kind: 'update_route', priority: 2 }),
+  'delete-service': { run: ({ call, data }) => call('DELETE', `/v1/services/${data.services[1]}`) },
+  'largest-change': {
+    run: ({ call, data, scale }) =>
+      call('POST', '/v1/changes', {
+        changes: [260_000, 280_000].map((first) => ({
+          kind: 'add_routes',
+          service_id: data.services[2],
+          routes: routesFrom(first, 99 * scale),
+        })),
+      }),
   },
 };

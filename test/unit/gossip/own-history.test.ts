@@ -83,14 +83,14 @@ t.test('events that cannot be taken back yet are waited for, not given up', asyn
   t.ok(world.until(allowed(b), 20_000));
 
   b.restore(backup);
-  const { receive } = b.log;
+  const { receiving } = b.log;
   b.log.receiving = () => {
     throw new Error('database or disk is full');
   };
   b.start();
   world.time.advance(60_000);
   t.match(b.running.holdReason(), /3 of its own events are missing/, 'a full disk');
-  b.log.receiving = receive;
+  b.log.receiving = receiving;
   t.ok(world.until(allowed(b), 20_000));
   b.write('after');
   t.ok(world.until(() => world.converged(), 10_000));

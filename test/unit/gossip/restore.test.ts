@@ -83,12 +83,12 @@ t.test('an operator can declare that no member is left, once all were tried', as
 t.test('members learn that a host cannot store events, and that it can again', async (t) => {
   const world = new World(1);
   const [a, b] = world.cluster(2) as [Node, Node];
-  const { receive } = b.log;
+  const { receiving } = b.log;
   b.log.receiving = () => {
     throw new Error('database or disk is full');
   };
   a.write('a change');
   t.ok(world.until(() => a.running.observed(b.peerId).unwritable === true, 5_000));
-  b.log.receiving = receive;
+  b.log.receiving = receiving;
   t.ok(world.until(() => a.running.observed(b.peerId).unwritable === false, 5_000));
 });

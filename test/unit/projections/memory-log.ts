@@ -1,6 +1,7 @@
 import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { createWriteQueue } from '../../../events/log/write-queue.ts';
 
 type Row = { position: Position; digest: string; foldVersion: number; state: Uint8Array };
 
@@ -33,6 +34,9 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
     return () => this.#listeners.delete(listener);
   }
 
+  readonly writes = createWriteQueue((error) => {
+    throw error;
+  }).writes;
   /** Not kept: the tests of waypoints use the real log. */
   readonly waypoints: Log['waypoints'] = {
     list: () => [],
