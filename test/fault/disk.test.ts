@@ -158,3 +158,26 @@ t.test(
     t.equal(verifyLog({ path: join(disk.path, 'arctic.db') }).fault, undefined);
   },
 );
+
+t.test(
+  'a large write that fills the disk leaves nothing, and succeeds when there is space',
+  { skip },
+  async (t) => {
+    const disk = mountSmallDisk(t, join(temporaryDirectory(t), 'disk'), 8);
+    const path = join(disk.path, 'arctic.db');
+    const log = openHost({ path });
+    const routes = Array.from({ length: 1_500 }, (_, n) => routeAdded(n + 1));
+    const write = () => log.writes.run(log.appending(routes, { ...operator, idempotencyKey: 'key' }));
+    disk.fill(400_000);
+    await t.rejects(write(), { code: 'UNAVAILABLE', message: /disk is full/ });
+    t.same([log.head, log.read({})], [0, []]);
+    log.append([agentStarted], operator);
+    // Room for the transaction, but not for its checkpoint.
+    disk.free();
+    disk.fill(1_600_000);
+    t.equal((await write()).length, routes.length);
+    disk.free();
+    log.close();
+    t.match(verifyLog({ path }), { fault: undefined, events: routes.length + 1 });
+  },
+);

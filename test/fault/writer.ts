@@ -61,6 +61,14 @@ if (log !== undefined) {
       const events = opened.append([...batch, ...(i % 3 === 0 ? [agentStarted] : [])], operator);
       say(events.map((event) => `ack ${event.position} ${event.hash}`).join('\n'));
     });
+    if (i % 25 === 0) {
+      // Large enough for the write thread.
+      const batch = Array.from({ length: 200 }, (_, k) => routeAdded(opened.head + k + 1));
+      await opened.writes.run(opened.appending(batch, operator)).then(
+        (events) => say(`ack ${events.at(-1)?.position} ${events.at(-1)?.hash}`),
+        (error: unknown) => say(`refused ${codeOf(error)}`),
+      );
+    }
     // What is remembered must be what is stored, also after a refusal.
     attempt(() => {
       const [last] = opened.read({ after: (opened.head - 1) as typeof opened.head });

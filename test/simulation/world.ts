@@ -1,14 +1,13 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Random } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { atOnce } from '../../events/slices.ts';
 import type { PostOptions, PostOutcome } from '../../src/gossip/machine/core.ts';
 import { Post } from './light.ts';
 import { Node, type NodeOptions, SYSTEM_CONTEXT } from './node.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';
 
 export { FORGED_SIGNATURE, type Node, SYSTEM_CONTEXT, testLicense } from './node.ts';
-
-import { atOnce } from '../../events/slices.ts';
 
 /** How the network between two hosts behaves. */
 export interface Path {

@@ -87,7 +87,7 @@ t.test('each history still verifies, is still accepted, read and folded to what 
       const [origin, stream] = chain.split(' ') as [PeerId, Stream];
       const head: ChainHead = { origin, stream, seq: 0, hash: GENESIS_HASH, hlc: ZERO_HLC };
       const key = publicKeyObject(SIGNERS[origin === PEER[1] ? 1 : 2].publicKey);
-      t.same(verifyRun(head, key, run), { signed: run.length }, `${file} ${chain}`);
+      t.same(atOnce(verifyRun(head, key, run)), { signed: run.length }, `${file} ${chain}`);
     }
     t.equal(
       foldDigest(events),

@@ -1,0 +1,76 @@
+import t from 'tap';
+import { MAX_TRANSACTION } from '../../../events/log/contract.ts';
+import { joinParts } from '../../../src/gossip/machine/parts.ts';
+import { PULL_EVENTS } from '../../../src/gossip/parameters.ts';
+import { World } from '../../simulation/world.ts';
+
+function given({ version = 'v1.5.0', oneWay = false }) {
+  const world = new World(1, { light: true });
+  const [a, b] = [world.add({ version: 'v1.5.0' }), world.add({ version })];
+  const post = world.post.bind(world);
+  if (oneWay)
+    world.post = (from, options, done) =>
+      post(from, from === b ? { ...options, endpoints: [] } : options, done);
+  for (const node of [a, b]) {
+    node.bootstrap();
+    node.start();
+  }
+  world.join(a, b);
+  const converges = () => world.until(() => world.converged(), 60_000);
+  if (!converges() || world.light === undefined) throw new Error('the hosts did not join');
+  const messages: number[] = [];
+  const stored: number[] = [];
+  world.light.watch = (value) => {
+    if ('batches' in value) messages.push(value.batches.flatMap(({ events }) => events).length);
+  };
+  b.log.subscribe((events) => events[0]?.origin === a.peerId && stored.push(events.length));
+  const write = (length: number) =>
+    a.append(
+      ...Array.from({ length }, (_, n) => ({
+        type: 'peer.updated' as const,
+        entity: a.peerId,
+        data: { name: `n${n}` },
+      })),
+    );
+  return { world, a, b, converges, messages, stored, write };
+}
+
+for (const oneWay of [false, true]) {
+  t.test(`a large transaction is ${oneWay ? 'pushed' : 'pulled'} in parts and stored whole`, async (t) => {
+    const { world, a, b, converges, messages, stored, write } = given({ oneWay });
+    write(1_200);
+    t.ok(converges());
+    t.same(messages, [500, 500, 200]);
+    for (const node of [a, b]) {
+      messages.length = 0;
+      write(1_600);
+      world.time.advance(60_000, () => messages.length === 2);
+      node.kill();
+      node.start();
+      t.ok(converges(), 'also after a kill between two parts');
+    }
+    t.same(stored, [1_200, 1_600, 1_600]);
+  });
+}
+
+t.test('a peer of v1.4 gets one message, also for a transaction just above the limit', async (t) => {
+  const { converges, messages, write } = given({ version: 'v1.4.0' });
+  write(PULL_EVENTS + 5);
+  t.ok(converges());
+  t.same(messages, [PULL_EVENTS + 5]);
+});
+
+t.test('parts without an end are dropped', async (t) => {
+  const countUntilDropped = (length: number, hash: string): number => {
+    const parcel = {
+      batches: [{ origin: 'peer', events: Array.from({ length }, () => ({ seq: 1, hash })) }],
+      more: true,
+    };
+    let count = 0;
+    for (let parts = joinParts(undefined, parcel); parts && count < 100; parts = joinParts(parts, parcel))
+      count += 1;
+    return count;
+  };
+  t.equal(countUntilDropped(PULL_EVENTS, ''), MAX_TRANSACTION / PULL_EVENTS + 1);
+  t.equal(countUntilDropped(1, 'x'.repeat(2 ** 20)), 31);
+});
