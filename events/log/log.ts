@@ -12,7 +12,7 @@ import { createHostClocks, ZERO_HLC } from '../hlc.ts';
 import { createIds, isPeerId, newEventId } from '../ids.ts';
 import { peerIdOf } from '../peer-id.ts';
 import { createRowQueries, type RowQueries } from '../row-queries.ts';
-import { atOnce, mapping, type Work } from '../slices.ts';
+import { atOnce, calling, mapping, type Work } from '../slices.ts';
 import { expectSound, type Scope, startChecksPages } from '../verify.ts';
 import { createIndexer } from './blocks.ts';
 import { CHECKPOINTS_KEPT, createCheckpointReads } from './checkpoints.ts';
@@ -160,7 +160,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     db,
     queries,
     head: () => store.position,
-    write: durably,
+    write: (run) => writes.run(calling(() => durably(run))),
     onError: deps.onError,
   });
   subscribers.add(store.position as Position, indexed);

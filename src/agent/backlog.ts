@@ -1,6 +1,5 @@
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import type { WriteQueue } from '../../events/log/contract.ts';
 import { LogError } from '../../events/log/errors.ts';
 
 const RETRY_MS = 1_000;
@@ -10,12 +9,11 @@ const MOST_RECORDS = 1_000;
 export interface BacklogDeps {
   readonly clock: Pick<Clock, 'after'>;
   readonly append: (events: readonly AnyNewEvent[]) => void;
-  readonly writes: Pick<WriteQueue, 'whenFree'>;
   readonly logger: { error(fields: object, text: string): void };
 }
 
-/** Records the events of the data plane and never throws. During a large write or while the disk is full they wait in memory, in order. */
-export function createBacklog({ clock, append, writes, logger }: BacklogDeps) {
+/** Records the events of the data plane and never throws. While the disk is full they wait in memory, in order. */
+export function createBacklog({ clock, append, logger }: BacklogDeps) {
   const waiting: (readonly AnyNewEvent[])[] = [];
   let cancelRetry: (() => void) | undefined;
 
@@ -30,7 +28,7 @@ export function createBacklog({ clock, append, writes, logger }: BacklogDeps) {
               { reason: error.message },
               'cannot record events; they wait until the log is writable',
             );
-          cancelRetry = clock.after(RETRY_MS, () => writes.whenFree(flush));
+          cancelRetry = clock.after(RETRY_MS, flush);
           return;
         }
         logger.error(
@@ -48,7 +46,7 @@ export function createBacklog({ clock, append, writes, logger }: BacklogDeps) {
       if (events.length === 0) return;
       waiting.push(events);
       if (waiting.length > MOST_RECORDS) waiting.shift();
-      if (waiting.length === 1) writes.whenFree(flush);
+      if (waiting.length === 1) flush();
     },
     stop: (): void => cancelRetry?.(),
   };

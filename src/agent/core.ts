@@ -50,6 +50,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     },
   );
   undo.add('log', () => log.close());
+  const writerClock = clockBetweenWrites(clock, log.writes);
   const rootsPath = join(settings.configDir, 'trust-roots');
   const trustRoots = () => loadTrustRoots(rootsPath);
   const licenseTrust = createLicenseTrust({ trustRoots, log, clock });
@@ -57,7 +58,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     { localPeer: identity.peerId },
     {
       log,
-      clock: clockBetweenWrites(clock, log.writes),
+      clock: writerClock,
       trusts: licenseTrust.trusts,
       onSnapshotProblem: (reason) => logger.warn({ reason }, 'snapshot of the projections'),
     },
@@ -76,7 +77,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     if (!isClone.current()) log.append(events, { actor: SYSTEM, correlationId: newCorrelationId(ids) });
   };
   const damper = createDamper({
-    clock,
+    clock: writerClock,
     log,
     newId: () => newEventId(ids),
     append: record,
@@ -108,6 +109,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     recovery,
     isClone,
     record,
+    writerClock,
     damper,
     kernel,
     kernelFacts,

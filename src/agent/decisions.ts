@@ -1,6 +1,5 @@
 /** Wires the executor of commands, and the parts that issue commands by themselves. */
 
-import { clockBetweenWrites } from '../../events/log/write-queue.ts';
 import { createAnnouncement } from '../commands/announcement.ts';
 import { createExecutor } from '../commands/execute.ts';
 import { createHeldExecutor } from '../commands/held-executor.ts';
@@ -11,9 +10,8 @@ import type { Peering } from './peering.ts';
 export type Decisions = ReturnType<typeof wireDecisions>;
 
 export function wireDecisions(core: Core, { gossip, location, scheme, advertise }: Peering) {
-  const { settings, logger, undo, random, ids, version } = core;
+  const { settings, logger, undo, writerClock: clock, random, ids, version } = core;
   const { identity, log, projections, views, licenseTrust, isClone } = core;
-  const clock = clockBetweenWrites(core.clock, log.writes);
   const executor = createHeldExecutor(
     createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId }),
     gossip.requireAppendable,

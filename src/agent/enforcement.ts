@@ -27,9 +27,10 @@ export function wireEnforcement(
   { engine, tunnel }: Engines,
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
-  const backlog = createBacklog({ clock, append: core.record, writes: log.writes, logger });
+  const backlog = createBacklog({ clock: core.writerClock, append: core.record, logger });
   undo.add('backlog', backlog.stop);
-  const record: Core['record'] = (events) => backlog.record(core.damper.damp(events));
+  const record: Core['record'] = (events) =>
+    log.writes.whenFree(() => backlog.record(core.damper.damp(events)));
   const failover = createFailover({
     clock,
     projections,

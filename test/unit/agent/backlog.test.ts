@@ -9,7 +9,6 @@ t.test('events wait for room on the disk, in order and in bounded number', async
   const lines: string[] = [];
   let full = true;
   const { record } = createBacklog({
-    writes: { whenFree: (run) => run() },
     clock,
     logger: { error: (_, text) => lines.push(text) },
     append(events) {
