@@ -1,4 +1,3 @@
-import { isIPv6 } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import type { Cidr } from './brand.ts';
 
@@ -65,13 +64,29 @@ function parseIpv4(text: string): Parsed | undefined {
   return length <= 32 && bytes.every((byte) => byte <= 255) ? { family: 'ipv4', bytes, length } : undefined;
 }
 
-/** Whether a text is a CIDR as the rules write one, at a thirtieth of their cost: for what others have written. */
+const BYTE = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
+const CANONICAL_IPV4 = new RegExp(`^(?:${BYTE}\\.){3}${BYTE}/(?:3[0-2]|[12]?\\d)$`);
+const GROUP = '(?:0|[1-9a-f][0-9a-f]{0,3})';
+const GROUPS = `${GROUP}(?::${GROUP}){0,7}`;
+const PLAUSIBLE_IPV6 = new RegExp(`^(?:${GROUPS})?(?:::(?:${GROUPS})?)?/(?:12[0-8]|1[01]\\d|[1-9]?\\d)$`);
+
+/** Whether a text is a CIDR in canonical form. The fold asks this for 20,000 routes in one tick, so nothing is allocated. */
 export function isCidr(text: string): boolean {
-  if (parseIpv4(text) !== undefined) return true;
-  const [, address = '', length] = /^([0-9a-f:]+)\/(0|[1-9]\d{0,2})$/.exec(text) ?? [];
-  return (
-    isIPv6(address) && Number(length) <= 128 && new URL(`http://[${address}]`).hostname === `[${address}]`
-  );
+  return CANONICAL_IPV4.test(text) || (PLAUSIBLE_IPV6.test(text) && isShortest(text));
+}
+
+/** RFC 5952, 4.2: `::` replaces the whole of the first longest run of two or more zero groups. */
+function isShortest(text: string): boolean {
+  const gap = text.indexOf('::');
+  let [missing, run, least] = [8, 0, 2];
+  for (let at = 0; text[at] !== '/'; at += 1) {
+    if (at === gap && (run > 0 || text[at + 2] === '0')) return false;
+    if (text[at] === ':' || (at > 0 && text[at - 1] !== ':')) continue;
+    missing -= 1;
+    run = text[at] === '0' ? run + 1 : 0;
+    least = Math.max(least, gap < 0 || at < gap ? run + 1 : run);
+  }
+  return gap < 0 ? missing === 0 && least === 2 : missing >= least;
 }
 
 /** Four decimal parts without leading zeros; no zone; no IPv4 inside IPv6 that would hide its family. */

@@ -27,7 +27,7 @@ export interface WitnessDeps {
   readonly log: CheckpointLog;
   readonly signer: Signer;
   readonly clock: Pick<Clock, 'now'>;
-  /** Events hashed in one call; default 4,000, some 10 ms. */
+  /** Events hashed in one call; default 500, about 5 ms. */
   readonly atOnce?: number;
 }
 
@@ -110,7 +110,7 @@ function treeAt(log: CheckpointLog, origin: PeerId, size: number): Frontier {
 }
 
 export function createWitness(deps: WitnessDeps): Witness {
-  const { log, signer, clock, atOnce = 4_000 } = deps;
+  const { log, signer, clock, atOnce = 500 } = deps;
   const { origin } = log;
   const ownKey = keyOf(signer.publicKey);
 

@@ -21,7 +21,7 @@ import { createWaypoints, type Waypoints } from './waypoints.ts';
 export interface ProjectionsOptions {
   /** Whose desired state is derived. */
   readonly localPeer: PeerId;
-  /** Events between snapshots. Bounds the tail that a start has to fold; 10,000 events fold in about 50 ms. */
+  /** Least events between snapshots. Bounds the tail that a start has to fold; 10,000 events fold in about 50 ms. */
   readonly snapshotEvery?: number;
 }
 
@@ -303,7 +303,9 @@ class Runner implements Projections {
       for (const name of [...VIEW_NAMES, ...DESIRED_NAMES]) this.bus.emit('changed', name);
       return;
     }
-    if (this.#sinceSnapshot >= this.#every) this.#scheduleSnapshot();
+    // A large state is stored more rarely, so that the cost per event stays the same.
+    if (this.#sinceSnapshot >= this.#every && this.#sinceSnapshot >= this.#fold.routes.size)
+      this.#scheduleSnapshot();
     this.#announce();
   }
 
@@ -407,7 +409,7 @@ class Runner implements Projections {
     this.#storing = true;
     try {
       const isWanted = (): boolean => this.#unsubscribe !== undefined && this.#fold === fold;
-      await storeSnapshotInTurns(this.#deps.log.snapshots, fold, this.#position, isWanted);
+      await storeSnapshotInTurns(this.#deps.log, fold, this.#position, isWanted);
     } catch (error) {
       this.#refused(error);
     } finally {

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { createDeflateRaw, deflateRawSync, inflateRaw, inflateRawSync } from 'node:zlib';
 import type { Position } from '../events/brand.ts';
 import type { Log } from '../events/log/contract.ts';
-import { nextSlice } from '../events/slices.ts';
+import { calling, nextSlice } from '../events/slices.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
 
@@ -23,19 +23,17 @@ export function storeSnapshot(snapshots: Log['snapshots'], fold: Fold, position:
 }
 
 /**
- * Writes the fold as it is now, a few milliseconds at a time. `isWanted` is asked between the turns; false: nothing was
- * written.
+ * Writes the fold as it is now, a few milliseconds at a time. `isWanted` is asked between the turns.
  */
 export async function storeSnapshotInTurns(
-  snapshots: Log['snapshots'],
+  { snapshots, writes }: Pick<Log, 'snapshots' | 'writes'>,
   fold: Fold,
   position: Position,
   isWanted: () => boolean,
-): Promise<boolean> {
+): Promise<void> {
   const digest = fold.digest();
   const state = await packInTurns(fold.encodeInTurns(), isWanted);
-  if (state !== undefined) put(snapshots, position, digest, state);
-  return state !== undefined;
+  await writes.run(calling(() => state && isWanted() && put(snapshots, position, digest, state)));
 }
 
 /** Compresses text a piece at a time, behind a checksum. Undefined once `isWanted` says no. */

@@ -79,6 +79,9 @@ export const checkpointEvery = (heartbeat: number): number => 12 * heartbeat;
 /** A witness that could not cosign (the events are still on their way to it) is asked again after this long, ms. */
 export const retryWitness = (heartbeat: number): number => 2 * heartbeat;
 
+/** Pause between two steps of hashing a long history for a checkpoint, ms: a tenth of a core. */
+export const HASHING_PAUSE = 50;
+
 /** Peers asked to cosign a checkpoint; one honest of them is enough to catch a rewritten past. */
 export const WITNESSES = 8;
 

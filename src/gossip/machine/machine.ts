@@ -206,6 +206,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       call,
       record,
       holdReason,
+      running: () => running,
       forked: () => forks.endOf(deps.identity.peerId) < Number.POSITIVE_INFINITY,
     },
     { heartbeat },

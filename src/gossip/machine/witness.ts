@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Reply, Request } from '../messages.ts';
-import { checkpointEvery, retryWitness, WITNESSES } from '../parameters.ts';
+import { checkpointEvery, HASHING_PAUSE, retryWitness, WITNESSES } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { type Link, sample } from './links.ts';
@@ -12,6 +12,7 @@ export interface WitnessingDeps {
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly holdReason: () => string | undefined;
+  readonly running: () => boolean;
   /** Whether this host is known to have signed two histories. */
   readonly forked: () => boolean;
 }
@@ -48,13 +49,43 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
     }
   };
 
+  /** The next step of each origin whose events are being hashed. One step runs at a time. */
+  const steps = new Map<PeerId, () => void>();
+  let isStepDue = false;
+  const armStep = (): void => {
+    const [origin] = steps.keys();
+    if (isStepDue || origin === undefined) return;
+    isStepDue = true;
+    clock.after(HASHING_PAUSE, () => {
+      const step = steps.get(origin);
+      steps.delete(origin);
+      isStepDue = false;
+      if (deps.running()) step?.();
+      armStep();
+    });
+  };
+  const continueWith = (origin: PeerId, step: () => void): void => {
+    steps.set(origin, step);
+    armStep();
+  };
+
+  /** Hashes on until the peer asks again, for as long as that makes progress. */
+  const judge = (peer: PeerId, key: Uint8Array, note: string, before = 0) => {
+    const verdict = guarded('could not judge a checkpoint', () => witness?.judge(peer, key, note));
+    if (verdict?.kind === 'waiting' && verdict.have !== before)
+      continueWith(peer, () => judge(peer, key, note, verdict.have));
+    return verdict;
+  };
+
   const make = (): void => {
     if (witness === undefined || clock.monotonic() < dueAt) return;
     // Who has forgotten events of its own must not sign for what is left. Who has signed two histories shows the one it holds:
     // nothing else it says counts any more, and this is what convicts it where the other one is held.
     if (deps.holdReason() !== undefined && !deps.forked()) return;
-    // After 100,000 events at once the next turns hash as well.
-    if (guarded('could not read the own events', () => witness.advance()) === false) return;
+    if (guarded('could not read the own events', () => witness.advance()) === false) {
+      continueWith(deps.machine.identity.peerId, make);
+      return;
+    }
     dueAt = clock.monotonic() + checkpointEvery(options.heartbeat);
     guarded('could not make a checkpoint', () => witness.checkpoint());
     current = guarded('could not read the own checkpoint', () => witness.newest());
@@ -100,7 +131,7 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
       const none: Reply = { kind: 'witnessed', note: null };
       const key = keyOf(link.peer);
       if (witness === undefined || key === undefined) return none;
-      const verdict = guarded('could not judge a checkpoint', () => witness.judge(link.peer, key, note));
+      const verdict = judge(link.peer, key, note);
       if (verdict?.kind === 'cosigned') return { kind: 'witnessed', note: verdict.note };
       if (verdict?.kind === 'refused')
         report('warn', 'a checkpoint of a peer was refused', { peer: link.peer, reason: verdict.reason });

@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net';
 import fc from 'fast-check';
 import t from 'tap';
 import { isCidr, widerNetworks } from '../../../events/cidr.ts';
@@ -134,4 +135,32 @@ t.test('a network lies in all wider ones', async (t) => {
   t.equal(widerNetworks('10.1.2.3/24')[0], '10.1.2.0/23');
   t.equal(widerNetworks('2001:db8:1::7/64')[31], '2001:db8::/32');
   t.same(widerNetworks('0.0.0.0/0'), []);
+});
+
+t.test('the fold takes the same IPv6 addresses as that of v1.4, which asks the URL parser', async (t) => {
+  const addresses = [':', ':::', ':1::', '1::1:', '1::1::1', '01::', 'A::', '12345::', '::1.2.3.4'];
+  for (let length = 0; length <= 9; length += 1) {
+    for (let zeros = 0; zeros < 2 ** length; zeros += 1) {
+      const groups = Array.from({ length }, (_, at) => ((zeros >> at) & 1 ? '0' : 'a0'));
+      addresses.push(groups.join(':'));
+      for (let gap = 0; gap <= length; gap += 1)
+        addresses.push(`${groups.slice(0, gap).join(':')}::${groups.slice(gap).join(':')}`);
+    }
+  }
+  const isCanonical = (address: string) =>
+    isIPv6(address) && new URL(`http://[${address}]`).hostname === `[${address}]`;
+  t.same(
+    addresses.filter((address) => isCidr(`${address}/64`) !== isCanonical(address)),
+    [],
+  );
+  const numbers = [...Array.from({ length: 1_001 }, (_, n) => String(n)), '00', '01', ''];
+  for (const [form, most] of [
+    ['::/N', 128],
+    ['1.2.3.4/N', 32],
+    ['N.N.N.N/8', 255],
+  ] as const)
+    t.strictSame(
+      numbers.filter((n) => isCidr(form.replaceAll('N', n))),
+      numbers.slice(0, most + 1),
+    );
 });
