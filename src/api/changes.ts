@@ -1,14 +1,15 @@
 import type { Static } from 'typebox';
 import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { mapping } from '../../events/slices.ts';
+import { inSlices, mapping } from '../../events/slices.ts';
 import { type Change, decideChanges } from '../commands/changes.ts';
-import { type ApiContext, type App, commandOf } from './context.ts';
+import { type ApiContext, type App, readingCommand } from './context.ts';
 import { type Change as ChangeSchema, ChangesBody } from './schemas/changes.ts';
 
 /** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
 export function changeEndpoints(app: App, { executor }: ApiContext): void {
   app.post('/v1/changes', { schema: { body: ChangesBody } }, async (request, reply) => {
-    const { events } = await executor.executeInSlices(commandOf(request), function* (now, at) {
+    const command = await inSlices(readingCommand(request));
+    const { events } = await executor.executeInSlices(command, function* (now, at) {
       return yield* decideChanges(now, yield* mapping(request.body.changes, changeOf), at);
     });
     // From the events, so that a request that is sent again gets the same answer.

@@ -9,6 +9,7 @@ import type {
 } from 'fastify';
 import type { ClientId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
+import { atOnce, type Work } from '../../events/slices.ts';
 import type { Directory } from '../../projections/directory.ts';
 import type { Views } from '../../projections/views.ts';
 import type { CommandRequest } from '../commands/execute.ts';
@@ -68,11 +69,15 @@ export const actorOf = (caller: Caller): Actor => ({
 });
 
 /** The conditions a request puts on its command. If-Match is compared with `entity` and its `parts`. */
-export function commandOf(request: FastifyRequest, entity?: string, parts = ''): CommandRequest {
+export const commandOf = (request: FastifyRequest, entity?: string, parts = ''): CommandRequest =>
+  atOnce(readingCommand(request, entity, parts));
+
+/** The same for a body of any size. */
+export function* readingCommand(request: FastifyRequest, entity?: string, parts = ''): Work<CommandRequest> {
   return {
     actor: actorOf(request.caller),
     correlationId: request.id,
-    ...idempotencyOf(request, [request.caller.kind, request.caller.clientId]),
+    ...(yield* idempotencyOf(request, [request.caller.kind, request.caller.clientId])),
     expected: expectedOf(request, entity, parts),
     fence: fenceOf(request),
   };

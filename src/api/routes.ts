@@ -1,8 +1,9 @@
 import { Type } from 'typebox';
 import type { RouteKey, ServiceId } from '../../events/brand.ts';
+import { inSlices } from '../../events/slices.ts';
 import { decideAddRoutes, decideDeleteRoute, decideUpdateRoute, requireRoute } from '../commands/routes.ts';
 import { requireService } from '../commands/services.ts';
-import { type ApiContext, type App, commandOf, etag } from './context.ts';
+import { type ApiContext, type App, commandOf, etag, readingCommand } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { routeResource } from './resources.ts';
 import { AddRoutesBody, RouteParams, UpdateRouteBody } from './schemas/routes.ts';
@@ -36,7 +37,8 @@ export function routeEndpoints(app: App, context: ApiContext): void {
     { schema: { params: ServiceParams, body: AddRoutesBody } },
     async (request, reply) => {
       const id = request.params.id as ServiceId;
-      const { events } = await executor.executeInSlices(commandOf(request), (now, at) =>
+      const command = await inSlices(readingCommand(request));
+      const { events } = await executor.executeInSlices(command, (now, at) =>
         decideAddRoutes(now, id, request.body.routes, at),
       );
       const route_ids = events

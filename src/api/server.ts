@@ -8,6 +8,7 @@ import Fastify, { type FastifyError } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
 import { newCorrelationId } from '../../events/ids.ts';
 import { exceededJsonLimit } from '../../events/json-limits.ts';
+import { nextSlice } from '../../events/slices.ts';
 import { createDirectory } from '../../projections/directory.ts';
 import { isMember } from '../commands/peers.ts';
 import { createTokens } from '../identity/tokens.ts';
@@ -51,6 +52,8 @@ import { validatorCompiler } from './validation.ts';
 /** Is there when the kernel has IPv6 (proc_pid_net(5)). */
 const IPV6_ADDRESSES = '/proc/net/if_inet6';
 const BODY_LIMIT_BYTES = 1_048_576;
+/** A body of this many characters is parsed and validated in separate turns. */
+const LONG_BODY = 100_000;
 /** A whole request must have come by then: what a slow-drip client can hold. */
 const REQUEST_TIMEOUT_MS = 30_000;
 const HEADERS_TIMEOUT_MS = 15_000;
@@ -246,7 +249,8 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
     // Clients that always send the header also send it with nothing.
     if (body === '') return done(null, undefined);
     const excess = exceededJsonLimit(body as string);
-    if (excess === undefined) parseJson(request, body as string, done);
+    const later: typeof done = (error, value) => void nextSlice().then(() => done(error, value));
+    if (excess === undefined) parseJson(request, body as string, body.length < LONG_BODY ? done : later);
     else done(new ArcticError('INVALID_REQUEST', `the request body ${excess}, so nothing was changed.`));
   });
   return app;

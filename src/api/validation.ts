@@ -1,8 +1,9 @@
 import type { FastifySchemaCompiler } from 'fastify';
-import type { TSchema } from 'typebox';
+import { type TArray, type TSchema, Type } from 'typebox';
 import { Compile, type Validator } from 'typebox/compile';
 import type { TLocalizedValidationError } from 'typebox/error';
 import { Settings } from 'typebox/system';
+import { Errors } from 'typebox/value';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
 
 const MAX_DETAILS = 20;
@@ -18,10 +19,7 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
   return (given: unknown) => {
     const value = httpPart === 'body' ? given : readText(schema, given);
     if (check.Check(value)) return { value };
-    const details = detailsOf(
-      ofIntendedKind(errorsOf(check, value)),
-      httpPart === 'body' ? '' : (httpPart ?? ''),
-    );
+    const details = faultsOf(schema, value, httpPart === 'body' ? '' : (httpPart ?? ''));
     const [first] = details;
     const where = first === undefined || first.pointer === '' ? 'the body' : first.pointer;
     return {
@@ -34,11 +32,46 @@ export const validatorCompiler: FastifySchemaCompiler<TSchema> = ({ schema, http
   };
 };
 
-function errorsOf(check: Pick<Validator, 'Errors'>, value: unknown): readonly TLocalizedValidationError[] {
+const isLongList = (schema: TSchema): schema is TArray =>
+  Type.IsArray(schema) && 'maxItems' in schema && Number(schema.maxItems) > 100;
+
+/** The schema without the items of its long lists. */
+function outlineOf(schema: TSchema): TSchema {
+  if (isLongList(schema)) return { ...schema, items: undefined };
+  if (Type.IsUnion(schema)) return { ...schema, anyOf: schema.anyOf.map(outlineOf) };
+  if (!Type.IsObject(schema)) return schema;
+  const properties = Object.entries(schema.properties).map(([name, field]) => [name, outlineOf(field)]);
+  return { ...schema, properties: Object.fromEntries(properties) };
+}
+
+const itemChecks = new Map<TSchema, Validator>();
+
+/** TypeBox takes a hundred times as long to explain a value as to check it, so it explains only the faulty items of a long list. */
+function faultsOf(schema: TSchema, value: unknown, pointer: string): ErrorDetail[] {
+  const details = [...detailsOf(ofIntendedKind(errorsOf(outlineOf(schema), value)), pointer)];
+  const fields: Readonly<Record<string, unknown>> = Object(value);
+  const isOfKind = (branch: TSchema): boolean =>
+    Type.IsObject(branch) &&
+    Type.IsLiteral(branch.properties['kind']) &&
+    branch.properties['kind'].const === fields['kind'];
+  const intended = Type.IsUnion(schema) ? schema.anyOf.find(isOfKind) : schema;
+  for (const [name, list] of Type.IsObject(intended) ? Object.entries(intended.properties) : []) {
+    const items = fields[name];
+    if (!isLongList(list) || !Array.isArray(items)) continue;
+    const check = itemChecks.get(list) ?? Compile(list.items);
+    itemChecks.set(list, check);
+    for (let at = 0; at < items.length && details.length < MAX_DETAILS; at += 1)
+      if (!check.Check(items[at]))
+        details.push(...faultsOf(list.items, items[at], `${pointer}/${name}/${at}`));
+  }
+  return details;
+}
+
+function errorsOf(schema: TSchema, value: unknown): readonly TLocalizedValidationError[] {
   const { maxErrors } = Settings.Get();
   Settings.Set({ maxErrors: MAX_ERRORS });
   try {
-    return check.Errors(value);
+    return Errors(schema, value);
   } finally {
     Settings.Set({ maxErrors });
   }

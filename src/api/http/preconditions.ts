@@ -1,17 +1,30 @@
 /** The headers by which a client makes a change conditional or repeatable. */
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import type { FastifyRequest } from 'fastify';
-import { canonicalJson } from '../../../events/canonical.ts';
+import { isPause, type Work } from '../../../events/slices.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
 import { badHeader } from './refusal.ts';
 
 const hash = (data: string | Float64Array): string => createHash('sha256').update(data).digest('hex');
 
+const isNested = (value: unknown): value is object => typeof value === 'object' && value !== null;
+
+/** Hashes a JSON value, whatever the order of its keys. */
+function* feeding(into: Hash, value: object): Work {
+  const names = Array.isArray(value) ? undefined : Object.keys(value).sort();
+  const items: readonly unknown[] = names?.map((name) => Reflect.get(value, name)) ?? Object.values(value);
+  into.update(JSON.stringify([names, items.map((item) => (isNested(item) ? [] : item))]));
+  for (const [index, item] of items.entries()) {
+    if (isNested(item)) yield* feeding(into, item);
+    if (isPause(index)) yield;
+  }
+}
+
 /** A key is bound to the caller and the whole request, so it never returns the result of another client or another change. */
-export function idempotencyOf(
+export function* idempotencyOf(
   request: FastifyRequest,
   caller: readonly unknown[],
-): Pick<CommandRequest, 'idempotencyKey' | 'formerKey' | 'exclusivePrefix'> {
+): Work<Pick<CommandRequest, 'idempotencyKey' | 'formerKey' | 'exclusivePrefix'>> {
   const key = request.headers['idempotency-key'];
   if (key === undefined) return {};
   if (typeof key !== 'string' || !/^[\x21-\x7e]{1,200}$/.test(key))
@@ -19,8 +32,10 @@ export function idempotencyOf(
   const target = [...caller, request.method, request.url.split('?')[0]];
   const body = request.body ?? null;
   const prefix = `${hash(JSON.stringify([...target, key]))}:`;
+  const content = createHash('sha256');
+  yield* feeding(content, [body]);
   return {
-    idempotencyKey: prefix + hash(canonicalJson(body)),
+    idempotencyKey: prefix + content.digest('hex'),
     formerKey: hash(JSON.stringify([...target, body, key])),
     // The IETF draft quotes the key and forbids its reuse. Clients of v1.4.0 may reuse their bare keys.
     exclusivePrefix: /^".+"$/.test(key) ? prefix : undefined,

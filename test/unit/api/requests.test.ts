@@ -82,9 +82,9 @@ t.test('a disk that refuses is UNAVAILABLE, a fault of ours is INTERNAL without 
   const { send, log } = harness;
   const token = await harness.admin();
   const body = { target_peer_id: harness.admit('exit') };
-  const append = log.append;
+  const appending = log.appending;
   const failWith = (error: Error) => {
-    (log as { append: unknown }).append = () => {
+    log.appending = () => {
       throw error;
     };
   };
@@ -106,7 +106,7 @@ t.test('a disk that refuses is UNAVAILABLE, a fault of ours is INTERNAL without 
   const logged = harness.lines.find((line) => line.includes('is ahead')) ?? '';
   t.match(logged, /"level":40/);
   t.notMatch(logged, /stack/, 'a refusal is no fault');
-  (log as { append: unknown }).append = append;
+  log.appending = appending;
   t.equal((await send('POST', '/v1/services', { token, body })).status, 201);
 });
 

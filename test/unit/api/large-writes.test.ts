@@ -41,3 +41,26 @@ t.test('concurrent large and small writes take effect one after another', async 
   await Promise.all([add(3), send('DELETE', service, { token }), add(4)]);
   t.equal(log.read({ stream: 'config' }).at(-1)?.type, 'service.deleted', 'no route follows the deletion');
 });
+
+t.test('the faults of a large request are named by their places', async (t) => {
+  const harness = createHarness(t);
+  const add = (routes: readonly unknown[]) => ({
+    kind: 'add_routes',
+    service_id: `svc_${'0'.repeat(26)}`,
+    routes,
+  });
+  const changes = [
+    add(routesOf(1)),
+    add([...routesOf(1), { priority: -1 }]),
+    add(Array(10_001).fill({ priority: 1 })),
+    null,
+  ];
+  const { body } = await harness.send('POST', '/v1/changes', {
+    token: await harness.admin(),
+    body: { changes },
+  });
+  t.same(
+    body.details.map(({ pointer }: { pointer: string }) => pointer),
+    ['/changes/1/routes/600/priority', '/changes/2/routes', '/changes/3'],
+  );
+});
