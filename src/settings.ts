@@ -25,6 +25,8 @@ export interface Settings {
   readonly tproxyIdleSeconds: number;
   /** Seconds after which a client or server that answers nothing, not even probes, is reset; 0 sends no probes. */
   readonly tproxyKeepaliveSeconds: number;
+  /** Threads of the TCP engine; undefined: by the host's CPUs. */
+  readonly relayThreads: number | undefined;
   readonly dataDir: string;
   readonly configDir: string;
   readonly logLevel: 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal';
@@ -66,6 +68,7 @@ export const SETTING_NAMES = [
   'TPROXY_SERVICE_CONNECTIONS',
   'TPROXY_IDLE_SECONDS',
   'TPROXY_KEEPALIVE_SECONDS',
+  'RELAY_THREADS',
   'DATA_DIR',
   'CONFIG_DIR',
   'LOG_LEVEL',
@@ -192,6 +195,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     tproxyServiceConnections: integer(env, 'TPROXY_SERVICE_CONNECTIONS', 0, 0, 500_000) || undefined,
     tproxyIdleSeconds: integer(env, 'TPROXY_IDLE_SECONDS', 0, 0, 604_800),
     tproxyKeepaliveSeconds: integer(env, 'TPROXY_KEEPALIVE_SECONDS', 90, 0, 43_200),
+    relayThreads: integer(env, 'RELAY_THREADS', 0, 0, 64) || undefined,
     dataDir: directory(env, 'DATA_DIR', '/opt/tillered'),
     configDir: directory(env, 'CONFIG_DIR', '/etc/arctic'),
     logLevel: oneOf(env, 'LOG_LEVEL', 'info', ['trace', 'debug', 'info', 'warn', 'error', 'fatal']),

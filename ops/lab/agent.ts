@@ -83,6 +83,9 @@ function agentCommand(env: Record<string, string>, program = arcticCommand()): s
   return ['env', 'PATH=', ...(command[0] === process.execPath ? command : [process.execPath, ...command])];
 }
 
+/** Lets any test run with several threads. */
+const { RELAY_THREADS } = process.env;
+
 /** What starting an agent takes of the lab. */
 interface HostAccess {
   spawn(host: string, argv: readonly string[], env: Readonly<Record<string, string>>): LabProcess;
@@ -106,6 +109,7 @@ export async function startLabAgent(
     CONFIG_DIR: configDir,
     ADVERTISE_ADDRESS: address,
     PARENT_INTERFACE: host.address.name,
+    RELAY_THREADS,
     ...options.env,
   };
   const env = Object.fromEntries(

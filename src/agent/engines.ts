@@ -5,6 +5,8 @@ import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
 import { createTproxyEngine } from '../engines/tproxy/engine.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
+import { threadsFor } from '../engines/tproxy/relay-options.ts';
+import { usableCpus } from '../host/cpus.ts';
 import { createOwnServices } from '../host/own-services.ts';
 import { legacyTables } from '../kernel/xtables.ts';
 import type { Core } from './core.ts';
@@ -23,6 +25,7 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
   const engine = createTproxyEngine(
     {
       carrierPort: settings.tproxyPort,
+      threads: settings.relayThreads ?? threadsFor(usableCpus()),
       mostFlows: settings.tproxyConnections,
       ...(settings.tproxyServiceConnections === undefined
         ? {}

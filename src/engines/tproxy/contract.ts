@@ -161,6 +161,8 @@ export interface FlowView {
 
 export interface TproxyStats {
   readonly congestionControl: string;
+  /** For each thread: the time that it has not spent waiting, and the flows that it carries now. */
+  readonly threads: readonly { readonly busyMs: number; readonly flows: number }[];
   readonly services: Readonly<
     Record<
       string,

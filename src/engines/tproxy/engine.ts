@@ -1,7 +1,7 @@
 /**
  * The TCP engine. TypeScript decides: it opens the listeners, hands over
- * configuration, limits and session keys, and answers when the relay's thread meets a session it does not know.
- * Bytes, frames and flows are the thread's (`src/native/relay`).
+ * configuration, limits and session keys, and answers when the relay meets a session it does not know.
+ * Bytes, frames and flows are the relay's (`src/native/relay`).
  */
 
 import { lookup } from 'node:dns/promises';
@@ -95,7 +95,7 @@ export function createTproxyEngine(
   });
   const pathKinds = createPathKinds({
     clock,
-    // The thread counts for every peer it ever met; one without a session has been removed.
+    // The relay counts for every peer it ever met; one without a session has been removed.
     paths: () => pathsOf(counters().carriers).filter(([peerId]) => keys.current(peerId) !== undefined),
     changed(peerId, { kind, reason }) {
       logger.debug({ peer: peerId, path: kind, reason }, 'congestion control follows the path');
@@ -106,7 +106,7 @@ export function createTproxyEngine(
   const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
   /** By service: the last dial that timed out. */
   const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
-  /** Peers the thread has had a session of; it asks for the first of each. */
+  /** Peers the relay has had a session of; it asks for the first of each. */
   const known = new Set<string>();
 
   function command(bytes: Buffer, wipe = false): void {
@@ -230,7 +230,11 @@ export function createTproxyEngine(
     async start() {
       if (slot !== undefined) return;
       const { captured, carriers } = bindAll();
-      slot = systemCall('relayStart', relay.relayStart());
+      slot = systemCall(
+        'relayStart',
+        relay.relayStart(chosen.threads),
+        `${chosen.threads} threads (see RELAY_THREADS)`,
+      );
       command(
         encodeLimits({
           ...chosen.pool,

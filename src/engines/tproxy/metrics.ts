@@ -34,6 +34,16 @@ const PATHS: readonly (readonly [suffix: string, help: string, read: (path: Path
   ['retransmitted_bytes_total', 'Bytes sent again on links.', (path) => path.bytesRetransmitted],
 ];
 
+const THREADS: readonly (readonly [suffix: string, help: string, read: (thread: Thread) => number])[] = [
+  [
+    'busy_seconds_total',
+    'Time that a thread had work. A rate near 1 means that it is saturated.',
+    (thread) => thread.busyMs / 1_000,
+  ],
+  ['connections', 'Open connections that a thread carries.', (thread) => thread.flows],
+];
+
+type Thread = ReturnType<TproxyEngine['stats']>['threads'][number];
 type Path = NonNullable<ReturnType<TproxyEngine['stats']>['carriers'][string]['path']>;
 
 /** Adds the TCP engine's counters to a registry; they are read when somebody asks, not on the data path. */
@@ -104,6 +114,23 @@ export function registerTproxyMetrics(
       }
     },
   });
+  registerFigures(registry, {
+    name: 'arctic_tproxy_threads',
+    help: 'Threads of the TCP engine (RELAY_THREADS).',
+    labelNames: [],
+    read: (give) => give({}, stats().threads.length),
+  });
+  for (const [suffix, help, read] of THREADS) {
+    registerFigures(registry, {
+      name: `arctic_tproxy_thread_${suffix}`,
+      help,
+      labelNames: ['thread'],
+      read(give) {
+        for (const [index, thread] of stats().threads.entries())
+          give({ thread: String(index) }, read(thread));
+      },
+    });
+  }
   for (const [suffix, help, read] of PATHS) {
     registerFigures(registry, {
       name: `arctic_tproxy_link_${suffix}`,

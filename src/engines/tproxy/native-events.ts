@@ -1,4 +1,4 @@
-/** Logs the events of the relay's thread. */
+/** Logs the events of the relay's threads. */
 
 import { errnoName } from '../../native/addon.ts';
 import type { LineLogger } from '../contract.ts';
@@ -6,7 +6,7 @@ import type { WarnSeldom } from './rate-limited-log.ts';
 
 export type LogEvent = (kind: string, subject: string, rest: readonly string[]) => void;
 
-/** Kinds are those `Shared::Emit` is called with in src/native/relay. */
+/** Kinds are those `Events::Emit` is called with in src/native/relay. */
 export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogEvent {
   return (kind, subject, [first = '', second = '', third = '']) => {
     switch (kind) {

@@ -1,4 +1,4 @@
-/** Views of flows from the native relay's thread: asked for by a command, announced by an event, read as text. */
+/** Views of flows from the native relay: asked for by a command, announced by an event, read as text. */
 import type { Clock } from '../../../events/clock.ts';
 import type { FlowView } from './contract.ts';
 
@@ -44,7 +44,7 @@ export function createFlowViews(
 
 const STATES: readonly string[] = ['waiting', 'connecting', 'open', 'closing'] satisfies FlowView['state'][];
 
-/** Lines of `Loop::DescribeFlow` in src/native/relay/observe.cc. */
+/** Lines of `DescribeFlow` in src/native/relay/flow_list.cc. */
 export function parseFlows(text: string): readonly FlowView[] {
   return text
     .split('\n')

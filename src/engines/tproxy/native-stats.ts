@@ -1,4 +1,4 @@
-/** The counters of the native relay: lines of tab-separated fields (`Shared::Stats` in src/native/relay/relay.cc). */
+/** The counters of the native relay: lines of tab-separated fields (`Counters::Stats` in src/native/relay/counters.cc). */
 import { type KcpStats, readKcpStats } from '../kcp/stats.ts';
 import { type FlowCounters, OPEN_BOUNDS, type TproxyStats } from './contract.ts';
 
@@ -20,6 +20,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
   let congestionControl = 'unknown';
   let refused: TproxyStats['refused'] = { connections: 0, carriers: 0, flows: 0 };
   let flows = 0;
+  const threads: TproxyStats['threads'][number][] = [];
   for (const line of text.split('\n')) {
     const [kind, ...fields] = line.split('\t');
     const number = (index: number): number => Number(fields[index] ?? 0);
@@ -32,6 +33,9 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
       case 'flows':
         flows = number(0);
+        break;
+      case 'thread':
+        threads.push({ busyMs: number(0) / 1_000, flows: number(1) });
         break;
       case 'service': {
         const [id = '', side] = fields;
@@ -77,5 +81,5 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
     }
   }
-  return { congestionControl, services, carriers, kcp, refused, flows };
+  return { congestionControl, services, carriers, kcp, refused, flows, threads };
 }

@@ -33,6 +33,8 @@ export interface RelayOptions {
   readonly listenPort?: number;
   /** TPROXY_PORT: where peers' carriers arrive. */
   readonly carrierPort: number;
+  /** Threads that carry flows. Every limit here holds for all of them together. Default 1. */
+  readonly threads?: number;
   readonly pool?: Partial<PoolOptions>;
   readonly link?: Partial<LinkOptions>;
   /** Milliseconds for a connection to a destination. Default 10,000. */
@@ -78,6 +80,12 @@ const LINK: LinkOptions = {
   userTimeout: 30_000,
 };
 
+/**
+ * One thread for every four CPUs: the kernel's packet processing, the tunnel and the host's own work need the others. A thread carries
+ * about 10 Gbit/s, so 16 exceed a link of 100 Gbit/s.
+ */
+export const threadsFor = (cpus: number): number => Math.min(16, Math.max(1, Math.floor(cpus / 4)));
+
 type CompleteRelayOptions = Required<RelayOptions> & {
   readonly pool: PoolOptions;
   readonly link: LinkOptions;
@@ -89,6 +97,7 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
   return {
     listenPort: options.listenPort ?? options.carrierPort ^ 1,
     carrierPort: options.carrierPort,
+    threads: options.threads ?? 1,
     // A flow is a link: fewer would make flows wait that may be had.
     pool: { ...POOL, most: mostFlows, ...options.pool },
     link: { ...LINK, ...options.link },

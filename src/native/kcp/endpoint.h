@@ -1,4 +1,4 @@
-// The UDP sockets, the handshakes and the associations behind them. Belongs to the relay's thread.
+// The UDP sockets, the handshakes and the associations behind them. Belongs to the relay's first thread.
 #pragma once
 
 #include <netinet/in.h>

@@ -3,8 +3,8 @@ import { loadBinary } from '../addon.ts';
 
 /** Numbers are n >= 0 or -errno. */
 export interface RelayAddon {
-  /** Starts a relay's thread; answers its slot. */
-  relayStart(): number;
+  /** Starts a relay; answers its slot. */
+  relayStart(threads: number): number;
   /** Binds a packet queue of the kernel (NFQUEUE); answers its descriptor. */
   relayBindQueue(number: number): number;
   /** Readable when there are events. Owned by the relay: poll it, do not close it. */
@@ -17,7 +17,7 @@ export interface RelayAddon {
   relayStats(slot: number): string;
   /** The view of flows that the event `flows` announced with this token; once. */
   relayFlows(slot: number, token: number): string;
-  /** Joins the thread and closes every descriptor it has. */
+  /** Joins the threads and closes their descriptors. */
   relayStop(slot: number): number;
 }
 

@@ -32,8 +32,39 @@ std::string DestinationOf(const Open& open, const Service& service) {
 
 }  // namespace
 
+bool Destinations::Passes(const std::string& destination, int64_t now_us) {
+  in_use_.store(true, std::memory_order_relaxed);
+  const std::lock_guard lock(mutex_);
+  const auto known = known_.find(destination);
+  if (known == known_.end() || now_us >= known->second.until) return false;
+  known->second.until = std::min(known->second.until, now_us + known->second.took_us + kProofUs);
+  return true;
+}
+
+void Destinations::Connected(const Open& open, const Service& service, int64_t begun_at, int64_t now_us) {
+  if (!in_use_) return;
+  const std::string destination = DestinationOf(open, service);
+  const std::lock_guard lock(mutex_);
+  if (now_us - pruned_at_ >= kPruneEveryUs) {
+    pruned_at_ = now_us;
+    for (auto one = known_.begin(); one != known_.end();) one = one->second.until <= now_us ? known_.erase(one) : std::next(one);
+  }
+  if (known_.size() >= kMostKnown) known_.erase(known_.begin());
+  known_[destination] = {now_us + kKnownUs, now_us - begun_at};
+}
+
+void Destinations::Failed(const Open& open, const Service& service) {
+  const std::lock_guard lock(mutex_);
+  known_.erase(DestinationOf(open, service));
+}
+
+void Destinations::AddDial(const Open& open) { dials_.Add(ConnectionOf(open)); }
+
+void Destinations::RemoveDial(const Open& open) { dials_.Remove(ConnectionOf(open)); }
+
+bool Destinations::HasDialFor(const Open& open) const { return !dials_.empty() && dials_.Has(ConnectionOf(open)); }
+
 bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_dials) {
-  in_use_ = true;
   const auto pass = [&] {
     queue_.Accept(syn);
     return false;
@@ -47,10 +78,7 @@ bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_di
     return false;
   }
   const std::string destination = DestinationOf(syn.open, service);
-  if (const auto known = known_.find(destination); known != known_.end() && now_us_ < known->second.until) {
-    known->second.until = std::min(known->second.until, now_us_ + known->second.took_us + kProofUs);
-    return pass();
-  }
+  if (destinations_.Passes(destination, now_us_)) return pass();
   // Beyond a limit a SYN passes unchecked. It then costs nothing until its handshake completes, so a flood locks nobody out.
   if (const auto newest = newest_.find(destination); newest != newest_.end() && now_us_ - newest->second->begun_at < kShareUs) {
     if (newest->second->syns.size() >= kMostSharing) return pass();
@@ -65,6 +93,7 @@ bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_di
 void Admission::Hold(const Syn& syn, const Service& service, Flow* flow) {
   Dial& dial = dials_[ConnectionOf(syn.open)];
   dial = {flow, DestinationOf(syn.open, service), now_us_, {syn}};
+  destinations_.AddDial(syn.open);
   newest_[dial.destination] = &dial;
   dials_by_client_[KeyOf(syn.open.source)] += 1;
 }
@@ -73,18 +102,10 @@ Flow* Admission::Take(const Open& open) { return dials_.empty() ? nullptr : Remo
 
 void Admission::Release(const Open& open, int error) { Remove(open, error); }
 
-void Admission::Connected(const Open& open, const Service& service, int64_t took_us) {
-  if (now_us_ - pruned_at_ >= kPruneEveryUs) {
-    pruned_at_ = now_us_;
-    for (auto one = known_.begin(); one != known_.end();) one = one->second.until <= now_us_ ? known_.erase(one) : std::next(one);
-  }
-  if (known_.size() >= kMostKnown) known_.erase(known_.begin());
-  known_[DestinationOf(open, service)] = {now_us_ + kKnownUs, took_us};
+void Admission::Connected(const Open& open) {
   if (dials_.empty()) return;
   if (const auto own = dials_.find(ConnectionOf(open)); own != dials_.end()) Settle(&own->second, 0);
 }
-
-void Admission::Failed(const Open& open, const Service& service) { known_.erase(DestinationOf(open, service)); }
 
 void Admission::Settle(Dial* dial, int error) {
   for (const Syn& syn : dial->syns) {
@@ -107,6 +128,7 @@ Flow* Admission::Remove(const Open& open, int error) {
   Flow* flow = found->second.flow;
   Settle(&found->second, error);
   dials_.erase(found);
+  destinations_.RemoveDial(open);
   const std::string client = KeyOf(open.source);
   if (--dials_by_client_[client] == 0) dials_by_client_.erase(client);
   return flow;

@@ -1,5 +1,5 @@
 // The relay's face to JavaScript: slots, commands as Buffers, events and counters as text. No callback enters V8 from
-// the relay's thread; it signals `relayEventFd`, which TypeScript polls.
+// the relay's threads; they signal `relayEventFd`, which TypeScript polls.
 #include <errno.h>
 
 #include <map>
@@ -35,7 +35,7 @@ std::unique_ptr<Relay> Remove(int slot) {
   return relay;
 }
 
-// The environment goes (process exit, end of a worker): the thread must not outlive it.
+// The environment goes (process exit, end of a worker): the threads must not outlive it.
 void OnEnvironmentEnd(void* data) { Remove(static_cast<int>(reinterpret_cast<intptr_t>(data))); }
 
 napi_value Text(napi_env env, const std::string& text) {
@@ -44,9 +44,13 @@ napi_value Text(napi_env env, const std::string& text) {
   return result;
 }
 
-// Starts a relay's thread; answers its slot or -errno.
-napi_value RelayStart(napi_env env, napi_callback_info) {
-  auto relay = std::make_unique<Relay>();
+// Starts a relay with so many threads; answers its slot or -errno.
+napi_value RelayStart(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  const int threads = args.Int(0);
+  if (!args.ok()) return nullptr;
+  if (threads < 1) return Number(env, -EINVAL);
+  auto relay = std::make_unique<Relay>(static_cast<size_t>(threads));
   const int error = relay->Start();
   if (error < 0) return Number(env, error);
   int slot = 0;
@@ -70,7 +74,7 @@ napi_value RelayEventFd(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   Relay* relay = Find(args.Int(0));
   if (!args.ok()) return nullptr;
-  return Number(env, relay == nullptr ? -EBADF : relay->shared().event_fd);
+  return Number(env, relay == nullptr ? -EBADF : relay->events().fd());
 }
 
 // One command (native-commands.ts); 0 or -errno.
@@ -90,14 +94,14 @@ napi_value RelayEvents(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   Relay* relay = Find(args.Int(0));
   if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->shared().DrainEvents());
+  return Text(env, relay == nullptr ? std::string() : relay->events().Drain());
 }
 
 napi_value RelayStats(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   Relay* relay = Find(args.Int(0));
   if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->shared().Stats());
+  return Text(env, relay == nullptr ? std::string() : relay->counters().Stats());
 }
 
 // The view that an event `flows` has announced.
@@ -106,10 +110,10 @@ napi_value RelayFlows(napi_env env, napi_callback_info info) {
   Relay* relay = Find(args.Int(0));
   const uint32_t token = static_cast<uint32_t>(args.Int(1));
   if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->shared().TakeSample(token));
+  return Text(env, relay == nullptr ? std::string() : relay->events().TakeSample(token));
 }
 
-// Ends the thread and closes every descriptor.
+// Ends the threads and closes every descriptor.
 napi_value RelayStop(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int slot = args.Int(0);

@@ -4,6 +4,7 @@
 
 #include <sys/mman.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -19,7 +20,7 @@ class BufferPool {
   };
   using Buffer = std::unique_ptr<uint8_t[], Return>;
 
-  explicit BufferPool(size_t length) : length_(length) {}
+  BufferPool(size_t length, size_t threads) : length_(length), most_spare_(std::max<size_t>(kMostSpare / threads, 8)) {}
   ~BufferPool() {
     for (uint8_t* buffer : spare_) Release(buffer);
   }
@@ -33,12 +34,15 @@ class BufferPool {
     spare_.pop_back();
     return Buffer(buffer, Return{this});
   }
+  // Takes over a buffer of another thread's pool.
+  void Adopt(Buffer* buffer) { buffer->get_deleter().pool = this; }
 
  private:
+  // Of all threads together.
   static constexpr size_t kMostSpare = 64;
 
   void Give(uint8_t* buffer) {
-    if (spare_.size() < kMostSpare) {
+    if (spare_.size() < most_spare_) {
       spare_.push_back(buffer);
     } else {
       Release(buffer);
@@ -56,7 +60,7 @@ class BufferPool {
   void Release(uint8_t* buffer) const { munmap(buffer, length_); }
 #endif
 
-  const size_t length_;
+  const size_t length_, most_spare_;
   std::vector<uint8_t*> spare_;
 };
 

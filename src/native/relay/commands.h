@@ -110,7 +110,7 @@ struct SetPath {
   std::string peer;
   PathKind kind = PathKind::kUnknown;
 };
-// Asks for a view of the flows; Shared::TakeSample has it once the event `flows` with this token is out.
+// Asks for a view of the flows; Events::TakeSample has it once the event `flows` with this token is out.
 struct SampleFlows {
   uint32_t token = 0;
   // Empty: of all services.

@@ -38,7 +38,7 @@ int DialFrom(const Dialer::Request& request, uint16_t port) {
   // A byte sent as urgent stays in its place among the others (RFC 6093 section 3.1); otherwise recv leaves it out.
   SetInt(fd, SOL_SOCKET, SO_OOBINLINE, 1);
   // The last packet of the handshake then is the first with data (tcp_rcv_synsent_state_process in net/ipv4/tcp_input.c);
-  // WriteLocal takes it back.
+  // Flows::Write takes it back.
   if (request.data_follows) SetInt(fd, IPPROTO_TCP, TCP_QUICKACK, 0);
   // On both the old connection of a port and the new one, or bind refuses it.
   SetInt(fd, SOL_SOCKET, SO_REUSEADDR, 1);

@@ -1,15 +1,8 @@
-// Flows to one peer share one path. BBR shares slowly: a flow that comes late finds the queue full, loses its first window,
-// ends its search at a hundredth of its share and grows by a quarter in eight round trips. So twice a second those that the
-// network limits are paced at little more than their share of what the path has carried, which empties the queue; and
-// those far below their share search again, under the same ceiling. So does one alone, which may have a link that shared the
-// path with others a moment ago and still believes in that share.
-#include "loop.h"
-#include "path.h"
+#include "fairness.h"
 
 namespace arctic::relay {
 namespace {
 
-constexpr int64_t kEveryUs = 500 * 1000;
 // Sent since the last look; less is no bulk.
 constexpr uint64_t kBulk = 16 * 1024;
 // A search takes some round trips before it shows.
@@ -18,7 +11,6 @@ constexpr int64_t kSearchUs = 2000 * 1000;
 constexpr int64_t kSearchAloneUs = 10 * 1000 * 1000;
 // Of its share; a lower estimate is not believed.
 constexpr double kFarBelow = 0.6;
-constexpr uint32_t kLongPathUs = 2000;
 // The path is believed to carry a hundredth less with every look that does not show otherwise.
 constexpr double kForget = 0.99;
 // Room above the share: headers, probing, and growth where the path carries more than was seen.
@@ -26,40 +18,59 @@ constexpr double kRoom = 1.15;
 
 }  // namespace
 
-void Loop::ShareFairly() {
-  fairness_.Set(&timers_, now_us_ + kEveryUs, [this] { ShareFairly(); });
-  std::unordered_map<Peer*, std::vector<Link*>> senders;
-  for (Link* link : links_) {
-    if (link->sending && link->sent_at > 0 && (!link->writable || now_us_ - link->sent_at < kSearchUs)) FollowPath(link);
-    if (link->dead || link->flow == nullptr) continue;
-    const bool backlogged = !link->writable;
-    if (backlogged || link->in_flow - std::min(link->looked_at_bytes, link->in_flow) >= kBulk) senders[link->peer].push_back(link);
-    link->looked_at_bytes = link->in_flow;
+SharedPath::Share SharedPath::Divide(size_t thread, const Report& report, double proved) {
+  const std::lock_guard lock(mutex_);
+  reports_[thread] = report;
+  if (report.round > round_) carries_ *= kForget;
+  round_ = std::max(round_, report.round);
+  Report all;
+  for (const auto& [index, one] : reports_) {
+    // Rates of different rounds do not add up: one flow may have gained the bandwidth that another lost.
+    if (one.round == report.round) all.total += one.total;
+    if (one.round < report.round - 1) continue;
+    all.others += one.others;
+    all.limited += one.limited;
   }
-  for (const auto& [peer, links] : senders) ShareFairly(peer, links);
+  carries_ = std::max({carries_, all.total, proved});
+  return {std::max(carries_ - all.others, carries_ / 2) / static_cast<double>(std::max<size_t>(all.limited, 1)), all.limited == 1};
 }
 
-void Loop::ShareFairly(Peer* peer, const std::vector<Link*>& links) {
+void Fairness::Share(const LinkSet& all) {
+  std::unordered_map<Peer*, std::vector<Link*>> senders;
+  for (Link* link : all) {
+    if (link->sending && link->path.sent_at > 0 && (!link->writable || thread_.now() - link->path.sent_at < kSearchUs)) paths_.Follow(link);
+    if (link->dead || link->flow == nullptr) continue;
+    const bool backlogged = !link->writable;
+    if (backlogged || link->path.in_flow - std::min(link->share.looked_at_bytes, link->path.in_flow) >= kBulk) senders[link->peer].push_back(link);
+    link->share.looked_at_bytes = link->path.in_flow;
+  }
+  for (const auto& [peer, links] : senders) Share(peer, links);
+}
+
+void Fairness::Share(Peer* peer, const std::vector<Link*>& senders) {
   struct Sender {
     Link* link;
     uint64_t rate;
     bool slow;
   };
   std::vector<Sender> limited;
+  const int64_t round = thread_.now() / kEveryUs;
   double total = 0, others = 0;
-  for (Link* link : links) {
+  for (Link* link : senders) {
+    // Its previous thread has counted it in this round.
+    if (link->share.looked_at / kEveryUs == round) continue;
     PathSample path;
     if (!SamplePath(link->fd, &path)) continue;
     link->record = WholeSegments(path.mss);
     if (!path.bbr || path.min_rtt_us < kLongPathUs) continue;
-    const int64_t since = now_us_ - link->looked_at;
+    const int64_t since = thread_.now() - link->share.looked_at;
     const bool fresh = since > 2 * kEveryUs;
     const double seconds = static_cast<double>(since) / 1e6;
-    const double rate = fresh ? 0 : static_cast<double>(path.delivered - link->delivered_before) * path.mss / seconds;
-    const bool receiver = !fresh && path.rwnd_limited_us - link->rwnd_limited_before > static_cast<uint64_t>(since) / 2;
-    link->delivered_before = path.delivered;
-    link->rwnd_limited_before = path.rwnd_limited_us;
-    link->looked_at = now_us_;
+    const double rate = fresh ? 0 : static_cast<double>(path.delivered - link->share.delivered_before) * path.mss / seconds;
+    const bool receiver = !fresh && path.rwnd_limited_us - link->share.rwnd_limited_before > static_cast<uint64_t>(since) / 2;
+    link->share.delivered_before = path.delivered;
+    link->share.rwnd_limited_before = path.rwnd_limited_us;
+    link->share.looked_at = thread_.now();
     total += rate;
     // A receiver or a source that is slow is not the network's doing, and leaves its share to the others.
     if (receiver || path.not_sent == 0) {
@@ -69,25 +80,22 @@ void Loop::ShareFairly(Peer* peer, const std::vector<Link*>& links) {
       limited.push_back({link, path.bandwidth, !fresh && !path.startup});
     }
   }
-  peer->carries = std::max(total, peer->carries * kForget);
-  if (now_us_ - peer->best_at < kEveryUs) peer->carries = std::max(peer->carries, static_cast<double>(peer->best_bandwidth));
-  if (limited.empty()) return;
-  const bool alone = limited.size() == 1;
-  const double share = std::max(peer->carries - others, peer->carries / 2) / static_cast<double>(limited.size());
+  const BestBandwidth::Proof best = paths_.Best(peer);
+  const double proved = thread_.now() - best.at < kEveryUs ? static_cast<double>(best.bytes_per_second) : 0;
+  const auto [share, alone] = shared_.Of(peer->id).Divide(thread_.index(), {round, total, others, limited.size()}, proved);
   for (const Sender& one : limited) {
     CapRate(one.link, alone ? 0 : static_cast<uint64_t>(share * kRoom));
-    const bool again = alone && one.link->searched_at >= one.link->flow->begun_at;
+    const bool again = alone && one.link->share.searched_at >= one.link->flow->begun_at;
     const int64_t wait = again ? kSearchAloneUs : kSearchUs;
-    if (!one.slow || static_cast<double>(one.rate) >= share * kFarBelow || now_us_ - one.link->searched_at < wait) continue;
+    if (!one.slow || static_cast<double>(one.rate) >= share * kFarBelow || thread_.now() - one.link->share.searched_at < wait) continue;
     RestartBbr(one.link->fd);
-    one.link->searched_at = now_us_;
+    one.link->share.searched_at = thread_.now();
   }
 }
 
-// Bytes a second; 0 is without a cap.
-void Loop::CapRate(Link* link, uint64_t bytes_per_second) {
-  if (link->cap == bytes_per_second) return;
-  link->cap = bytes_per_second;
+void Fairness::CapRate(Link* link, uint64_t bytes_per_second) {
+  if (link->share.cap == bytes_per_second) return;
+  link->share.cap = bytes_per_second;
   SetMostPacing(link->fd, bytes_per_second);
 }
 

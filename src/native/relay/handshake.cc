@@ -1,41 +1,77 @@
 // The beginning of a link: its socket, HELLO and WELCOME, and the proof of both sides.
+#include <errno.h>
 #include <netinet/tcp.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
-#include <string.h>
+#include <unistd.h>
 
-#include "loop.h"
+#include "links.h"
 
 namespace arctic::relay {
 namespace {
 
 // TCP_RTO_MAX_MS of linux/tcp.h, since Linux 6.15.
 constexpr int kLongestRetryOption = 44;
-// Links without a flow that a peer may have at a full exit: twice its warm links.
-constexpr size_t kSpareLinks = 16;
 
 }  // namespace
 
-std::string Hex(const SessionId& id) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  for (const uint8_t byte : id) {
-    text += kDigits[byte >> 4];
-    text += kDigits[byte & 15];
-  }
-  return text;
+Suite BestSuite(const Limits& limits) { return limits.aegis != 0 && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm; }
+
+int Links::Dial(Peer* peer) {
+  Descriptor dialed(socket(peer->address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (dialed.fd() < 0) return errno;
+  Tune(dialed.fd());
+  sockaddr_storage to;
+  const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
+  if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return errno;
+  Link* link = Begin(dialed.Release());
+  link->dialer = true;
+  link->stage = Link::Stage::kConnect;
+  link->peer = peer;
+  link->session = peer->current;
+  return 0;
 }
 
-void Loop::TuneCarrier(int fd) {
-  SetInt(fd, SOL_SOCKET, SO_MARK, static_cast<int>(limits_.own_mark));
-  SetBuffer(fd, SO_SNDBUFFORCE, SO_SNDBUF, limits_.carrier_buffer);
-  SetBuffer(fd, SO_RCVBUFFORCE, SO_RCVBUF, receive_buffer_);
+void Links::Accept(int fd, const sockaddr_storage& from) {
+  Address address;
+  uint16_t port = 0;
+  FromSockaddr(from, &address, &port);
+  std::string source = KeyOf(address);
+  if (!capacity_.AdmitHandshake(source)) {
+    thread_.counters().refused_carriers += 1;
+    close(fd);
+    return;
+  }
+  Tune(fd);
+  Link* link = Begin(fd);
+  link->source = std::move(source);
+  link->readable = link->writable = true;
+  Read(link);
+}
+
+Link* Links::Begin(int fd) {
+  auto* link = new Link();
+  link->fd = fd;
+  link->heard_at = thread_.now();
+  link->receive_buffer = memory_.receive_buffer();
+  links_.insert(link);
+  capacity_.AddSocket();
+  thread_.Watch(link);
+  thread_.After(&link->timer, Micros(thread_.limits().handshake_timeout),
+                [this, link] { Close(link, "the carrier handshake took too long"); });
+  return link;
+}
+
+void Links::Tune(int fd) {
+  SetInt(fd, SOL_SOCKET, SO_MARK, static_cast<int>(thread_.limits().own_mark));
+  SetBuffer(fd, SO_SNDBUFFORCE, SO_SNDBUF, thread_.limits().carrier_buffer);
+  SetBuffer(fd, SO_RCVBUFFORCE, SO_RCVBUF, memory_.receive_buffer());
   SetInt(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   // An end that waits behind data would not get through while the peer's window is shut.
   SetResetOnClose(fd, true);
   // Not TCP_USER_TIMEOUT: it also ends a connection whose window is shut, however well the peer answers, and so cuts a reader
-  // off that pauses. Maintain sees to what is under way; where nothing is, the kernel asks, often enough for a path that loses much.
-  const int patience = static_cast<int>(limits_.user_timeout / 1000), third = std::max(1, patience / 3);
+  // off that pauses. Watchdog checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses much.
+  const int patience = static_cast<int>(thread_.limits().user_timeout / 1000), third = std::max(1, patience / 3);
   const int again = std::max(1, patience / 15);
   SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
   SetInt(fd, IPPROTO_TCP, TCP_KEEPIDLE, third);
@@ -43,54 +79,52 @@ void Loop::TuneCarrier(int fd) {
   SetInt(fd, IPPROTO_TCP, TCP_KEEPCNT, std::max(2, (patience - third) / again));
   // A shut window is asked about ever less often, up to every two minutes; a peer that vanishes then would be missed for as long.
   SetInt(fd, IPPROTO_TCP, kLongestRetryOption, third * 1000);
-  SetCongestion(fd, true);
+  paths_.SetCongestion(fd, true);
 }
 
-void Loop::NoteCongestionControl(int fd) {
-  char name[16] = "";
-  socklen_t length = sizeof name;
-  if (getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &length) == 0) {
-    shared().SetCongestionControl(std::string(name, strnlen(name, sizeof name)));
-  }
-}
-
-void Loop::StartHello(Link* link) {
+void Links::StartHello(Link* link) {
   RAND_bytes(link->dialer_nonce.data(), static_cast<int>(link->dialer_nonce.size()));
   uint8_t hello[kHelloLength];
-  link->offered = BestSuite();
+  link->offered = BestSuite(thread_.limits());
   EncodeHello(link->session->id, link->dialer_nonce, link->offered, hello);
   link->stage = Link::Stage::kWelcome;
   AppendRaw(link, hello, sizeof hello);
 }
 
-void Loop::ContinueHello(Link* link, std::shared_ptr<Session> session) {
-  link->session = std::move(session);
-  link->peer = PeerOf(link->session->peer);
-  // Told now, the dialer keeps its flow waiting; an established link may have a flow on it already, which would be lost.
-  if (link->peer->accepted + link->peer->answered >= limits_.most_links) {
-    CloseLink(link, "the peer has dialed too many links");
-    return;
+void Links::OnSession(const SessionId& id, const std::shared_ptr<Session>& session) {
+  for (Link* link : Snapshot()) {
+    if (link->dead || link->stage != Link::Stage::kAwaitSession || link->wanted_session != id) continue;
+    if (session == nullptr) {
+      Close(link, "the carrier names a session that is not known here");
+    } else {
+      ContinueHello(link, session);
+    }
   }
-  if (Descriptors() > descriptors_ && link->peer->accepted + link->peer->answered >= link->peer->exit_flows + kSpareLinks) {
-    CloseLink(link, "this host is at its limit of open files");
+}
+
+void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
+  link->session = std::move(session);
+  link->peer = directory_.PeerOf(link->session->peer);
+  // Told now, the dialer keeps its flow waiting; an established link may have a flow on it already, which would be lost.
+  if (const char* refusal = capacity_.AdmitLink(link->peer->id)) {
+    Close(link, refusal);
     return;
   }
   Nonce nonce;
   RAND_bytes(nonce.data(), static_cast<int>(nonce.size()));
   const bool awaited = link->stage == Link::Stage::kAwaitSession;
   link->stage = Link::Stage::kConfirm;
-  link->peer->answered += 1;
-  const Suite suite = link->offered == BestSuite() ? link->offered : Suite::kAes256Gcm;
+  const Suite suite = link->offered == BestSuite(thread_.limits()) ? link->offered : Suite::kAes256Gcm;
   Agree(link, !link->session->initiator, nonce, suite);
   uint8_t welcome[kWelcomeLength];
   EncodeWelcome(nonce, suite, welcome);
   AppendRaw(link, welcome, sizeof welcome);
   Append(link, FrameType::kConfirm, link->transcript.data(), link->transcript.size());
   Flush(link);
-  if (awaited && !link->dead) ReadLink(link);
+  if (awaited && !link->dead) Read(link);
 }
 
-void Loop::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite) {
+void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite) {
   Secrets secrets;
   DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered,
                 suite, &secrets);
@@ -99,36 +133,27 @@ void Loop::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Su
   link->seal = std::make_unique<Direction>(ours, Direction::Use::kSeal, suite);
   link->open = std::make_unique<Direction>(theirs, Direction::Use::kOpen, suite);
   link->transcript = secrets.transcript;
-  link->keyed_at = now_us_;
+  link->keyed_at = thread_.now();
 }
 
-bool Loop::Confirmed(Link* link, const uint8_t* payload) {
+bool Links::Confirmed(Link* link, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
   link->timer.Cancel();
-  ChooseCongestion(link);
-  NoteCongestionControl(link->fd);
-  CountPath(link);
-  FollowPath(link);
+  paths_.OnEstablished(link);
   if (link->dialer) {
     Append(link, FrameType::kConfirm, link->transcript.data(), link->transcript.size());
-    link->stage = Link::Stage::kEstablished;
-    Peer* peer = link->peer;
-    peer->dialing -= 1;
-    peer->counters->dialed += 1;
-    peer->dialed_at = now_us_;
-    if (link->session->retired) link->retiring = true;
     Flush(link);
-    if (!link->dead) Offer(link);
-    Refill(peer);
+    if (link->dead) return true;
+    link->stage = Link::Stage::kEstablished;
+    if (link->session->retired) link->retiring = true;
+    handler_.OnDialed(link);
     return true;
   }
-  EndHandshake(link);
+  capacity_.EndHandshake(std::exchange(link->source, {}));
   link->stage = Link::Stage::kEstablished;
   link->peer->counters->accepted += 1;
-  link->peer->answered -= 1;
-  link->peer->accepted += 1;
   // Retired between HELLO and CONFIRM.
-  if (link->session->retired) CloseLink(link, "the session of the carrier has been retired");
+  if (link->session->retired) Close(link, "the session of the carrier has been retired");
   return true;
 }
 

@@ -1,197 +1,202 @@
 #include "loop.h"
 
 #include <errno.h>
-#include <openssl/crypto.h>
-#include <string.h>
-#include <sys/epoll.h>
-#include <time.h>
-#include <unistd.h>
+
+#include "flow_list.h"
 
 namespace arctic::relay {
-namespace {
 
-constexpr int kEventBatch = 256;
-// Events of one round with which the thread has more to do than to wait.
-constexpr int kCrowd = 4;
-
-}  // namespace
-
-Session::~Session() { OPENSSL_cleanse(key.data(), key.size()); }
-
-std::string KeyOf(const SessionId& id) { return std::string(reinterpret_cast<const char*>(id.data()), id.size()); }
-
-Loop::Loop(Relay* relay) : relay_(relay) {
-  epoll_ = epoll_create1(EPOLL_CLOEXEC);
-  wake_.fd = relay->wake_fd_;
-  epoll_event event{};
-  event.events = EPOLLIN;
-  event.data.ptr = &wake_;
-  epoll_ctl(epoll_, EPOLL_CTL_ADD, wake_.fd, &event);
-  Now();
-}
-
-Loop::~Loop() {
-  // Links first: their flows are reset by that, and their resets are not worth sending any more.
-  while (!links_.empty()) CloseLink(*links_.begin(), nullptr);
-  while (!flows_.empty()) {
-    Flow* flow = *flows_.begin();
-    CloseLocal(flow, ECONNABORTED);
-    EndFlow(flow);
-  }
-  endpoint_.reset();
-  for (auto& listener : listeners_) {
-    if (listener->fd >= 0) close(listener->fd);
-  }
-  const std::lock_guard<std::mutex> lock(relay_->mutex_);
-  for (const Command& command : relay_->commands_) {
-    if (const auto* listen = std::get_if<Listen>(&command)) close(listen->fd);
-    if (const auto* listen = std::get_if<ListenSyns>(&command)) close(listen->fd);
-  }
-  relay_->commands_.clear();
-  close(epoll_);
-}
-
-void Loop::Now() {
-  timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  now_us_ = static_cast<int64_t>(now.tv_sec) * 1000000 + now.tv_nsec / 1000;
+Loop::Loop(size_t index, Shared& shared)
+    : shared_(shared),
+      thread_(index, shared.counters, shared.events),
+      lines_(thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); }),
+      listeners_(thread_, [this](const SharedListener& listener, int fd, const sockaddr_storage& from) {
+        if (listener.captured) return entry_.Accept(fd, from, listener.port);
+        links_.Accept(fd, from);
+      }) {
+  mailbox_.fd = shared.mail.fd(index);
+  thread_.Watch(&mailbox_);
 }
 
 void Loop::Run() {
-  epoll_event events[kEventBatch];
-  for (;;) {
-    int timeout = 0;
-    if (ready_.empty()) {
-      const int64_t next = timers_.Next(now_us_);
-      // Rounded up: a timer that is not due yet would turn the loop into a spin.
-      timeout = next < 0 ? -1 : static_cast<int>(std::min<int64_t>((next + 999) / 1000, 60000));
-    }
-    const int count = sleeps_.Wait(timeout, [&](int most) { return epoll_wait(epoll_, events, kEventBatch, most); });
-    Now();
-    crowded_ = count >= kCrowd;
-    shared().heartbeat += 1;
-    for (int index = 0; index < count; index += 1) {
-      auto* one = static_cast<Pollable*>(events[index].data.ptr);
-      if (!one->dead) Dispatch(one, events[index].events);
-    }
-    timers_.Run(now_us_);
-    std::vector<Pollable*> round;
-    round.swap(ready_);
-    for (Pollable* one : round) {
-      one->queued = false;
-      if (one->dead) continue;
-      if (one->kind == Pollable::Kind::kLink) ReadLink(static_cast<Link*>(one));
-      if (one->kind == Pollable::Kind::kFlow) ReadAndFlush(static_cast<Flow*>(one));
-      if (one->kind == Pollable::Kind::kDatagrams) OnDatagrams(static_cast<DatagramSocket*>(one));
-    }
-    if (endpoint_ != nullptr) endpoint_->Flush();
-    shared().flows = flows_.size() + (endpoint_ == nullptr ? 0 : endpoint_->streams());
-    if (relay_->quit_) return;
-    if (!graveyard_.empty()) {
-      // What was queued and has died since must not be named once it is gone.
-      ready_.erase(std::remove_if(ready_.begin(), ready_.end(), [](const Pollable* one) { return one->dead; }), ready_.end());
-      graveyard_.clear();
-    }
-  }
+  while (!quit_) thread_.RunRound(this);
+  listeners_.Close();
+  entry_.Stop();
+  // This resets their flows, too.
+  for (Link* link : links_.Snapshot()) links_.Close(link, nullptr);
+  thread_.DeleteBuried();
 }
 
-void Loop::Dispatch(Pollable* one, uint32_t events) {
+void Loop::OnEvents(Pollable* one, uint32_t events) {
+  one->Note(events);
   switch (one->kind) {
-    case Pollable::Kind::kWake: {
-      uint64_t count = 0;
-      [[maybe_unused]] const ssize_t got = read(one->fd, &count, sizeof count);
-      ObeyAll();
-      return;
-    }
+    case Pollable::Kind::kMail:
+      return ReadMail();
     case Pollable::Kind::kListener:
-      Accept(static_cast<Listener*>(one));
-      return;
+      return listeners_.Accept(static_cast<Listener*>(one));
     case Pollable::Kind::kSyns:
-      OnSyns();
-      return;
+      return entry_.OnSyns();
     case Pollable::Kind::kLink:
-      OnLink(static_cast<Link*>(one), events);
-      return;
-    case Pollable::Kind::kFlow:
-      OnFlow(static_cast<Flow*>(one), events);
-      return;
+      return links_.OnEvents(static_cast<Link*>(one));
     case Pollable::Kind::kDatagrams:
-      OnDatagrams(static_cast<DatagramSocket*>(one));
-      return;
+      return lines_.OnDatagrams(static_cast<DatagramSocket*>(one));
+    case Pollable::Kind::kFlow: {
+      auto* flow = static_cast<Flow*>(one);
+      if ((events & EPOLLPRI) != 0) flow->urgent = true;
+      if (!flow->connecting) return flows_.OnEvents(flow, events);
+      if (flow->writable) exit_.FinishConnect(flow);
+    }
+  }
+}
+
+void Loop::OnTurn(Pollable* one) {
+  if (one->kind == Pollable::Kind::kLink) links_.Read(static_cast<Link*>(one));
+  if (one->kind == Pollable::Kind::kFlow) flows_.ReadAndFlush(static_cast<Flow*>(one));
+  if (one->kind == Pollable::Kind::kDatagrams) lines_.OnDatagrams(static_cast<DatagramSocket*>(one));
+}
+
+void Loop::OnRoundEnd() {
+  lines_.Flush();
+  // The other threads may be gone.
+  if (quit_) return;
+  pool_.Exchange();
+  for (const Balancer::Move& move : balancer_.Plan()) {
+    const bool moved = shared_.mail.Move(move.link, thread_.index(), move.to, [&] {
+      links_.Detach(move.link);
+      if (move.link->flow != nullptr) flows_.Detach(move.link->flow);
+    });
+    if (!moved) balancer_.Cancel(move);
   }
 }
 
-void Loop::Watch(Pollable* one) {
-  epoll_event event{};
-  const bool level = one->kind != Pollable::Kind::kLink && one->kind != Pollable::Kind::kFlow;
-  event.events = level ? EPOLLIN : EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLRDHUP | EPOLLET;
-  event.data.ptr = one;
-  epoll_ctl(epoll_, EPOLL_CTL_ADD, one->fd, &event);
+void Loop::Adopt(Link* link) {
+  // The sender's round may have begun later than this one, and no time of the link may lie in the future.
+  thread_.ReadClock();
+  links_.Adopt(link);
+  if (Flow* flow = link->flow) {
+    flows_.Adopt(flow, link->dialer ? static_cast<FlowOwner*>(&entry_) : &exit_, directory_.Find(flow->side, flow->open.service));
+  } else if (link->dialer) {
+    pool_.OnArrived(link);
+  }
 }
 
-void Loop::Queue(Pollable* one) {
-  if (one->queued || one->dead) return;
-  one->queued = true;
-  ready_.push_back(one);
+bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (link->flow != nullptr) return flows_.OnFrame(link->flow, type, payload, length);
+  if (type == FrameType::kPong) {
+    if (link->training > 0) training_.Continue(link);
+    return true;
+  }
+  if (link->refusing) return exit_.OnRefusedFrame(link, type, payload, length);
+  if (type == FrameType::kOpen && !link->dialer) return exit_.HandleOpen(link, payload, length);
+  // The RESET of a flow that both sides have finished may still be on its way.
+  return type == FrameType::kReset && Load32(payload) == link->number;
 }
 
-void Loop::Bury(Pollable* one) {
-  one->dead = true;
-  graveyard_.emplace_back(one);
+void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
+  exit_.TakeEarly(link);
+  const bool over_kcp = link->line != nullptr, pooled = link->dialer && !over_kcp;
+  if (pooled) pool_.OnClosed(link, flow != nullptr, reason != nullptr);
+  const bool lost = flow != nullptr && !(pooled && reason != nullptr && entry_.Retry(flow));
+  if (reason != nullptr) {
+    const char* how = lost || over_kcp ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
+    thread_.Emit(std::string(how) + '\t' + (link->peer == nullptr ? "" : link->peer->id) + '\t' + reason);
+  }
+  if (lost) flows_.Reset(flow, ECONNRESET);
 }
 
-void Loop::Maintain() {
-  const int64_t ping_every = static_cast<int64_t>(limits_.ping_every) * 1000;
-  const int64_t silence = static_cast<int64_t>(limits_.silence_timeout) * 1000;
-  const int64_t grace = static_cast<int64_t>(limits_.renewal_grace) * 1000;
-  const int64_t idle_flow = limits_.flow_idle_timeout == 0 ? INT64_MAX : static_cast<int64_t>(limits_.flow_idle_timeout) * 1000;
-  const int64_t unanswered = static_cast<int64_t>(limits_.user_timeout) * 1000;
-  const int64_t keepalive = limits_.keepalive == 0 ? INT64_MAX : static_cast<int64_t>(limits_.keepalive) * 1000;
-  const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6, keepalive / 8});
-  maintenance_.Set(&timers_, now_us_ + std::max<int64_t>(100000, every), [this] { Maintain(); });
-  CheckFlows();
-  const std::vector<Link*> links(links_.begin(), links_.end());
-  for (Link* link : links) {
-    if (link->dead) continue;
-    if (link->sending) {
-      CountPath(link);
-    } else {
-      link->answered_at = now_us_;
-    }
-    if (link->sending && now_us_ - link->answered_at >= unanswered) {
-      CloseLink(link, "the peer does not acknowledge what is sent");
-      continue;
-    }
-    // A stalled link is not read, which would tell of its end. What has come is handed over for as long as somebody takes it.
-    if (link->stalled && link->hangup && link->flow != nullptr && now_us_ - MovedAt(link->flow) >= unanswered) {
-      CloseLink(link, "the peer closed the link");
-      continue;
-    }
-    if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || link->early != nullptr || link->refusing) continue;
-    if (link->stream != nullptr) continue;
-    if (!link->dialer) {
-      // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
-      const int64_t patience = link->retiring ? grace : silence;
-      if (!link->sending && now_us_ - std::max(link->heard_at, link->idle_since) >= patience) CloseLink(link, nullptr);
-      continue;
-    }
-    if (link->retiring) {
-      if (link->out.empty()) CloseLink(link, nullptr);
-      continue;
-    }
-    const bool beyond = link->peer->idle.size() > (link->peer->warm ? limits_.warm : 0);
-    const bool silent = link->pinged_at > link->heard_at && now_us_ - link->pinged_at >= ping_every;
-    if (silent) {
-      CloseLink(link, "the peer does not answer on an idle link");
-    } else if (beyond && now_us_ - link->idle_since >= static_cast<int64_t>(limits_.idle_timeout) * 1000) {
-      CloseLink(link, nullptr);
-    } else if (now_us_ - std::max({link->heard_at, link->pinged_at, link->idle_since}) >= ping_every) {
-      link->pinged_at = now_us_;
-      const uint8_t nothing[8] = {};
-      Append(link, FrameType::kPing, nothing, sizeof nothing);
-      Flush(link);
+void Loop::ReadMail() {
+  const Overloaded read{
+      [this](std::shared_ptr<const Order>& order) { Obey(*order); },
+      [this](Captured& captured) { entry_.Take(std::move(captured)); },
+      [this](MovedLink& moved) { Adopt(moved.link); },
+      [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PeerOf(wanted.peer)); },
+      [this](LinksDoubted& doubted) { pool_.CloseSilent(directory_.PeerOf(doubted.peer), doubted.since); },
+  };
+  for (Letter& letter : shared_.mail.Take(thread_.index())) std::visit(read, letter);
+}
+
+void Loop::Obey(const Order& order) {
+  const Overloaded obey{
+      [this](const Limits& limits) {
+        thread_.SetLimits(limits);
+        Sample();
+        watchdog_.Check();
+      },
+      [this](const NoSession& none) { links_.OnSession(none.id, nullptr); },
+      [this](const SharedListener& listener) { listeners_.Add(listener); },
+      [this](const ListenDatagrams& listen) { lines_.Listen(listen); },
+      [this](const ListenSyns& listen) { entry_.Listen(listen); },
+      [this](const OwnVerdict& verdict) {
+        own_host_.Note(verdict, thread_.now());
+        exit_.ServeEarly();
+      },
+      [this](const SampleFlows& sample) { shared_.events.AddToSample(sample.token, ListFlows(flows_.all(), sample.service, thread_.now())); },
+      [this](const StopAccepting&) {
+        listeners_.Close();
+        entry_.Stop();
+      },
+      [this](const ResetAll&) {
+        for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
+      },
+      [this](const Quit&) { quit_ = true; },
+      [this](const auto& other) { Apply(other); },
+  };
+  std::visit(obey, order);
+}
+
+void Loop::Apply(const Configuration& config) {
+  const Directory::Changes changes = directory_.Apply(config);
+  for (const Peer* peer : changes.moved) pool_.Retire([peer](const Link* link) { return link->peer == peer; });
+  if (changes.affect_flows) flows_.Review();
+  lines_.Want();
+  exit_.ServeEarly();
+  for (const auto& [id, peer] : directory_.peers()) {
+    pool_.Review(peer.get());
+    entry_.Redirect(peer.get());
+  }
+}
+
+void Loop::Apply(const SetSession& given) {
+  links_.OnSession(given.id, directory_.AddSession(given));
+  if (!given.current) return;
+  Peer* peer = directory_.PeerOf(given.peer);
+  lines_.Renew(peer);
+  pool_.Retry(peer);
+}
+
+void Loop::Apply(const Retire& retire) {
+  lines_.Retire(retire, directory_.RetireSession(retire.id));
+  for (Link* link : links_.Snapshot()) {
+    if (link->dead || link->session == nullptr) continue;
+    if (retire.removed) {
+      if (link->session->peer == retire.peer) links_.Close(link, nullptr);
+    } else if (!link->dialer && link->session->id == retire.id) {
+      link->retiring = true;
+      // The dialer's grace period begins.
+      link->idle_since = thread_.now();
     }
   }
+  pool_.Retire([&](const Link* link) { return link->session->id == retire.id; });
+}
+
+void Loop::Apply(const SetPath& given) {
+  Peer* peer = directory_.PeerOf(given.peer);
+  peer->path = given.kind;
+  LinkSet paced;
+  for (Link* link : links_.all()) {
+    if (link->peer != peer || link->stream != nullptr || link->stage != Link::Stage::kEstablished) continue;
+    if (!link->short_path) paced.insert(link);
+    paths_.ChooseCongestion(link);
+  }
+  // A socket that BBR has paced stays paced.
+  pool_.Retire([&](Link* link) { return link->short_path && paced.count(link) > 0; });
+}
+
+void Loop::Sample() {
+  thread_.After(&sampling_, Fairness::kEveryUs - thread_.now() % Fairness::kEveryUs, [this] { Sample(); });
+  fairness_.Share(links_.all());
+  // A buffer cannot grow: the window's scale was agreed on when the link began.
+  if (memory_.Review(links_.all())) pool_.Retire([this](const Link* link) { return link->receive_buffer < memory_.receive_buffer(); });
 }
 
 }  // namespace arctic::relay

@@ -3,9 +3,6 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
-
-#include "relay.h"
 
 namespace arctic::relay {
 namespace {
@@ -15,9 +12,7 @@ constexpr int64_t kHoldsUs = 100 * 1000;
 
 }  // namespace
 
-OwnHost::OwnHost() : routes_(socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE)) {}
-
-OwnHost::~OwnHost() { close(routes_); }
+OwnHost::OwnHost(Events& events) : events_(events), routes_(socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE)) {}
 
 bool OwnHost::Has(const Address& address) const {
   struct {
@@ -33,11 +28,11 @@ bool OwnHost::Has(const Address& address) const {
   message.attribute = {static_cast<uint16_t>(RTA_LENGTH(address.width)), RTA_DST};
   memcpy(message.address, address.bytes, address.width);
   // The kernel answers within send(2).
-  if (send(routes_, &message, message.head.nlmsg_len, 0) < 0 || recv(routes_, &message, sizeof message, 0) < 0) return true;
+  if (send(routes_.fd(), &message, message.head.nlmsg_len, 0) < 0 || recv(routes_.fd(), &message, sizeof message, 0) < 0) return true;
   return message.head.nlmsg_type == RTM_NEWROUTE && (message.route.rtm_type == RTN_LOCAL || message.route.rtm_type == RTN_ANYCAST);
 }
 
-std::optional<int> OwnHost::Verdict(const Open& open, int64_t now_us, Shared* shared) {
+std::optional<int> OwnHost::Verdict(const Open& open, int64_t now_us) {
   // Loopback itself is allowed only by a route that names it.
   if (SpecialPrefix(open.destination) >= 0 || !Has(open.destination)) return 0;
   const std::string question = open.service + ' ' + AddressText(open.source) + ' ' + AddressText(open.destination) + ' ' +
@@ -45,7 +40,7 @@ std::optional<int> OwnHost::Verdict(const Open& open, int64_t now_us, Shared* sh
   Answer& answer = answers_[question];
   if (now_us >= answer.until) {
     answer = {std::nullopt, now_us + kHoldsUs};
-    shared->Emit("own\t" + question + '\t' + std::to_string(open.source_port));
+    events_.Emit("own\t" + question + '\t' + std::to_string(open.source_port));
   }
   return answer.error;
 }

@@ -7,22 +7,18 @@
 #include <unordered_map>
 
 #include "commands.h"
+#include "events.h"
 
 namespace arctic::relay {
 
-class Shared;
-
 class OwnHost {
  public:
-  OwnHost();
-  ~OwnHost();
-  OwnHost(const OwnHost&) = delete;
-  OwnHost& operator=(const OwnHost&) = delete;
+  explicit OwnHost(Events& events);
 
   // Whether the kernel routes the address to this host. True if it cannot be asked.
   bool Has(const Address& address) const;
   // 0 if the destination may be dialed, else the errno for the client. Nothing until `Note` has the answer.
-  std::optional<int> Verdict(const Open& open, int64_t now_us, Shared* shared);
+  std::optional<int> Verdict(const Open& open, int64_t now_us);
   void Note(const OwnVerdict& verdict, int64_t now_us);
 
  private:
@@ -31,7 +27,8 @@ class OwnHost {
     int64_t until = 0;
   };
 
-  const int routes_;
+  Events& events_;
+  const Descriptor routes_;
   std::unordered_map<std::string, Answer> answers_;
 };
 

@@ -1,177 +1,278 @@
-// Warm links to one peer, dialed ahead of need.
-#include <errno.h>
-#include <fcntl.h>
-#include <netinet/tcp.h>
-#include <unistd.h>
+#include "pool.h"
 
-#include "loop.h"
+#include <errno.h>
 
 namespace arctic::relay {
+namespace {
 
-constexpr size_t kChosenAmong = 16;
-
-Peer* Loop::PeerOf(const std::string& id) {
-  std::unique_ptr<Peer>& peer = peers_[id];
-  if (peer == nullptr) {
-    peer = std::make_unique<Peer>();
-    peer->id = id;
-    peer->counters = shared().Peer(id);
-  }
-  return peer.get();
-}
-
-void Loop::CountPool(Peer* peer) {
-  peer->counters->idle = peer->idle.size();
-  peer->counters->leased = peer->leased;
-}
+constexpr long kChosenAmong = 16;
+constexpr int64_t kYoungUs = 1000 * 1000;
+// A new flow whose OPEN has had no acknowledgement for so long puts the idle links in doubt.
+constexpr int64_t kDoubtUs = 2000 * 1000;
 
 // Of those used last the one that has carried the fastest flow: its windows are the widest. One in training would hold
 // the flow back behind its PAD.
-Link* Loop::TakeIdle(Peer* peer) {
-  const auto better = [](const Link* one, const Link* other) {
-    if ((one->training == 0) != (other->training == 0)) return one->training == 0;
-    return one->worth > other->worth;
+std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
+  const auto worse = [](const Link* one, const Link* other) {
+    return std::pair(one->training == 0, one->path.worth) < std::pair(other->training == 0, other->path.worth);
   };
-  const size_t least = peer->idle.size() > kChosenAmong ? peer->idle.size() - kChosenAmong : 0;
-  size_t chosen = peer->idle.size() - 1;
-  for (size_t index = chosen; index-- > least;) {
-    if (better(peer->idle[index], peer->idle[chosen])) chosen = index;
+  return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
+}
+
+}  // namespace
+
+Pool::Stock& Pool::StockOf(Peer* peer) {
+  Stock& stock = stocks_[peer];
+  if (stock.peer == nullptr) {
+    stock.peer = peer;
+    stock.ledger = &ledgers_.Of(peer->id);
   }
-  Link* link = peer->idle[chosen];
-  peer->idle.erase(peer->idle.begin() + static_cast<long>(chosen));
+  return stock;
+}
+
+void Pool::Publish(Stock& stock) {
+  const int64_t since = stock.waiting.empty() ? 0 : stock.waiting.front()->begun_at;
+  stock.ledger->Publish(thread_.index(), stock.idle.size(), stock.waiting.size(), since, stock.peer->counters.get());
+  if (thread_.count() > 1 && !std::exchange(stock.changed, true)) changed_.push_back(&stock);
+}
+
+void Pool::Lease(Peer* peer, Flow* flow) {
+  Stock& stock = StockOf(peer);
+  if (stock.idle.empty() || !stock.waiting.empty()) {
+    flow->waits_for = peer;
+    stock.waiting.push_back(flow);
+    thread_.After(&flow->timer, Micros(thread_.limits().wait_timeout), [this, flow] {
+      thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
+      flows_.Reset(flow, ECONNRESET);
+    });
+    Publish(stock);
+  } else {
+    Serve(stock, flow);
+  }
+  Refill(stock);
+}
+
+void Pool::Withdraw(Flow* flow) {
+  Stock& stock = StockOf(std::exchange(flow->waits_for, nullptr));
+  stock.waiting.erase(std::find(stock.waiting.begin(), stock.waiting.end(), flow));
+  flow->timer.Cancel();
+  Publish(stock);
+}
+
+// Gives the flow the best idle link.
+void Pool::Serve(Stock& stock, Flow* flow) {
+  const Place place = Best(stock.idle);
+  Link* link = *place;
+  stock.idle.erase(place);
   link->training = 0;
-  return link;
-}
-
-void Loop::Lease(Peer* peer, Flow* flow) {
-  if (flow->service->service.kcp && LeaseStream(peer, flow)) return;
-  if (!peer->idle.empty()) {
-    Attach(flow, TakeIdle(peer));
-    Refill(peer);
-    return;
+  stock.peer->counters->leased += 1;
+  if (link->number > 0) stock.peer->counters->reused += 1;
+  stock.ledger->ResetBackoff();
+  if (flow->waiting()) {
+    Withdraw(flow);
+  } else {
+    Publish(stock);
   }
-  flow->waiting_link = true;
-  peer->waiting.push_back(flow);
-  flow->timer.Set(&timers_, now_us_ + static_cast<int64_t>(limits_.wait_timeout) * 1000, [this, flow] {
-    AbandonWaiting(flow, "unreachable");
-  });
-  Refill(peer);
+  if (!doubting_.armed()) thread_.After(&doubting_, kDoubtUs, [this] { Doubt(); });
+  flows_.Attach(flow, link);
 }
 
-// To the flow that waits longest, or to the idle ones.
-void Loop::Offer(Link* link) {
-  Peer* peer = link->peer;
+void Pool::Offer(Stock& stock, Link* link) {
   if (link->retiring) {
-    // Otherwise once the end of its last flow has left (Maintain).
-    if (link->out.empty()) CloseLink(link, nullptr);
+    // Otherwise Watchdog closes it, once the end of its last flow has left.
+    if (link->out.empty()) links_.Close(link, nullptr);
     return;
   }
-  if (!peer->waiting.empty()) {
-    Flow* flow = peer->waiting.front();
-    peer->waiting.pop_front();
-    flow->waiting_link = false;
-    flow->timer.Cancel();
-    Attach(flow, link);
-    return;
-  }
-  link->idle_since = now_us_;
+  link->idle_since = thread_.now();
   // No PING is out: the link's last word may be older than its last flow.
   link->pinged_at = 0;
-  peer->idle.push_back(link);
-  CountPool(peer);
-  if (!link->used && !link->dead) StartTraining(link);
-}
-
-void Loop::Refill(Peer* peer) {
-  CountPool(peer);
-  if (!accepting_ || peer->backoff.armed() || !peer->configured) return;
-  const size_t wanted = peer->waiting.size() + (peer->warm ? limits_.warm : 0);
-  while (peer->idle.size() + peer->dialing < wanted && peer->dialing < kMostDialing &&
-         peer->idle.size() + peer->leased + peer->dialing < limits_.most_links && !peer->backoff.armed()) {
-    Dial(peer);
+  stock.idle.push_back(link);
+  if (!stock.waiting.empty() && stock.ledger->Neediest() == thread_.index()) {
+    Serve(stock, stock.waiting.front());
+  } else {
+    Publish(stock);
   }
 }
 
-void Loop::BackOff(Peer* peer) {
-  if (peer->backoff.armed()) return;
-  const int64_t least = static_cast<int64_t>(limits_.backoff_least) * 1000, most = static_cast<int64_t>(limits_.backoff_most) * 1000;
-  const int64_t wait = std::min(most, std::max(least, peer->backoff_us));
-  peer->backoff_us = std::min(most, wait * 2);
-  peer->backoff.Set(&timers_, now_us_ + wait, [this, peer] { Refill(peer); });
+void Pool::OnDialed(Link* link) {
+  Stock& stock = StockOf(link->peer);
+  stock.peer->counters->dialed += 1;
+  stock.ledger->dialed_at = thread_.now();
+  // Offered first, or another thread would miss the link in the count and dial one more.
+  Offer(stock, link);
+  stock.ledger->EndDial();
+  if (!link->dead && !link->retiring && link->flow == nullptr && !stock.ledger->Neediest()) training_.Start(link);
+  Refill(stock);
 }
 
-void Loop::Dial(Peer* peer) {
+void Pool::OnReleased(Link* link) {
+  Stock& stock = StockOf(link->peer);
+  stock.peer->counters->leased -= 1;
+  Offer(stock, link);
+}
+
+void Pool::OnClosed(Link* link, bool leased, bool lost) {
+  Stock& stock = StockOf(link->peer);
+  PeerCounters& counters = *stock.peer->counters;
+  const bool established = link->stage == Link::Stage::kEstablished;
+  if (!established) {
+    BackOff(stock);
+  } else if (leased) {
+    counters.leased -= 1;
+  } else if (const Place place = std::find(stock.idle.begin(), stock.idle.end(), link); place != stock.idle.end()) {
+    // A peer that accepts links and closes them at once is no better than one that refuses them.
+    if (lost && thread_.now() - link->idle_since < kYoungUs) BackOff(stock);
+    stock.idle.erase(place);
+    Publish(stock);
+  }
+  const size_t others = stock.ledger->RemoveLink(!established);
+  // A peer that keeps our other links and closes a new one is full, not down.
+  if (link->stage == Link::Stage::kWelcome && link->hangup && others > 0) {
+    stock.ledger->full_at = thread_.now();
+    counters.turned_away += 1;
+  }
+  if (!established) counters.failed += 1;
+  Refill(stock);
+}
+
+void Pool::Review(Peer* peer) {
+  if (!peer->configured) CloseSilent(peer, INT64_MAX);
+  Refill(StockOf(peer));
+}
+
+void Pool::Retry(Peer* peer) {
+  Stock& stock = StockOf(peer);
+  if (stock.backoff.armed()) stock.ledger->EndBackoff();
+  stock.backoff.Cancel();
+  stock.ledger->ResetBackoff();
+  Refill(stock);
+}
+
+void Pool::Retire(const std::function<bool(Link*)>& which) {
+  for (Link* link : links_.Snapshot()) {
+    if (link->dead || link->stream != nullptr || !link->dialer || link->retiring || !which(link)) continue;
+    link->retiring = true;
+    if (link->stage == Link::Stage::kEstablished && link->flow == nullptr) links_.Close(link, nullptr);
+  }
+}
+
+void Pool::CloseSilent(Peer* peer, int64_t since) {
+  for (Link* link : std::deque(StockOf(peer).idle)) {
+    if (link->heard_at < since) links_.Close(link, nullptr);
+  }
+}
+
+void Pool::Refill(Stock& stock) {
+  if (!dialing_ || !stock.peer->configured) return;
+  while (stock.ledger->BeginDial(stock.peer->warm ? thread_.limits().warm : 0, thread_.limits().most_links)) Dial(stock);
+}
+
+void Pool::Dial(Stock& stock) {
+  Peer* peer = stock.peer;
   if (peer->current == nullptr) {
     // TypeScript answers with the newest session, if there is one.
-    shared().Emit("want\t" + peer->id);
-    BackOff(peer);
-    return;
-  }
-  const int fd = socket(peer->address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  int error = fd < 0 ? errno : 0;
-  if (fd >= 0) {
-    TuneCarrier(fd);
-    sockaddr_storage to;
-    const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
-    if (connect(fd, reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) {
-      error = errno;
-      close(fd);
-    }
-  }
-  if (error != 0) {
+    thread_.Emit("want\t" + peer->id);
+  } else {
+    const int error = links_.Dial(peer);
+    if (error == 0) return;
     if (error == EMFILE || error == ENFILE) peer->counters->turned_away += 1;
     peer->counters->failed += 1;
-    shared().Emit("dial\t" + peer->id + '\t' + std::to_string(error));
-    BackOff(peer);
-    return;
+    thread_.Emit("dial\t" + peer->id + '\t' + std::to_string(error));
   }
-  auto* link = new Link();
-  link->fd = fd;
-  link->dialer = true;
-  link->stage = Link::Stage::kConnect;
-  link->peer = peer;
-  link->session = peer->current;
-  link->heard_at = now_us_;
-  link->receive_buffer = receive_buffer_;
-  peer->dialing += 1;
-  links_.insert(link);
-  Watch(link);
-  link->timer.Set(&timers_, now_us_ + static_cast<int64_t>(limits_.handshake_timeout) * 1000,
-                  [this, link] { CloseLink(link, "the carrier handshake took too long"); });
+  BackOff(stock);
+  stock.ledger->RemoveLink(true);
 }
 
-void Loop::CloseIdle(Peer* peer, bool retiring_only) {
-  const std::vector<Link*> idle(peer->idle.begin(), peer->idle.end());
-  for (Link* link : idle) {
-    if (!link->dead && (!retiring_only || link->retiring)) CloseLink(link, nullptr);
+void Pool::BackOff(Stock& stock) {
+  const std::optional<int64_t> wait = stock.ledger->BeginBackoff(thread_.limits());
+  if (!wait) return;
+  thread_.After(&stock.backoff, *wait, [this, &stock] {
+    stock.ledger->EndBackoff();
+    Refill(stock);
+  });
+}
+
+void Pool::Exchange() {
+  // An order that prevents a move also causes another round.
+  while (!changed_.empty()) {
+    Stock* stock = changed_.front();
+    if (!Exchange(*stock)) return;
+    stock->changed = false;
+    changed_.erase(changed_.begin());
   }
+}
+
+bool Pool::Exchange(Stock& stock) {
+  while (!stock.idle.empty()) {
+    const std::optional<size_t> to = stock.ledger->Neediest();
+    if (to == thread_.index()) {
+      Serve(stock, stock.waiting.front());
+    } else if (to) {
+      if (!Send(stock, Best(stock.idle), *to)) return false;
+    } else {
+      // On a long path the best link saves round trips, and a hop between threads costs little. So one thread has the choice.
+      if (thread_.first() || stock.idle.back()->path.least_rtt_us < kLongPathUs) break;
+      if (!Send(stock, stock.idle.end() - 1, kFirstThread)) return false;
+    }
+  }
+  if (const std::optional<size_t> lender = stock.ledger->Lender()) mail_.Send(*lender, LinkWanted{stock.peer->id});
+  // A moving link counts twice for a moment, which may have kept another thread from dialing.
+  Refill(stock);
+  return true;
+}
+
+bool Pool::Send(Stock& stock, Place place, size_t to) {
+  return mail_.Move(*place, thread_.index(), to, [&] {
+    links_.Detach(*place);
+    stock.idle.erase(place);
+    stock.ledger->Expect(to, 1);
+    Publish(stock);
+  });
+}
+
+void Pool::OnWanted(Peer* peer) {
+  Stock& stock = StockOf(peer);
+  stock.ledger->Answered(thread_.index());
+  Publish(stock);
+}
+
+void Pool::OnArrived(Link* link) {
+  Stock& stock = StockOf(link->peer);
+  stock.idle.push_back(link);
+  if (stock.waiting.empty()) {
+    Publish(stock);
+  } else {
+    Serve(stock, stock.waiting.front());
+  }
+  stock.ledger->Expect(thread_.index(), -1);
+  Publish(stock);
 }
 
 // A firewall that has lost its state silently drops the packets of existing links. When an OPEN stays unacknowledged, the idle
 // links are replaced. The link itself is closed once a newer link works and one more retransmission has gone unanswered.
-void Loop::DoubtIdle() {
+void Pool::Doubt() {
   bool again = false;
-  const std::vector<Link*> links(links_.begin(), links_.end());
-  for (Link* link : links) {
+  std::unordered_map<Peer*, int64_t> doubted;
+  for (Link* link : links_.Snapshot()) {
     if (link->dead || !link->dialer || link->stream != nullptr || link->flow == nullptr) continue;
     const int64_t since = link->flow->begun_at;
     if (link->heard_at >= since) continue;
     again = true;
     PathSample path;
-    if (now_us_ - since < kDoubtUs || !SamplePath(link->fd, &path) || !path.Owed() || path.heard_ms < kDoubtUs / 1000) continue;
-    const std::vector<Link*> idle(link->peer->idle.begin(), link->peer->idle.end());
-    for (Link* one : idle) {
-      if (!one->dead && one->heard_at < since) CloseLink(one, nullptr);
-    }
+    if (thread_.now() - since < kDoubtUs || !SamplePath(link->fd, &path) || !path.Owed() || path.heard_ms < kDoubtUs / 1000) continue;
+    doubted[link->peer] = std::max(doubted[link->peer], since);
     // While no link works the path is down, and the flow may outlast that.
-    if (link->peer->dialed_at <= since) continue;
-    if (link->doubted_at <= since) link->doubted_at = now_us_;
+    if (StockOf(link->peer).ledger->dialed_at <= since) continue;
+    if (link->doubted_at <= since) link->doubted_at = thread_.now();
     const int64_t unanswered = static_cast<int64_t>(path.sent_ms) * 1000;
-    if (now_us_ - unanswered > link->doubted_at && unanswered > kDoubtUs / 8 + 2 * path.rtt_us) {
-      CloseLink(link, "the link is dead, although newer links to the peer work");
+    if (thread_.now() - unanswered > link->doubted_at && unanswered > kDoubtUs / 8 + 2 * path.rtt_us) {
+      links_.Close(link, "the link is dead, although newer links to the peer work");
     }
   }
-  if (again) doubting_.Set(&timers_, now_us_ + kDoubtUs / 4, [this] { DoubtIdle(); });
+  for (const auto& [peer, since] : doubted) {
+    for (size_t to = 0; to < thread_.count(); to += 1) mail_.Send(to, LinksDoubted{peer->id, since});
+  }
+  if (again) thread_.After(&doubting_, kDoubtUs / 4, [this] { Doubt(); });
 }
 
 }  // namespace arctic::relay

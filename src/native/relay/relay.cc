@@ -1,184 +1,79 @@
 #include "relay.h"
 
 #include <errno.h>
-#include <pthread.h>
+#include <fcntl.h>
+#include <netinet/tcp.h>
 #include <signal.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "loop.h"
 
 namespace arctic::relay {
 namespace {
 
-void Signal(int fd) {
-  const uint64_t one = 1;
-  // A full counter is a signal, too.
-  [[maybe_unused]] const ssize_t written = write(fd, &one, sizeof one);
-}
-
-void Field(std::string* line, uint64_t value) {
-  *line += '\t';
-  *line += std::to_string(value);
+void* RunLoop(void* loop) {
+  static_cast<Loop*>(loop)->Run();
+  return nullptr;
 }
 
 }  // namespace
 
-std::shared_ptr<ServiceCounters> Shared::Service(const std::string& id, const char* side) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  auto& counters = services_[{id, side}];
-  if (counters == nullptr) counters = std::make_shared<ServiceCounters>();
-  return counters;
-}
+Relay::Relay(size_t threads) : shared_(std::make_unique<Shared>(threads)) {}
 
-void Shared::ForgetService(const std::string& id, const char* side) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  services_.erase({id, side});
-}
+Relay::~Relay() { Stop(); }
 
-std::shared_ptr<PeerCounters> Shared::Peer(const std::string& id) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  auto& counters = peers_[id];
-  if (counters == nullptr) counters = std::make_shared<PeerCounters>();
-  return counters;
-}
+Counters& Relay::counters() { return shared_->counters; }
 
-std::shared_ptr<LineCounters> Shared::Line(const std::string& peer) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  auto& counters = lines_[peer];
-  if (counters == nullptr) counters = std::make_shared<LineCounters>();
-  return counters;
-}
-
-void Shared::ForgetLine(const std::string& peer) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  lines_.erase(peer);
-}
-
-void Shared::SetCongestionControl(const std::string& name) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  congestion_control_ = name;
-}
-
-void Shared::Emit(std::string line) {
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    if (events_.size() >= kMostEvents) {
-      dropped_events += 1;
-      return;
-    }
-    events_.push_back(std::move(line));
-  }
-  Signal(event_fd);
-}
-
-std::string Shared::DrainEvents() {
-  uint64_t count = 0;
-  [[maybe_unused]] const ssize_t got = read(event_fd, &count, sizeof count);
-  const std::lock_guard<std::mutex> lock(mutex_);
-  std::string text;
-  for (const std::string& event : events_) {
-    text += event;
-    text += '\n';
-  }
-  events_.clear();
-  return text;
-}
-
-std::string Shared::Stats() const {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  std::string text = "congestion\t" + congestion_control_ + "\nrefused";
-  Field(&text, stray_connections);
-  Field(&text, refused_carriers);
-  Field(&text, refused_flows);
-  text += "\nflows";
-  Field(&text, flows);
-  text += "\nheartbeat";
-  Field(&text, heartbeat);
-  text += '\n';
-  for (const auto& [name, counters] : services_) {
-    text += "service\t" + name.first + '\t' + name.second;
-    for (const auto* value : {&counters->connections, &counters->active, &counters->bytes_in, &counters->bytes_out,
-                              &counters->refused, &counters->failed, &counters->reused, &counters->timed_out,
-                              &counters->limiter_waits, &counters->limiter_wait_us, &counters->open_us}) {
-      Field(&text, *value);
-    }
-    for (const auto& value : counters->opened) Field(&text, value);
-    Field(&text, counters->unanswered);
-    text += '\n';
-  }
-  for (const auto& [id, counters] : peers_) {
-    text += "peer\t" + id;
-    for (const auto* value :
-         {&counters->idle, &counters->leased, &counters->dialed, &counters->accepted, &counters->reused, &counters->failed,
-          &counters->rtt_us, &counters->sent, &counters->retransmitted, &counters->least_rtt_us, &counters->turned_away}) {
-      Field(&text, *value);
-    }
-    text += '\n';
-  }
-  for (const auto& [id, counters] : lines_) {
-    text += "kcp\t" + id;
-    for (const auto* value :
-         {&counters->standing, &counters->rtt_us, &counters->loss_ppm, &counters->samples, &counters->streams, &counters->bandwidth,
-          &counters->parity, &counters->sent, &counters->sent_bytes, &counters->received, &counters->received_bytes,
-          &counters->missing, &counters->recovered, &counters->repeated,
-          &counters->repeated_bytes}) {
-      Field(&text, *value);
-    }
-    text += '\n';
-  }
-  return text;
-}
-
-void Shared::PutSample(uint32_t token, std::string text) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  samples_[token] = std::move(text);
-  if (samples_.size() > kMostSamples) samples_.erase(samples_.begin());
-}
-
-std::string Shared::TakeSample(uint32_t token) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  auto node = samples_.extract(token);
-  return node.empty() ? std::string() : std::move(node.mapped());
-}
-
-Relay::Relay() : shared_(std::make_shared<Shared>()) {}
-
-Relay::~Relay() {
-  Stop();
-  if (wake_fd_ >= 0) close(wake_fd_);
-  if (shared_->event_fd >= 0) close(shared_->event_fd);
-}
+Events& Relay::events() { return shared_->events; }
 
 int Relay::Start() {
-  wake_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  shared_->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  if (wake_fd_ < 0 || shared_->event_fd < 0) return -errno;
-  // Signals are Node's business: the thread inherits a mask that takes none.
+  for (size_t index = 0; index < counters().threads.size(); index += 1) {
+    loops_.push_back(std::make_unique<Loop>(index, *shared_));
+    if (!loops_.back()->usable() || events().fd() < 0) return -EMFILE;
+  }
+  // Signals are Node's business: the threads inherit a mask that takes none.
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
-  thread_ = std::thread([this] {
-    pthread_setname_np(pthread_self(), "arctic-relay");
-    Loop(this).Run();
-  });
+  int error = 0;
+  for (const std::unique_ptr<Loop>& loop : loops_) {
+    pthread_t thread;
+    error = pthread_create(&thread, nullptr, RunLoop, loop.get());
+    if (error != 0) break;
+    pthread_setname_np(thread, ("arctic-relay-" + std::to_string(threads_.size())).c_str());
+    threads_.push_back(thread);
+  }
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  return 0;
+  return -error;
 }
 
 void Relay::Stop() {
-  if (!thread_.joinable()) return;
-  quit_ = true;
-  Signal(wake_fd_);
-  thread_.join();
+  shared_->mail.Broadcast(Quit{});
+  for (const pthread_t thread : std::exchange(threads_, {})) pthread_join(thread, nullptr);
+  loops_.clear();
 }
 
 void Relay::Post(Command command) {
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    commands_.push_back(std::move(command));
-  }
-  Signal(wake_fd_);
+  // The part of a command that is done once for all threads.
+  const Overloaded prepare{
+      [this](Limits& limits) -> Order {
+        shared_->capacity.SetLimits(limits);
+        return limits;
+      },
+      [this](Configure& config) -> Order {
+        entries_ = NextServices(std::move(entries_), std::move(config.entries), Side::kEntry, &counters(), MonotonicUs());
+        exits_ = NextServices(std::move(exits_), std::move(config.exits), Side::kExit, &counters(), MonotonicUs());
+        return Configuration{entries_, exits_, std::move(config.peers)};
+      },
+      [](Listen& listen) -> Order {
+        // accept4 runs until EAGAIN.
+        fcntl(listen.fd, F_SETFL, fcntl(listen.fd, F_GETFL) | O_NONBLOCK);
+        // Accepted connections inherit it, which saves a call for each.
+        SetInt(listen.fd, IPPROTO_TCP, TCP_NODELAY, 1);
+        return SharedListener{std::make_shared<Descriptor>(listen.fd), listen.captured, listen.port};
+      },
+      [](auto& other) -> Order { return std::move(other); },
+  };
+  shared_->mail.Broadcast(std::visit(prepare, command));
 }
 
 }  // namespace arctic::relay

@@ -6,6 +6,10 @@
 
 namespace arctic::relay {
 
+Descriptor::~Descriptor() {
+  if (fd_ >= 0) close(fd_);
+}
+
 void SetBuffer(int fd, int force, int ordinary, uint32_t bytes) {
   if (bytes == 0) return;
   const int value = static_cast<int>(bytes);

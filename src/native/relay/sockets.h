@@ -2,11 +2,39 @@
 #pragma once
 
 #include <netinet/in.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
+
+#include <utility>
 
 #include "frames.h"
 
 namespace arctic::relay {
+
+// Closes its file descriptor.
+class Descriptor {
+ public:
+  explicit Descriptor(int fd) : fd_(fd) {}
+  Descriptor(Descriptor&& other) noexcept : fd_(other.Release()) {}
+  ~Descriptor();
+
+  int fd() const { return fd_; }
+  int Release() { return std::exchange(fd_, -1); }
+
+ private:
+  int fd_;
+};
+
+// Wakes another thread: readable from Raise until Clear.
+class Signal : public Descriptor {
+ public:
+  Signal() : Descriptor(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
+  void Raise() { eventfd_write(fd(), 1); }
+  void Clear() {
+    eventfd_t count;
+    eventfd_read(fd(), &count);
+  }
+};
 
 void SetInt(int fd, int level, int option, int value);
 // Past the kernel's bounds where it allows that; 0 leaves the buffer alone.

@@ -1,4 +1,4 @@
-// One-shot timers of the relay's thread, in microseconds of its monotonic clock.
+// One-shot timers of one thread, in microseconds of its monotonic clock.
 #pragma once
 
 #include <cstdint>

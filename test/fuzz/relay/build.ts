@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
@@ -70,9 +70,7 @@ export interface Builder {
 
 /** What the add-on consists of, without N-API. */
 const addonObjects = (): string[] =>
-  readdirSync(ADDON_OBJECTS, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.o') && !name.endsWith('binding.o'))
-    .map((name) => join(ADDON_OBJECTS, name));
+  RELAY.map((source) => join(ADDON_OBJECTS, relative(NATIVE, source).replace(/\.cc$/, '.o')));
 
 export function createBuilder(): Builder {
   const directory = mkdtempSync(join(tmpdir(), 'arctic-fuzz-'));

@@ -11,6 +11,7 @@
 
 #include <memory>
 #include <random>
+#include <thread>
 #include <vector>
 
 #include "../../../src/native/relay/relay.h"
@@ -20,6 +21,11 @@ namespace arctic::relay {
 inline const Key kSessionKey = {7};
 inline const SessionId kSession = {9};
 inline std::mt19937 rng;
+
+inline size_t Threads() {
+  const char* given = getenv("RELAY_THREADS");
+  return given == nullptr ? 1 : strtoul(given, nullptr, 10);
+}
 
 inline void Require(bool holds, const char* what) {
   if (holds) return;

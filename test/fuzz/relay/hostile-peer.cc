@@ -106,7 +106,7 @@ void BeHonest(uint16_t carriers, uint16_t server) {
 
 // What TypeScript does: a session nobody knows is no session.
 void AnswerEvents(Relay* relay) {
-  const std::string events = relay->shared().DrainEvents();
+  const std::string events = relay->events().Drain();
   for (size_t at = 0; (at = events.find("session\t", at)) != std::string::npos; at += 8) {
     NoSession none;
     for (size_t index = 0; index < none.id.size(); index += 1) {
@@ -154,7 +154,7 @@ int main(int count, char** arguments) {
   std::thread echoing(Echo, echo, &stop);
   uint64_t rounds = 0;
   {
-    Relay relay;
+    Relay relay{Threads()};
     Require(relay.Start() == 0, "start");
     Limits limits;
     // More than may wait for the word that allows their flow.
@@ -197,7 +197,7 @@ int main(int count, char** arguments) {
       AnswerEvents(&relay);
     }
     relay.Stop();
-    Require(relay.shared().flows == 0, "no flow is left");
+    Require(relay.counters().flows == 0, "no flow is left");
   }
   stop = true;
   echoing.join();

@@ -12,7 +12,7 @@ namespace {
 enum How : uint8_t { kSealed, kOpenFrame, kRaw, kAgain, kSwapped, kForgedLength, kNumbered };
 
 struct World {
-  Relay relay;
+  Relay relay{Threads()};
   uint16_t carriers = 0, client = 0, links = 0, server = 0;
   int link_listener = -1, server_listener = -1;
 
@@ -154,6 +154,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     close(client);
   }
   Drain(world.server_listener);
-  world.relay.shared().DrainEvents();
+  world.relay.events().Drain();
   return 0;
 }

@@ -44,7 +44,7 @@ Service Exit(const char* id, const char* peer, uint8_t first, uint8_t last, uint
 }
 
 struct World {
-  Relay relay;
+  Relay relay{Threads()};
   uint16_t carriers = 0, server = 0;
   int listener = ListenOn(&server);
 
@@ -274,7 +274,7 @@ int Greeted(uint16_t port) {
 void Links(World* world) {
   End idle[kLinks];
   // Those that were closed on this side are gone by now.
-  World::Soon([&] { return world->relay.shared().flows == 0; }, "no flow is left");
+  World::Soon([&] { return world->relay.counters().flows == 0; }, "no flow is left");
   for (End& end : idle) {
     // Answered, it is counted.
     const uint8_t asked[8] = {};

@@ -83,6 +83,7 @@ async function handle(call: HostCall): Promise<unknown> {
       engine = create({
         listenPort: call.listenPort,
         carrierPort: call.carrierPort,
+        threads: Number(process.env['RELAY_THREADS'] ?? 1),
         ...call.options,
       });
       engine.configure(call.config);

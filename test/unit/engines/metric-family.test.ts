@@ -40,6 +40,7 @@ const stats = {
   },
   refused: { connections: 0, carriers: 2, flows: 0 },
   kcp: {},
+  threads: [],
 };
 
 t.test('what only grows is a counter, and to ask again adds nothing', async (t) => {

@@ -15,8 +15,10 @@ async function exported(t: Parameters<typeof createHarness>[0]): Promise<Readonl
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
   const refused = { connections: 0, carriers: 0, flows: 0 };
-  const idle = { stats: () => ({ services: {}, carriers: {}, kcp: {}, refused }) };
-  registerTproxyMetrics(registry, idle as Parameters<typeof registerTproxyMetrics>[1], (id) => id);
+  const idle = {
+    stats: () => ({ services: {}, carriers: {}, kcp: {}, refused, threads: [], congestionControl: 'bbr' }),
+  };
+  registerTproxyMetrics(registry, idle, (id) => id);
   const agent = createHarness(t);
   const { text } = await agent.send('GET', '/metrics', { remoteAddress: '127.0.0.1' });
   const names = new Set<string>();

@@ -61,7 +61,7 @@ function createDirection(secret: Buffer) {
 t.test('handshake, PING and PONG', async (t) => {
   const addon = loadAddon();
   const relay = loadRelayAddon();
-  const slot = systemCall('relayStart', relay.relayStart());
+  const slot = systemCall('relayStart', relay.relayStart(1));
   t.teardown(() => relay.relayStop(slot));
   const { pool, link, ...rest } = completeOptions({ carrierPort: 0 });
   const limits: NativeLimits = {

@@ -1,10 +1,13 @@
-// What the kernel knows of the path a link sends on, and its one lever: starting an estimate over.
+// The kernel's view of the path that a socket sends on, and the two ways to influence it.
 #pragma once
 
 #include <cstdint>
 #include <string>
 
 namespace arctic::relay {
+
+// Below this round trip a window fills within a few milliseconds, whatever the estimate was.
+constexpr uint32_t kLongPathUs = 2000;
 
 // From TCP_INFO and TCP_CC_INFO (linux/tcp.h, linux/inet_diag.h).
 struct PathSample {

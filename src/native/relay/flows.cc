@@ -1,11 +1,10 @@
-// Flows: a local TCP connection joined with a leased link.
+#include "flows.h"
+
 #include <errno.h>
 #include <netinet/tcp.h>
-#include <string.h>
-#include <sys/epoll.h>
 #include <unistd.h>
 
-#include "loop.h"
+#include "fairness.h"
 
 namespace arctic::relay {
 namespace {
@@ -14,77 +13,78 @@ namespace {
 constexpr size_t kLeastSegment = 536;
 // What a fresh connection takes at once, whether the server reads or not: the first send buffer (tcp_wmem).
 constexpr uint64_t kTakenAtOnce = 16 * 1024;
-// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
-constexpr int64_t kHandshakeUs = 4000 * 1000;
 
 }  // namespace
 
-// Counted, but not watched yet.
-Flow* Loop::BeginFlow(int fd, Side side, std::shared_ptr<ServiceState> service) {
+Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceState> service) {
   service->counters->connections += 1;
-  service->counters->active += 1;
   auto* flow = new Flow();
   flow->fd = fd;
   flow->side = side;
-  flow->begun_at = flow->moved_at = now_us_;
+  flow->owner = owner;
+  flow->begun_at = flow->moved_at = thread_.now();
   flow->service = std::move(service);
   flows_.insert(flow);
+  Count();
   return flow;
 }
 
-void Loop::OnFlow(Flow* flow, uint32_t events) {
-  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) flow->hangup = true;
-  if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) flow->readable = true;
-  if ((events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) != 0) flow->writable = true;
-  if ((events & EPOLLPRI) != 0) flow->urgent = true;
-  if (flow->connecting) {
-    if (flow->writable) FinishConnect(flow);
-    return;
-  }
-  if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting_link || flow->sent != Ended::kNo)) {
-    // Nobody reads here (any more), so recv will not tell of a reset.
-    const int error = PendingError(flow->fd);
-    if (error != 0 && flow->waiting_link) {
-      AbandonWaiting(flow, nullptr);
-      return;
-    }
-    if (error != 0) {
-      ResetFlow(flow, error);
-      return;
-    }
-  }
-  if (flow->writable && !flow->parked.empty()) FlushLocal(flow);
-  if (!flow->dead) ReadLocal(flow);
+void Flows::Join(Flow* flow, Link* link) {
+  link->flow = flow;
+  flow->link = link;
+  flow->reused = link->number > 1;
+  if (flow->reused) flow->service->counters->reused += 1;
+  paths_.RenewEstimate(link);
 }
 
-// The entry's flow gets its link; OPEN leaves together with the first data.
-void Loop::Attach(Flow* flow, Link* link) {
-  Peer* peer = link->peer;
-  if (link->stream == nullptr) {
-    peer->leased += 1;
-    peer->backoff_us = 0;
-    if (link->used) {
-      flow->reused = true;
-      peer->counters->reused += 1;
-      flow->service->counters->reused += 1;
-    }
-    link->used = true;
-    if (!doubting_.armed()) doubting_.Set(&timers_, now_us_ + kDoubtUs, [this] { DoubtIdle(); });
-  }
-  link->flow = flow;
-  link->number += 1;
-  flow->link = link;
-  flow->open.flow = link->number;
-  CountPool(peer);
-  RenewEstimate(link);
+void Flows::Attach(Flow* flow, Link* link) {
+  flow->open.flow = ++link->number;
+  Join(flow, link);
   uint8_t payload[kMaxOpen];
   const size_t length = EncodeOpen(flow->open, payload);
-  Append(link, FrameType::kOpen, payload, length);
+  links_.Append(link, FrameType::kOpen, payload, length);
   // By the end of the round the client's first data may be here.
-  Queue(flow);
+  thread_.Queue(flow);
 }
 
-bool Loop::OnFlowFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t length) {
+// Entry: from the client's connection to OPENED, which the exit holds back for an answer: up to 2 ms, up to 10 with
+// much else to do. Exit: from OPEN to the destination's.
+void Flows::NoteOpened(Flow* flow) {
+  flow->connected = true;
+  flow->open_us = static_cast<uint64_t>(std::max<int64_t>(thread_.now() - flow->begun_at, 1));
+  ServiceCounters& counters = *flow->service->counters;
+  const auto* bound = std::lower_bound(std::begin(kOpenBounds), std::end(kOpenBounds), flow->open_us);
+  counters.opened[bound - std::begin(kOpenBounds)] += 1;
+  counters.open_us += flow->open_us;
+  counters.unanswered = 0;
+}
+
+// The flow ends before its destination has accepted it.
+void Flows::NoteFailed(Flow* flow, int error) {
+  const Service& service = *flow->service->config;
+  if (error == ECONNREFUSED) flow->service->counters->unanswered = 0;
+  // An exit gives the same error at once for a port that its own firewall drops.
+  if (error == ETIMEDOUT && thread_.now() - flow->begun_at >= Micros(thread_.limits().connect_timeout) / 2) {
+    flow->service->counters->unanswered += 1;
+    thread_.Emit("timeout\t" + service.id + '\t' + AddressText(flow->open.destination) + " port " +
+                  std::to_string(flow->open.destination_port));
+  }
+}
+
+void Flows::OnEvents(Flow* flow, uint32_t events) {
+  if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting() || flow->sent != Ended::kNo)) {
+    // Nobody reads here (any more), so recv will not tell of a reset.
+    const int error = PendingError(flow->fd);
+    if (error != 0) {
+      Reset(flow, error);
+      return;
+    }
+  }
+  if (flow->writable && !flow->parked.empty()) FlushParked(flow);
+  if (!flow->dead) Read(flow);
+}
+
+bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t length) {
   const uint32_t number = flow->link->number;
   switch (type) {
     case FrameType::kData:
@@ -93,15 +93,13 @@ bool Loop::OnFlowFrame(Flow* flow, FrameType type, const uint8_t* payload, size_
         flow->discarded += length;
         return flow->discarded <= kMostDiscarded;
       }
-      WriteLocal(flow, payload, length);
+      Write(flow, payload, length);
       return true;
     case FrameType::kOpened:
       if (flow->side != Side::kEntry || Load32(payload) != number) return false;
       if (flow->connected) return true;
       NoteOpened(flow);
-      flow->connected = true;
-      if (flow->held) flow->timer.Set(&timers_, now_us_ + kHandshakeUs, [this, flow] { ResetFlow(flow, ECONNRESET); });
-      if (admission_ != nullptr) admission_->Connected(flow->open, flow->service->service, now_us_ - flow->begun_at);
+      flow->owner->OnOpened(flow);
       return true;
     case FrameType::kFinish:
       if (Load32(payload) != number || flow->received != Ended::kNo) return false;
@@ -124,76 +122,78 @@ bool Loop::OnFlowFrame(Flow* flow, FrameType type, const uint8_t* payload, size_
         uint8_t answer[kResetLength];
         Store32(answer, number);
         Store16(answer + 4, ECONNRESET);
-        Append(link, FrameType::kReset, answer, sizeof answer);
-        if (!link->dead) Flush(link);
+        links_.Append(link, FrameType::kReset, answer, sizeof answer);
+        if (!link->dead) links_.Flush(link);
       }
       ReleaseWhenDone(flow);
       return true;
     }
+    case FrameType::kPong:
+      if (Load64(payload) != flow->asked_behind) return true;
+      flow->answered = true;
+      ReleaseWhenDone(flow);
+      return true;
     default:
       return false;
   }
 }
 
-void Loop::ReadLocal(Flow* flow) {
+void Flows::Read(Flow* flow) {
   size_t budget = kBudget;
   while (!flow->dead && flow->link != nullptr && flow->sent == Ended::kNo && flow->readable && !flow->connecting &&
-         !flow->throttled && flow->link->writable) {
+         flow->link->writable) {
     ServiceState& service = *flow->service;
-    if (service.bucket.limited()) {
-      if (!flow->granted && (!service.waiting.empty() || !service.bucket.Passes(now_us_))) {
-        Throttle(flow);
-        return;
-      }
-      flow->granted = false;
-    }
+    const bool limited = service.bucket != nullptr;
     if (budget == 0) {
-      Queue(flow);
+      thread_.Queue(flow);
       return;
     }
-    const size_t wanted = service.bucket.Quantum(flow->link->record);
-    const ssize_t got = recv(flow->fd, scratch_.get() + kHeaderLength, wanted, 0);
+    const size_t wanted = limited ? limiter_.Allow(flow, flow->link->record) : flow->link->record;
+    if (wanted == 0) return;
+    const ssize_t got = recv(flow->fd, links_.payload(), wanted, 0);
+    const int error = got < 0 ? errno : 0;
+    if (limited) limiter_.Settle(flow, static_cast<size_t>(std::max<ssize_t>(got, 0)));
     if (got > 0) {
       const size_t bytes = static_cast<size_t>(got);
-      service.bucket.Take(bytes);
       service.counters->bytes_in += bytes;
       flow->bytes_in += bytes;
-      flow->moved_at = now_us_;
-      budget -= std::min(budget, bytes);
+      flow->moved_at = thread_.now();
+      // Limited flows read one quantum a turn, so that they share the tokens.
+      budget -= limited ? budget : std::min(budget, bytes);
       if (bytes < wanted && !flow->hangup && !flow->urgent) flow->readable = false;
       // An OPENED that waited leaves with it.
       flow->timer.Cancel();
-      SendScratch(flow->link, bytes);
+      links_.SendData(flow->link, bytes);
       continue;
     }
-    if (got < 0 && errno == EINTR) continue;
+    if (error == EINTR) continue;
     flow->readable = false;
     if (got < 0) {
-      if (errno != EAGAIN) ResetFlow(flow, errno);
+      if (error != EAGAIN) Reset(flow, error);
       return;
     }
     flow->sent = Ended::kFinished;
     Link* link = flow->link;
     uint8_t payload[kFlowLength];
     Store32(payload, link->number);
-    Append(link, FrameType::kFinish, payload, sizeof payload);
-    if (!link->dead) Flush(link);
+    links_.Append(link, FrameType::kFinish, payload, sizeof payload);
+    if (!link->dead) links_.Flush(link);
     if (!flow->dead) ReleaseWhenDone(flow);
     return;
   }
 }
 
 // What waited for the first data leaves without it.
-void Loop::ReadAndFlush(Flow* flow) {
-  ReadLocal(flow);
-  if (!flow->dead && flow->link != nullptr) Flush(flow->link);
+void Flows::ReadAndFlush(Flow* flow) {
+  Read(flow);
+  if (!flow->dead && flow->link != nullptr) links_.Flush(flow->link);
 }
 
-void Loop::WriteLocal(Flow* flow, const uint8_t* bytes, size_t length) {
+void Flows::Write(Flow* flow, const uint8_t* bytes, size_t length) {
   flow->service->counters->bytes_out += length;
   flow->bytes_out += length;
-  if (flow->alive_at == 0) flow->alive_at = now_us_;
-  flow->moved_at = now_us_;
+  if (flow->alive_at == 0) flow->alive_at = thread_.now();
+  flow->moved_at = thread_.now();
   // Nagle's algorithm has nothing against a first write that fits any segment. An accepted connection has it from its listener.
   if (flow->side == Side::kExit && !flow->no_delay && (flow->bytes_out > length || length > kLeastSegment)) {
     flow->no_delay = true;
@@ -207,7 +207,7 @@ void Loop::WriteLocal(Flow* flow, const uint8_t* bytes, size_t length) {
     } else if (errno == EAGAIN) {
       flow->writable = false;
     } else if (errno != EINTR) {
-      ResetFlow(flow, errno);
+      Reset(flow, errno);
       return;
     }
   }
@@ -221,7 +221,7 @@ void Loop::WriteLocal(Flow* flow, const uint8_t* bytes, size_t length) {
   flow->parked_at = 0;
 }
 
-void Loop::FlushLocal(Flow* flow) {
+void Flows::FlushParked(Flow* flow) {
   while (flow->writable && flow->parked_at < flow->parked.size()) {
     const ssize_t sent =
         send(flow->fd, flow->parked.data() + flow->parked_at, flow->parked.size() - flow->parked_at, MSG_NOSIGNAL);
@@ -230,27 +230,42 @@ void Loop::FlushLocal(Flow* flow) {
     } else if (errno == EAGAIN) {
       flow->writable = false;
     } else if (errno != EINTR) {
-      ResetFlow(flow, errno);
+      Reset(flow, errno);
       return;
     }
   }
   if (flow->parked_at < flow->parked.size()) return;
   flow->parked.clear();
   flow->parked_at = 0;
-  if (flow->link != nullptr) ReadLink(flow->link);
+  if (flow->link != nullptr) links_.Read(flow->link);
+}
+
+// Whether the peer has yet to hand over some of what was sent: a PING is answered when all before it has been taken. How long its
+// client or server may take for that is for the peer to judge, which sees it read.
+bool Flows::AwaitsReader(Flow* flow) {
+  Link* link = flow->link;
+  // The answer would wait behind what our own side does not take.
+  if (link == nullptr || link->stalled) return false;
+  const uint64_t said = flow->bytes_in + (flow->sent == Ended::kNo ? 0 : 1);
+  if (flow->asked && flow->asked_behind == said) {
+    if (flow->answered) return false;
+    flow->moved_at = thread_.now();
+    return true;
+  }
+  flow->asked = true;
+  flow->answered = false;
+  flow->asked_behind = said;
+  links_.Ping(link, said);
+  return true;
 }
 
 // Tells the peer that this side is gone, and lets go of the local connection with RST.
-void Loop::ResetFlow(Flow* flow, int error) {
+void Flows::Reset(Flow* flow, int error) {
   if (flow->dead) return;
   CloseLocal(flow, error);
   Link* link = flow->link;
   if (link == nullptr) {
-    if (flow->waiting_link) {
-      AbandonWaiting(flow, nullptr);
-    } else {
-      EndFlow(flow);
-    }
+    End(flow);
     return;
   }
   // A client that leaves while the exit connects is no failure.
@@ -260,36 +275,33 @@ void Loop::ResetFlow(Flow* flow, int error) {
     uint8_t payload[kResetLength];
     Store32(payload, link->number);
     Store16(payload + 4, static_cast<uint16_t>(error));
-    Append(link, FrameType::kReset, payload, sizeof payload);
-    if (!link->dead) Flush(link);
+    links_.Append(link, FrameType::kReset, payload, sizeof payload);
+    if (!link->dead) links_.Flush(link);
     if (flow->dead) return;
     if (flow->received != Ended::kReset) {
-      flow->timer.Set(&timers_, now_us_ + kDiscardUs, [this, flow] {
-        if (flow->link != nullptr) CloseLink(flow->link, "the peer does not end a flow that was reset");
+      thread_.After(&flow->timer, kDiscardUs, [this, flow] {
+        if (flow->link != nullptr) links_.Close(flow->link, "the peer does not end a flow that was reset");
       });
     }
   }
   // What stalled the link is gone.
-  if (link->stalled || link->readable || link->begin != link->end) Queue(link);
+  if (link->stalled || link->readable || link->begin != link->end) thread_.Queue(link);
   ReleaseWhenDone(flow);
 }
 
-// An entry's flow that has no link yet.
-void Loop::AbandonWaiting(Flow* flow, const char* why) {
-  Peer* peer = PeerOf(flow->service->service.peer);
-  peer->waiting.erase(std::remove(peer->waiting.begin(), peer->waiting.end(), flow), peer->waiting.end());
-  flow->waiting_link = false;
-  if (why != nullptr) shared().Emit(std::string(why) + '\t' + peer->id + '\t' + flow->service->service.id);
-  CloseLocal(flow, peer->full_at >= flow->begun_at ? ENOBUFS : ECONNRESET);
-  EndFlow(flow);
+void Flows::Review() {
+  for (Flow* flow : Snapshot()) {
+    if (flow->service->removed) Reset(flow, ECONNABORTED);
+    limiter_.Review(flow);
+  }
 }
 
-void Loop::CloseLocal(Flow* flow, int error) {
+void Flows::CloseLocal(Flow* flow, int error) {
   if (flow->fd < 0 && !flow->held) return;
   if (!flow->connected) NoteFailed(flow, error);
+  flow->owner->OnClosing(flow, error);
   if (flow->held) {
     flow->held = false;
-    admission_->Release(flow->open, error);
   } else if (error != 0) {
     ResetAndClose(flow->fd);
   } else {
@@ -302,18 +314,14 @@ void Loop::CloseLocal(Flow* flow, int error) {
   flow->parked.clear();
   flow->parked_at = 0;
   flow->timer.Cancel();
-  if (flow->throttled) {
-    auto& waiting = flow->service->waiting;
-    waiting.erase(std::remove(waiting.begin(), waiting.end(), flow), waiting.end());
-    flow->throttled = false;
-  }
+  limiter_.Settle(flow, 0);
 }
 
-void Loop::ReleaseWhenDone(Flow* flow) {
+void Flows::ReleaseWhenDone(Flow* flow) {
   if (flow->dead || flow->sent == Ended::kNo || flow->received == Ended::kNo || flow->link == nullptr) return;
   Link* link = flow->link;
-  NoteWorth(link, flow);
-  CapRate(link, 0);
+  paths_.NoteWorth(link, flow);
+  Fairness::CapRate(link, 0);
   CloseLocal(flow, flow->sent == Ended::kReset || flow->received == Ended::kReset ? ECONNRESET : 0);
   // A server that has ended its direction may read the other slowly or not at all: the next flow would wait behind that.
   const bool unread = flow->side == Side::kEntry && flow->received == Ended::kFinished && flow->bytes_in > kTakenAtOnce;
@@ -321,55 +329,38 @@ void Loop::ReleaseWhenDone(Flow* flow) {
   flow->link = nullptr;
   link->flow = nullptr;
   const bool lost = unread && flow->sent == Ended::kReset;
-  EndFlow(flow);
+  End(flow);
   // A conversation serves no other flow, so nobody waits for it; but a RESET must not wait for the server, either.
-  if (lost && link->stream != nullptr) {
-    CloseStream(link, false);
-  } else {
-    Release(link);
-  }
+  if (lost && link->stream != nullptr) links_.Close(link, nullptr);
+  links_.Release(link);
+  if (!link->dead) flow->owner->OnReleased(link);
 }
 
-void Loop::EndFlow(Flow* flow) {
+void Flows::End(Flow* flow) {
   if (flow->dead) return;
-  flow->service->counters->active -= 1;
-  if (flow->side == Side::kExit) PeerOf(flow->service->service.peer)->exit_flows -= 1;
   if (!flow->connected && !flow->left) flow->service->counters->failed += 1;
   flows_.erase(flow);
-  if (!flow->ends.empty()) dialed_.erase(flow->ends);
+  Count();
+  flow->owner->OnEnded(flow);
+  capacity_.EndFlow(*flow->service, flow->side);
   flow->timer.Cancel();
-  Bury(flow);
+  thread_.Bury(flow);
 }
 
-void Loop::Throttle(Flow* flow) {
-  flow->throttled = true;
-  flow->throttled_at = now_us_;
-  flow->limiter_waits += 1;
-  ServiceState* service = flow->service.get();
-  service->counters->limiter_waits += 1;
-  service->waiting.push_back(flow);
-  if (!service->grant.armed()) {
-    service->grant.Set(&timers_, now_us_ + service->bucket.Wait(), [this, service] { Grant(service); });
-  }
+void Flows::Detach(Flow* flow) {
+  thread_.Unwatch(flow);
+  limiter_.Suspend(flow);
+  flows_.erase(flow);
+  Count();
 }
 
-// Lets the flows that wait read in turn, one quantum each, while tokens are left.
-void Loop::Grant(ServiceState* service) {
-  size_t turns = service->waiting.size();
-  while (turns > 0 && !service->waiting.empty() && service->bucket.Passes(now_us_)) {
-    turns -= 1;
-    Flow* flow = service->waiting.front();
-    service->waiting.pop_front();
-    flow->throttled = false;
-    flow->limiter_wait_us += static_cast<uint64_t>(now_us_ - flow->throttled_at);
-    service->counters->limiter_wait_us += static_cast<uint64_t>(now_us_ - flow->throttled_at);
-    flow->granted = true;
-    ReadLocal(flow);
-  }
-  if (!service->waiting.empty()) {
-    const int64_t wait = service->bucket.limited() ? std::max<int64_t>(service->bucket.Wait(), 1) : 1;
-    service->grant.Set(&timers_, now_us_ + wait, [this, service] { Grant(service); });
-  }
+void Flows::Adopt(Flow* flow, FlowOwner* owner, std::shared_ptr<ServiceState> service) {
+  flow->owner = owner;
+  flow->service = std::move(service);
+  flows_.insert(flow);
+  Count();
+  thread_.Watch(flow);
+  thread_.Queue(flow);
 }
 
 }  // namespace arctic::relay

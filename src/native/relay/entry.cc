@@ -1,0 +1,159 @@
+#include "entry.h"
+
+#include <errno.h>
+
+namespace arctic::relay {
+namespace {
+
+// Dials for waiting SYNs: at most this many, and a quarter of the flows, because a SYN does not prove its sender.
+constexpr size_t kMostHeld = 1024;
+// A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
+constexpr int64_t kHandshakeUs = 4000 * 1000;
+
+}  // namespace
+
+void Entry::Listen(const ListenSyns& listen) {
+  if (!thread_.first()) return;
+  admission_ = std::make_unique<Admission>(listen.fd, listen.queue, &thread_.now(), destinations_);
+  syns_.fd = listen.fd;
+  thread_.Watch(&syns_);
+}
+
+void Entry::OnSyns() {
+  const size_t most_held = std::clamp<size_t>(capacity_.most_service_flows() / 4, 1, kMostHeld);
+  for (Syn& syn : admission_->queue().Read()) {
+    const std::shared_ptr<ServiceState> state = directory_.FindByMark(syn.mark);
+    if (state == nullptr) {
+      admission_->queue().Accept(syn);
+      continue;
+    }
+    const Service& service = *state->config;
+    syn.open.service = service.id;
+    if (!admission_->NeedsDial(syn, service, most_held)) continue;
+    if (!capacity_.AdmitFlow(*state, Side::kEntry)) {
+      admission_->queue().Fail(syn, ENOBUFS);
+      continue;
+    }
+    Flow* flow = flows_.Begin(-1, Side::kEntry, this, state);
+    flow->open = syn.open;
+    flow->held = true;
+    admission_->Hold(syn, service, flow);
+    Lease(flow);
+  }
+}
+
+void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
+  uint32_t mark = 0;
+  socklen_t length = sizeof mark;
+  getsockopt(fd, SOL_SOCKET, SO_MARK, &mark, &length);
+  sockaddr_storage to;
+  length = sizeof to;
+  getsockname(fd, reinterpret_cast<sockaddr*>(&to), &length);
+  Open open;
+  FromSockaddr(from, &open.source, &open.source_port);
+  FromSockaddr(to, &open.destination, &open.destination_port);
+  // A client that dials the listener itself would cause a loop.
+  const bool looped = open.destination_port == listen_port && own_host_.Has(open.destination);
+  Captured captured{Descriptor(fd), mark, std::move(open)};
+  if (looped) return RefuseStray(std::move(captured));
+  Take(std::move(captured));
+}
+
+void Entry::RefuseStray(Captured captured) {
+  thread_.counters().stray_connections += 1;
+  thread_.Emit("stray\t" + AddressText(captured.open.source) + '\t' + std::to_string(captured.mark));
+  ResetAndClose(captured.socket.Release());
+}
+
+void Entry::Take(Captured captured) {
+  std::shared_ptr<ServiceState> service = directory_.FindByMark(captured.mark);
+  if (service == nullptr) return RefuseStray(std::move(captured));
+  Open& open = captured.open;
+  open.service = service->config->id;
+  if (!thread_.first() && (service->config->kcp || destinations_.HasDialFor(open))) return mail_.Send(kFirstThread, std::move(captured));
+  const int fd = captured.socket.Release();
+  if (Flow* flow = admission_ == nullptr ? nullptr : admission_->Take(open)) {
+    flow->held = false;
+    flow->fd = fd;
+    flow->readable = flow->writable = true;
+    if (flow->connected) flow->timer.Cancel();
+    thread_.Watch(flow);
+    thread_.Queue(flow);
+    // The server may have spoken first.
+    if (flow->link != nullptr) thread_.Queue(flow->link);
+    return;
+  }
+  if (stopped_ || !capacity_.AdmitFlow(*service, Side::kEntry)) return ResetAndClose(fd);
+  Flow* flow = flows_.Begin(fd, Side::kEntry, this, std::move(service));
+  flow->open = std::move(open);
+  // Tried at once; the first EAGAIN says otherwise.
+  flow->readable = flow->writable = true;
+  thread_.Watch(flow);
+  Lease(flow);
+}
+
+void Entry::Lease(Flow* flow) {
+  const Service& service = *flow->service->config;
+  Peer* peer = directory_.PeerOf(service.peer);
+  if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) return flows_.Attach(flow, link);
+  pool_.Lease(peer, flow);
+}
+
+bool Entry::Retry(Flow* flow) {
+  // Only OPEN may have left. Data is never sent twice: the destination may have acted on it.
+  const bool begun = flow->connected || flow->bytes_in > 0 || flow->sent != Ended::kNo || flow->received != Ended::kNo;
+  if (stopped_ || begun || std::exchange(flow->retried, true)) return false;
+  Lease(flow);
+  return true;
+}
+
+void Entry::Redirect(Peer* peer) {
+  for (Flow* flow : pool_.Waiting(peer)) {
+    if (flow->waits_for != peer) continue;
+    const Service& service = *flow->service->config;
+    if (service.peer != peer->id) {
+      pool_.Withdraw(flow);
+      Lease(flow);
+    } else if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) {
+      pool_.Withdraw(flow);
+      flows_.Attach(flow, link);
+    }
+  }
+}
+
+void Entry::Stop() {
+  stopped_ = true;
+  pool_.StopDialing();
+  for (Flow* flow : flows_.Snapshot()) {
+    if (flow->waiting() || flow->held) flows_.Reset(flow, ECONNABORTED);
+  }
+  syns_.dead = true;
+  admission_.reset();
+}
+
+void Entry::OnOpened(Flow* flow) {
+  if (flow->held) thread_.After(&flow->timer, kHandshakeUs, [this, flow] { flows_.Reset(flow, ECONNRESET); });
+  destinations_.Connected(flow->open, *flow->service->config, flow->begun_at, thread_.now());
+  if (admission_ != nullptr) admission_->Connected(flow->open);
+}
+
+void Entry::OnClosing(Flow* flow, int error) {
+  const Service& service = *flow->service->config;
+  if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
+  if (!flow->connected) {
+    if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full\t" + service.id + '\t' + service.peer);
+    if (destinations_.in_use()) {
+      destinations_.Failed(flow->open, service);
+    } else if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH) {
+      // Without a queue the firewall remembers an RST with this mark, and refuses the client's next SYN.
+      SetInt(flow->fd, SOL_SOCKET, SO_MARK, kRefusedMark);
+    }
+  }
+  if (flow->held) admission_->Release(flow->open, error);
+}
+
+void Entry::OnEnded(Flow* flow) {
+  if (flow->waiting()) pool_.Withdraw(flow);
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,51 @@
+// The entry: turns captured SYNs and connections into flows, and finds each a link.
+#pragma once
+
+#include "admission.h"
+#include "lines.h"
+#include "own_host.h"
+#include "pool.h"
+
+namespace arctic::relay {
+
+class Entry : public FlowOwner {
+ public:
+  Entry(Thread& thread, Directory& directory, Capacity& capacity, Flows& flows, Pool& pool, Lines& lines, Mail& mail,
+        const OwnHost& own_host, Destinations& destinations)
+      : thread_(thread), directory_(directory), capacity_(capacity), flows_(flows), pool_(pool), lines_(lines), mail_(mail),
+        own_host_(own_host), destinations_(destinations) {}
+
+  void Listen(const ListenSyns& listen);
+  void OnSyns();
+  void Accept(int fd, const sockaddr_storage& from, uint16_t listen_port);
+  void Take(Captured captured);
+  // Finds another link for a flow that has lost its own. False if the flow has to end.
+  bool Retry(Flow* flow);
+  // Flows that wait for a link to this peer follow their service to another exit, or to KCP.
+  void Redirect(Peer* peer);
+  void Stop();
+
+ private:
+  void OnOpened(Flow* flow) override;
+  void OnClosing(Flow* flow, int error) override;
+  void OnEnded(Flow* flow) override;
+  void OnReleased(Link* link) override { pool_.OnReleased(link); }
+  void Lease(Flow* flow);
+  void RefuseStray(Captured captured);
+
+  Thread& thread_;
+  Directory& directory_;
+  Capacity& capacity_;
+  Flows& flows_;
+  Pool& pool_;
+  Lines& lines_;
+  Mail& mail_;
+  const OwnHost& own_host_;
+  Destinations& destinations_;
+  // Only on the first thread, and only on a kernel with packet queues.
+  std::unique_ptr<Admission> admission_;
+  Pollable syns_{Pollable::Kind::kSyns};
+  bool stopped_ = false;
+};
+
+}  // namespace arctic::relay

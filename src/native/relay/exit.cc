@@ -1,0 +1,197 @@
+#include "exit.h"
+
+#include <errno.h>
+
+namespace arctic::relay {
+namespace {
+
+// A route is used at the entry as soon as it is made there, and the exit hears of it by gossip: some connections come before.
+constexpr int64_t kEarlyUs = 1000 * 1000;
+// Of one peer: each may hold an input buffer.
+constexpr size_t kMostEarly = 256;
+constexpr int64_t kOpenedUs = 2000, kOpenedCrowdedUs = 10 * 1000;
+// For TypeScript to read the host's firewall.
+constexpr int64_t kOwnVerdictUs = 5000 * 1000;
+
+std::string Ends(const Address& from, uint16_t from_port, const Open& open) {
+  return KeyOf(from, from_port) + KeyOf(open.destination, open.destination_port);
+}
+
+// Whether a whole frame of DATA has come behind the one just taken.
+bool DataFollows(const Link* link) {
+  Header header;
+  const size_t have = link->end - link->begin;
+  if (link->stream != nullptr || have < kHeaderLength || !DecodeHeader(link->in.get() + link->begin, &header)) return false;
+  return header.type == FrameType::kData && have >= kHeaderLength + header.length + kTagLength;
+}
+
+}  // namespace
+
+bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
+  Open open;
+  if (!DecodeOpen(payload, length, &open) || open.flow != link->number + 1) return false;
+  link->number = open.flow;
+  if (ServeOpen(link, &open)) return true;
+  const bool allowed = Allowed(link, open);
+  if (!capacity_.AdmitEarly(link->peer->id, allowed ? thread_.limits().most_peer_flows : kMostEarly)) {
+    RefuseOpen(link, open);
+    return true;
+  }
+  link->early = std::make_unique<Open>(std::move(open));
+  early_.insert(link);
+  thread_.After(&link->timer, (allowed ? kOwnVerdictUs : kEarlyUs), [this, link] {
+    RefuseOpen(link, *TakeEarly(link));
+    thread_.Queue(link);
+  });
+  return true;
+}
+
+std::unique_ptr<Open> Exit::TakeEarly(Link* link) {
+  if (early_.erase(link) > 0) capacity_.EndEarly(link->peer->id);
+  return std::move(link->early);
+}
+
+void Exit::ServeEarly() {
+  for (Link* link : LinkSet(early_)) {
+    if (link->dead || link->early == nullptr || !ServeOpen(link, link->early.get())) continue;
+    TakeEarly(link);
+    thread_.Queue(link);
+  }
+}
+
+void Exit::RefuseOpen(Link* link, const Open& open) {
+  const std::string& peer = link->session->peer;
+  const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
+  thread_.counters().refused_flows += 1;
+  if (state != nullptr && state->config->peer == peer) state->counters->refused += 1;
+  thread_.Emit("refused\t" + peer + '\t' + open.service + '\t' + AddressText(open.destination) + " port " +
+                std::to_string(open.destination_port) + '\t' + AddressText(open.source));
+  Refuse(link, EACCES);
+}
+
+// Whether a service and route of this peer allow it.
+bool Exit::Allowed(const Link* link, const Open& open) const {
+  const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
+  return state != nullptr && state->config->Allows(link->session->peer, open);
+}
+
+// False while it has to wait: for a route that allows it, or for the verdict on a destination on this host.
+bool Exit::ServeOpen(Link* link, Open* given) {
+  if (!Allowed(link, *given)) return false;
+  const std::optional<int> verdict = own_host_.Verdict(*given, thread_.now());
+  if (!verdict) return false;
+  link->timer.Cancel();
+  Open open = std::move(*given);
+  const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
+  if (*verdict != 0) {
+    state->counters->refused += 1;
+    Refuse(link, *verdict);
+    return true;
+  }
+  // With source and target in the wrong order, the way to the destination leads from here through the source, which captures our
+  // own connection and sends it back. Dialed again it would come again, thousands of times for one client.
+  if (dialed_.Has(Ends(open.source, open.source_port, open))) {
+    state->counters->refused += 1;
+    thread_.Emit("looped\t" + link->session->peer + '\t' + state->config->id + '\t' + AddressText(open.destination));
+    Refuse(link, ELOOP);
+    return true;
+  }
+  if (!capacity_.AdmitFlow(*state, Side::kExit)) {
+    Refuse(link, ENOBUFS);
+    return true;
+  }
+  const bool data_follows = DataFollows(link);
+  const int fd = dialer_.Dial({open, state->config->transparent, data_follows, thread_.limits().own_mark}, thread_.now());
+  if (fd < 0) {
+    capacity_.EndFlow(*state, Side::kExit);
+    state->counters->failed += 1;
+    Refuse(link, -fd);
+    return true;
+  }
+  Flow* flow = flows_.Begin(fd, Side::kExit, this, state);
+  if (!state->config->transparent) {
+    sockaddr_storage local;
+    socklen_t length = sizeof local;
+    Address from;
+    uint16_t port = 0;
+    getsockname(fd, reinterpret_cast<sockaddr*>(&local), &length);
+    FromSockaddr(local, &from, &port);
+    flow->ends = Ends(from, port, open);
+    dialed_.Add(flow->ends);
+  }
+  flow->open = std::move(open);
+  flow->connecting = true;
+  flow->ack_held = data_follows;
+  flows_.Join(flow, link);
+  thread_.Watch(flow);
+  thread_.After(&flow->timer, Micros(thread_.limits().connect_timeout), [this, flow] { flows_.Reset(flow, ETIMEDOUT); });
+  return true;
+}
+
+// Answers an OPEN with RESET, and waits for the entry to end its direction.
+void Exit::Refuse(Link* link, int error) {
+  uint8_t payload[kResetLength];
+  Store32(payload, link->number);
+  Store16(payload + 4, static_cast<uint16_t>(error));
+  links_.Append(link, FrameType::kReset, payload, sizeof payload);
+  if (link->dead) return;
+  link->refusing = true;
+  link->discarded = 0;
+  thread_.After(&link->timer, kDiscardUs, [this, link] { links_.Close(link, "the peer does not end a flow that was refused"); });
+  links_.Flush(link);
+}
+
+bool Exit::OnRefusedFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (type == FrameType::kData) {
+    link->discarded += length;
+    return link->discarded <= kMostDiscarded;
+  }
+  if (type != FrameType::kFinish && type != FrameType::kReset) return false;
+  if (Load32(payload) != link->number) return true;
+  link->refusing = false;
+  link->timer.Cancel();
+  links_.Release(link);
+  return true;
+}
+
+void Exit::FinishConnect(Flow* flow) {
+  // A destination that has accepted and then reset is connected: recv gives its data first, and then the error.
+  PathSample path;
+  if (flow->hangup && !(SamplePath(flow->fd, &path) && path.delivered > 0)) {
+    const int error = PendingError(flow->fd);
+    flows_.Reset(flow, error == 0 ? ECONNRESET : error);
+    return;
+  }
+  flow->connecting = false;
+  flows_.NoteOpened(flow);
+  flow->timer.Cancel();
+  Link* link = flow->link;
+  if (link != nullptr) {
+    uint8_t payload[kFlowLength];
+    Store32(payload, link->number);
+    links_.Append(link, FrameType::kOpened, payload, sizeof payload);
+    if (flow->dead) return;
+    // The destination often answers at once: OPENED leaves with that, otherwise by itself.
+    thread_.After(&flow->timer, kOpenedUs, [this, flow] { SendOpened(flow); });
+    links_.Read(link);
+  }
+  if (!flow->dead) flows_.Read(flow);
+  // A client that has sent nothing may be waiting for its SYN-ACK.
+  if (!flow->dead && flow->link != nullptr && flow->bytes_out == 0) links_.Flush(flow->link);
+}
+
+// Among many the destination has to find the time first.
+void Exit::SendOpened(Flow* flow) {
+  if (flow->link == nullptr) return;
+  if (thread_.crowded() && thread_.now() - flow->begun_at < kOpenedCrowdedUs) {
+    thread_.After(&flow->timer, kOpenedUs, [this, flow] { SendOpened(flow); });
+    return;
+  }
+  links_.Flush(flow->link);
+}
+
+void Exit::OnEnded(Flow* flow) {
+  if (!flow->ends.empty()) dialed_.Remove(flow->ends);
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,44 @@
+// The exit: decides on each OPEN, and connects to its destination.
+#pragma once
+
+#include "dialer.h"
+#include "flows.h"
+#include "own_host.h"
+
+namespace arctic::relay {
+
+class Exit : public FlowOwner {
+ public:
+  // `dialed` has the `ends` of the flows of all threads.
+  Exit(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Flows& flows, OwnHost& own_host, KeySet& dialed)
+      : thread_(thread), directory_(directory), capacity_(capacity), links_(links), flows_(flows), own_host_(own_host), dialed_(dialed) {}
+
+  // Both answer false for a frame that the format does not allow.
+  bool HandleOpen(Link* link, const uint8_t* payload, size_t length);
+  bool OnRefusedFrame(Link* link, FrameType type, const uint8_t* payload, size_t length);
+  // Decides again on the OPENs that wait.
+  void ServeEarly();
+  // Ends the wait of the link's OPEN, if it has one.
+  std::unique_ptr<Open> TakeEarly(Link* link);
+  void FinishConnect(Flow* flow);
+
+ private:
+  void OnEnded(Flow* flow) override;
+  bool Allowed(const Link* link, const Open& open) const;
+  bool ServeOpen(Link* link, Open* open);
+  void RefuseOpen(Link* link, const Open& open);
+  void Refuse(Link* link, int error);
+  void SendOpened(Flow* flow);
+
+  Thread& thread_;
+  Directory& directory_;
+  Capacity& capacity_;
+  Links& links_;
+  Flows& flows_;
+  OwnHost& own_host_;
+  KeySet& dialed_;
+  Dialer dialer_;
+  LinkSet early_;
+};
+
+}  // namespace arctic::relay

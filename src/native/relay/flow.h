@@ -1,0 +1,93 @@
+// A flow: a local TCP connection that is joined with a link.
+#pragma once
+
+#include "link.h"
+
+namespace arctic::relay {
+
+// The entry or the exit, as its flows report to it.
+class FlowOwner {
+ public:
+  // The exit has connected to the destination.
+  virtual void OnOpened(Flow*) {}
+  // The local connection is about to close; `error` is 0 for an orderly end.
+  virtual void OnClosing(Flow*, int /*error*/) {}
+  virtual void OnEnded(Flow* flow) = 0;
+  // The TCP link of a flow that has ended can carry another.
+  virtual void OnReleased(Link*) {}
+};
+
+// The notes of Limiter on a flow.
+struct Ration {
+  // Bytes that were taken from this bucket and not read yet.
+  std::shared_ptr<TokenBucket> bucket;
+  size_t bytes = 0;
+  // The flow waits from `since` until `due`; both are 0 otherwise.
+  int64_t since = 0, due = 0;
+  Timer timer;
+  uint64_t waits = 0, wait_us = 0;
+};
+
+enum class Ended { kNo, kFinished, kReset };
+
+struct Flow : Pollable {
+  Flow() : Pollable(Kind::kFlow) {}
+
+  Side side = Side::kEntry;
+  FlowOwner* owner = nullptr;
+  std::shared_ptr<ServiceState> service;
+  Link* link = nullptr;
+  Open open;
+  bool connecting = false;
+  // The destination is connected: at the entry by the exit's word.
+  bool connected = false;
+  // Entry: this end reset it, so that OPENED is not waited for.
+  bool left = false;
+  // Entry: dialed for a SYN, and without a socket until the client completes its handshake.
+  bool held = false;
+  // Entry: it waits for a link to this peer.
+  Peer* waits_for = nullptr;
+  // It has lost one link already.
+  bool retried = false;
+  Ration ration;
+  // Our direction and the peer's.
+  Ended sent = Ended::kNo, received = Ended::kNo;
+  // Decrypted and not yet taken by the local socket.
+  std::vector<uint8_t> parked;
+  size_t parked_at = 0;
+  uint64_t discarded = 0;
+  // When it was accepted or its OPEN came, and what it has carried since.
+  int64_t begun_at = 0, moved_at = 0;
+  uint64_t bytes_in = 0, bytes_out = 0;
+  // Written, and not acknowledged by the local side when that was last looked at.
+  int untaken = 0;
+  // The last time that the local side owed no acknowledgement; 0 while it has acknowledged everything.
+  int64_t alive_at = 0;
+  // Whether a PING has gone behind all that was said, which `asked_behind` tells, and has been answered.
+  bool asked = false, answered = false;
+  uint64_t asked_behind = 0;
+  // Microseconds from then to the connection at the exit, 0 before.
+  uint64_t open_us = 0;
+  bool reused = false, kept_alive = false;
+  // Something urgent has come: recv stops short of it, so that less than was asked for does not mean that there is no more.
+  bool urgent = false;
+  // Its own connection's two ends, for a service that leads back here (exit.cc).
+  std::string ends;
+  // The exit's connection has TCP_NODELAY.
+  bool no_delay = false;
+  // It delays its acknowledgements until its first data has left.
+  bool ack_held = false;
+  // Waiting for a link or for the client's handshake, connecting, or discarding after our reset.
+  Timer timer;
+
+  bool waiting() const { return waits_for != nullptr; }
+  // Whether a frame of this type has to wait for the local connection.
+  bool Delays(FrameType type) const {
+    if (type == FrameType::kReset) return held && connected;
+    return (type == FrameType::kData || type == FrameType::kFinish) && (held || connecting || !parked.empty());
+  }
+};
+
+using FlowSet = std::unordered_set<Flow*>;
+
+}  // namespace arctic::relay

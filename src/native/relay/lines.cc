@@ -1,0 +1,190 @@
+#include "lines.h"
+
+namespace arctic::relay {
+namespace {
+
+// Named this often, this soon after the time before, a socket is no longer waited for.
+constexpr int kBusy = 16;
+constexpr int64_t kSoonUs = 700, kLeastPauseUs = 500;
+constexpr int64_t kCountEveryUs = 200'000;
+// An accepted conversation that brings no OPEN.
+constexpr int64_t kOpenWithinUs = 10'000'000;
+
+}  // namespace
+
+void Lines::Listen(const ListenDatagrams& listen) {
+  if (!thread_.first() || endpoint_ != nullptr) return;
+  kcp::Owner* owner = this;
+  endpoint_ = std::make_unique<kcp::Endpoint>(thread_.timers(), &thread_.now(), owner);
+  kcp::Settings settings;
+  settings.rekey_datagrams = thread_.limits().rekey_frames;
+  settings.rekey_after = Micros(thread_.limits().rekey_after);
+  settings.ping_every = Micros(thread_.limits().ping_every) / 3;
+  settings.silence = Micros(thread_.limits().user_timeout) / 3;
+  settings.most_streams = thread_.limits().most_flows;
+  endpoint_->Configure(settings, Micros(thread_.limits().handshake_timeout), thread_.limits().most_handshakes,
+                       BestSuite(thread_.limits()) == Suite::kAegis128L);
+  const int error = endpoint_->Listen(listen.port, static_cast<int>(thread_.limits().own_mark), [this](int fd) {
+    datagram_sockets_.push_back(std::make_unique<DatagramSocket>());
+    datagram_sockets_.back()->fd = fd;
+    thread_.Watch(datagram_sockets_.back().get());
+  });
+  if (error != 0) thread_.Emit("datagrams\t" + std::to_string(listen.port) + '\t' + std::to_string(error));
+  Want();
+}
+
+// On a long path a flood of datagrams is taken once a millisecond: to be woken for each costs more than all the work they make.
+void Lines::OnDatagrams(DatagramSocket* socket) {
+  const kcp::Endpoint::Taken taken = endpoint_->Read(socket->fd);
+  if (taken.more) {
+    thread_.Queue(socket);
+    return;
+  }
+  if (socket->paused) {
+    Pause(socket, taken.datagrams > 0 ? taken.patience_us : 0);
+    return;
+  }
+  socket->busy = thread_.now() - socket->named_at < kSoonUs ? socket->busy + 1 : 0;
+  socket->named_at = thread_.now();
+  if (socket->busy >= kBusy) Pause(socket, taken.patience_us);
+}
+
+// 0 watches it again.
+void Lines::Pause(DatagramSocket* socket, int64_t us) {
+  const bool pause = us >= kLeastPauseUs;
+  if (pause != socket->paused) {
+    if (pause) {
+      thread_.Unwatch(socket);
+    } else {
+      thread_.Watch(socket);
+    }
+    socket->paused = pause;
+    socket->busy = 0;
+  }
+  if (pause) thread_.After(&socket->look, us, [this, socket] { OnDatagrams(socket); });
+}
+
+// Lines to the peers of services that go over KCP from here.
+void Lines::Want() {
+  if (endpoint_ == nullptr) return;
+  for (auto& [id, peer] : directory_.peers()) {
+    bool wanted = false, probed = false;
+    for (const auto& [name, state] : directory_.entries()) {
+      const Service& service = *state->config;
+      if (!peer->configured || !service.HasExit(id)) continue;
+      wanted = wanted || service.kcp || service.probed;
+      probed = probed || service.probed;
+    }
+    if (!wanted) {
+      endpoint_->Unwant(id);
+      thread_.counters().ForgetLine(id);
+      continue;
+    }
+    sockaddr_storage to;
+    const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
+    endpoint_->Want(id, to, length, peer->current, probed);
+  }
+  if (!counting_.armed()) Count();
+}
+
+void Lines::Renew(const Peer* peer) {
+  if (endpoint_ != nullptr) endpoint_->Renew(peer->id, peer->current);
+}
+
+void Lines::Retire(const relay::Retire& retire, const std::shared_ptr<Session>& session) {
+  if (endpoint_ != nullptr && session != nullptr) endpoint_->Retire(session);
+  if (endpoint_ != nullptr && retire.removed) endpoint_->Remove(retire.peer);
+}
+
+Link* Lines::Open(const Peer* peer) {
+  kcp::Line* line = endpoint_ == nullptr ? nullptr : endpoint_->UpTo(peer->id);
+  if (line == nullptr || line->association->Doubtful(thread_.now())) return nullptr;
+  kcp::Stream* stream = line->association->Open();
+  return stream == nullptr ? nullptr : links_.OpenStream(endpoint_.get(), line, stream, true);
+}
+
+void Lines::Flush() {
+  if (endpoint_ == nullptr) return;
+  endpoint_->Flush();
+  if (thread_.counters().streams != endpoint_->streams()) thread_.counters().streams = endpoint_->streams();
+}
+
+std::shared_ptr<Session> Lines::FindSession(const SessionId& id, bool ask) {
+  std::shared_ptr<Session> session = directory_.FindSession(id);
+  if (session == nullptr && ask) thread_.Emit("session\t" + Hex(id));
+  return session;
+}
+
+void Lines::OnLineUp(const std::string& peer) { on_up_(directory_.PeerOf(peer)); }
+
+void Lines::OnStanding(const std::string& peer, kcp::Standing standing) {
+  thread_.Emit("kcp\t" + peer + '\t' + std::to_string(static_cast<int>(standing)));
+  if (standing == kcp::Standing::kNone) return;
+  thread_.counters().Line(peer)->standing = static_cast<uint64_t>(standing);
+}
+
+void Lines::OnStreams(kcp::Line* line) {
+  kcp::Association& association = *line->association;
+  const auto take = [line](std::vector<kcp::Stream*>* list) -> kcp::Stream* {
+    if (line->gone || list->empty()) return nullptr;
+    kcp::Stream* stream = list->back();
+    list->pop_back();
+    return stream;
+  };
+  while (kcp::Stream* stream = take(&association.opened)) {
+    Link* link = links_.OpenStream(endpoint_.get(), line, stream, false);
+    thread_.After(&link->timer, kOpenWithinUs, [this, link] { links_.Close(link, "a conversation without OPEN"); });
+  }
+  while (kcp::Stream* stream = take(&association.readable)) {
+    stream->told_readable = false;
+    if (stream->owner != nullptr) links_.Read(static_cast<Link*>(stream->owner));
+  }
+  while (kcp::Stream* stream = take(&association.writable)) {
+    if (stream->owner == nullptr) continue;
+    auto* link = static_cast<Link*>(stream->owner);
+    link->writable = true;
+    if (link->flow != nullptr) flows_.Read(link->flow);
+  }
+  while (kcp::Stream* stream = take(&association.killed)) {
+    if (stream->owner != nullptr) links_.Close(static_cast<Link*>(stream->owner), "the peer has given up the flow");
+  }
+}
+
+void Lines::OnLineDown(kcp::Line* line, const char* reason) {
+  size_t lost = 0;
+  for (Link* link : links_.Snapshot()) {
+    if (link->dead || link->line != line) continue;
+    lost += 1;
+    links_.Close(link, nullptr);
+  }
+  if (reason != nullptr) thread_.Emit(std::string(lost > 0 ? "lost" : "idle") + '\t' + line->session->peer + '\t' + reason);
+}
+
+void Lines::Count() {
+  thread_.After(&counting_, kCountEveryUs, [this] { Count(); });
+  for (const auto& [id, peer] : directory_.peers()) {
+    const kcp::Line* line = endpoint_->UpTo(id);
+    if (line == nullptr) continue;
+    const kcp::Association& association = *line->association;
+    const kcp::RateControl& rate = association.rate();
+    const kcp::Totals& totals = association.totals();
+    LineCounters& counters = *thread_.counters().Line(id);
+    counters.rtt_us = static_cast<uint64_t>(rate.smoothed_rtt());
+    const double loss_there = rate.loss_samples() > 0 ? rate.loss() : 0;
+    counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there, association.loss_here()) * 1e6);
+    counters.samples = rate.loss_samples();
+    counters.streams = association.streams();
+    counters.bandwidth = rate.bandwidth() * 8;
+    counters.parity = association.parity();
+    counters.sent = totals.sent;
+    counters.sent_bytes = totals.sent_bytes;
+    counters.received = totals.received;
+    counters.received_bytes = totals.received_bytes;
+    counters.missing = totals.missing;
+    counters.recovered = totals.recovered;
+    counters.repeated = totals.repeated;
+    counters.repeated_bytes = totals.repeated_bytes;
+  }
+}
+
+}  // namespace arctic::relay

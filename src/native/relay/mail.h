@@ -1,0 +1,67 @@
+// The mailboxes of the threads. TypeScript's commands reach all of them in the same order.
+#pragma once
+
+#include <functional>
+#include <mutex>
+#include <variant>
+
+#include "link.h"
+
+namespace arctic::relay {
+
+// A Listen command as the threads get it. The socket closes when the last thread lets go of it.
+struct SharedListener {
+  std::shared_ptr<Descriptor> socket;
+  bool captured;
+  uint16_t port;
+};
+struct Quit {};
+using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
+                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, Quit>;
+
+// A captured connection.
+struct Captured {
+  Descriptor socket;
+  uint32_t mark;
+  Open open;
+};
+// A link, with its flow if it has one, that now belongs to the receiver.
+struct MovedLink {
+  Link* link;
+};
+// A flow of another thread waits for a link to this peer.
+struct LinkWanted {
+  std::string peer;
+};
+// Idle links to this peer that have been silent since then are probably dead.
+struct LinksDoubted {
+  std::string peer;
+  int64_t since;
+};
+using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksDoubted>;
+
+class Mail {
+ public:
+  explicit Mail(size_t threads) : boxes_(threads) {}
+
+  // Readable when the thread has letters.
+  int fd(size_t thread) const { return boxes_[thread].signal.fd(); }
+  std::vector<Letter> Take(size_t thread);
+  void Broadcast(Order order);
+  void Send(size_t to, Letter letter);
+  // Calls `detach` and sends the link, unless an order waits for the sender. So the receiver has obeyed exactly the same orders
+  // when the link arrives, and each order meets each link once: no link escapes a removal, a reset or a list of flows.
+  bool Move(Link* link, size_t from, size_t to, const std::function<void()>& detach);
+
+ private:
+  struct Box {
+    Signal signal;
+    std::vector<Letter> letters;
+    bool has_order = false;
+  };
+
+  std::mutex mutex_;
+  std::vector<Box> boxes_;
+};
+
+}  // namespace arctic::relay

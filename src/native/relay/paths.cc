@@ -1,0 +1,131 @@
+#include "paths.h"
+
+#include <netinet/tcp.h>
+#include <string.h>
+
+namespace arctic::relay {
+namespace {
+
+// A least round trip that grows by this factor is that of another path. A queue adds less.
+constexpr uint32_t kLongerPath = 3;
+// A flow that sends less teaches BBR nothing: it fits the first window.
+constexpr uint64_t kTeaches = 14 * 1024;
+// Windows that a flow fills one after the other before its estimate is believed.
+constexpr uint64_t kProvingWindows = 10;
+constexpr uint64_t kTellsWorth = 256 * 1024;
+constexpr int64_t kBestHoldsUs = 60 * 1000 * 1000;
+constexpr int64_t kSilenceUs = 1000 * 1000;
+
+}  // namespace
+
+void BestBandwidth::Offer(Proof proof) {
+  const std::lock_guard lock(mutex_);
+  if (proof.bytes_per_second >= best_.bytes_per_second || proof.at - best_.at >= kBestHoldsUs) best_ = proof;
+}
+
+BestBandwidth::Proof BestBandwidth::Get() const {
+  const std::lock_guard lock(mutex_);
+  return best_;
+}
+
+// A socket begins with the short path's choice: what BBR sets up for its pacing stays with a socket it is taken from.
+void Paths::SetCongestion(int fd, bool short_path) {
+  // Refused by a kernel that has it not; the one in force is reported.
+  const std::string& name = short_path ? thread_.limits().short_congestion : thread_.limits().congestion_control;
+  if (!name.empty()) setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name.data(), static_cast<socklen_t>(name.size()));
+  const uint32_t low_water = short_path ? thread_.limits().short_low_water : thread_.limits().not_sent_low_water;
+  if (low_water > 0) SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(low_water));
+}
+
+void Paths::OnEstablished(Link* link) {
+  ChooseCongestion(link);
+  if (PathSample path; SamplePath(link->fd, &path)) thread_.counters().SetCongestionControl(path.congestion);
+  Count(link);
+  Follow(link);
+}
+
+// The link's peer is known now.
+void Paths::ChooseCongestion(Link* link) {
+  bool short_path = link->peer->path == PathKind::kShort;
+  if (link->peer->path == PathKind::kUnknown) {
+    PathSample path;
+    short_path = SamplePath(link->fd, &path) && path.min_rtt_us > 0 && path.min_rtt_us < thread_.limits().short_path_us;
+  }
+  if (short_path == link->short_path) return;
+  link->short_path = short_path;
+  SetCongestion(link->fd, short_path);
+}
+
+// The kernel forgets a link's least round trip after net.ipv4.tcp_min_rtt_wlen, but only when the link sends whole segments. So
+// only a value that has just changed describes the path as it is now.
+void Paths::Follow(Link* link) {
+  PathSample path;
+  if (!SamplePath(link->fd, &path) || path.min_rtt_us == link->path.least_rtt_us) return;
+  const uint32_t before = std::exchange(link->path.least_rtt_us, path.min_rtt_us);
+  link->peer->counters->least_rtt_us = path.min_rtt_us;
+  if (before == 0 || path.min_rtt_us < std::max(kLongerPath * before, kLongPathUs)) return;
+  // BBR has sized its window by the old round trip.
+  if (path.bbr) RestartBbr(link->fd);
+  if (link->short_path) thread_.Emit("path");
+}
+
+void Paths::Count(Link* link) {
+  link->sending = false;
+  PathSample path;
+  if (link->peer == nullptr || !SamplePath(link->fd, &path)) return;
+  link->sending = path.UnderWay();
+  const int64_t silent = path.Owed() ? static_cast<int64_t>(path.heard_ms) * 1000 : 0;
+  link->path.answered_at = std::max(link->path.answered_at, thread_.now() - silent);
+  PeerCounters& counters = *link->peer->counters;
+  counters.sent += path.bytes_sent - link->path.counted_sent;
+  counters.retransmitted += path.bytes_retransmitted - link->path.counted_retransmitted;
+  counters.rtt_us = path.rtt_us;
+  link->path.counted_sent = path.bytes_sent;
+  link->path.counted_retransmitted = path.bytes_retransmitted;
+}
+
+// BBR ends its search for the bandwidth after three rounds without growth. Short flows that fill two or three windows look
+// like that, loss does the rest, and from then on the estimate grows by a quarter in eight round trips: a bulk flow on a
+// link that has carried fetches of 1 MB took ten seconds to get to 200 Mbit/s over 100 ms. So an estimate that no long flow
+// has proved is not kept.
+void Paths::RenewEstimate(Link* link) {
+  if (link->path.taught < kTeaches) return;
+  PathSample path;
+  if (!SamplePath(link->fd, &path) || !path.bbr || path.min_rtt_us < kLongPathUs) {
+    link->path.taught = 0;
+    return;
+  }
+  const uint64_t window = path.BandwidthDelay();
+  const uint64_t longest = std::max(link->path.longest, link->path.in_flow);
+  const bool proven = !path.startup && longest >= kProvingWindows * window;
+  if (proven) best_.Of(link->peer->id).Offer({path.bandwidth, thread_.now()});
+  const uint64_t best_bandwidth = Best(link->peer).bytes_per_second;
+  link->path.taught = 0;
+  if (path.startup || (proven && path.bandwidth >= best_bandwidth / 4 * 3)) return;
+  // A window that is large already would leave in one burst.
+  const uint64_t best = best_bandwidth * path.min_rtt_us / 1000000;
+  if (!path.open || (best > 0 && static_cast<uint64_t>(path.cwnd) * path.mss > best + best / 2)) return;
+  RestartBbr(link->fd);
+  link->path.longest = link->path.in_flow = 0;
+}
+
+void Paths::NoteSent(Link* link, size_t bytes) {
+  // Within a flow the same thing happens: requests, silence, then bulk.
+  if (thread_.now() - link->path.sent_at > kSilenceUs) RenewEstimate(link);
+  link->path.sent_at = thread_.now();
+  link->sending = true;
+  link->path.taught += bytes;
+  link->path.in_flow += bytes;
+}
+
+// A flow is over. One that fits the first windows says nothing about its link.
+void Paths::NoteWorth(Link* link, const Flow* flow) {
+  link->path.longest = std::max(link->path.longest, link->path.in_flow);
+  link->path.in_flow = 0;
+  const uint64_t bytes = std::max(flow->bytes_in, flow->bytes_out);
+  if (bytes < kTellsWorth) return;
+  const uint64_t lasted = static_cast<uint64_t>(std::max<int64_t>(thread_.now() - flow->begun_at, 1));
+  link->path.worth = std::max(link->path.worth, bytes * 1000000 / lasted);
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,33 @@
+// Everything that the threads of a relay share. Each member does its own locking.
+#pragma once
+
+#include "admission.h"
+#include "balancer.h"
+#include "capacity.h"
+#include "fairness.h"
+#include "mail.h"
+#include "pool_ledger.h"
+#include "training.h"
+
+namespace arctic::relay {
+
+struct Shared {
+  explicit Shared(size_t threads) : counters(threads), events(threads), mail(threads), loads(threads) {}
+
+  Counters counters;
+  Events events;
+  Mail mail;
+  Loads loads;
+  Capacity capacity{counters, events};
+  ByPeer<PoolLedger> pools;
+  ByPeer<TrainingQuota> trainings;
+  ByPeer<BestBandwidth> bandwidths;
+  ByPeer<SharedPath> paths;
+  Destinations destinations;
+  // The connections that the exit has dialed.
+  KeySet dialed;
+  // Bytes that wait in the receive buffers of stalled links.
+  std::atomic<uint64_t> unread{0};
+};
+
+}  // namespace arctic::relay

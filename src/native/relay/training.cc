@@ -1,0 +1,57 @@
+#include "training.h"
+
+#include <string.h>
+
+namespace arctic::relay {
+namespace {
+
+// A first window's worth, then twice as much each round trip.
+constexpr uint32_t kFirstTraining = 16 * 1024;
+// A path that is this slow is not to be filled with PAD.
+constexpr int64_t kTrainingUs = 1500 * 1000;
+constexpr int64_t kTrainingsPerUs = 10 * 1000 * 1000;
+
+}  // namespace
+
+bool TrainingQuota::Take(uint32_t most, int64_t now_us) {
+  const std::lock_guard lock(mutex_);
+  if (now_us - since_ >= kTrainingsPerUs) {
+    since_ = now_us;
+    taken_ = 0;
+  }
+  return taken_++ < most;
+}
+
+void Training::Start(Link* link) {
+  PathSample path;
+  if (thread_.limits().training == 0 || !SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
+  if (!quotas_.Of(link->peer->id).Take(thread_.limits().trained_links, thread_.now())) return;
+  link->training = std::min(thread_.limits().training, kFirstTraining);
+  link->training_at = thread_.now();
+  SendRound(link);
+}
+
+void Training::SendRound(Link* link) {
+  memset(links_.payload(), 0, kMaxPayload);
+  for (uint32_t left = link->training; left > 0 && !link->dead;) {
+    const uint32_t length = std::min<uint32_t>(left, kMaxPayload);
+    links_.Append(link, FrameType::kPad, links_.payload(), length);
+    left -= length;
+  }
+  link->pinged_at = thread_.now();
+  links_.Ping(link, 0);
+}
+
+// A PONG on an idle link: all PAD of the round has arrived, and so has the answer to it.
+void Training::Continue(Link* link) {
+  const uint32_t done = 2 * link->training - std::min(thread_.limits().training, kFirstTraining);
+  link->training *= 2;
+  if (done + link->training <= thread_.limits().training && thread_.now() - link->training_at < kTrainingUs) {
+    SendRound(link);
+    return;
+  }
+  link->training = 0;
+  link->path.worth = std::max<uint64_t>(link->path.worth, 1);
+}
+
+}  // namespace arctic::relay

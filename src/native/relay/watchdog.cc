@@ -1,0 +1,135 @@
+#include "watchdog.h"
+
+#include <errno.h>
+#include <linux/sockios.h>
+#include <malloc.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
+
+namespace arctic::relay {
+namespace {
+
+// When so many flows have gone, what their buffers took is given back to the system.
+constexpr size_t kCrowd = 512;
+constexpr int kKeepAliveProbes = 5;
+
+// The kernel probes an idle client or server after half of `patience_us`, and gives up at its end.
+void KeepAlive(int fd, int64_t patience_us) {
+  const int seconds = static_cast<int>(patience_us / 1000000), every = std::max(1, seconds / 2 / kKeepAliveProbes);
+  const int probes = std::clamp(seconds / 2, 1, kKeepAliveProbes);
+  SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  SetInt(fd, IPPROTO_TCP, TCP_KEEPINTVL, every);
+  SetInt(fd, IPPROTO_TCP, TCP_KEEPCNT, probes);
+  // Comes last: only then does the silence so far count.
+  SetInt(fd, IPPROTO_TCP, TCP_KEEPIDLE, std::max(1, seconds - probes * every));
+}
+
+// The kernel sends no keepalive behind unacknowledged data, and TCP_USER_TIMEOUT would also end a reader that only pauses.
+bool HasVanished(Flow* flow, int64_t now_us, int64_t patience_us) {
+  PathSample path;
+  if (flow->alive_at == 0 || !SamplePath(flow->fd, &path)) return false;
+  // Probes of a zero window are up to two minutes apart, so one lost probe proves nothing.
+  const int64_t silent = path.Owed() && path.probes != 1 ? static_cast<int64_t>(path.heard_ms) * 1000 : 0;
+  flow->alive_at = path.UnderWay() ? std::max(flow->alive_at, now_us - silent) : 0;
+  return flow->alive_at != 0 && now_us - flow->alive_at >= patience_us;
+}
+
+}  // namespace
+
+void Watchdog::Check() {
+  const int64_t ping_every = Micros(thread_.limits().ping_every);
+  const int64_t silence = Micros(thread_.limits().silence_timeout);
+  const int64_t grace = Micros(thread_.limits().renewal_grace);
+  const int64_t idle_flow = thread_.limits().flow_idle_timeout == 0 ? INT64_MAX : Micros(thread_.limits().flow_idle_timeout);
+  const int64_t unanswered = Micros(thread_.limits().user_timeout);
+  const int64_t keepalive = thread_.limits().keepalive == 0 ? INT64_MAX : Micros(thread_.limits().keepalive);
+  const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6, keepalive / 8});
+  thread_.After(&timer_, std::max<int64_t>(100000, every), [this] { Check(); });
+  CheckFlows();
+  for (Link* link : links_.Snapshot()) {
+    if (link->dead) continue;
+    if (link->sending) {
+      paths_.Count(link);
+    } else {
+      link->path.answered_at = thread_.now();
+    }
+    if (link->sending && thread_.now() - link->path.answered_at >= unanswered) {
+      links_.Close(link, "the peer does not acknowledge what is sent");
+      continue;
+    }
+    // A stalled link is not read, which would tell of its end. What has come is handed over for as long as somebody takes it.
+    if (link->stalled && link->hangup && link->flow != nullptr && thread_.now() - MovedAt(link->flow) >= unanswered) {
+      links_.Close(link, "the peer closed the link");
+      continue;
+    }
+    if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || link->early != nullptr || link->refusing) continue;
+    if (link->stream != nullptr) continue;
+    if (!link->dialer) {
+      // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
+      const int64_t patience = link->retiring ? grace : silence;
+      if (!link->sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience) links_.Close(link, nullptr);
+      continue;
+    }
+    if (link->retiring) {
+      if (link->out.empty()) links_.Close(link, nullptr);
+      continue;
+    }
+    const bool beyond = link->peer->counters->idle > (link->peer->warm ? thread_.limits().warm : 0);
+    const bool silent = link->pinged_at > link->heard_at && thread_.now() - link->pinged_at >= ping_every;
+    if (silent) {
+      links_.Close(link, "the peer does not answer on an idle link");
+    } else if (beyond && thread_.now() - link->idle_since >= Micros(thread_.limits().idle_timeout)) {
+      links_.Close(link, nullptr);
+    } else if (thread_.now() - std::max({link->heard_at, link->pinged_at, link->idle_since}) >= ping_every) {
+      link->pinged_at = thread_.now();
+      links_.Ping(link, 0);
+    }
+  }
+}
+
+// A client or server that reads slowly takes for a long time what has been written to it long ago.
+int64_t Watchdog::MovedAt(Flow* flow) {
+  int untaken = 0;
+  if (flow->fd >= 0 && ioctl(flow->fd, SIOCOUTQ, &untaken) == 0 && untaken != flow->untaken) {
+    flow->untaken = untaken;
+    flow->moved_at = thread_.now();
+  }
+  return flow->moved_at;
+}
+
+void Watchdog::CheckFlows() {
+  const size_t flows = thread_.counters().flows;
+  peak_flows_ = std::max(peak_flows_, flows);
+  if (thread_.first() && peak_flows_ >= kCrowd && flows <= peak_flows_ / 8) {
+    peak_flows_ = flows;
+#ifdef __GLIBC__
+    malloc_trim(0);
+#endif
+  }
+  const int64_t idle = Micros(thread_.limits().flow_idle_timeout);
+  const int64_t keepalive = Micros(thread_.limits().keepalive);
+  const int64_t longest_dial = (int64_t{thread_.limits().wait_timeout} + thread_.limits().connect_timeout + thread_.limits().user_timeout) * 1000;
+  for (Flow* flow : flows_.Snapshot()) {
+    // No client can end a held flow, and an exit that hangs never answers it.
+    if (flow->held && thread_.now() - flow->begun_at >= longest_dial) flows_.Reset(flow, ECONNABORTED);
+    if (flow->dead || flow->held || flow->waiting() || flow->connecting) continue;
+    // Not read while its link is full: recv does not tell of a reset.
+    if (flow->hangup && flow->sent == Ended::kNo && flow->link != nullptr && !flow->link->writable) {
+      const int error = PendingError(flow->fd);
+      if (error != 0) {
+        flows_.Reset(flow, error);
+        continue;
+      }
+    }
+    if (idle > 0 && thread_.now() - flow->moved_at >= idle && thread_.now() - MovedAt(flow) >= idle && !flows_.AwaitsReader(flow)) {
+      flow->service->counters->timed_out += 1;
+      flows_.Reset(flow, ETIMEDOUT);
+    } else if (keepalive > 0 && flow->fd >= 0 && thread_.now() - flow->begun_at >= keepalive / 4) {
+      // Most connections end earlier, and are spared these system calls.
+      if (!std::exchange(flow->kept_alive, true)) KeepAlive(flow->fd, keepalive);
+      if (HasVanished(flow, thread_.now(), keepalive)) flows_.Reset(flow, ETIMEDOUT);
+    }
+  }
+}
+
+}  // namespace arctic::relay
