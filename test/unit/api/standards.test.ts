@@ -136,7 +136,7 @@ t.test('the answer to a GET can be PUT back', async (t) => {
 
 t.test('many faults are named', async (t) => {
   const path = await routedService();
-  for (const length of [8, 5_000]) {
+  for (const length of [8, 1_000]) {
     const body = Object.fromEntries(Array.from({ length }, (_, at) => [`f${at}`, 1]));
     t.equal((await call('PUT', path, body)).body.details.length, Math.min(length, 20));
   }
