@@ -101,6 +101,15 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'replay-diff': command((site) => `replay --until ${middle(site)} --diff-with ${middle(site) - 500}`),
   'rollback-plan': command(({ size }) => `compose rollback --dry-run --to ${size.events - 500}`),
   history: command('history s1'),
+  'history-network': command('history 20.0.0.0/16'),
+  'which-at': command((site) => `which 20.0.2.1 --at ${middle(site) + 2_000}`),
+  timeline: {
+    async run(site) {
+      const at = middle(site) + 3_000;
+      for (const path of ['', `/state?at=${at}`, `/observations?at=${at}`, '/events?kind=drift'])
+        await site.call('GET', `/v1/timeline${path}`);
+    },
+  },
   'replay-verify': command('replay --verify'),
   'audit-export': command('audit export --file audit.jsonl'),
   backup: command('backup backup.tar.gz --yes'),
