@@ -16,6 +16,8 @@ export interface Settings {
   readonly tunnelPort: number;
   /** Use AEGIS-128L with peers whose processors have it too. */
   readonly tunnelAegis: boolean;
+  /** Threads of the IP tunnel for each direction. */
+  readonly tunnelThreads: number;
   readonly tproxyPort: number;
   /** Connections at once that the TCP engine carries, entry and exit together. */
   readonly tproxyConnections: number;
@@ -63,6 +65,7 @@ export const SETTING_NAMES = [
   'CONSOLE',
   'TUNNEL_PORT',
   'TUNNEL_AEGIS',
+  'TUNNEL_THREADS',
   'TPROXY_PORT',
   'TPROXY_CONNECTIONS',
   'TPROXY_SERVICE_CONNECTIONS',
@@ -189,6 +192,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     trustedProxies: networks(env, 'API_TRUSTED_PROXIES'),
     console: oneOf(env, 'CONSOLE', '1', ['1', '0']) === '1',
     tunnelPort: integer(env, 'TUNNEL_PORT', 51_840, 1, 65_535),
+    tunnelThreads: integer(env, 'TUNNEL_THREADS', 1, 1, 8),
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
     tproxyPort: integer(env, 'TPROXY_PORT', 61_000, 1, 65_535),
     tproxyConnections: integer(env, 'TPROXY_CONNECTIONS', 8_192, 1, 500_000),

@@ -1,13 +1,15 @@
 /**
  * Throughput by number of threads. README.md has the method. Needs root and `npm run build`.
  *
- *   node --import=tsx ops/bench/threads.ts [--parts=relay,cost,release] [--threads=1,2,4,8] [--share=0.1]
+ *   node --import=tsx ops/bench/threads.ts [--parts=relay,cost,release,tunnel,tunnel-cost] [--threads=1,2,4,8] [--share=0.1]
  *     [--rounds=3] [--seconds=2] [--flows=64] [--by=haproxy,haproxy-64k]
  */
 import './lab-programs.ts';
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { INSIDE, makeLab } from '../../test/kernel/iptun/lab.ts';
+import { compileTool } from '../lab/build-tools.ts';
 import { releaseCommand } from '../lab/release.ts';
 import { cpuSecondsOf, LEAST_SHARE, threadsOf, withQuota } from './cpu-quota.ts';
 import { describeMachine } from './machine.ts';
@@ -15,6 +17,8 @@ import { median, spread } from './statistics.ts';
 import { createTcpLab, type Outcome } from './tcp-lab.ts';
 import { installPeers } from './tcp-peers.ts';
 import { scenes } from './tcp-works.ts';
+import { awaitContender } from './tunnel-peers.ts';
+import { flood, serveLoad } from './tunnel-works.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -39,13 +43,15 @@ const SECONDS = whole('seconds', options.seconds);
 const FLOWS = whole('flows', options.flows);
 const SHARE = Number(options.share);
 if (!(SHARE >= LEAST_SHARE && SHARE <= 1)) throw new Error(`--share takes a number from ${LEAST_SHARE} to 1`);
+/** The UDP load takes more than a core. */
+const TUNNEL_SHARE = Math.max(LEAST_SHARE, Math.round(SHARE * 300) / 1_000);
 const PEERS = (['haproxy', 'haproxy-64k'] as const).filter((name) => options.by.split(',').includes(name));
 
-/** Seconds that do not count: handshakes, and buffers that fill. */
-const WARMUP = 1.5;
 /** Least throughput by number of threads, as a multiple of one thread's. */
 const SCALING_BARS: Readonly<Record<number, number>> = { 4: 3.5, 8: 6 };
 const HAPROXY_BAR = 1.8;
+/** UDP payload through the tunnel. */
+const PACKET_BYTES = 1_372;
 
 interface Sample {
   readonly mbit: number;
@@ -60,6 +66,8 @@ interface Candidate {
   readonly count: number;
   /** Ids of the data threads at the sending and at the receiving end. */
   readonly ends: readonly (readonly number[])[];
+  /** Seconds of the load that do not count: handshakes, and buffers that fill. */
+  readonly warmup: number;
   readonly load: () => Promise<Pick<Outcome, 'mbit' | 'errors'>>;
   readonly samples: Sample[];
 }
@@ -85,18 +93,38 @@ function ratio(own: readonly number[], other: readonly number[], bar?: number): 
 async function relays(count: number): Promise<Candidate[]> {
   const lab = await createTcpLab(PEERS, undefined, ['tcp'], { threads: count });
   teardowns.push(lab.destroy);
+  const warmup = 1.5;
   return lab.contenders
     .filter(({ processes }) => processes.length > 0)
     .map((contender) => ({
       name: contender.name,
       count,
       ends: contender.processes.map(({ pid }) => threadsOf(pid, /^(arctic-relay|haproxy)/)),
-      load: () => lab.load(contender, 'drain', FLOWS, WARMUP + SECONDS, WARMUP),
+      warmup,
+      load: () => lab.load(contender, 'drain', FLOWS, warmup + SECONDS, warmup),
       samples: [],
     }));
 }
 
-async function sample({ name, ends, load }: Candidate): Promise<Sample> {
+async function tunnels(count: number): Promise<Candidate[]> {
+  const tool = await compileTool('udptool');
+  const { hosts, spaces } = await makeLab(
+    { teardown: (undo) => teardowns.push(undo) },
+    { threads: { a: count, b: count } },
+  );
+  for (const server of serveLoad(spaces.b, tool)) teardowns.push(() => server.kill());
+  const [sender = 0, receiver = 0] = [hosts.a.child.pid, hosts.b.child.pid];
+  const way = { name: 'tunnel', from: spaces.a, to: spaces.b, address: INSIDE.b.v4, pids: [] };
+  await awaitContender(way);
+  const load = async () => {
+    const { steady } = await flood(way, tool, PACKET_BYTES, SECONDS, 0, FLOWS);
+    return { mbit: (steady * PACKET_BYTES * 8) / 1e6, errors: 0 };
+  };
+  const ends = [threadsOf(sender, /^arctic-tun-out/), threadsOf(receiver, /^arctic-tun-in/)];
+  return [{ name: way.name, count, ends, warmup: 0, load, samples: [] }];
+}
+
+async function sample({ name, ends, warmup, load }: Candidate): Promise<Sample> {
   const readAfter = async (seconds: number) => {
     await sleep(seconds * 1_000);
     return {
@@ -107,8 +135,8 @@ async function sample({ name, ends, load }: Candidate): Promise<Sample> {
   };
   const [{ mbit, errors }, from, to] = await Promise.all([
     load(),
-    readAfter(WARMUP),
-    readAfter(WARMUP + SECONDS),
+    readAfter(warmup),
+    readAfter(warmup + SECONDS),
   ]);
   if (errors > 0) throw new Error(`${errors} connections through ${name} failed`);
   const seconds = to.at - from.at;
@@ -117,8 +145,10 @@ async function sample({ name, ends, load }: Candidate): Promise<Sample> {
 }
 
 /** The share of its budget that each end used, and the limit that this points to. */
-function budgetCells({ samples, count }: Candidate, share: number): string[] {
-  const used = [0, 1].map((end) => median(samples.map(({ cores }) => (cores[end] ?? 0) / count / share)));
+function budgetCells({ samples, ends }: Candidate, share: number): string[] {
+  const used = ends.map(({ length }, end) =>
+    median(samples.map(({ cores }) => (cores[end] ?? 0) / length / share)),
+  );
   const idle = median(samples.map((one) => one.idle));
   const limit = Math.max(...used) >= 0.9 ? 'quota' : idle < 0.15 ? '**machine: invalid**' : 'idle threads';
   return [used.map(percent).join(', '), percent(idle), limit];
@@ -139,7 +169,7 @@ async function compare(
         ? sample(one)
         : withQuota(one.ends.flat(), share, () => sample(one)));
       one.samples.push(taken);
-      process.stderr.write(`${one.name} x ${one.count}: ${taken.mbit} Mbit/s\n`);
+      process.stderr.write(`${one.name} x ${one.count}: ${taken.mbit.toFixed(0)} Mbit/s\n`);
       // The candidate closes its connections.
       await sleep(200);
     }
@@ -202,6 +232,8 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   relay: () => compare('Relay', relays, COUNTS, SHARE),
   cost: () => compare('Relay', relays, [1, 2]),
   release: besideRelease,
+  tunnel: () => compare('Tunnel', tunnels, COUNTS, TUNNEL_SHARE),
+  'tunnel-cost': () => compare('Tunnel', tunnels, [1, 2]),
 };
 const parts = (options.parts?.split(',') ?? Object.keys(PARTS)).map((name) => {
   const part = PARTS[name];

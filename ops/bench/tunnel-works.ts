@@ -82,14 +82,14 @@ export interface Flood {
 
 /** Packets of `bytes` payload, as fast as the sender can or `rate` a second. */
 export const flood = async (
-  { from, address }: Contender,
+  { from, address }: Pick<Contender, 'from' | 'address'>,
   tool: string,
   bytes: number,
   seconds: number,
-  rate?: number,
+  rate = 0,
+  flows = 1,
 ): Promise<Flood> => {
-  const paced = rate === undefined ? [] : [String(Math.round(rate))];
-  const argv = [tool, 'flood', address, String(UDP_PORT), String(bytes), String(seconds), ...paced];
+  const argv = [tool, 'flood', address, ...[UDP_PORT, bytes, seconds, Math.round(rate), flows].map(String)];
   return (await inside(from, argv)) as Flood;
 };
 

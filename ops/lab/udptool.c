@@ -2,8 +2,8 @@
 // call, so that what lies between is the bottleneck and not the tool. Counted at the receiver.
 //
 //   udptool serve PORT
-//   udptool flood ADDRESS PORT BYTES SECONDS [PER_SECOND]    as fast as it can, or paced; prints what arrived of it
-//   udptool echo  ADDRESS PORT BYTES SECONDS [GAP_US]        one datagram at a time, there and back
+//   udptool flood ADDRESS PORT BYTES SECONDS [PER_SECOND [FLOWS]]    unpaced at 0; flows take turns packet by packet
+//   udptool echo  ADDRESS PORT BYTES SECONDS [GAP_US]                one datagram at a time, there and back
 //
 // ADDRESS is numeric, IPv4 or IPv6; BYTES is the payload, 32 to 9000. A client prints one line of JSON; times in microseconds.
 // Both ends are this program on one machine, so one-way times are of one clock.
@@ -26,6 +26,7 @@
 #define LEAST_BYTES 32
 #define MOST_BYTES 9000
 #define RUNS 16
+#define MOST_FLOWS 1000
 #define BUFFER (4 << 20)
 #define PACE_NANOSECONDS 200000
 // One-way times in buckets an eighth of a power of two wide.
@@ -36,13 +37,13 @@ enum kind { FLOOD = 'F', ECHO = 'E', ASK = 'A' };
 
 struct head {
   uint32_t kind, run;
-  uint64_t sequence, sent_at;
+  uint64_t sequence, sent_at, flow;
 };
 
 struct run {
   uint32_t id;
   uint64_t packets, first, last, late;
-  uint64_t highest;
+  uint64_t highest[MOST_FLOWS];
   uint32_t delays[BUCKETS];
 };
 
@@ -104,8 +105,9 @@ static void count(const struct head* head, uint64_t at) {
   if (!run || run->id != head->run) run = run_of(head->run);
   if (run->packets++ == 0) run->first = at;
   run->last = at;
-  if (head->sequence < run->highest) run->late++;
-  else run->highest = head->sequence;
+  uint64_t* highest = &run->highest[head->flow % MOST_FLOWS];
+  if (head->sequence < *highest) run->late++;
+  else *highest = head->sequence;
   run->delays[bucket(at > head->sent_at ? at - head->sent_at : 0)]++;
 }
 
@@ -180,7 +182,7 @@ static struct answer ask(int fd, uint32_t id) {
   return last;
 }
 
-static void flood(int fd, size_t length, double seconds, double rate) {
+static void flood(const int* fds, unsigned flows, size_t length, double seconds, double rate) {
   static struct mmsghdr messages[BATCH];
   static struct iovec parts[BATCH];
   uint32_t id = (uint32_t)now() ^ (uint32_t)getpid() << 16;
@@ -196,12 +198,12 @@ static void flood(int fd, size_t length, double seconds, double rate) {
       at = now();
       continue;
     }
-    unsigned batch = due - sent < BATCH ? (unsigned)(due - sent) : BATCH;
+    unsigned batch = flows > 1 ? 1 : due - sent < BATCH ? (unsigned)(due - sent) : BATCH;
     for (unsigned i = 0; i < batch; i++) {
-      struct head head = {FLOOD, id, sent + i + 1, at};
+      struct head head = {FLOOD, id, sent + i + 1, at, sent % flows};
       memcpy(bytes[i], &head, sizeof head);
     }
-    int done = sendmmsg(fd, messages, batch, 0);
+    int done = sendmmsg(fds[sent % flows], messages, batch, 0);
     if (done < 0) {
       refused++;
       done = 0;
@@ -211,7 +213,7 @@ static void flood(int fd, size_t length, double seconds, double rate) {
     at = now();
   }
   double took = (double)(at - begun) / 1e9;
-  struct answer answer = ask(fd, id);
+  struct answer answer = ask(fds[0], id);
   // Between the first and the last to arrive: a queue that empties after the end does not count twice.
   double span = (double)(answer.last - answer.first) / 1e9;
   double steady = answer.packets < 2 || span <= 0 ? 0 : (double)(answer.packets - 1) / span;
@@ -232,7 +234,7 @@ static void echo(int fd, size_t length, double seconds, uint64_t gap) {
   uint64_t begun = now(), end = begun + (uint64_t)(seconds * 1e9), made = 0, sent = 0;
   while (now() < end && made < MAX_SAMPLES) {
     uint64_t at = now();
-    struct head head = {ECHO, 0, ++sent, at};
+    struct head head = {ECHO, 0, ++sent, at, 0};
     memcpy(bytes[0], &head, sizeof head);
     if (send(fd, bytes[0], length, 0) < 0 && errno != ENOBUFS && errno != ECONNREFUSED) fail("send");
     struct pollfd readable = {fd, POLLIN, 0};
@@ -257,7 +259,7 @@ static void echo(int fd, size_t length, double seconds, uint64_t gap) {
 
 static int usage(void) {
   fprintf(stderr, "usage: udptool serve PORT\n"
-                  "       udptool flood ADDRESS PORT BYTES SECONDS [PER_SECOND]\n"
+                  "       udptool flood ADDRESS PORT BYTES SECONDS [PER_SECOND [FLOWS]]\n"
                   "       udptool echo ADDRESS PORT BYTES SECONDS [GAP_US]\n");
   return 2;
 }
@@ -270,9 +272,11 @@ int main(int argc, char** argv) {
   if (length < LEAST_BYTES || length > MOST_BYTES || seconds <= 0 || further < 0) return usage();
   for (int i = 0; i < BATCH; i++)
     for (size_t at = 0; at < MOST_BYTES; at++) bytes[i][at] = (uint8_t)(at * 7);
-  int fd = dial(argv[2], argv[3]);
-  if (!strcmp(argv[1], "flood")) flood(fd, length, seconds, further);
-  else if (!strcmp(argv[1], "echo")) echo(fd, length, seconds, (uint64_t)further);
+  int fds[MOST_FLOWS], flows = argc > 7 ? atoi(argv[7]) : 1;
+  if (flows < 1 || flows > MOST_FLOWS) return usage();
+  for (int i = 0; i < flows; i++) fds[i] = dial(argv[2], argv[3]);
+  if (!strcmp(argv[1], "flood")) flood(fds, (unsigned)flows, length, seconds, further);
+  else if (!strcmp(argv[1], "echo")) echo(fds[0], length, seconds, (uint64_t)further);
   else return usage();
   return 0;
 }

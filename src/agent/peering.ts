@@ -38,7 +38,12 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     {
       addon,
       engine: createTunnelEngine(
-        { port: settings.tunnelPort, ownMark: MARK.own, aegis: settings.tunnelAegis },
+        {
+          port: settings.tunnelPort,
+          ownMark: MARK.own,
+          aegis: settings.tunnelAegis,
+          threads: settings.tunnelThreads,
+        },
         {
           addon,
           rt: kernel.rt,

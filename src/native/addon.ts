@@ -51,10 +51,10 @@ export interface NativeAddon {
   /** Whether the watch keeps the process alive (1) or not (0). */
   pollRef(slot: number, keep: number): number;
   /**
-   * Starts the tunnel's two threads over a bound UDP socket, of which they keep a descriptor of their own; a slot or -errno.
+   * Starts the tunnel's threads over a bound UDP socket, of which they keep a descriptor of their own; a slot or -errno.
    * `aegis` 1 lets them agree on AEGIS-128L with peers that have it.
    */
-  tunnelOpen(fd: number, aegis: 0 | 1): number;
+  tunnelOpen(fd: number, aegis: 0 | 1, threads: number): number;
   /** Ends the threads and wipes every key. */
   tunnelClose(slot: number): number;
   /** Makes an encoded snapshot (native/tunnel/table.h) what the threads work by; 0 or -errno, then nothing has changed. */

@@ -19,6 +19,7 @@
         "tunnel/aead.cc",
         "tunnel/aegis128l.cc",
         "tunnel/datagram.cc",
+        "tunnel/delivery.cc",
         "tunnel/egress.cc",
         "tunnel/ingress.cc",
         "tunnel/loop.cc",

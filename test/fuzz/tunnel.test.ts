@@ -1,7 +1,7 @@
 /**
  * Builds the tunnel's core with AddressSanitizer and UndefinedBehaviorSanitizer, lets it mutate datagrams, frames, policies and
  * snapshots, and reads what it writes with the reference codec; plays the kept corpus and lets libFuzzer go on from it where there
- * is clang; and both threads with ThreadSanitizer. FUZZ_SECONDS and FUZZ_SEED set how long and from where.
+ * is clang; and runs the threads with ThreadSanitizer. FUZZ_SECONDS and FUZZ_SEED set how long and from where.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +25,8 @@ t.teardown(() => builder.remove());
 t.test('tables change under traffic without a data race', { timeout: 600_000 }, async (t) => {
   const program = builder.program('threads', ['threads.cc'], 'thread', WHOLE);
   // ThreadSanitizer of older compilers does not start under full address space randomisation.
-  t.match(execFileSync('setarch', ['-R', program, seconds]).toString(), /received [1-9]/);
+  for (const threads of ['1', '4'])
+    t.match(execFileSync('setarch', ['-R', program, seconds, threads]).toString(), /received [1-9]/);
 });
 
 t.test('the core keeps to its memory and its format', { timeout: 600_000 }, async (t) => {

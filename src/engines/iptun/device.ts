@@ -1,9 +1,11 @@
-/** TUN devices. They live as long as the descriptor: a dead agent leaves none behind, and its marked packets go directly. */
+/** TUN devices. They live as long as their descriptors: a dead agent leaves none behind, and its marked packets go directly. */
 import type { Rtnetlink } from '../../kernel/contract.ts';
 import { type NativeAddon, systemCall } from '../../native/addon.ts';
 
 /** linux/if_tun.h */
+const IFF_MULTI_QUEUE = 0x100;
 const IFF_VNET_HDR = 0x4000;
+const IFF_TUN_EXCL = 0x8000;
 
 /**
  * The IPv4 dummy address (RFC 7600 4.8). The kernel takes a packet's source for spoofed on a device that has no address, also where
@@ -17,10 +19,16 @@ export interface HeldDevice {
   readonly name: string;
   readonly index: number;
   readonly fd: number;
+  /** With several threads, a descriptor for each to read from; `fd` then only writes. */
+  readonly queues: readonly number[];
   /** Of this opening, for the native side to tell it from an earlier one. */
   readonly token: number;
   /** The kernel takes several UDP packets in one write (Linux 6.2). */
   readonly udpFrames: boolean;
+}
+
+export function closeDevice(addon: NativeAddon, { fd, queues }: Pick<HeldDevice, 'fd' | 'queues'>): void {
+  for (const one of [fd, ...queues]) addon.close(one);
 }
 
 /** Makes the device, with offloads, an alias that names the peer, and the MTU; leaves it up. Throws SystemCallError or KernelError. */
@@ -32,18 +40,25 @@ export async function openDevice(
     readonly peerId: string;
     readonly mtu: number;
     readonly token: number;
+    readonly threads: number;
   },
 ): Promise<HeldDevice> {
-  const fd = systemCall('TUNSETIFF', addon.openTun(wanted.name, IFF_VNET_HDR), wanted.name);
+  const open = (flags: number): number =>
+    systemCall('TUNSETIFF', addon.openTun(wanted.name, IFF_VNET_HDR | flags), wanted.name);
+  const several = wanted.threads > 1;
+  // Without IFF_TUN_EXCL the descriptor would join another program's device of this name.
+  const fd = open(several ? IFF_MULTI_QUEUE | IFF_TUN_EXCL : 0);
+  const queues: number[] = [];
   try {
+    while (several && queues.length < wanted.threads) queues.push(open(IFF_MULTI_QUEUE));
     const udpFrames = systemCall('TUNSETOFFLOAD', addon.tunnelPrepareTun(fd), wanted.name) === 1;
     const index = systemCall('if_nametoindex', addon.interfaceIndex(wanted.name), wanted.name);
     await rt.setLink(index, { alias: `arctic:tunnel:${wanted.peerId}`, mtu: wanted.mtu });
     await rt.addAddress(index, DUMMY_ADDRESS, undefined, SCOPE_HOST);
     await rt.setLink(index, { up: true });
-    return { name: wanted.name, index, fd, token: wanted.token, udpFrames };
+    return { name: wanted.name, index, fd, queues, token: wanted.token, udpFrames };
   } catch (error) {
-    addon.close(fd);
+    closeDevice(addon, { fd, queues });
     throw error;
   }
 }

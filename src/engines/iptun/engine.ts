@@ -10,7 +10,7 @@ import type {
   TunnelPeer,
   TunnelPolicy,
 } from './contract.ts';
-import { type HeldDevice, openDevice } from './device.ts';
+import { closeDevice, type HeldDevice, openDevice } from './device.ts';
 import { type Carried, defaultAead, Keyring } from './keyring.ts';
 import { Liveness, type ProbeTarget } from './liveness.ts';
 import { PathSize } from './path-size.ts';
@@ -30,6 +30,8 @@ export interface TunnelOptions {
   readonly rekeyAfterDatagrams?: number;
   /** Whether AEGIS-128L may be used with peers that have it too. Default true. */
   readonly aegis?: boolean;
+  /** Threads for each direction. Default 1. */
+  readonly threads?: number;
 }
 
 export interface TunnelDeps {
@@ -85,6 +87,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     aead: defaultAead(addon.tunnelHasAes() === 1),
   };
   const aegis = options.aegis !== false && addon.tunnelHasAegis() === 1;
+  const threads = options.threads ?? 1;
   let slot = -1;
   let socket = -1;
   let life: 'new' | 'running' | 'stopped' = 'new';
@@ -308,7 +311,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (device === undefined) return;
     state.device = undefined;
     // The threads hold the queue a moment longer; deleting the device ends it at once.
-    addon.close(device.fd);
+    closeDevice(addon, device);
     await rt.deleteLink(device.index);
   }
 
@@ -320,7 +323,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     }
     if (device !== undefined) {
       state.device = undefined;
-      addon.close(device.fd);
+      closeDevice(addon, device);
       if (present.has(device.index)) await rt.deleteLink(device.index);
     }
     tokens += 1;
@@ -329,13 +332,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       peerId: wanted.peerId,
       mtu: state.fit.mtu,
       token: tokens,
+      threads,
     });
   }
 
   /** The port and the threads come with the first peer: a host without tunnels has neither. */
   function open(): void {
     const bound = openTunnelSocket(addon, options.port, options.ownMark);
-    const opened = addon.tunnelOpen(bound, aegis ? 1 : 0);
+    const opened = addon.tunnelOpen(bound, aegis ? 1 : 0, threads);
     if (opened < 0) {
       addon.close(bound);
       systemCall('tunnelOpen', opened);

@@ -29,7 +29,7 @@ export interface SnapshotReceiveKey {
 
 export interface SnapshotPeer {
   readonly id: number;
-  readonly tun: Pick<HeldDevice, 'fd' | 'token' | 'udpFrames'> | undefined;
+  readonly tun: Pick<HeldDevice, 'fd' | 'queues' | 'token' | 'udpFrames'> | undefined;
   readonly policy: number;
   /** Bytes of UDP payload. */
   readonly largestDatagram: number;
@@ -106,6 +106,7 @@ export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
     out.u32(peer.policy);
     out.u16(peer.largestDatagram);
     out.u16(peer.tun?.udpFrames === true ? 1 : 0);
+    for (const queue of peer.tun?.queues ?? []) out.u32(queue);
     out.u8(peer.endpoint === undefined ? 0 : 1);
     out.u8(0);
     out.u16(peer.endpoint?.port ?? 0);

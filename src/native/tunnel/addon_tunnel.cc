@@ -39,14 +39,16 @@ void Remove(int32_t slot) {
 // The environment ends without having closed its loop.
 void OnEnvironmentEnd(void* data) { Remove(static_cast<int32_t>(reinterpret_cast<intptr_t>(data))); }
 
-// tunnelOpen(udpFd, aegis): a slot or -errno. Both threads run from here on.
+// tunnelOpen(udpFd, aegis, threads): a slot or -errno. The threads run from here on.
 napi_value Open(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int fd = args.Int(0);
   const bool aegis = args.Int(1) != 0;
+  const int threads = args.Int(2);
   if (!args.ok()) return nullptr;
+  if (threads < 1) return Number(env, -EINVAL);
   auto loop = std::make_shared<Loop>();
-  const int failed = loop->Start(fd, aegis);
+  const int failed = loop->Start(fd, aegis, static_cast<size_t>(threads));
   if (failed < 0) return Number(env, failed);
   int32_t slot;
   {

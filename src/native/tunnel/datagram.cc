@@ -206,7 +206,7 @@ void Unpacker::Flush() {
             Fold(PseudoHeaderSum(packet_, packet_.protocol, total_ - packet_.header)));
   }
   parts_[0] = {&vnet_, sizeof vnet_};
-  receiver_->Deliver(parts_, count_, packets_, bytes_);
+  receiver_->Deliver(packet_, parts_, count_, packets_, bytes_);
   first_ = nullptr;
 }
 

@@ -93,8 +93,8 @@ class Receiver {
   virtual bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) = 0;
   // Whether the device takes several UDP packets as one frame (Linux 6.2).
   virtual bool TakesUdpFrames() const { return true; }
-  // One write to the TUN device: `parts[0]` is the virtio_net_hdr. `packets` of `bytes` in all are in it.
-  virtual void Deliver(const iovec* parts, int count, size_t packets, size_t bytes) = 0;
+  // One write to the TUN device: `parts[0]` is the virtio_net_hdr. `packets` of `bytes` in all are in it, `first` at `parts[1]`.
+  virtual void Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) = 0;
 };
 
 // Takes the records out of decrypted datagrams and joins those that continue each other to one frame. The peer is authenticated

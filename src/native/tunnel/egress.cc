@@ -18,63 +18,47 @@ constexpr size_t kMostSegments = 64;
 constexpr size_t kMostRun = 65000;
 constexpr size_t kMostRuns = 64;
 
-void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
-
 }  // namespace
 
-Egress::Egress(int socket, bool aegis) : socket_(socket), aegis_(aegis) {}
+Egress::Egress(int socket, bool aegis, size_t number, std::deque<TableSlot>* slots)
+    : socket_(socket), aegis_(aegis), number_(number), slots_(*slots) {}
 
 Egress::~Egress() {
   if (epoll_ >= 0) close(epoll_);
 }
 
 void Egress::Adopt() {
-  if (!slot.Take(&table_)) return;
+  if (!slots_[number_].Take(&table_)) return;
   if (epoll_ >= 0) close(epoll_);
   epoll_ = epoll_create1(EPOLL_CLOEXEC);
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u32 = kWakeUp;
-  epoll_ctl(epoll_, EPOLL_CTL_ADD, slot.fd(), &event);
+  epoll_ctl(epoll_, EPOLL_CTL_ADD, slots_[number_].fd(), &event);
   limited_.clear();
   if (!table_) return;
   for (uint32_t i = 0; i < table_->peers.size(); ++i) {
     const PeerEntry& entry = table_->peers[i];
-    if (!entry.limits.empty()) limited_.push_back(i);
-    auto& shapers = entry.peer->shapers;
-    for (auto shaper = shapers.begin(); shaper != shapers.end();) {
-      const auto limit = entry.limits.find(shaper->first);
-      if (limit == entry.limits.end()) {
-        shaper = shapers.erase(shaper);
-      } else {
-        shaper->second.SetRate(limit->second);
-        ++shaper;
-      }
-    }
+    for (const auto& [service, limit] : entry.limits)
+      if (limit->sender == number_) limited_.emplace_back(&entry, limit.get());
     if (!entry.tun) continue;
     event.data.u32 = i;
-    epoll_ctl(epoll_, EPOLL_CTL_ADD, entry.tun->fd(), &event);
+    epoll_ctl(epoll_, EPOLL_CTL_ADD, entry.tun->queue(number_), &event);
   }
 }
 
-int Egress::Timeout() const {
-  uint64_t least = UINT64_MAX;
-  for (const uint32_t index : limited_) {
-    for (const auto& [service, shaper] : table_->peers[index].peer->shapers) {
-      if (shaper.empty()) continue;
-      const uint64_t wait = shaper.Wait();
-      if (wait < least) least = wait;
-    }
-  }
-  if (least == UINT64_MAX) return -1;
-  return static_cast<int>((least + 999999) / 1000000);
+void Egress::Abandon(const PeerEntry& entry) {
+  epoll_ctl(epoll_, EPOLL_CTL_DEL, entry.tun->queue(number_), nullptr);
+  // All queues of a device fail together.
+  if (number_ == 0) Add(entry.peer->totals.tun_faults, 1);
 }
 
 void Egress::Run() {
   std::vector<epoll_event> events(64);
+  TableSlot& slot = slots_[number_];
   while (!slot.stopped()) {
     Adopt();
-    const int count = sleeps_.Wait(Timeout(), [&](int most) {
+    const int count = sleeps_.Wait(Shape(), [&](int most) {
       return epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), most);
     });
     if (count < 0 && errno != EINTR) return;
@@ -88,25 +72,14 @@ void Egress::Run() {
         continue;
       }
       const PeerEntry& entry = table_->peers[index];
-      if ((events[i].events & EPOLLIN) != 0) {
-        Visit(entry, budget);
-      } else {
-        // The device is gone; whoever took it away gives us another.
-        epoll_ctl(epoll_, EPOLL_CTL_DEL, entry.tun->fd(), nullptr);
-        Add(entry.peer->totals.tun_faults, 1);
-      }
+      if ((events[i].events & EPOLLIN) != 0) Visit(entry, budget);
+      else Abandon(entry);
     }
-    if (woken) {
+    if (woken && number_ == 0) {
       // A signal may be for a peer or a key of a table that came with it.
       Adopt();
       for (const PeerEntry& entry : table_->peers)
         for (const Signal& signal : entry.peer->TakeSignals()) SendSignal(entry, signal);
-    }
-    for (const uint32_t index : limited_) {
-      const PeerEntry& entry = table_->peers[index];
-      packer_.Start(entry.most_text);
-      Shape(entry, MonotonicNanoseconds());
-      Flush(entry);
     }
   }
 }
@@ -132,13 +105,10 @@ bool Egress::Fill(const PeerEntry& entry, size_t* budget) {
   while (uint8_t* frame = waiting_.Room()) {
     more = *budget > 0;
     if (!more) break;
-    const ssize_t got = read(entry.tun->fd(), frame, FrameQueue::kRoom);
+    const ssize_t got = read(entry.tun->queue(number_), frame, FrameQueue::kRoom);
     if (got < 0) {
       if (errno == EINTR) continue;
-      if (errno != EAGAIN) {
-        epoll_ctl(epoll_, EPOLL_CTL_DEL, entry.tun->fd(), nullptr);
-        Add(entry.peer->totals.tun_faults, 1);
-      }
+      if (errno != EAGAIN) Abandon(entry);
       more = false;
       break;
     }
@@ -169,61 +139,64 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_
   // The device's own neighbour and group chatter.
   const Packet& packet = segments.packet();
   if (packet.version == 6 ? packet.dest[0] == 0xff : packet.dest[0] >= 224) return;
-  uint64_t limit = 0, now = 0;
-  uint32_t service = kNoService;
   if (!entry.limits.empty() && entry.policy) {
-    service = entry.policy->Outbound(packet);
-    const auto found = entry.limits.find(service);
-    if (found != entry.limits.end()) {
-      limit = found->second;
-      now = MonotonicNanoseconds();
-    }
+    const auto limit = entry.limits.find(entry.policy->Outbound(packet));
+    if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments);
   }
-  const uint8_t tos = packet.tos;
-  size_t packets = 0, bytes = 0;
   for (size_t i = 0; i < segments.count(); ++i) {
     const Segment segment = segments.At(i);
-    if (limit != 0) {
-      Shaper& shaper = entry.peer->shapers[service];
-      shaper.SetRate(limit);
-      Shaper::Queued queued{std::vector<uint8_t>(segment.length), segment.needs_csum, tos};
-      segments.Write(i, queued.bytes.data());
-      if (!shaper.Push(std::move(queued), now)) Add(totals.dropped_limit, 1);
-      continue;
-    }
-    uint8_t* to = packer_.Append(segment.length, segment.needs_csum, tos);
-    if (to == nullptr) {
-      Flush(entry, flags);
-      to = packer_.Append(segment.length, segment.needs_csum, tos);
-    }
-    if (to == nullptr) {
-      Add(totals.dropped_unready, 1);
-      continue;
-    }
-    segments.Write(i, to);
-    packets += 1;
-    bytes += segment.length;
+    if (uint8_t* to = Append(entry, segment.length, segment.needs_csum, packet.tos, flags)) segments.Write(i, to);
   }
-  Add(totals.sent_packets, packets);
-  Add(totals.sent_bytes, bytes);
 }
 
-void Egress::Shape(const PeerEntry& entry, uint64_t now) {
-  for (auto& [service, shaper] : entry.peer->shapers) {
+uint8_t* Egress::Append(const PeerEntry& entry, size_t length, bool needs_csum, uint8_t tos, uint8_t flags) {
+  uint8_t* to = packer_.Append(length, needs_csum, tos);
+  if (to == nullptr) {
+    Flush(entry, flags);
+    to = packer_.Append(length, needs_csum, tos);
+  }
+  if (to == nullptr) {
+    Add(entry.peer->totals.dropped_unready, 1);
+    return nullptr;
+  }
+  packets_ += 1;
+  bytes_ += length;
+  return to;
+}
+
+void Egress::Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments) {
+  std::lock_guard<std::mutex> guard(limit.mutex);
+  // Read under the lock, so that the shaper's time never goes back.
+  const uint64_t now = MonotonicNanoseconds();
+  limit.shaper.SetRate(limit.bits_per_second.load(std::memory_order_relaxed));
+  if (limit.shaper.empty() && limit.sender != number_) slots_[limit.sender].Wake();
+  for (size_t i = 0; i < segments.count(); ++i) {
+    const Segment segment = segments.At(i);
+    Shaper::Queued queued{std::vector<uint8_t>(segment.length), segment.needs_csum, segments.packet().tos};
+    segments.Write(i, queued.bytes.data());
+    if (!limit.shaper.Push(std::move(queued), now)) Add(entry.peer->totals.dropped_limit, 1);
+  }
+}
+
+int Egress::Shape() {
+  uint64_t wait_ns = UINT64_MAX;
+  for (const auto& [entry, limit] : limited_) {
+    std::unique_lock<std::mutex> lock(limit->mutex);
+    Shaper& shaper = limit->shaper;
+    if (shaper.empty()) continue;
+    shaper.SetRate(limit->bits_per_second.load(std::memory_order_relaxed));
+    packer_.Start(entry->most_text);
+    const uint64_t now = MonotonicNanoseconds();
     while (const Shaper::Queued* packet = shaper.Front(now)) {
-      uint8_t* to = packer_.Append(packet->bytes.size(), packet->needs_csum, packet->tos);
-      if (to == nullptr) {
-        Flush(entry);
-        to = packer_.Append(packet->bytes.size(), packet->needs_csum, packet->tos);
-      }
-      if (to != nullptr) {
+      if (uint8_t* to = Append(*entry, packet->bytes.size(), packet->needs_csum, packet->tos, 0))
         memcpy(to, packet->bytes.data(), packet->bytes.size());
-        Add(entry.peer->totals.sent_packets, 1);
-        Add(entry.peer->totals.sent_bytes, packet->bytes.size());
-      }
       shaper.Pop();
     }
+    if (!shaper.empty()) wait_ns = std::min(wait_ns, shaper.Wait());
+    lock.unlock();
+    Flush(*entry);
   }
+  return wait_ns == UINT64_MAX ? -1 : static_cast<int>((wait_ns + 999999) / 1000000);
 }
 
 void Egress::SendSignal(const PeerEntry& entry, const Signal& signal) {
@@ -239,30 +212,30 @@ void Egress::Flush(const PeerEntry& entry, uint8_t flags, bool to_configured) {
   const auto& datagrams = packer_.datagrams();
   if (datagrams.empty()) return;
   Totals& totals = entry.peer->totals;
+  Add(totals.sent_packets, std::exchange(packets_, 0));
+  Add(totals.sent_bytes, std::exchange(bytes_, 0));
   const UdpPath path = entry.peer->path(to_configured);
   SendKey* key = entry.send.get();
-  const uint64_t counter = key == nullptr ? 0 : key->sent.load(std::memory_order_relaxed);
-  if (key == nullptr || path.remote.sin6_port == 0 || counter + datagrams.size() > kLastCounter) {
+  const uint64_t first = key == nullptr || path.remote.sin6_port == 0 ? 0 : key->counter.Reserve(datagrams.size());
+  if (first == 0) {
     Add(totals.dropped_unready, datagrams.size());
     packer_.Start(entry.most_text);
     return;
   }
-  uint64_t next = counter;
+  uint64_t next = first;
   size_t bytes = 0;
-  const bool aegis = aegis_ && key->aegis.ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
+  const bool aegis = aegis_ && key->aegis[number_].ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
   const Aead aead = aegis ? Aead::kAegis128L : key->aead;
-  Cipher& cipher = aegis ? key->aegis : key->cipher;
+  Cipher& cipher = aegis ? key->aegis[number_] : key->ciphers[number_];
   flags |= aegis_ ? kCanAnswer | kCanAegis : kCanAnswer;
   bool sealed = true;
   for (const Packer::Datagram& datagram : datagrams) {
     uint8_t* at = packer_.at(datagram.offset);
-    next += 1;
     WriteHeader({aead, flags, key->index, next}, at);
     sealed = cipher.Seal(NonceOf(aead, next), at, kHeaderLength, at + kHeaderLength, datagram.text) && sealed;
     bytes += datagram.text + kOverhead;
+    next += 1;
   }
-  // Stored before anything leaves: a counter is used once, whatever becomes of the datagram.
-  key->sent.store(next, std::memory_order_relaxed);
   if (sealed) {
     SendRuns(*entry.peer, path);
     Add(totals.sent_datagrams, datagrams.size());
@@ -271,6 +244,7 @@ void Egress::Flush(const PeerEntry& entry, uint8_t flags, bool to_configured) {
     // Text that may not be encrypted stays here.
     Add(totals.dropped_unready, datagrams.size());
   }
+  key->counter.Release(first);
   packer_.Start(entry.most_text);
 }
 

@@ -10,6 +10,19 @@
 
 namespace arctic::tunnel {
 
+inline uint64_t FlowHash(uint32_t peer, const Packet& packet, const uint8_t* bytes, size_t length) {
+  constexpr uint64_t kOdd = 0x9e3779b97f4a7c15;
+  uint64_t hash = (uint64_t{peer} << 8 | packet.protocol) * kOdd;
+  const auto mix = [&hash](uint32_t word) { hash = (hash ^ (hash >> 29) ^ word) * kOdd; };
+  for (size_t i = 0; i < packet.address_length; i += 4) {
+    mix(Read32(packet.source + i));
+    mix(Read32(packet.dest + i));
+  }
+  const bool ports = (packet.protocol == kTcp || packet.protocol == kUdp) && !packet.fragment;
+  if (ports && length >= packet.header + 4u) mix(Read32(bytes + packet.header));
+  return hash >> 40;
+}
+
 // Tells flows that send little from those that fill queues, as fq_codel's list of new flows does (RFC 8290, 4.2). A packet of
 // the former may go first. One that became large stays so until what it had under way has surely arrived, so that no flow
 // overtakes itself.
@@ -17,7 +30,7 @@ class Flows {
  public:
   // Counts a frame of `length` bytes to its flow. Buckets may be shared; then a small flow waits like a large one.
   bool MayOvertake(uint32_t peer, const Packet& packet, const uint8_t* bytes, size_t length, uint64_t now_ns) {
-    Bucket& bucket = buckets_[Hash(peer, packet, bytes, length) % kBuckets];
+    Bucket& bucket = buckets_[FlowHash(peer, packet, bytes, length) % kBuckets];
     if (now_ns - bucket.since_ns > kWindowNs) {
       bucket.since_ns = now_ns;
       bucket.bytes = 0;
@@ -33,19 +46,6 @@ class Flows {
     uint64_t large_until_ns = 0;
     size_t bytes = 0;
   };
-
-  static uint64_t Hash(uint32_t peer, const Packet& packet, const uint8_t* bytes, size_t length) {
-    constexpr uint64_t kOdd = 0x9e3779b97f4a7c15;
-    uint64_t hash = (uint64_t{peer} << 8 | packet.protocol) * kOdd;
-    const auto mix = [&hash](uint32_t word) { hash = (hash ^ (hash >> 29) ^ word) * kOdd; };
-    for (size_t i = 0; i < packet.address_length; i += 4) {
-      mix(Read32(packet.source + i));
-      mix(Read32(packet.dest + i));
-    }
-    const bool ports = (packet.protocol == kTcp || packet.protocol == kUdp) && !packet.fragment;
-    if (ports && length >= packet.header + 4u) mix(Read32(bytes + packet.header));
-    return hash >> 40;
-  }
 
   static constexpr size_t kBuckets = 1024;
   static constexpr uint64_t kWindowNs = 4'000'000;

@@ -9,14 +9,9 @@
 #include "loop.h"
 
 namespace arctic::tunnel {
-namespace {
 
-void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
-
-}  // namespace
-
-Ingress::Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress)
-    : socket_(socket), aegis_(aegis), totals_(totals), egress_(egress), buffers_(kSlots * kBuffer) {
+Ingress::Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries)
+    : socket_(socket), aegis_(aegis), totals_(totals), egress_(egress), deliveries_(*deliveries), buffers_(kSlots * kBuffer) {
   for (size_t slot = kSlots; slot-- > 0;) free_.push_back(slot);
 }
 
@@ -27,9 +22,11 @@ void Ingress::Run() {
     if ((watched[1].revents & POLLIN) != 0) slot.Drain();
     slot.Take(&table_);
     if ((watched[0].revents & (POLLIN | POLLERR)) == 0) continue;
+    frames_since_sleep_ = 0;
     do {
       Receive();
       Work();
+      for (Delivery& delivery : deliveries_) delivery.Wake();
       entry_ = nullptr;
       slot.Take(&table_);
     } while (!waiting_.empty() && !slot.stopped());
@@ -192,18 +189,13 @@ bool Ingress::MayDeliver(const Packet& packet, const uint8_t* bytes, size_t leng
   return entry_->policy && entry_->policy->MayArrive(packet, bytes, length);
 }
 
-void Ingress::Deliver(const iovec* parts, int count, size_t packets, size_t bytes) {
-  Totals& totals = entry_->peer->totals;
-  ssize_t written;
-  do {
-    written = writev(entry_->tun->fd(), parts, count);
-  } while (written < 0 && errno == EINTR);
-  if (written < 0) {
-    Add(totals.undelivered, packets);
-    return;
-  }
-  Add(totals.received_packets, packets);
-  Add(totals.received_bytes, bytes);
+void Ingress::Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) {
+  const Arrival arrival{entry_, packets, bytes};
+  if (deliveries_.empty()) return WriteFrame(arrival, parts, count);
+  const uint64_t flow = FlowHash(entry_->peer->id, first, static_cast<const uint8_t*>(parts[1].iov_base), parts[1].iov_len);
+  Delivery& delivery = deliveries_[flow % deliveries_.size()];
+  if (++frames_since_sleep_ <= kMostDirect && delivery.Idle()) WriteFrame(arrival, parts, count);
+  else delivery.Push(table_, arrival, parts, count);
 }
 
 }  // namespace arctic::tunnel

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <string>
 
 #include "aegis128l.h"
 
@@ -77,7 +78,7 @@ uint64_t Digest(const TableBuilder::Known& known) {
   uint64_t halves[2];
   memcpy(halves, &endpoint.sin6_addr, sizeof halves);
   for (const uint64_t half : halves) mix(half);
-  for (const auto& [id, key] : known.sending) mix(Get(key->sent));
+  for (const auto& [id, key] : known.sending) mix(key->counter.last());
   for (const auto& [id, key] : known.receiving) mix(Get(key->received));
   return digest | 1;
 }
@@ -91,7 +92,7 @@ void Write(const TableBuilder::Known& known, Writer* out) {
   out->U64(known.sending.size());
   for (const auto& [key_id, key] : known.sending) {
     out->U64(key_id);
-    out->U64(Get(key->sent));
+    out->U64(key->counter.last());
   }
   out->U64(known.receiving.size());
   for (const auto& [key_id, key] : known.receiving) {
@@ -126,6 +127,15 @@ void PreferLatency() {
   wanted.nice = std::max(-20, getpriority(PRIO_PROCESS, 0) - kAheadOfPrograms);
   wanted.runtime = kSliceNs;
   if (syscall(SYS_sched_setattr, 0, &wanted, 0) < 0) return;
+}
+
+template <typename Worker>
+std::thread Spawn(const char* name, size_t number, Worker* worker) {
+  return std::thread([=] {
+    prctl(PR_SET_NAME, (name + std::to_string(number)).c_str());
+    PreferLatency();
+    worker->Run();
+  });
 }
 
 }  // namespace
@@ -174,6 +184,10 @@ int PrepareTun(int fd) {
   int length = sizeof(VnetHeader);
   ifreq request{};
   if (ioctl(fd, TUNGETIFF, &request) < 0) return -errno;
+  if ((request.ifr_flags & IFF_MULTI_QUEUE) != 0) {
+    request.ifr_flags = IFF_DETACH_QUEUE;
+    if (ioctl(fd, TUNSETQUEUE, &request) < 0) return -errno;
+  }
   const int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (control >= 0) {
     request.ifr_qlen = kQueueLength;
@@ -204,40 +218,46 @@ int PrepareSocket(int fd) {
   return failed;
 }
 
-int Loop::Start(int socket, bool aegis) {
+int Loop::Start(int socket, bool aegis, size_t threads) {
   const int prepared = PrepareSocket(socket);
   if (prepared < 0) return prepared;
   socket_ = fcntl(socket, F_DUPFD_CLOEXEC, 3);
   if (socket_ < 0) return -errno;
   const bool usable = aegis && HasAegis();
-  egress_ = std::make_unique<Egress>(socket_, usable);
-  ingress_ = std::make_unique<Ingress>(socket_, usable, &totals_, &egress_->slot);
-  const auto empty = std::make_shared<const Table>();
-  egress_->slot.Put(empty);
-  ingress_->slot.Put(empty);
-  egress_thread_ = std::thread([this] {
-    prctl(PR_SET_NAME, "arctic-tun-out");
-    PreferLatency();
-    egress_->Run();
-  });
-  ingress_thread_ = std::thread([this] {
-    prctl(PR_SET_NAME, "arctic-tun-in");
-    PreferLatency();
-    ingress_->Run();
-  });
+  builder_ = TableBuilder(threads);
+  for (size_t i = 0; i < threads; ++i) {
+    egress_slots_.emplace_back();
+    egress_.emplace_back(socket_, usable, i, &egress_slots_);
+    if (threads > 1) deliveries_.emplace_back();
+  }
+  ingress_ = std::make_unique<Ingress>(socket_, usable, &totals_, &egress_slots_[0], &deliveries_);
+  Publish(std::make_shared<const Table>());
+  for (size_t i = 0; i < threads; ++i) threads_.push_back(Spawn("arctic-tun-out", i, &egress_[i]));
+  for (size_t i = 0; i < deliveries_.size(); ++i) threads_.push_back(Spawn("arctic-tun-in", i + 1, &deliveries_[i]));
+  ingress_thread_ = Spawn("arctic-tun-in", 0, ingress_.get());
   running_ = true;
   return 0;
+}
+
+void Loop::Publish(const std::shared_ptr<const Table>& table) {
+  for (TableSlot& slot : egress_slots_) slot.Put(table);
+  ingress_->slot.Put(table);
 }
 
 void Loop::Stop() {
   if (!running_) return;
   running_ = false;
-  egress_->slot.Stop();
+  for (TableSlot& slot : egress_slots_) slot.Stop();
   ingress_->slot.Stop();
-  egress_thread_.join();
+  // The ingress thread may be waiting for a delivery thread.
   ingress_thread_.join();
-  egress_.reset();
+  for (Delivery& delivery : deliveries_) delivery.Stop();
+  for (std::thread& thread : threads_) thread.join();
+  threads_.clear();
   ingress_.reset();
+  deliveries_.clear();
+  egress_.clear();
+  egress_slots_.clear();
   builder_ = TableBuilder();
   close(socket_);
   socket_ = -1;
@@ -248,8 +268,7 @@ int Loop::Apply(const uint8_t* bytes, size_t length) {
   std::shared_ptr<const Table> table;
   const int failed = builder_.Build(bytes, length, &table);
   if (failed != 0) return failed;
-  egress_->slot.Put(table);
-  ingress_->slot.Put(table);
+  Publish(table);
   return 0;
 }
 
@@ -257,7 +276,7 @@ bool Loop::Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configur
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;
   found->second.peer->Queue({kProbe, size, ticket, to_configured});
-  egress_->slot.Wake();
+  egress_slots_[0].Wake();
   return true;
 }
 

@@ -1,4 +1,8 @@
-// The two threads: egress reads TUN devices and sends, ingress receives and writes TUN devices. They never enter V8.
+// The tunnel's threads. They never enter V8.
+//
+// Each egress thread reads its own queue of every TUN device, seals and sends. One ingress thread receives and opens: a peer's
+// datagrams are one UDP flow under one replay window, and their inner flows are unknown until they are open. With several egress
+// threads, as many delivery threads write to the TUN devices for it. A flow keeps its thread in both directions.
 #pragma once
 
 #include <sys/socket.h>
@@ -13,6 +17,7 @@
 
 #include "../short_sleeps.h"
 #include "datagram.h"
+#include "delivery.h"
 #include "flows.h"
 #include "table.h"
 
@@ -53,10 +58,10 @@ class TableSlot {
 
 class Egress {
  public:
-  Egress(int socket, bool aegis);
+  // `slots`: of all egress threads, by number.
+  Egress(int socket, bool aegis, size_t number, std::deque<TableSlot>* slots);
   ~Egress();
   void Run();
-  TableSlot slot;
 
  private:
   // What is sent between two looks at the device: enough for a full UDP_SEGMENT send, little enough that small flows hardly wait.
@@ -71,28 +76,37 @@ class Egress {
   // Reads until nothing is there or `budget` is used up; what may overtake is sent at once. False when nothing more was there.
   bool Fill(const PeerEntry& entry, size_t* budget);
   void Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_t flags);
-  void Shape(const PeerEntry& entry, uint64_t now);
+  // Stops reading a device that is gone.
+  void Abandon(const PeerEntry& entry);
+  // Room for a packet in the next datagrams; null, and counted as dropped, when it fits none.
+  uint8_t* Append(const PeerEntry& entry, size_t length, bool needs_csum, uint8_t tos, uint8_t flags);
+  void Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments);
+  // Sends the packets that this thread's limits allow now. Answers the milliseconds until the next one, or -1.
+  int Shape();
   void SendSignal(const PeerEntry& entry, const Signal& signal);
   void Flush(const PeerEntry& entry, uint8_t flags = 0, bool to_configured = false);
   void SendRuns(Peer& peer, const UdpPath& path);
   void SendSingly(Peer& peer, UdpPath path, size_t first, size_t count);
-  int Timeout() const;
 
   int socket_;
   bool aegis_;
+  size_t number_;
+  std::deque<TableSlot>& slots_;
   int epoll_ = -1;
   std::shared_ptr<const Table> table_;
-  // Places of the peers that have limits.
-  std::vector<uint32_t> limited_;
+  // The limits that this thread sends for.
+  std::vector<std::pair<const PeerEntry*, Limit*>> limited_;
   FrameQueue waiting_;
   ShortSleeps sleeps_;
   Flows flows_;
   Packer packer_;
+  // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
+  size_t packets_ = 0, bytes_ = 0;
 };
 
 class Ingress : private Receiver {
  public:
-  Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress);
+  Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries);
   void Run();
   TableSlot slot;
 
@@ -106,6 +120,8 @@ class Ingress : private Receiver {
   static constexpr size_t kMostBytes = 120 * 1024;
   // Overtaking messages taken at a time, so that they cannot keep the others waiting for good.
   static constexpr size_t kMostOvertaking = 16;
+  // Frames that this thread writes itself after a sleep: waking a delivery thread takes longer than so few writes.
+  static constexpr size_t kMostDirect = 4;
 
   // Takes what the socket has while there is room, and delivers what may overtake.
   void Receive();
@@ -121,13 +137,15 @@ class Ingress : private Receiver {
   bool MayOpen(const uint8_t* bytes, size_t length);
   bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) override;
   bool TakesUdpFrames() const override { return entry_->udp_frames; }
-  void Deliver(const iovec* parts, int count, size_t packets, size_t bytes) override;
+  void Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) override;
 
   ShortSleeps sleeps_;
   int socket_;
   bool aegis_;
   SocketTotals* totals_;
   TableSlot* egress_;
+  std::deque<Delivery>& deliveries_;
+  size_t frames_since_sleep_ = 0;
   std::shared_ptr<const Table> table_;
   const PeerEntry* entry_ = nullptr;
   Unpacker unpacker_{this};
@@ -138,11 +156,11 @@ class Ingress : private Receiver {
   std::deque<size_t> waiting_;
 };
 
-// Both threads over one bound UDP socket, of which it holds its own descriptor.
+// All threads over one bound UDP socket, of which it holds its own descriptor.
 class Loop {
  public:
-  // 0 or -errno. `aegis`: offer AEGIS-128L where the processor has it, and take it up.
-  int Start(int socket, bool aegis);
+  // 0 or -errno. `aegis`: offer AEGIS-128L where the processor has it, and take it up. `threads`: egress threads, from 1.
+  int Start(int socket, bool aegis, size_t threads);
   void Stop();
   ~Loop() { Stop(); }
 
@@ -156,17 +174,25 @@ class Loop {
   size_t Read(uint8_t* to, size_t room);
 
  private:
+  void Publish(const std::shared_ptr<const Table>& table);
+
   int socket_ = -1;
   bool running_ = false;
   SocketTotals totals_;
   TableBuilder builder_;
-  std::unique_ptr<Egress> egress_;
+  std::deque<TableSlot> egress_slots_;
+  std::deque<Egress> egress_;
+  std::deque<Delivery> deliveries_;
   std::unique_ptr<Ingress> ingress_;
-  std::thread egress_thread_, ingress_thread_;
+  std::thread ingress_thread_;
+  std::vector<std::thread> threads_;
 };
 
 // Readies a TUN descriptor opened with IFF_VNET_HDR: header length, checksum and segmentation offloads. 1 with UDP segmentation,
 // 0 without, or -errno.
+//
+// The descriptor of a multi-queue device is detached, and serves only for writing. A write to an attached queue would move the
+// flow's other direction to that queue, ahead of its waiting packets.
 int PrepareTun(int fd);
 
 // Readies a bound UDP socket: GRO, ECN, local addresses, path MTU discovery. 0 or -errno.

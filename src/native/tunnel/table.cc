@@ -11,7 +11,30 @@
 
 namespace arctic::tunnel {
 
-TunQueue::~TunQueue() { close(fd_); }
+TunDevice::~TunDevice() {
+  for (const int fd : fds_) close(fd);
+}
+
+int TunDevice::Hold(const std::vector<int>& fds) {
+  for (const int fd : fds) {
+    const int copy = fcntl(fd, F_DUPFD_CLOEXEC, 3);
+    if (copy < 0) return -errno;
+    fds_.push_back(copy);
+  }
+  return 0;
+}
+
+SendKey::SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength], size_t threads)
+    : aead(aead), index(index) {
+  for (size_t i = 0; i < threads; ++i) {
+    ciphers.emplace_back(aead, key, true);
+    aegis.emplace_back(Aead::kAegis128L, aegis_key, true);
+  }
+}
+
+bool SendKey::ok() const {
+  return std::all_of(ciphers.begin(), ciphers.end(), [](const Cipher& cipher) { return cipher.ok(); });
+}
 
 ReceiveKey::ReceiveKey(uint32_t index, const uint8_t keys[kAeads][kKeyLength]) : index(index) {
   memcpy(keys_, keys, sizeof keys_);
@@ -36,7 +59,8 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
   Reader in(bytes, length);
   auto made = std::make_shared<Table>();
   std::unordered_map<uint32_t, Known> known;
-  // Endpoints are set once all is well.
+  // Rates and endpoints are set once all is well.
+  std::vector<std::pair<std::shared_ptr<Limit>, uint64_t>> rates;
   std::vector<std::pair<std::shared_ptr<Peer>, sockaddr_in6>> endpoints;
   const uint32_t count = in.U32();
   for (uint32_t i = 0; i < count; ++i) {
@@ -47,6 +71,8 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     const uint32_t policy = in.U32();
     const uint16_t largest = in.U16();
     const uint16_t udp_frames = in.U16();
+    std::vector<int> fds{fd};
+    while (fd >= 0 && threads_ > 1 && fds.size() <= threads_) fds.push_back(static_cast<int32_t>(in.U32()));
     if (!in.ok() || udp_frames > 1 || largest <= kOverhead + kRecordHeader || known.count(id) != 0) return -EINVAL;
     entry.most_text = largest - kOverhead;
     entry.udp_frames = udp_frames != 0;
@@ -59,9 +85,8 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
       if (before && before->tun && before->tun_token == tun_token) {
         now.tun = before->tun;
       } else {
-        const int copy = fcntl(fd, F_DUPFD_CLOEXEC, 3);
-        if (copy < 0) return -errno;
-        now.tun = std::make_shared<TunQueue>(copy);
+        now.tun = std::make_shared<TunDevice>();
+        if (const int failed = now.tun->Hold(fds)) return failed;
       }
       now.tun_token = tun_token;
     }
@@ -92,8 +117,8 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
         const auto same = before->sending.find(key_id);
         if (same != before->sending.end()) entry.send = same->second;
       }
-      if (!entry.send) entry.send = std::make_shared<SendKey>(static_cast<Aead>(aead), index, keys[0], keys[1]);
-      sound = entry.send->index == index && entry.send->aead == static_cast<Aead>(aead) && entry.send->cipher.ok();
+      if (!entry.send) entry.send = std::make_shared<SendKey>(static_cast<Aead>(aead), index, keys[0], keys[1], threads_);
+      sound = entry.send->index == index && entry.send->aead == static_cast<Aead>(aead) && entry.send->ok();
       now.sending[key_id] = entry.send;
     }
     const uint32_t receiving = in.U32();
@@ -115,16 +140,22 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
       const uint32_t service = in.U32();
       const uint64_t rate = in.U64();
       if (rate == 0) return -EINVAL;
-      entry.limits[service] = rate;
+      // The first thread visits every peer when it is woken.
+      const size_t sender = threads_ == 1 ? 0 : 1 + service % (threads_ - 1);
+      const bool kept = before && before->limits.count(service) != 0;
+      now.limits[service] = kept ? before->limits.at(service) : std::make_shared<Limit>(sender);
+      rates.emplace_back(now.limits[service], rate);
     }
     if (!in.ok() || !sound) return -EINVAL;
     entry.peer = now.peer;
     entry.tun = now.tun;
+    entry.limits = now.limits;
     made->peers.push_back(std::move(entry));
     known.emplace(id, std::move(now));
   }
   if (!in.ok() || in.left() != 0) return -EINVAL;
   for (const auto& [peer, endpoint] : endpoints) peer->Configure(endpoint);
+  for (const auto& [limit, rate] : rates) limit->bits_per_second.store(rate, std::memory_order_relaxed);
   known_ = std::move(known);
   *table = std::move(made);
   return 0;

@@ -1,11 +1,12 @@
-// What the two threads work by: an immutable table made from an encoded snapshot. What has a state of its own (keys with their
-// counters and windows, endpoints, totals) is shared between successive tables, so a change of the table resets nothing.
+// The threads' configuration: an immutable table made from an encoded snapshot. Successive tables share the objects that have
+// state (keys with their counters and windows, endpoints, shapers, totals), so a change of the table resets nothing.
 #pragma once
 
 #include <netinet/in.h>
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <unordered_map>
@@ -16,41 +17,42 @@
 #include "aead.h"
 #include "policy.h"
 #include "replay.h"
+#include "send_counter.h"
 #include "shaper.h"
 
 namespace arctic::tunnel {
 
-// Past this counter a key sends nothing more. TypeScript renews keys long before.
-constexpr uint64_t kLastCounter = uint64_t{1} << 60;
-
-// A TUN device's queue; its own descriptor, so that the opener may close theirs.
-class TunQueue {
+// The descriptors of a TUN device. They are duplicates, so the opener may close its own.
+class TunDevice {
  public:
-  explicit TunQueue(int fd) : fd_(fd) {}
-  ~TunQueue();
-  TunQueue(const TunQueue&) = delete;
-  TunQueue& operator=(const TunQueue&) = delete;
-  int fd() const { return fd_; }
+  TunDevice() = default;
+  ~TunDevice();
+  TunDevice(const TunDevice&) = delete;
+  TunDevice& operator=(const TunDevice&) = delete;
+
+  // One descriptor for both directions, or the writer and a queue for each egress thread. 0 or -errno.
+  int Hold(const std::vector<int>& fds);
+  int writer() const { return fds_[0]; }
+  int queue(size_t thread) const { return fds_[fds_.size() == 1 ? 0 : 1 + thread]; }
 
  private:
-  int fd_;
+  std::vector<int> fds_;
 };
 
-// The key of one direction. Only the egress thread seals; only the ingress thread opens. Each AEAD has its own key of it, and all
-// count on with one counter.
-class SendKey {
- public:
-  SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength])
-      : aead(aead), index(index), cipher(aead, key, true), aegis(Aead::kAegis128L, aegis_key, true) {}
-  // What every peer opens; AEGIS is for one that says it can.
+// The key of one direction. Each AEAD has its own key derived from it, and all share one counter.
+struct SendKey {
+  SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength], size_t threads);
+  bool ok() const;
+
+  // Every peer opens this AEAD; AEGIS is for a peer that announces it.
   const Aead aead;
   const uint32_t index;
-  Cipher cipher;
-  Cipher aegis;
-  // Datagrams sealed; the last counter used.
-  std::atomic<uint64_t> sent{0};
+  // One for each egress thread.
+  std::deque<Cipher> ciphers, aegis;
+  SendCounter counter;
 };
 
+// Only the ingress thread opens.
 class ReceiveKey {
  public:
   // Keys in the order of Aead.
@@ -71,18 +73,24 @@ class ReceiveKey {
   std::unique_ptr<Cipher> ciphers_[kAeads];
 };
 
+inline void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
+
 struct Totals {
   std::atomic<uint64_t> sent_packets{0}, sent_bytes{0}, sent_datagrams{0}, sent_wire_bytes{0};
   // Read from the TUN device and not sent: no key or endpoint, the socket refused, the shaper's queue was full.
   std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0};
-  std::atomic<uint64_t> received_packets{0}, received_bytes{0}, received_datagrams{0}, received_wire_bytes{0};
+  // Egress, delivery and ingress threads each write their own cache line.
+  alignas(64) std::atomic<uint64_t> received_packets{0};
+  std::atomic<uint64_t> received_bytes{0};
+  alignas(64) std::atomic<uint64_t> received_datagrams{0};
+  std::atomic<uint64_t> received_wire_bytes{0};
   std::atomic<int64_t> lost{0};
   std::atomic<uint64_t> replayed{0}, forged{0}, malformed{0}, refused{0}, congested{0}, undelivered{0};
   // Sends that were larger than the path allows, and TUN devices that failed.
   std::atomic<uint64_t> too_big{0}, tun_faults{0};
 };
 
-// A datagram without records that waits for the egress thread.
+// A datagram without records that waits for the first egress thread.
 struct Signal {
   // kProbe or kAnswer.
   uint8_t flag = 0;
@@ -130,9 +138,7 @@ class Peer {
     return std::exchange(signals_, {});
   }
 
-  // The egress thread's.
-  std::unordered_map<uint32_t, Shaper> shapers;
-  uint64_t unsegmented_until_ns = 0;
+  std::atomic<uint64_t> unsegmented_until_ns{0};
 
  private:
   // Two rounds of probes and their answers. A peer that floods us with probes gets no more memory than this.
@@ -143,16 +149,27 @@ class Peer {
   std::vector<Signal> signals_;
 };
 
+// A service's bandwidth limit. Every egress thread fills the shaper; one of them sends from it, which keeps the order.
+struct Limit {
+  explicit Limit(size_t sender) : sender(sender) {}
+  const size_t sender;
+  // Outside the lock, so that the main thread never waits for a send.
+  std::atomic<uint64_t> bits_per_second{1};
+  std::mutex mutex;
+  Shaper shaper;
+};
+// By service.
+using Limits = std::unordered_map<uint32_t, std::shared_ptr<Limit>>;
+
 struct PeerEntry {
   std::shared_ptr<Peer> peer;
   // Null: keys are kept, nothing is carried.
-  std::shared_ptr<TunQueue> tun;
+  std::shared_ptr<TunDevice> tun;
   std::shared_ptr<const Policy> policy;
   std::shared_ptr<SendKey> send;
   size_t most_text = 0;
   bool udp_frames = false;
-  // Bits per second by service.
-  std::unordered_map<uint32_t, uint64_t> limits;
+  Limits limits;
 };
 
 struct Table {
@@ -169,12 +186,15 @@ struct Table {
 //
 // Snapshot (integers little-endian): u32 peers; each
 //   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 the device takes UDP frames (0, 1)
+//   with a device and several threads: an i32 descriptor of a queue for each thread
 //   endpoint: u8 set (0, 1), u8 zero, u16 port, 16 bytes address (IPv4 mapped), u32 scope, u32 token of the endpoint
 //   u8 has a sending key; then u32 key id, u32 index, u8 AEAD, 32 bytes, 32 bytes AEGIS
 //   u32 receiving keys; each u32 key id, u32 index, 32 bytes AES, 32 bytes ChaCha, 32 bytes AEGIS
 //   u32 limits; each u32 service, u64 bits per second
 class TableBuilder {
  public:
+  explicit TableBuilder(size_t threads = 1) : threads_(threads) {}
+
   // 0 or -errno: -EINVAL for bytes that are no snapshot or change a key that is in use; then nothing has changed.
   int Build(const uint8_t* bytes, size_t length, std::shared_ptr<const Table>* table);
   // False when the bytes are not a policy.
@@ -183,17 +203,19 @@ class TableBuilder {
 
   struct Known {
     std::shared_ptr<Peer> peer;
-    std::shared_ptr<TunQueue> tun;
+    std::shared_ptr<TunDevice> tun;
     uint32_t tun_token = 0;
     uint32_t endpoint_token = 0;
     std::unordered_map<uint32_t, std::shared_ptr<SendKey>> sending;
     std::unordered_map<uint32_t, std::shared_ptr<ReceiveKey>> receiving;
+    Limits limits;
     // Digest of the counters that were read last; zero before.
     uint64_t read = 0;
   };
   std::unordered_map<uint32_t, Known>& known() { return known_; }
 
  private:
+  size_t threads_;
   std::unordered_map<uint32_t, Known> known_;
   std::unordered_map<uint32_t, std::shared_ptr<const Policy>> policies_;
 };

@@ -7,9 +7,13 @@ import { callerOf, createCluster, eventually, type Member } from '../cluster.ts'
 export type Role = 'entry' | 'exit';
 
 /** `role`: the host that runs the release. The lab is removed with the test. */
-export async function createMixedCluster(t: Test, role: Role) {
+export async function createMixedCluster(
+  t: Test,
+  role: Role,
+  settings: Readonly<Record<string, string>> = {},
+) {
   const programs = { released: await releaseCommand(), current: arcticCommand() };
-  const env = { HEARTBEAT_SECONDS: '1' };
+  const env = { HEARTBEAT_SECONDS: '1', ...settings };
   const { lab, member, issuer } = await createCluster({
     env,
     programOf: async ({ name }) => (name === role ? programs.released : programs.current),

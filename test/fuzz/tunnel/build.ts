@@ -15,9 +15,9 @@ const FLAGS = [
 ];
 const LIBRARIES = ['-l:libcrypto.so.3', '-lpthread'];
 
-/** All but the two threads and their sockets. */
+/** All but the threads and their sockets. */
 export const CORE = ['aead', 'aegis128l', 'datagram', 'packet', 'policy', 'table'];
-export const WHOLE = [...CORE, 'loop', 'egress', 'ingress'];
+export const WHOLE = [...CORE, 'loop', 'egress', 'ingress', 'delivery'];
 
 export const CORPUS = join(HERE, 'corpus');
 /** Inputs that are kept: each names a case of a format, or reaches code that no other does (`found-`). */

@@ -36,7 +36,7 @@ class Checker : public Receiver {
     Require(packet.version == 4 || packet.version == 6, "version");
     return policy == nullptr || policy->MayArrive(packet, bytes, length);
   }
-  void Deliver(const iovec* parts, int count, size_t packets, size_t) override {
+  void Deliver(const Packet&, const iovec* parts, int count, size_t packets, size_t) override {
     Require(count >= 2 && parts[0].iov_len == sizeof(VnetHeader), "a frame has a header and a packet");
     VnetHeader header;
     memcpy(&header, parts[0].iov_base, sizeof header);
@@ -354,8 +354,8 @@ void FuzzSnapshot() {
   std::shared_ptr<const Table> table;
   Require(builder.Build(bytes.data(), bytes.size(), &table) == 0, "a sound snapshot is taken");
   SendKey* before = table->peers[0].send.get();
-  before->sent = 99;
-  Require(builder.Build(bytes.data(), bytes.size(), &table) == 0 && table->peers[0].send->sent == 99,
+  before->counter.Release(before->counter.Reserve(99));
+  Require(builder.Build(bytes.data(), bytes.size(), &table) == 0 && table->peers[0].send->counter.last() == 99,
           "a key keeps its counter from table to table");
   Mutate(&bytes);
   // A device is only ever -1 here: descriptors are not the fuzzer's to take.

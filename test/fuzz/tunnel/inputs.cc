@@ -43,7 +43,7 @@ class Sink : public Receiver {
     if (ecn >= 0) wanted_.push_back({static_cast<uint8_t>((packet.tos & ~3) | ecn), ecn != (packet.tos & 3)});
     return true;
   }
-  void Deliver(const iovec* parts, int count, size_t packets, size_t) override {
+  void Deliver(const Packet&, const iovec* parts, int count, size_t packets, size_t) override {
     Require(count >= 2 && packets >= 1, "a frame has a header and a packet");
     VnetHeader header;
     Require(parts[0].iov_len == sizeof header, "virtio_net_hdr");

@@ -1,5 +1,5 @@
-// Both threads of two tunnels under traffic while their tables change, for ThreadSanitizer. Sockets stand in for the TUN devices.
-//   threads <seconds>
+// All threads of two tunnels under traffic while their tables change, for ThreadSanitizer. Sockets stand in for the TUN devices.
+//   threads <seconds> <threads for each direction>
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,15 +39,16 @@ std::vector<uint8_t> OpenPolicy() {
 }
 
 // Sends under key `send`, opens the three around it.
-std::vector<uint8_t> Snapshot(int tun, uint16_t port, uint32_t direction, uint32_t epoch, bool limited) {
+std::vector<uint8_t> Snapshot(const std::vector<int>& tun, uint16_t port, uint32_t direction, uint32_t epoch, bool limited) {
   std::vector<uint8_t> b;
   Put(&b, 1, 4);
   Put(&b, 1, 4);
-  Put(&b, static_cast<uint32_t>(tun), 4);
+  Put(&b, static_cast<uint32_t>(tun[0]), 4);
   Put(&b, 1, 4);
   Put(&b, 1, 4);
   Put(&b, 1472, 2);
   Put(&b, 0, 2);
+  for (size_t i = 1; i < tun.size(); ++i) Put(&b, static_cast<uint32_t>(tun[i]), 4);
   Put(&b, 1, 2);
   Put(&b, port, 2);
   const uint8_t loopback[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127, 0, 0, 1};
@@ -95,25 +96,60 @@ std::vector<uint8_t> Frame(uint32_t sequence) {
   Write16(p + 2, length);
   p[8] = 64, p[9] = kUdp, p[12] = 10, p[15] = 1, p[16] = 10, p[19] = 2;
   WriteIpv4Checksum(p, 20);
-  Write16(p + 20, 1), Write16(p + 22, 2), Write16(p + 24, length - 20);
+  Write16(p + 20, sequence % 64), Write16(p + 22, 2), Write16(p + 24, length - 20);
   Write32(p + 28, sequence);
   frame[0] = kVnetNeedsCsum;
   frame[6] = 20, frame[8] = 6;
   return frame;
 }
 
+// One thread stalls with counters in hand while three others send as fast as they can.
+void StalledSender() {
+  constexpr uint64_t kBatch = 45, kBatches = 1000;
+  SendCounter counter;
+  std::mutex wire;
+  ReplayWindow window;
+  const auto send = [&](uint64_t first) {
+    std::lock_guard<std::mutex> guard(wire);
+    for (uint64_t one = first; one < first + kBatch; ++one) {
+      Require(window.MayAccept(one), "every counter is new and within the peer's window");
+      window.Accept(one);
+    }
+    counter.Release(first);
+  };
+  const uint64_t stalled = counter.Reserve(kBatch);
+  std::vector<std::thread> others;
+  for (int i = 0; i < 3; ++i)
+    others.emplace_back([&] {
+      for (uint64_t batch = 0; batch < kBatches; ++batch) send(counter.Reserve(kBatch));
+    });
+  while (counter.last() + kBatch < SendCounter::kMostAhead) usleep(1000);
+  usleep(200000);
+  send(stalled);
+  for (auto& thread : others) thread.join();
+  Require(window.highest() == (3 * kBatches + 1) * kBatch, "no counter is skipped");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   const int seconds = argc > 1 ? atoi(argv[1]) : 3;
+  const size_t count = argc > 2 ? strtoul(argv[2], nullptr, 10) : 1;
+  StalledSender();
   uint16_t ports[2];
   const int sockets[2] = {Bind(&ports[0]), Bind(&ports[1])};
-  int tuns[2][2];
+  // The tunnel's descriptors of each device, and the kernel's side of them.
+  std::vector<int> tuns[2], kernel[2];
   Loop loops[2];
   const std::vector<uint8_t> policy = OpenPolicy();
   for (int i = 0; i < 2; ++i) {
-    Require(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0, tuns[i]) == 0, "socketpair");
-    Require(loops[i].Start(sockets[i], true) == 0, "start");
+    while (tuns[i].size() < (count == 1 ? 1 : 1 + count)) {
+      int pair[2];
+      Require(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0, pair) == 0, "socketpair");
+      tuns[i].push_back(pair[0]);
+      kernel[i].push_back(pair[1]);
+    }
+    Require(loops[i].Start(sockets[i], true, count) == 0, "start");
     Require(loops[i].SetPolicy(1, policy.data(), policy.size()), "policy");
   }
   std::atomic<bool> done{false};
@@ -124,10 +160,10 @@ int main(int argc, char** argv) {
       uint32_t sequence = 0;
       while (!done) {
         const std::vector<uint8_t> frame = Frame(sequence++);
-        if (write(tuns[i][1], frame.data(), frame.size()) > 0) sent += 1;
+        if (write(kernel[i][count == 1 ? 0 : 1 + sequence % count], frame.data(), frame.size()) > 0) sent += 1;
         if (sequence % 32 == 0) usleep(1000);
         uint8_t got[70000];
-        while (read(tuns[i][1], got, sizeof got) > 0) received += 1;
+        while (read(kernel[i][0], got, sizeof got) > 0) received += 1;
       }
     });
   }
@@ -136,16 +172,16 @@ int main(int argc, char** argv) {
   for (uint32_t epoch = 0; time(nullptr) < end; ++epoch) {
     for (int i = 0; i < 2; ++i) {
       const auto snapshot =
-          Snapshot(epoch % 7 == 6 ? -1 : tuns[i][0], ports[1 - i], static_cast<uint32_t>(i + 1), epoch, epoch % 5 == 4);
+          Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], ports[1 - i], static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
       loops[i].Probe(1, static_cast<uint16_t>(epoch * epoch * 13), epoch, epoch % 3 == 0);
       Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
     }
     usleep(20000);
   }
+  for (auto& loop : loops) loop.Stop();
   done = true;
   for (auto& thread : threads) thread.join();
-  for (auto& loop : loops) loop.Stop();
   printf("sent %llu received %llu\n", static_cast<unsigned long long>(sent), static_cast<unsigned long long>(received));
   Require(received > 0, "something came through");
   return 0;

@@ -19,6 +19,7 @@ export type HostCall =
       readonly port: number;
       readonly rekeyAfterMs?: number | undefined;
       readonly aegis?: boolean | undefined;
+      readonly threads?: number | undefined;
     }
   | { readonly verb: 'configure'; readonly config: TunnelConfig }
   /** A session with a peer, made of a shared secret (hex); answers its id. */
@@ -105,6 +106,7 @@ async function answer(call: HostCall): Promise<unknown> {
         {
           port: call.port,
           ownMark: MARK.own,
+          threads: call.threads ?? 1,
           ...(call.rekeyAfterMs === undefined ? {} : { rekeyAfterMs: call.rekeyAfterMs }),
           ...(call.aegis === undefined ? {} : { aegis: call.aegis }),
         },

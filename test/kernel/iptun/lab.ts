@@ -22,6 +22,7 @@ export interface EngineHost {
 export interface HostOptions {
   readonly rekeyAfterMs?: number | undefined;
   readonly aegis?: boolean | undefined;
+  readonly threads?: number | undefined;
 }
 
 export async function startHost(netns: Netns, options: HostOptions = {}): Promise<EngineHost> {
@@ -122,6 +123,8 @@ export interface LabOptions {
   readonly limitBitsPerSecond?: number;
   /** Which hosts may use AEGIS-128L; both unless told otherwise. */
   readonly aegis?: { readonly a: boolean; readonly b: boolean };
+  /** One each unless given. */
+  readonly threads?: { readonly a: number; readonly b: number };
 }
 
 export async function makeLab(t: Pick<Test, 'teardown'>, options: LabOptions = {}): Promise<Lab> {
@@ -134,7 +137,11 @@ export async function makeLab(t: Pick<Test, 'teardown'>, options: LabOptions = {
     { netns: b, name: 'wire0', addresses: ['10.9.0.2/24', 'fd09::2/64'] },
   );
   const start = (side: 'a' | 'b') =>
-    startHost(spaces[side], { rekeyAfterMs: options.rekeyAfterMs, aegis: options.aegis?.[side] });
+    startHost(spaces[side], {
+      rekeyAfterMs: options.rekeyAfterMs,
+      aegis: options.aegis?.[side],
+      threads: options.threads?.[side],
+    });
   const hosts = { a: await start('a'), b: await start('b') };
   t.teardown(async () => {
     await Promise.all([hosts.a.kill(), hosts.b.kill()]);

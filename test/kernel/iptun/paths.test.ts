@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import { eventually } from '../../e2e/cluster.ts';
 import { joinByVeth, mayMakeNamespaces, type Netns } from '../netns.ts';
 import { configOf, INSIDE, makeLab } from './lab.ts';
+import { ping, serve, tcpTransfer } from './traffic.ts';
 import { sendUdp, sendUdpTogether } from './wire.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root to make network namespaces');
@@ -142,4 +143,11 @@ t.test('a narrow hop that sends no ICMP is found by probes', async (t) => {
   t.ok(await reaches('b', 1_400), 'a long datagram arrives in fragments');
   t.equal((await peerOf('a')).mtu, 1_336);
   t.equal((await peerOf('b')).refused.malformed, 0);
+});
+
+t.test('a multi-queue device carries both directions', async (t) => {
+  const { spaces } = await makeLab(t, { threads: { a: 3, b: 1 } });
+  await serve(t, spaces.b);
+  t.match(await tcpTransfer(spaces.a, INSIDE.b.v6, 2), { same: true });
+  t.match(await ping(spaces.b, INSIDE.a.v4, { size: 4_000 }), { received: 3, bad: 0 });
 });
