@@ -7,11 +7,12 @@ import { Admission } from './admission.ts';
 import { Cluster } from './cluster.ts';
 import { Credentials } from './credentials.ts';
 import { sha256 } from './digest.ts';
+import { FrozenRoutes } from './frozen-routes.ts';
 import { Licenses, TRUSTS_ALL, type Trusts } from './license.ts';
 import { Peers } from './peers.ts';
 import { VIEW_NAMES, type ViewName } from './projection-names.ts';
 import { readable } from './readable.ts';
-import { Routes } from './routes.ts';
+import { type RouteReader, Routes } from './routes.ts';
 import { SequenceSet } from './sequences.ts';
 import { Services } from './services.ts';
 import { linesOf, type StampDump, StampReader, StampWriter } from './snapshot-codec.ts';
@@ -68,7 +69,8 @@ interface Dump {
 export class Fold implements Views {
   readonly peers: Peers;
   readonly services: Services;
-  readonly routes: Routes;
+  readonly #routes: Routes;
+  #frozen: FrozenRoutes | undefined;
   readonly credentials: Credentials;
   readonly #licenses: Licenses;
   readonly #cluster = new Cluster();
@@ -88,7 +90,7 @@ export class Fold implements Views {
     this.trusts = trusts;
     this.#licenses = new Licenses(trusts);
     this.services = new Services();
-    this.routes = new Routes((service) => this.services.get(service) !== undefined);
+    this.#routes = new Routes((service) => this.services.get(service) !== undefined);
     this.credentials = new Credentials();
     this.peers = new Peers(() => ({
       cluster: this.#cluster.id,
@@ -101,6 +103,10 @@ export class Fold implements Views {
   admission = (): ReturnType<Views['admission']> => this.#admission.view();
   license = (): ReturnType<Views['license']> => this.#licenses.inForce();
   untrustedLicense = (): ReturnType<Views['untrustedLicense']> => this.#licenses.untrusted();
+
+  get routes(): RouteReader {
+    return this.#frozen ?? this.#routes;
+  }
 
   /** Every fork that is known, with the number its origin's history ends before. */
   get forks(): Forks {
@@ -133,6 +139,28 @@ export class Fold implements Views {
     return true;
   }
 
+  /**
+   * Folds and hashes the route events of a transaction, which readers do not see until `reveal`. Returns their number. No
+   * other event may be folded and no encoding begun until then.
+   */
+  *foldingAhead(events: readonly AnyEvent[]): Work<number> {
+    this.#frozen = new FrozenRoutes(this.#routes, this.digest('routes'));
+    this.#routes.watcher = this.#frozen;
+    let folded = 0;
+    for (const event of events) {
+      if (event.type.startsWith('route.') && /^(rte_|routes:)/.test(event.entity) && this.apply(event))
+        folded += 1;
+      yield;
+    }
+    yield* this.digesting();
+    return folded;
+  }
+
+  reveal(): void {
+    this.#frozen = undefined;
+    this.#routes.watcher = undefined;
+  }
+
   #fork(peer: PeerId, seq: number): void {
     if (seq >= (this.#forks.get(peer) ?? Number.POSITIVE_INFINITY)) return;
     this.#forks.set(peer, seq);
@@ -149,8 +177,8 @@ export class Fold implements Views {
     const touched = this.#touched;
     const { entity } = event;
     if (entity.startsWith('rte_')) {
-      const service = this.routes.apply(event, stamp);
-      const renumbered = this.routes.takeRenumbered();
+      const service = this.#routes.apply(event, stamp);
+      const renumbered = this.#routes.takeRenumbered();
       if (touched !== undefined) {
         if (service) touched.routesOf.add(service);
         touched.routes.add(entity as RouteKey);
@@ -172,7 +200,7 @@ export class Fold implements Views {
     }
     if (event.type === 'route.include_local_set') {
       const keys = event.data.routes as RouteKey[];
-      this.routes.setIncludeLocal(keys, { value: event.data.include_local, stamp });
+      this.#routes.setIncludeLocal(keys, { value: event.data.include_local, stamp });
       for (const key of keys) touched?.routes.add(key);
       touched?.views.add('routes');
     } else if (event.type === 'license.installed') {
@@ -209,7 +237,7 @@ export class Fold implements Views {
 
   /** Does the long part of `digest` ahead of it. */
   digesting(): Work {
-    return this.routes.digesting();
+    return this.#routes.digesting();
   }
 
   /**
@@ -225,7 +253,7 @@ export class Fold implements Views {
       case 'services':
         return this.services.digest();
       case 'routes':
-        return this.routes.digest(this.services.list().map((service) => service.id));
+        return this.#frozen?.digest ?? this.#routes.digest(this.services.list().map((service) => service.id));
       case 'credentials':
         return this.credentials.digest();
       case 'license':
@@ -256,7 +284,7 @@ export class Fold implements Views {
       cluster: this.#cluster.dump(stamps),
       admission: this.#admission.dump(),
     };
-    const routes = this.routes.dumpInTurns();
+    const routes = this.#routes.dumpInTurns();
     const first = routes.next();
     yield `${JSON.stringify({ ...parts, stamps: stamps.dump() })}\n`;
     for (let slice = first; slice.done !== true; slice = routes.next())
@@ -282,7 +310,7 @@ export class Fold implements Views {
     fold.#cluster.load(dump.cluster, stamps);
     for (const line of lines) {
       yield;
-      fold.routes.load(JSON.parse(line));
+      fold.#routes.load(JSON.parse(line));
     }
     return fold;
   }

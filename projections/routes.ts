@@ -39,10 +39,17 @@ interface OfService {
   readonly byPrefixes: Map<number, RouteEntry | RouteEntry[]>;
 }
 
+export type RouteReader = RouteCollection & Pick<Routes, 'history'>;
+
+export interface ChangeWatcher {
+  beforeChange(key: RouteKey, service: ServiceId | undefined): void;
+}
+
 const NONE: readonly RouteView[] = [];
 
 /** Routes, grouped by service. Those of a service that is deleted or not known (yet) are held, and shown to nobody. */
 export class Routes implements RouteCollection {
+  watcher: ChangeWatcher | undefined;
   readonly #isLive: (service: ServiceId) => boolean;
   readonly #all = new Map<RouteKey, RouteEntry>();
   readonly #services = new Map<ServiceId, OfService>();
@@ -86,9 +93,8 @@ export class Routes implements RouteCollection {
     return this.#isLive(service) ? (this.#services.get(service)?.live.size ?? 0) : 0;
   }
 
-  *eachOf(service: ServiceId): Iterable<RouteView> {
-    const group = this.#isLive(service) ? this.#services.get(service) : undefined;
-    for (const entry of group?.live.entries ?? []) yield this.#row(entry);
+  eachOf(service: ServiceId): Iterable<RouteView> {
+    return this.ofService(service);
   }
 
   withPrefixes(service: ServiceId, source: string | null, dest: string | null): readonly RouteView[] {
@@ -172,6 +178,7 @@ export class Routes implements RouteCollection {
 
   /** Call before the row of an entry changes. */
   #outdate(entry: RouteEntry): void {
+    this.watcher?.beforeChange(entry.key, entry.service);
     const group = entry.service && this.#services.get(entry.service);
     group?.sum.note(entry);
     group?.live.touch();
@@ -248,6 +255,7 @@ export class Routes implements RouteCollection {
   #entry(key: RouteKey): RouteEntry {
     const known = this.#all.get(key);
     if (known) return known;
+    this.watcher?.beforeChange(key, undefined);
     const made = newEntry(key, this.#dumping?.number ?? 0);
     this.#all.set(key, made);
     return made;
@@ -271,6 +279,7 @@ export class Routes implements RouteCollection {
   }
 
   #attach(entry: RouteEntry): void {
+    this.watcher?.beforeChange(entry.key, entry.service);
     const group = this.#group(entry.service as ServiceId);
     const number = numberClass(entry.proposed);
     if (number > group.highest) group.highest = number;

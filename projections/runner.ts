@@ -4,6 +4,7 @@ import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
 import type { Work } from '../events/slices.ts';
+import { atOnce } from '../events/slices.ts';
 import type { DesiredName, DesiredState, RouteChanges } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveOne } from './desired/derive.ts';
 import { FirewallIndex } from './desired/firewall-index.ts';
@@ -61,8 +62,6 @@ export interface Projections {
   firewallChanges(since: number): RouteChanges;
   /** SHA-256 of the views, or of one: the same on every peer that holds the same config events. */
   digest(view?: ViewName): string;
-  /** Does the long part of `digest` ahead of it. */
-  digesting(): Work;
   /** To be called when `trusts` may answer otherwise than before. */
   reconsiderLicenses(): void;
   /** `changed(name)`, in the tick of the append, after every fold is done. */
@@ -176,7 +175,10 @@ class Runner implements Projections {
     }
     this.#position = log.head;
     this.#settle();
-    this.#unsubscribe = log.subscribe((events) => this.#follow(events));
+    this.#unsubscribe = log.subscribe(
+      (events) => this.#follow(events),
+      (events) => this.#foldingAhead(events),
+    );
     this.#adopt();
     this.#caughtUp = true;
     this.history.keepUp();
@@ -185,6 +187,7 @@ class Runner implements Projections {
 
   stop(): void {
     if (!this.#unsubscribe) return;
+    this.#deps.log.writes.finishCurrent();
     this.#unsubscribe();
     this.#unsubscribe = undefined;
     this.#cancelSnapshot?.();
@@ -215,10 +218,6 @@ class Runner implements Projections {
 
   digest(view?: ViewName): string {
     return view === undefined ? this.#fold.digest() : this.#memoised(view, () => this.#fold.digest(view));
-  }
-
-  digesting(): Work {
-    return this.#fold.digesting();
   }
 
   explainConflict(event: AnyEvent): readonly FieldOutcome[] {
@@ -259,6 +258,7 @@ class Runner implements Projections {
   }
 
   reconsiderLicenses(): void {
+    this.#deps.log.writes.finishCurrent();
     this.#fold.reconsiderLicenses();
     this.#announce();
   }
@@ -291,11 +291,19 @@ class Runner implements Projections {
     };
   }
 
+  *#foldingAhead(events: readonly AnyEvent[]): Work {
+    const folded = yield* this.#fold.foldingAhead(events);
+    this.#sinceSnapshot += folded;
+  }
+
   #follow(events: readonly AnyEvent[]): void {
+    this.#fold.reveal();
     for (const event of events) {
       if (this.#fold.apply(event)) this.#sinceSnapshot += 1;
       this.#position = event.position;
     }
+    // Unhashed routes must not pile up for the next question about the digest.
+    atOnce(this.#fold.digesting());
     this.history.keepUp();
     if (this.#settle()) {
       this.#adopt();
@@ -398,7 +406,9 @@ class Runner implements Projections {
   #scheduleSnapshot(): void {
     this.#cancelSnapshot ??= this.#deps.clock.after(0, () => {
       this.#cancelSnapshot = undefined;
-      if (this.#unsubscribe && !this.#storing) void this.#storeInTurns();
+      this.#deps.log.writes.whenFree(() => {
+        if (this.#unsubscribe && !this.#storing) void this.#storeInTurns();
+      });
     });
   }
 

@@ -171,7 +171,7 @@ export const MAX_TRANSACTION = 20_000;
  */
 export interface WriteQueue {
   /** Starts in this tick if the log is free. Commands go `last`, so that many of them cannot delay a heartbeat. */
-  run<Result>(job: Work<Result>, priority?: 'first' | 'normal' | 'last'): Promise<Result>;
+  run<Result>(job: Work<Result>, priority?: 'normal' | 'last'): Promise<Result>;
   /** Calls back between two jobs, in order; in this tick if there is none. */
   whenFree(callback: () => void): void;
   /** Runs the rest of the current job at once, for a writer that cannot wait. Every synchronous write of the log does so first. */
@@ -195,8 +195,14 @@ export interface Log extends LogReader {
    * is taken too: an agent restored from a backup gets its later events back from its peers. Part of a job of `writes`.
    */
   receiving(origin: PeerId, publicKey: Uint8Array, events: readonly AnyEvent[]): Work<ReceiveOutcome>;
-  /** Calls back inside the append's own tick, in order, after the transaction is durable. Returns the unsubscriber. */
-  subscribe(listener: (events: readonly AnyEvent[]) => void): () => void;
+  /**
+   * Calls back in the tick in which a durable transaction becomes visible, in order. Returns the unsubscriber. A large one is
+   * first given to `preparing`, which must not write or show it to readers.
+   */
+  subscribe(
+    listener: (events: readonly AnyEvent[]) => void,
+    preparing?: (events: readonly AnyEvent[]) => Work,
+  ): () => void;
   /** Reads everything after `position` first, then follows. */
   subscribeFrom(position: Position, listener: (events: readonly AnyEvent[]) => void): () => void;
   meta: { get(key: string): string | undefined; set(key: string, value: string): void };

@@ -151,7 +151,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     if (closed)
       throw new ArcticError('UNAVAILABLE', `the event log ${path} is closed; the agent is stopping`);
   };
-  const store = createStore(db, queries, path);
+  const store = createStore(db, queries, path, subscribers.preparing);
   const durably = (run: () => void): void => {
     beginWrite();
     store.durably(run);
@@ -304,7 +304,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
       return { kind: 'appended', events, duplicates: outcome.duplicates, ignored: outcome.ignored };
     },
 
-    subscribe: (listener) => subscribers.add(store.position as Position, listener),
+    subscribe: (listener, preparing) => subscribers.add(store.position as Position, listener, preparing),
     subscribeFrom: (after, listener) => subscribers.follow(after, listener),
     meta: {
       get: (key) => queries.get<[string]>('SELECT value FROM meta WHERE key = ?', key)?.[0],

@@ -33,7 +33,13 @@ export interface Store {
   settle(): void;
 }
 
-export function createStore(db: Database.Database, queries: RowQueries, path: string): Store {
+/** `preparing` runs when the thread has committed, before reads show the events. */
+export function createStore(
+  db: Database.Database,
+  queries: RowQueries,
+  path: string,
+  preparing: (events: readonly AnyEvent[]) => Work,
+): Store {
   const insertEvent = db.prepare(INSERT_EVENT);
   const prepared = new Map<string, Database.Statement>();
   const execute = (statements: readonly Statement[]): void => {
@@ -71,11 +77,16 @@ export function createStore(db: Database.Database, queries: RowQueries, path: st
     layout.committed();
   };
 
-  function* committingOn(thread: WriteThread, statements: readonly Statement[]): Work {
+  function* committingOn(
+    thread: WriteThread,
+    statements: readonly Statement[],
+    events: readonly AnyEvent[],
+  ): Work {
     try {
       // A read transaction hides the thread's commit from this connection until the projections follow.
       db.exec('BEGIN; SELECT max(position) FROM events');
       yield* thread.committing(statements);
+      yield* preparing(events);
     } catch (error) {
       throw logError(path, 'write to', error);
     } finally {
@@ -96,7 +107,7 @@ export function createStore(db: Database.Database, queries: RowQueries, path: st
       if (full) statements.push(keys.statement(events), headStatement([...ahead.values()]));
       if (full || born) statements.push(headStatement(changed));
       const [only] = rows;
-      if (thread !== undefined) yield* committingOn(thread, statements);
+      if (thread !== undefined) yield* committingOn(thread, statements, events);
       else if (rows.length === 1 && only !== undefined && statements.length === 1) durablyOne(only);
       else durably(() => execute(statements));
       // In memory only after the commit.

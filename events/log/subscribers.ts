@@ -1,26 +1,34 @@
 import type { Position } from '../brand.ts';
 import type { AnyEvent } from '../envelope.ts';
+import type { Work } from '../slices.ts';
 import type { LogReader } from './contract.ts';
 
 type Listener = (events: readonly AnyEvent[]) => void;
+type Preparing = (events: readonly AnyEvent[]) => Work;
 
 export interface Subscribers {
   /** Follows from now on; `from` is the current head. Returns the unsubscriber. */
-  add(from: Position, listener: Listener): () => void;
+  add(from: Position, listener: Listener, preparing?: Preparing): () => void;
   /** Hands over what is stored after a position, page by page, then follows. */
   follow(after: Position, listener: Listener): () => void;
   /** Calls every subscriber. What a subscriber itself appends is delivered to all after this, so all see one order. */
   publish(events: readonly AnyEvent[]): void;
+  /** Never throws. */
+  readonly preparing: Preparing;
   clear(): void;
 }
 
 export function createSubscribers(pages: LogReader['pages'], onError: (error: unknown) => void): Subscribers {
-  const all = new Set<{ seen: number; readonly listener: Listener }>();
+  const all = new Set<{
+    seen: number;
+    readonly listener: Listener;
+    readonly preparing: Preparing | undefined;
+  }>();
   const queue: (readonly AnyEvent[])[] = [];
   let publishing = false;
 
-  const register = (from: number, listener: Listener): (() => void) => {
-    const entry = { seen: from, listener };
+  const register = (from: number, listener: Listener, preparing?: Preparing): (() => void) => {
+    const entry = { seen: from, listener, preparing };
     all.add(entry);
     return () => void all.delete(entry);
   };
@@ -48,6 +56,15 @@ export function createSubscribers(pages: LogReader['pages'], onError: (error: un
         listener(page);
       }
       return register(seen, listener);
+    },
+    *preparing(events) {
+      for (const { preparing } of all) {
+        try {
+          if (preparing !== undefined) yield* preparing(events);
+        } catch (error) {
+          onError(error);
+        }
+      }
     },
     publish(events) {
       queue.push(events);

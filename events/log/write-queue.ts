@@ -4,7 +4,7 @@ import type { WriteQueue } from './contract.ts';
 
 /** `drain` runs all waiting jobs at once. `onError` takes the errors of callbacks that had to wait. */
 export function createWriteQueue(onError: (error: unknown) => void) {
-  const waiting: Record<'first' | 'normal' | 'last', Work[]> = { first: [], normal: [], last: [] };
+  const waiting: Record<'normal' | 'last', Work[]> = { normal: [], last: [] };
   /** All normal jobs that waited when the round began, and one of the last. So neither kind starves. */
   let round: Work[] = [];
   let current: Work | undefined;
@@ -15,7 +15,7 @@ export function createWriteQueue(onError: (error: unknown) => void) {
   function step(): void {
     if (current === undefined && round.length === 0)
       round = [...waiting.normal.splice(0), ...waiting.last.splice(0, 1)];
-    current ??= waiting.first.shift() ?? round.shift();
+    current ??= round.shift();
     isInJob = true;
     const isDone = current?.next().done;
     isInJob = false;

@@ -7,7 +7,6 @@ import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
 import { createIds, newCorrelationId, newEventId } from '../../events/ids.ts';
 import { openLog } from '../../events/log/log.ts';
 import { clockBetweenWrites } from '../../events/log/write-queue.ts';
-import { keepDigestReady } from '../../projections/digest-ready.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { observed } from '../desired-state/observed.ts';
 import { judgeKernel } from '../host/kernel-check.ts';
@@ -58,14 +57,13 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     { localPeer: identity.peerId },
     {
       log,
-      clock: writerClock,
+      clock,
       trusts: licenseTrust.trusts,
       onSnapshotProblem: (reason) => logger.warn({ reason }, 'snapshot of the projections'),
     },
   );
   projections.start();
   undo.add('projections', () => projections.stop());
-  undo.add('digest', keepDigestReady(log, projections));
   const { views } = projections;
 
   requireSoundLicense(views, trustRoots);

@@ -384,7 +384,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
           const same = own.digest === request.state.digest;
           if (same) {
             link.known.agree(history.tips());
-            link.parts = undefined;
+            link.pushed = undefined;
+            link.pulled = undefined;
           }
           if (same || request.recent?.includes(own.digest)) return { kind: 'pong', state: own };
           const added = history.addedSince(request.state.digest);

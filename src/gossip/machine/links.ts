@@ -59,7 +59,9 @@ export interface Link {
   /** Removed origins of which the peer holds more than the removal lets stand, and since when that is seen (monotonic ms). */
   beyond: ReadonlyMap<PeerId, number>;
   /** The beginning of a transaction that the peer is pushing. */
-  parts: Parts | undefined;
+  pushed: Parts | undefined;
+  /** The beginning of a transaction whose pull failed; the next pull continues it. */
+  pulled: Parts | undefined;
   pushing: boolean;
   pulling: boolean;
   /** Another pull is due when this one ends. */
@@ -102,7 +104,8 @@ export const createLink = (peer: PeerId): Link => ({
   known: new Known(),
   remote: undefined,
   beyond: NONE,
-  parts: undefined,
+  pushed: undefined,
+  pulled: undefined,
   pushing: false,
   pulling: false,
   pullAgain: false,

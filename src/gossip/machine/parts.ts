@@ -7,6 +7,8 @@ import { MAX_TRANSACTION } from '../../../events/log/contract.ts';
 import type { Batch, Parcel } from '../messages.ts';
 import { MAX_MESSAGE, PULL_EVENTS } from '../parameters.ts';
 
+const LEAST_PART = 100;
+
 /** The messages so far, joined. */
 export interface Parts {
   readonly batches: Batch[];
@@ -21,19 +23,21 @@ export function endOf(batches: readonly Batch[]): [PeerId, number] | undefined {
   return batch && event && [batch.origin as PeerId, event.seq];
 }
 
-export function continues(parts: Parts | undefined, { batches }: Parcel): boolean {
-  const end = parts && endOf(parts.batches);
+/** Whether a message has only the events that follow `end`. */
+export function continues(end: readonly [PeerId, number] | undefined, { batches }: Parcel): boolean {
   const [next] = batches;
   return (
     end !== undefined && batches.length === 1 && next?.origin === end[0] && next.events[0]?.seq === end[1] + 1
   );
 }
 
-/** Adds a message that `continues` the parts, or the first. Undefined when the result is larger than any transaction. */
+/** Adds a message that `continues` the parts, or the first. Undefined when no transaction travels like this. */
 export function joinParts(parts: Parts | undefined, { batches, more }: Parcel): Parts | undefined {
   const size = (parts?.size ?? 0) + (more ? JSON.stringify(batches).length : 0);
   const last = parts?.batches.at(-1);
   if (parts === undefined || last === undefined) return { batches, size };
+  // Other peers are not asked meanwhile, so a member must not stall an origin with tiny parts.
+  if (more && (batches[0]?.events.length ?? 0) < LEAST_PART) return undefined;
   const events = last.events.concat(batches[0]?.events ?? []);
   if (size > MAX_MESSAGE || events.length > MAX_TRANSACTION + PULL_EVENTS) return undefined;
   return { batches: parts.batches.with(-1, { origin: last.origin, events }), size };

@@ -30,18 +30,22 @@ export function createTransfer({ history, call, takesParts }: TransferDeps) {
     wants: Wants,
     onRequest: () => void,
     done: (batches?: readonly Batch[]) => void,
-    parts?: Parts,
   ): void {
-    onRequest();
-    call(link, { kind: 'pull', wants }, (result) => {
-      if (!result.ok || result.reply.kind !== 'events') return done();
-      const { reply } = result;
-      if (parts !== undefined && !continues(parts, reply)) return done(parts.batches);
-      const joined = joinParts(parts, reply);
-      const end = joined && reply.more ? endOf(joined.batches) : undefined;
-      if (end === undefined) done(joined?.batches);
-      else fetch(link, [end], onRequest, done, joined);
-    });
+    const ask = (parts: Parts | undefined): void => {
+      const end = parts && endOf(parts.batches);
+      link.pulled = parts;
+      onRequest();
+      call(link, { kind: 'pull', wants: end ? [end] : wants }, (result) => {
+        if (!result.ok || result.reply.kind !== 'events') return done();
+        link.pulled = undefined;
+        const { reply } = result;
+        if (parts !== undefined && !continues(end, reply)) return done(parts.batches);
+        const joined = joinParts(parts, reply);
+        if (joined !== undefined && reply.more) ask(joined);
+        else done(joined?.batches);
+      });
+    };
+    ask(continues(wants[0], { batches: link.pulled?.batches.slice(0, 1) ?? [] }) ? link.pulled : undefined);
   }
 
   /** `done` gets the last answer and the batches of the first and the last message. */
@@ -60,11 +64,11 @@ export function createTransfer({ history, call, takesParts }: TransferDeps) {
 
   /** The batches that a push completes. */
   function accept(link: Link, parcel: Parcel): readonly Batch[] {
-    const parts = continues(link.parts, parcel) ? link.parts : undefined;
+    const parts = continues(link.pushed && endOf(link.pushed.batches), parcel) ? link.pushed : undefined;
     // An ordinary push may come between two parts.
     if (parts === undefined && !parcel.more) return parcel.batches;
     const joined = joinParts(parts, parcel);
-    link.parts = parcel.more ? joined : undefined;
+    link.pushed = parcel.more ? joined : undefined;
     return parcel.more ? [] : (joined?.batches ?? []);
   }
 

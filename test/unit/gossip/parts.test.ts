@@ -53,6 +53,17 @@ for (const oneWay of [false, true]) {
   });
 }
 
+t.test('a pull continues after a lost part', async (t) => {
+  const { world, converges, messages, write } = given({});
+  write(1_600);
+  world.time.advance(60_000, () => messages.length === 2);
+  world.blocked.add('1>0');
+  world.time.advance(3_000);
+  world.blocked.clear();
+  t.ok(converges());
+  t.same(messages, [500, 500, 500, 100]);
+});
+
 t.test('a peer of v1.4 gets one message, also for a transaction just above the limit', async (t) => {
   const { converges, messages, write } = given({ version: 'v1.4.0' });
   write(PULL_EVENTS + 5);
@@ -72,5 +83,6 @@ t.test('parts without an end are dropped', async (t) => {
     return count;
   };
   t.equal(countUntilDropped(PULL_EVENTS, ''), MAX_TRANSACTION / PULL_EVENTS + 1);
-  t.equal(countUntilDropped(1, 'x'.repeat(2 ** 20)), 31);
+  t.equal(countUntilDropped(128, 'x'.repeat(2 ** 13)), 31);
+  t.equal(countUntilDropped(1, ''), 1);
 });
