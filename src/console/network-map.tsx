@@ -105,7 +105,15 @@ function SiteCard({ site, network, observations }: Scene & { readonly site: Site
     return source_peer_id === site.id ? routes.flatMap((route) => route.source_cidr ?? []) : [];
   });
   const networks = [...new Set(cidrs)];
-  const lines = networks.length > MOST_ROWS ? [...networks.slice(0, MOST_ROWS - 1), 'and more'] : networks;
+  // The answer has only the first routes of each service.
+  const isPartial = network.services.some(
+    (one) =>
+      one.routes.length < one.route_count && [one.source_peer_id, one.target_peer_id].includes(site.id),
+  );
+  const lines =
+    networks.length > (isPartial ? 0 : MOST_ROWS)
+      ? [...networks.slice(0, MOST_ROWS - 1), 'and more']
+      : networks;
   return (
     <a class="site" {...link(site.id)} data-tone={state}>
       <title>{`${site.name}: ${state}`}</title>

@@ -27,6 +27,10 @@ export const Problem = ({ error }: { readonly error: string | undefined }) =>
 
 export const Empty = ({ children }: Children) => <p class="empty">{children}</p>;
 
+/** Stands in for a page until its first answer, which can take seconds in a large cluster. */
+export const Pending = ({ error }: { readonly error: string | undefined }) =>
+  error ? <Problem error={error} /> : <Empty>Loading…</Empty>;
+
 export const NeedsScope = ({ scope }: { readonly scope: string }) => (
   <Empty>This needs a credential with the scope {scope}.</Empty>
 );

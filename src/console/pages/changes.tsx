@@ -3,7 +3,7 @@ import { utcText } from '../../../events/moment.ts';
 import type { Change } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { counted } from '../format.ts';
-import { Author, Badge, Copyable, Empty, Link, Problem } from '../parts.tsx';
+import { Author, Badge, Copyable, Empty, Link, Pending, Problem } from '../parts.tsx';
 import { useLoad, useSession } from '../session.ts';
 import { undoCommand } from '../undo.ts';
 
@@ -50,7 +50,7 @@ export function ChangesPage() {
     const found = await compare({ from, to: at });
     return found.from.position > found.to.position ? compare({ from: at, to: from }) : found;
   });
-  if (data === undefined) return <Problem error={error} />;
+  if (data === undefined) return <Pending error={error} />;
   const untilNow = from === undefined || at === undefined;
   return (
     <div class="stack" aria-busy={stale}>

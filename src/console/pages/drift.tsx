@@ -3,7 +3,7 @@ import type { LogEvent } from '../answers.ts';
 import type { Api } from '../api.ts';
 import { Differences, EventList } from '../event-list.tsx';
 import { counted } from '../format.ts';
-import { Badge, NeedsScope, Problem } from '../parts.tsx';
+import { Badge, NeedsScope, Pending, Problem } from '../parts.tsx';
 import type { Place } from '../place.ts';
 import { useLoad, useSession } from '../session.ts';
 
@@ -47,7 +47,7 @@ export function DriftPage() {
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;
   return (
     <div class="stack">
-      <Problem error={error} />
+      {data === undefined ? <Pending error={error} /> : <Problem error={error} />}
       <ul class="tiles">
         {data?.map(({ reconciler, state, text, differences }) => (
           <li key={reconciler} class="card finding">

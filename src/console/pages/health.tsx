@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { Answer } from '../../../cli/answers.ts';
 import { utcText } from '../../../events/moment.ts';
 import { counted } from '../format.ts';
-import { Badge, Copyable, NeedsScope, Problem, Table } from '../parts.tsx';
+import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { useAnswer, useSession } from '../session.ts';
 
 /** A remedy quotes its commands, or ends with one after a colon. It may hold a name, so no shell syntax is accepted. */
@@ -58,7 +58,7 @@ export function HealthPage() {
     measured: true,
   });
   if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
-  if (data === undefined) return <Problem error={error} />;
+  if (data === undefined) return <Pending error={error} />;
   return (
     <div class="stack">
       <Problem error={error} />

@@ -62,11 +62,15 @@ export function TrafficPage({ network }: { readonly network: Network }) {
         .catch(() => undefined),
     ]);
     const { times } = samples;
-    // From a position: a search by time reads the whole log.
-    const { position } = await api.get('/v1/timeline/state', { at: times[0] && isoTime(times[0]) }, place);
     const { events } = await api.get(
       '/v1/timeline/events',
-      { since: position + 1, until: range.until, kind: NOTABLE, order: 'desc', limit: MOST_EVENTS },
+      {
+        since: isoTime(times[0] ?? Date.now() + pulse.skew),
+        until: range.until,
+        kind: NOTABLE,
+        order: 'desc',
+        limit: MOST_EVENTS,
+      },
       place,
     );
     return { times, events, plots: plotsOf(samples, farSamples), oneEnd: farSamples === undefined };
