@@ -64,7 +64,10 @@ export const list: Run = async (context, input) => {
     );
     return EXIT.success;
   }
-  const rows = await client.list(routesPath(await serviceId(wanted, client)), 'routes');
+  // One answer shows one moment; pages would not.
+  const { routes: rows } = await client.get(
+    `/v1/services/${encodeURIComponent(await serviceId(wanted, client))}`,
+  );
   rememberNames(
     context.configPath,
     `route:${wanted}`,

@@ -2,11 +2,12 @@ import { EXIT } from '../../events/errors.ts';
 import type { BriefService, Service } from '../answers.ts';
 import { briefServices } from '../brief-services.ts';
 import type { Run } from '../command.ts';
+import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
 import { rememberNames } from '../known-names.ts';
-import { type Column, fold, type Output } from '../output.ts';
+import { type Column, fold } from '../output.ts';
 import { noteLookalike, peerId, peerNames, serviceId } from '../resolve.ts';
 import { flagLetters, givenSettings, settingLines } from '../service-settings.ts';
 import { paintStatus, readStatus, statusWord } from '../service-status.ts';
@@ -129,8 +130,11 @@ function tunnelTo(row: Service): readonly (readonly [string, string])[] {
   ];
 }
 
-/** Settings, what the agent made of them, one line a reconciler, and the routes. */
-function describe(row: Service, names: Names, output: Output): string {
+/** More would scroll the settings out of a terminal. A pipe gets all. */
+const MOST_ROUTES = 20;
+
+/** The settings, the live state, a line for each reconciler, and the routes. */
+function describe(row: Service, names: Names, { output, terminal }: Context): string {
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
     ...settingLines(row, names),
@@ -150,12 +154,14 @@ function describe(row: Service, names: Names, output: Output): string {
     ({ reconciler, state, reason }) =>
       `  ${reconciler}: ${paintStatus(state, output.style)}${reasonText(reason, output.columns, reconciler.length + state.length)}\n`,
   );
-  const routes = row.routes;
+  const routes = terminal.stdoutIsTerminal ? row.routes.slice(0, MOST_ROUTES) : row.routes;
+  const more = row.routes.length - routes.length;
   return [
     output.renderFields(fields),
     `\n${output.style.bold('Status:')}\n${lines.length === 0 ? '  -\n' : lines.join('')}`,
     `\n${output.style.bold('Routes:')}\n`,
     routes.length === 0 ? '  none\n' : output.renderTable(routes, routeColumns),
+    more === 0 ? '' : `${more} more in 'arctic routes list --service ${row.id}'\n`,
   ].join('');
 }
 
@@ -164,7 +170,7 @@ export const get: Run = async (context, input) => {
   const id = await serviceId(input.arg(0), client);
   const row = await client.get(`/v1/services/${encodeURIComponent(id)}`);
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
-  await context.output.either(row, () => describe(row, names, context.output));
+  await context.output.either(row, () => describe(row, names, context));
   return EXIT.success;
 };
 
@@ -175,7 +181,7 @@ export const create: Run = async (context, input) => {
   const row = await client.post('/v1/services', { body });
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
-  await context.output.either(row, () => describe(row, names, context.output));
+  await context.output.either(row, () => describe(row, names, context));
   return EXIT.success;
 };
 
@@ -188,7 +194,7 @@ export const update: Run = async (context, input) => {
   const row = await client.put(`/v1/services/${encodeURIComponent(id)}`, { body, query: flowEffect(input) });
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
   const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
-  await context.output.either(row, () => describe(row, names, context.output));
+  await context.output.either(row, () => describe(row, names, context));
   return EXIT.success;
 };
 

@@ -71,7 +71,7 @@ t.test('the activity joins a request across blocks, and reads a whole block once
   t.has(await changes(created), { change_count: 53, changes: { length: 50, 49: { similar: 0 } } });
 });
 
-t.test('commands that show no routes fetch none', async (t) => {
+t.test('commands fetch and show only the routes that they need', async (t) => {
   const home = createHome();
   t.teardown(() => home.remove());
   const env = { ARCTIC_URL: `http://127.0.0.1:${port}`, ARCTIC_TOKEN: token };
@@ -86,6 +86,9 @@ t.test('commands that show no routes fetch none', async (t) => {
     t.match(stderr, 'routes=false');
     t.notMatch(stderr, /GET \S+\/v1\/services(\/\w+)?(\?limit=\d+)? /);
   }
+  const show = ['services', 'get', 'web'];
+  t.match((await home.run(show, { env, answers: [] })).stdout, /\n20 .*\n2481 more in 'arctic routes list/);
+  t.match((await home.run(show, { env })).stdout, /\n2501 .*\n$/, 'a pipe gets all');
 });
 
 t.test('pipelined requests are answered in order, and their number is bounded', async (t) => {

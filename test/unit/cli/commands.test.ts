@@ -82,7 +82,7 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
       query.get('cursor') === null
         ? { body: { services: [service], next_cursor: 'more' } }
         : { body: { services: [{ ...service, name: 'a-rather-long-service-name' }], next_cursor: null } },
-    [`GET /v1/services/${SERVICE}/routes`]: { body: { routes: service.routes, next_cursor: null } },
+    [`GET /v1/services/${SERVICE}`]: { body: service },
   });
   writeConfig(home, [api.url]);
 
