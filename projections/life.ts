@@ -17,7 +17,7 @@ import { isCarried } from './desired/relevant.ts';
 import type { Thing } from './directory.ts';
 import type { EventSummary } from './drift-history.ts';
 import { Fold } from './fold.ts';
-import type { Views } from './views.ts';
+import type { RouteView, ServiceView, Views } from './views.ts';
 
 export type History = Pick<LogReader, 'head' | 'pages' | 'read' | 'recordedAt' | 'forks'>;
 
@@ -94,15 +94,18 @@ export function isDefaultOfNewRoutes(log: History, { type, data, correlation_id 
 }
 
 /** Undefined unless the route exists and can match. */
-export function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath | undefined {
+function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath | undefined {
   const route = views.routes.get(key);
   const service = route && views.services.get(route.service_id);
-  if (route === undefined || service === undefined || !matchesTraffic(route)) return undefined;
+  return route && service && matchesTraffic(route) ? pathThrough(route, service, nameOf) : undefined;
+}
+
+export function pathThrough(route: RouteView, service: ServiceView, nameOf: NameOf): RoutePath {
   const name = (id: string): string => nameOf(id) ?? id;
   return {
     service_id: service.id,
     service: name(service.id),
-    route_id: Number(nameOf(key) ?? route.id),
+    route_id: Number(nameOf(route.key) ?? route.id),
     source_cidr: route.source_cidr,
     dest_cidr: route.dest_cidr,
     source_peer: name(service.source_peer_id),

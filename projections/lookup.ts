@@ -1,18 +1,23 @@
 import type { Cidr, PeerId } from '../events/brand.ts';
 import { familyOf, widerNetworks } from '../events/cidr.ts';
+import { isPause, type Work } from '../events/slices.ts';
 import { coverageOf, type LocalNetwork } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, prefixLength, type Ranked } from './desired/precedence.ts';
 import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
+interface Match {
+  readonly route: RouteView;
+  readonly service: ServiceView;
+}
+
 export interface Lookup {
   /** The route that takes the traffic on the host asked. */
-  readonly route: RouteView | undefined;
+  readonly winner: Match | undefined;
   /** The first of the other routes to the destination, each with the reason why it does not. */
-  readonly others: readonly {
-    readonly route: RouteView;
+  readonly others: readonly (Match & {
     readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local';
-  }[];
+  })[];
   readonly otherCount: number;
   /** The network of the host that a route excludes, if the destination is in one. */
   readonly local: LocalNetwork | undefined;
@@ -20,9 +25,7 @@ export interface Lookup {
 
 const MOST_OTHERS = 10;
 
-interface Candidate extends Ranked {
-  readonly route: RouteView;
-  readonly service: ServiceView;
+interface Candidate extends Match, Ranked {
   readonly here: boolean;
   readonly fits: boolean;
 }
@@ -33,15 +36,15 @@ const compare = (a: Candidate, b: Candidate): number =>
 const lengthOf = (cidr: string | null): number | null => (cidr === null ? null : prefixLength(cidr));
 
 /**
- * Finds the route for a packet by the precedence that the firewall is built from.
+ * Finds the route for a packet by the precedence that the firewall is built from. The views are read before the first pause.
  * @param traffic single addresses as /32 or /128; without `source`, only routes that accept every source match
  */
-export function lookUpRoute(
+export function* lookUpRoute(
   views: Views,
   host: PeerId,
   traffic: { readonly destination: Cidr; readonly source: Cidr | undefined },
   networks: readonly LocalNetwork[] = [],
-): Lookup {
+): Work<Lookup> {
   const around = (address: Cidr) => new Set([null, address, ...widerNetworks(address)]);
   const family = familyOf(traffic.destination);
   const destinations = around(traffic.destination);
@@ -53,8 +56,14 @@ export function lookUpRoute(
   // Every route without a destination is a candidate, so only the first few are kept in order.
   const first: Candidate[] = [];
   let count = 0;
-  for (const service of views.services.list().filter((one) => isCarried(views, one) || refusing.has(one.id)))
-    for (const route of views.routes.ofService(service.id)) {
+  let seen = 0;
+  const carried = views.services
+    .list()
+    .filter((one) => isCarried(views, one) || refusing.has(one.id))
+    .map((service) => ({ service, routes: views.routes.ofService(service.id) }));
+  for (const { service, routes } of carried)
+    for (const route of routes) {
+      if (isPause(seen++)) yield;
       const { source_cidr, dest_cidr, priority, created_hlc, key } = route;
       if (!destinations.has(dest_cidr) || !matchesTraffic(route)) continue;
       const fits = sources.has(source_cidr);
@@ -87,13 +96,14 @@ export function lookUpRoute(
   const ranked = [...held.values()].sort(compare);
   const winner = ranked.find((one) => localOf(one) === undefined);
   return {
-    route: winner?.route,
+    winner,
     local: winner ? undefined : ranked[0] && localOf(ranked[0]),
     others: first
       .filter((one) => one !== winner)
       .slice(0, MOST_OTHERS)
       .map((one) => ({
         route: one.route,
+        service: one.service,
         reason: !one.here ? 'other_host' : !one.fits ? 'other_source' : localOf(one) ? 'local' : 'outranked',
       })),
     otherCount: winner ? count - 1 : count,

@@ -7,7 +7,7 @@ import type { ReadFilter } from '../../events/log/contract.ts';
 import { momentText, upTo } from '../../events/moment.ts';
 import { inSlices } from '../../events/slices.ts';
 import { createRecentChanges, tellChange } from '../../projections/activity.ts';
-import { lifeOf, pathOf } from '../../projections/life.ts';
+import { lifeOf, pathThrough } from '../../projections/life.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
 import { pastAt } from '../../projections/past.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
@@ -84,52 +84,52 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     return { ...found, network, ...(await inSlices(lifeOf(log, nameOf, question), clientGone(reply))) };
   });
 
-  function routing(state: Views, { route, others, otherCount }: Lookup, range: ReadFilter) {
+  function routing({ winner, others, otherCount }: Lookup, range: ReadFilter) {
     const firstAndLast = (entity: string) =>
       [false, true].flatMap((reverse) => {
         const [page = []] = log.pages({ ...range, entity, stream: 'config', limit: 1 }, { reverse });
         return page;
       });
-    const path = route && pathOf(state, route.key, nameOf);
-    const events = (route === undefined ? [] : [route.service_id, route.key].flatMap(firstAndLast))
+    const events = (winner === undefined ? [] : [winner.service.id, winner.route.key].flatMap(firstAndLast))
       .sort((a, b) => a.position - b.position)
       .filter((event, at, all) => event.id !== all[at - 1]?.id)
       .map((event) => tellChange(log, event, nameOf));
     return {
-      route: route && path ? { ...path, priority: route.priority, events } : null,
-      others: others.flatMap((other) => {
-        const shown = pathOf(state, other.route.key, nameOf);
-        return shown === undefined ? [] : [{ ...shown, reason: other.reason }];
-      }),
+      route: winner
+        ? { ...pathThrough(winner.route, winner.service, nameOf), priority: winner.route.priority, events }
+        : null,
+      others: others.map(({ route, service, reason }) => ({
+        ...pathThrough(route, service, nameOf),
+        reason,
+      })),
       other_count: otherCount,
     };
   }
 
-  app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }) => {
+  app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }, reply) => {
     const destination = addressIn(query.address, 'address');
     const source = query.from === undefined ? undefined : addressIn(query.from, 'from');
     if (source !== undefined && familyOf(source) !== familyOf(destination))
       throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
     const at = moment(query.at, 'at');
     const until = at && momentText(at, 'last');
-    const past = at && (await pastAt(projections.history, upTo(at))).fold;
-    const found = lookUpRoute(views, identity.peerId, { destination, source }, context.networks());
-    const service = found.route && views.services.get(found.route.service_id);
+    const lookUpIn = (state: Views) =>
+      inSlices(
+        lookUpRoute(state, identity.peerId, { destination, source }, context.networks()),
+        clientGone(reply),
+      );
+    const past = at && (await lookUpIn((await pastAt(projections.history, upTo(at))).fold));
+    const { head } = log;
+    const found = await lookUpIn(views);
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
     return {
       host: nameOf(identity.peerId) ?? identity.peerId,
       address: query.address,
       from: query.from ?? null,
       at: until ?? null,
-      past: past
-        ? routing(
-            past,
-            lookUpRoute(past, identity.peerId, { destination, source }, context.networks()),
-            rangeIn({ until }, clock.now()),
-          )
-        : null,
-      now: routing(views, found, {}),
-      service: service ? brief(serviceResource(context, service)) : null,
+      past: past ? routing(past, rangeIn({ until }, clock.now())) : null,
+      now: routing(found, { until: head }),
+      service: found.winner ? brief(serviceResource(context, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
     };
   });

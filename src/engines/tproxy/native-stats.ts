@@ -13,6 +13,8 @@ export const NO_FLOWS: FlowCounters = {
   failed: 0,
 };
 
+const BUCKETS = [...OPEN_BOUNDS.keys(), OPEN_BOUNDS.length];
+
 export function parseStats(text: string): TproxyStats & { readonly flows: number } {
   const services: Record<string, { -readonly [Side in 'entry' | 'exit']: Sides[Side] }> = {};
   const carriers: Record<string, TproxyStats['carriers'][string]> = {};
@@ -53,7 +55,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
             limiterWaits: number(10),
             limiterWaitMs: number(11) / 1_000,
             openMs: number(12) / 1_000,
-            opened: Array.from({ length: OPEN_BOUNDS.length + 1 }, (_, bucket) => number(13 + bucket)),
+            opened: BUCKETS.map((bucket) => number(13 + bucket)),
             unanswered: number(14 + OPEN_BOUNDS.length),
           },
         };
