@@ -15,6 +15,19 @@ const NAMES = { ipv4: 'IPv4', ipv6: 'IPv6' } as const;
 
 export const familyOf = (cidr: Cidr): Family => (cidr.includes(':') ? 'ipv6' : 'ipv4');
 
+/** The address of a canonical CIDR in hex. */
+export function addressHex(cidr: string): string {
+  const address = cidr.slice(0, cidr.lastIndexOf('/'));
+  if (!address.includes(':')) return Buffer.from(address.split('.').map(Number)).toString('hex');
+  const [head = '', tail = ''] = address.split('::').map((groups) =>
+    groups
+      .split(':')
+      .map((group) => group.padStart(4, '0'))
+      .join(''),
+  );
+  return head + tail.padStart(32 - head.length, '0');
+}
+
 /** A network in canonical form; host bits are refused with the corrected network. */
 export function checkNetwork(text: string): Checked {
   const parsed = parse(text);

@@ -83,3 +83,17 @@ export function* mapping<Item, Result>(
   }
   return results;
 }
+
+/** Visits items that cost a few microseconds each. A short list takes one step. */
+export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => void): Work {
+  let count = 0;
+  for (const item of items) {
+    visit(item);
+    count += 1;
+    if (count % 128 === 0) yield;
+  }
+}
+
+/** The `yield` of an async function: waits for the next slice if this one is used up. */
+export const pauseIfDue = (): Promise<void> | undefined =>
+  performance.now() >= currentSliceEnd() ? nextSlice() : undefined;

@@ -1,4 +1,4 @@
-import type { DesiredFirewall, DesiredIptun, DesiredTproxy } from './desired/contract.ts';
+import type { DesiredIptun, ListedState } from './desired/contract.ts';
 import type { ProjectionName, ReplayedState } from './replay.ts';
 
 /** One thing of a state that can be compared with itself at another moment. */
@@ -71,7 +71,7 @@ type Behind = (service: string) => readonly string[];
 const cidrs = (source: string | null, dest: string | null): string =>
   `${source ?? 'any'} -> ${dest ?? 'any'}`;
 
-function firewallItems(firewall: DesiredFirewall, nameOf: Names, behind: Behind, add: Add): void {
+function firewallItems(firewall: ListedState['firewall'], nameOf: Names, behind: Behind, add: Add): void {
   for (const row of firewall.services)
     add('firewall', row.service_id, `mark of ${nameOf(row.service_id)}`, row, behind(row.service_id));
   for (const { family, source_length, dest_length, routes } of firewall.classes) {
@@ -85,7 +85,7 @@ function firewallItems(firewall: DesiredFirewall, nameOf: Names, behind: Behind,
   add('firewall', 'transparent_exit', 'divert path', { transparent_exit }, ['any service', ...MEMBERSHIP]);
 }
 
-function tproxyItems(tproxy: DesiredTproxy, behind: Behind, add: Add): void {
+function tproxyItems(tproxy: ListedState['tproxy'], behind: Behind, add: Add): void {
   for (const row of tproxy.entries)
     add('tproxy', `entry ${row.service_id}`, `entry of ${row.name}`, row, behind(row.service_id));
   for (const { destinations, ...row } of tproxy.exits) {

@@ -1,7 +1,7 @@
 import type { PeerId, Position } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { atOnce, inSlices, type Work } from '../events/slices.ts';
-import type { DesiredState } from './desired/contract.ts';
+import type { ListedState } from './desired/contract.ts';
 import { deriveOne } from './desired/derive.ts';
 import { Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
@@ -20,7 +20,7 @@ export { PROJECTION_NAMES, type ProjectionName };
 
 /** Everything believed and desired at one moment, as plain JSON; with `projection`, that part alone. */
 export type ReplayedState = Partial<
-  DesiredState & {
+  ListedState & {
     readonly peers: readonly PeerView[];
     readonly services: readonly ServiceView[];
     readonly routes: readonly RouteView[];

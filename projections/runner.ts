@@ -3,12 +3,11 @@ import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
-import type { Work } from '../events/slices.ts';
-import { atOnce } from '../events/slices.ts';
-import type { DesiredName, DesiredState, RouteChanges } from './desired/contract.ts';
-import { DESIRED_NAMES, deriveOne } from './desired/derive.ts';
-import { FirewallIndex } from './desired/firewall-index.ts';
+import { atOnce, type Work } from '../events/slices.ts';
+import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
+import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
 import { namedExits } from './desired/relevant.ts';
+import { RouteIndex } from './desired/route-index.ts';
 import { compareMoments, type StateDifference } from './difference.ts';
 import { contestedFields, explainConflict, type FieldOutcome } from './explain.ts';
 import { Fold, type Touched, VIEW_NAMES, type ViewName } from './fold.ts';
@@ -56,10 +55,10 @@ export interface Projections {
   readonly caughtUp: boolean;
   /** Position of the last event folded. */
   readonly position: Position;
-  /** One part of this host's desired state; the same object until what it depends on changes. */
-  desired<N extends DesiredName>(name: N): DesiredState[N];
-  /** How the classes of the firewall's part came from an earlier revision (0: any) to what they are. */
-  firewallChanges(since: number): RouteChanges;
+  /** One part of this host's desired state, without routes; the same object until its services or the members change. */
+  desired<N extends DesiredName>(name: N): DesiredServices[N];
+  /** The routes of those services, as of the last step. Run one at a time. */
+  desiredRoutes(): Work<HostRoutes>;
   /** SHA-256 of the views, or of one: the same on every peer that holds the same config events. */
   digest(view?: ViewName): string;
   /** To be called when `trusts` may answer otherwise than before. */
@@ -102,15 +101,14 @@ class Runner implements Projections {
   readonly #deps: ProjectionsDeps;
   readonly #trusts: Trusts;
   #fold: Fold;
-  #firewall: FirewallIndex | undefined;
-  #nextRevision = 1;
+  #routes: RouteIndex | undefined;
   #position = 0 as Position;
   #caughtUp = false;
   #unsubscribe: (() => void) | undefined;
   #sinceSnapshot = 0;
   #cancelSnapshot: (() => void) | undefined;
   #storing = false;
-  readonly #desired = new Map<DesiredName, DesiredState[DesiredName]>();
+  #desired: DesiredServices | undefined;
   readonly #digests = new Map<ProjectionName, string>();
   /** Services this host is an end of, as of the last event: a change of any other leaves its desired state alone. */
   #ours = new Set<ServiceId>();
@@ -196,24 +194,19 @@ class Runner implements Projections {
     this.#caughtUp = false;
   }
 
-  desired<N extends DesiredName>(name: N): DesiredState[N] {
-    const known = this.#desired.get(name) as DesiredState[N] | undefined;
-    if (known !== undefined) return known;
-    const made = (
-      name === 'firewall' ? this.#firewallIndex().desired() : deriveOne(name, this.#fold, this.#local)
-    ) as DesiredState[N];
-    this.#desired.set(name, made);
-    return made;
+  desired<N extends DesiredName>(name: N): DesiredServices[N] {
+    this.#desired ??= deriveServices(this.#fold, this.#local);
+    return this.#desired[name];
   }
 
-  firewallChanges(since: number): RouteChanges {
-    return this.#firewallIndex().changesSince(since);
-  }
-
-  /** Made at the first question: an offline reader never asks. */
-  #firewallIndex(): FirewallIndex {
-    this.#firewall ??= new FirewallIndex(this.#fold, this.#local, this.#nextRevision);
-    return this.#firewall;
+  *desiredRoutes(): Work<HostRoutes> {
+    for (;;) {
+      // Made at the first question, because an offline reader never asks. A rebuild may replace it between two steps.
+      this.#routes ??= new RouteIndex(this.#fold, this.#local);
+      const index = this.#routes;
+      const routes = yield* index.catchUp();
+      if (index === this.#routes) return routes;
+    }
   }
 
   digest(view?: ViewName): string {
@@ -323,7 +316,6 @@ class Runner implements Projections {
     if (touched.views.size === 0) return;
     const stale = this.#staleDesired(touched);
     for (const name of touched.views) this.#digests.delete(name);
-    for (const name of stale) this.#desired.delete(name);
     for (const name of touched.views) this.bus.emit('changed', name);
     for (const name of stale) this.bus.emit('changed', name);
   }
@@ -356,13 +348,13 @@ class Runner implements Projections {
       if (!this.#ours.has(id)) continue;
       stale.add(this.views.services.get(id)?.source_peer_id === this.#local ? 'firewall' : 'tproxy');
     }
-    if (services) this.#firewall?.servicesChanged();
-    if (this.#firewall && touched.routes.size > 0) {
-      const { revision } = this.#firewall;
-      this.#firewall.routesChanged(touched.routes);
-      // Also a route that went to another service by a malformed history, of which only the new one is told.
-      if (this.#firewall.revision !== revision) stale.add('firewall');
+    if (services) {
+      this.#desired = undefined;
+      this.#routes?.servicesChanged();
     }
+    // `routesOf` lacks the service of a route that got `include_local`, or that a malformed history moved away.
+    if (touched.routes.size > 0)
+      for (const name of this.#routes?.routesChanged(touched.routes) ?? []) stale.add(name);
     return stale;
   }
 
@@ -396,9 +388,8 @@ class Runner implements Projections {
   }
 
   #forgetAll(): void {
-    if (this.#firewall) this.#nextRevision = this.#firewall.revision + 1;
-    this.#firewall = undefined;
-    this.#desired.clear();
+    this.#routes = undefined;
+    this.#desired = undefined;
     this.#digests.clear();
   }
 

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
-import { groupBy } from './group-by.ts';
 import type { PlanRequest, WantedPeer, WantedService } from './plan.ts';
 import { SERVICE_FIELDS, withPeersRenamed } from './spec.ts';
 

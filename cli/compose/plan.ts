@@ -1,7 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { Failure } from '../failure.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
-import { groupBy } from './group-by.ts';
 import {
   type PeerSpec,
   type RouteSpec,

@@ -3,6 +3,7 @@
  *
  *   node --import=tsx ops/bench/tunnel-scale.ts [peers] [seconds]
  */
+import { routesOf } from '../../test/unit/projections/route-tables.ts';
 import './lab-programs.ts';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -25,20 +26,7 @@ const config: TunnelConfig = {
     policy: {
       entries: {
         fallback: null,
-        classes: [
-          {
-            family: 'ipv4',
-            sourceLength: null,
-            destLength: 24,
-            routes: [
-              {
-                source: null,
-                dest: `10.${100 + (index >> 8)}.${index & 255}.0/24`,
-                serviceId: `svc_${index}`,
-              },
-            ],
-          },
-        ],
+        classes: routesOf(`svc_${index}`, [`10.${100 + (index >> 8)}.${index & 255}.0/24`]),
       },
       exits: { fallback: null, classes: [] },
     },

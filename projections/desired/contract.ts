@@ -1,8 +1,8 @@
 import type { Cidr, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 
 /**
- * The desired state of one host, derived purely from the views and who the local peer is. Reconcilers make the kernel and
- * the engines equal to it; `replay` shows it for any past position. Lists are sorted so that digests are comparable.
+ * The desired state of one host, derived purely from the views and the local peer. Reconcilers make the kernel and the engines
+ * equal to it. Lists are sorted so that digests are comparable.
  */
 export interface DesiredState {
   readonly interfaces: readonly DesiredInterface[];
@@ -11,6 +11,22 @@ export interface DesiredState {
   readonly iptun: DesiredIptun;
 }
 export type DesiredName = keyof DesiredState;
+
+/** The desired state without the routes. */
+export interface DesiredServices extends Pick<DesiredState, 'interfaces' | 'iptun'> {
+  readonly firewall: Omit<DesiredFirewall, 'classes'>;
+  readonly tproxy: Omit<DesiredTproxy, 'routes'>;
+}
+
+/** The desired state as `replay` shows it: the routes are plain lists, oldest first. */
+export interface ListedState extends Pick<DesiredState, 'interfaces' | 'iptun'> {
+  readonly firewall: DesiredServices['firewall'] & {
+    readonly classes: readonly (ClassHead & { readonly routes: readonly ClassRoute[] })[];
+  };
+  readonly tproxy: Pick<DesiredTproxy, 'entries'> & {
+    readonly exits: readonly (DesiredTproxyService & { readonly destinations: readonly Prefixes[] })[];
+  };
+}
 
 export interface DesiredInterface {
   readonly service_id: ServiceId;
@@ -30,28 +46,59 @@ export interface DesiredInterface {
  * One entry of `classes` is one kernel map: all its routes share family and prefix lengths (and priority where needed);
  * the order of `classes` is the order of evaluation.
  */
-export interface RouteClass {
+export interface ClassHead {
   readonly family: 'ipv4' | 'ipv6';
   /** Prefix length, or null when routes of this class do not look at that side. */
   readonly source_length: number | null;
   readonly dest_length: number | null;
-  readonly routes: readonly ClassRoute[];
-  /** Traffic that skips this class, because it stays in a network of this host. Set by src/desired-state. */
-  readonly spared?: readonly Spared[];
 }
 
-/** The source of a route, and a local network within its destination. */
-export interface Spared {
+export interface Prefixes {
   readonly source_cidr: Cidr | null;
-  readonly dest_cidr: Cidr;
+  readonly dest_cidr: Cidr | null;
 }
 
-export interface ClassRoute {
+export interface ClassRoute extends Prefixes {
   readonly key: RouteKey;
   readonly number: number;
   readonly service_id: ServiceId;
-  readonly source_cidr: Cidr | null;
-  readonly dest_cidr: Cidr | null;
+}
+
+export interface Addressed {
+  /** The source and the destination in hex, as far as the class has them: the key in the kernel and in the engines. */
+  readonly addresses: string;
+}
+
+export interface TableRoute extends ClassRoute, Addressed {
+  readonly priority: number;
+  readonly created_hlc: string;
+  readonly include_local: boolean | undefined;
+}
+
+export interface SortedClass<Row = TableRoute> extends ClassHead {
+  /** Sorted by address, then by precedence. No block is empty. */
+  readonly blocks: readonly (readonly Row[])[];
+  readonly size: number;
+  /** Stands for the rows in digests (firewall-digest.ts). */
+  readonly sum: string;
+}
+
+/** Classes in order of evaluation (route-table.ts). */
+export type RouteTable<Row = TableRoute> = readonly SortedClass<Row>[];
+
+/** The source of a route, and a local network within its destination. */
+export interface Spared extends Prefixes, Addressed {}
+
+export interface RouteClass extends SortedClass {
+  /** Traffic that skips this class, because it stays in a network of this host. Set by src/desired-state. */
+  readonly spared?: RouteTable<Spared>;
+}
+
+export interface HostRoutes {
+  /** Of the services that enter here: the winning route of each pair of prefixes. */
+  readonly captured: RouteTable;
+  /** Of the services that exit here: the routes of each service, and those of all services of each source. */
+  readonly exits: ReadonlyMap<ServiceId | PeerId, RouteTable>;
 }
 
 export interface DesiredFirewall {
@@ -78,21 +125,6 @@ export interface DesiredFirewall {
   readonly guard_only?: true;
 }
 
-/** One pair of prefixes leads elsewhere now; `route` is null when it leads nowhere any more. */
-export interface RouteChange extends Omit<RouteClass, 'routes'> {
-  readonly source_cidr: Cidr | null;
-  readonly dest_cidr: Cidr | null;
-  readonly route: ClassRoute | null;
-}
-
-/** How the classes came from one state to the present one, so that a change costs what it changes, not what there is. */
-export interface RouteChanges {
-  /** Counts changes of the classes; hand it back to ask again. */
-  readonly revision: number;
-  /** In order; a pair may come more than once. Undefined: too long ago, look at the classes themselves. */
-  readonly changes: readonly RouteChange[] | undefined;
-}
-
 export interface DesiredTproxyService {
   readonly service_id: ServiceId;
   readonly name: string;
@@ -108,10 +140,9 @@ export interface DesiredTproxyService {
 export interface DesiredTproxy {
   /** Entry side: connections with this mark go to this peer. */
   readonly entries: readonly DesiredTproxyService[];
-  /** Exit side: what each peer may have us dial. `destinations` are the CIDRs its routes allow. */
-  readonly exits: readonly (DesiredTproxyService & {
-    readonly destinations: readonly { readonly source_cidr: Cidr | null; readonly dest_cidr: Cidr | null }[];
-  })[];
+  /** Exit side: this peer may have us dial the destinations of the service's routes. */
+  readonly exits: readonly (DesiredTproxyService & { readonly has_interface?: true })[];
+  readonly routes: HostRoutes['exits'];
 }
 
 export interface DesiredIptun {

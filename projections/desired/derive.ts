@@ -1,28 +1,63 @@
 import type { PeerId } from '../../events/brand.ts';
+import { atOnce, forEachOf, type Work } from '../../events/slices.ts';
 import { sha256 } from '../digest.ts';
 import { DESIRED_NAMES } from '../projection-names.ts';
 import type { Views } from '../views.ts';
-import type { DesiredFirewall, DesiredName, DesiredState } from './contract.ts';
-import { deriveFirewall } from './firewall.ts';
-import { firewallDigest } from './firewall-digest.ts';
+import type { DesiredName, DesiredServices, ListedState } from './contract.ts';
+import { firewallServices, listClasses } from './firewall.ts';
+import { addToSum, firewallDigester, routeText, type SummedClass } from './firewall-digest.ts';
 import { deriveInterfaces } from './interfaces.ts';
 import { deriveIptun } from './iptun.ts';
+import { serviceMarks } from './marks.ts';
 import { relevantServices } from './relevant.ts';
-import { deriveTproxy } from './tproxy.ts';
+import { listDestinations, tproxyDigest, tproxyServices } from './tproxy.ts';
 
 export { DESIRED_NAMES };
 
-const DERIVE: { readonly [N in DesiredName]: (views: Views, local: PeerId) => DesiredState[N] } = {
-  interfaces: (views, local) => deriveInterfaces(relevantServices(views, local)),
-  firewall: (views, local) => deriveFirewall(views, relevantServices(views, local)),
-  tproxy: (views, local) => deriveTproxy(views, relevantServices(views, local)),
-  iptun: (views, local) => deriveIptun(views, relevantServices(views, local)),
-};
+/** The desired state of a host without its routes. Pure. */
+export function deriveServices(views: Views, local: PeerId): DesiredServices {
+  const relevant = relevantServices(views, local);
+  const marks = serviceMarks(relevant);
+  return {
+    interfaces: deriveInterfaces(relevant, marks),
+    firewall: firewallServices(relevant, marks),
+    tproxy: tproxyServices(views, relevant, marks),
+    iptun: deriveIptun(views, relevant),
+  };
+}
 
-/** Derives one part of what this host should hold. Pure: the views and who we are decide everything. */
-export const deriveOne = <N extends DesiredName>(name: N, views: Views, local: PeerId): DesiredState[N] =>
-  DERIVE[name](views, local);
+/** One part of the desired state with its routes listed. The views must not change meanwhile. */
+export function* deriving<N extends DesiredName>(name: N, views: Views, local: PeerId): Work<ListedState[N]> {
+  const parts = deriveServices(views, local);
+  yield;
+  if (name === 'tproxy') return (yield* listDestinations(views, parts.tproxy)) as ListedState[N];
+  if (name !== 'firewall') return parts[name] as ListedState[N];
+  const { services, ...flags } = parts.firewall;
+  function* routes() {
+    for (const { service_id } of services) yield* views.routes.eachOf(service_id);
+  }
+  return { services, classes: yield* listClasses(routes()), ...flags } as ListedState[N];
+}
 
-/** SHA-256 of a part of the desired state: equal when, and only when, the same things are desired. */
-export const desiredDigest = <N extends DesiredName>(name: N, desired: DesiredState[N]): string =>
-  name === 'firewall' ? firewallDigest(desired as DesiredFirewall) : sha256(JSON.stringify(desired));
+/** SHA-256 of a part: equal if, and only if, the same things are desired. */
+export function* digesting<N extends DesiredName>(name: N, part: ListedState[N]): Work<string> {
+  if (name === 'tproxy') return yield* tproxyDigest(part as ListedState['tproxy']);
+  if (name !== 'firewall') return sha256(JSON.stringify(part));
+  const { classes, ...services } = part as ListedState['firewall'];
+  const summed: SummedClass[] = [];
+  for (const { routes, ...head } of classes) {
+    let sum = 0n;
+    yield* forEachOf(routes, (route) => {
+      sum = addToSum(sum, routeText(route), 1);
+    });
+    summed.push({ ...head, size: routes.length, sum: sum.toString(16) });
+    yield;
+  }
+  return firewallDigester(services)(summed);
+}
+
+export const deriveOne = <N extends DesiredName>(name: N, views: Views, local: PeerId): ListedState[N] =>
+  atOnce(deriving(name, views, local));
+
+export const desiredDigest = <N extends DesiredName>(name: N, part: ListedState[N]): string =>
+  atOnce(digesting(name, part));

@@ -1,89 +1,36 @@
-import { hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { sha256 } from '../digest.ts';
-import type { ClassRoute, DesiredFirewall, RouteClass, Spared } from './contract.ts';
+import type { ClassRoute, DesiredServices, SortedClass } from './contract.ts';
 
-/**
- * The routes of a class as one number: the sum of their SHA-256 modulo 2^256, which does not depend on their order, so that
- * a route is added or taken away without looking at the others.
- */
-export interface ClassSum {
-  readonly count: number;
-  readonly sum: bigint;
+/** Sums of SHA-256 modulo 2^256 do not depend on order, so one route is added or removed without reading the others. */
+export function addToSum(sum: bigint, text: string, sign: 1 | -1): bigint {
+  const term = BigInt(`0x${sha256(text)}`);
+  return BigInt.asUintN(256, sign === 1 ? sum + term : sum - term);
 }
 
-const MODULUS = 1n << 256n;
+export const routeText = (route: ClassRoute): string =>
+  `${route.key} ${route.service_id} ${route.number} ${route.source_cidr} ${route.dest_cidr}`;
 
-const numberOf = (route: ClassRoute): bigint =>
-  BigInt(
-    `0x${hash('sha256', `${route.key} ${route.service_id} ${route.number} ${route.source_cidr} ${route.dest_cidr}`, 'hex')}`,
-  );
+export type SummedClass = Omit<SortedClass<unknown>, 'blocks'> & { readonly spared?: readonly SummedClass[] };
 
-/** The sum after one route went and another came. */
-export function routeSum(
-  sum: ClassSum,
-  gone: ClassRoute | undefined,
-  come: ClassRoute | undefined,
-): ClassSum {
-  const minus = gone === undefined ? 0n : numberOf(gone);
-  const plus = come === undefined ? 0n : numberOf(come);
-  return {
-    count: sum.count + (come === undefined ? 0 : 1) - (gone === undefined ? 0 : 1),
-    sum: (sum.sum + plus - minus + MODULUS) % MODULUS,
-  };
+/** A class as digests cover it. */
+export const summaryOf = (one: SummedClass): readonly unknown[] => [
+  one.family,
+  one.source_length,
+  one.dest_length,
+  one.size,
+  one.sum,
+  ...(one.spared ?? []).map(summaryOf),
+];
+
+/** Returns the function that gives the SHA-256 of a firewall with these services. They are hashed only once. */
+export function firewallDigester({ services, transparent_exit, ...optional }: DesiredServices['firewall']) {
+  const start = createHash('sha256').update(`[${JSON.stringify(services)},`);
+  return (classes: readonly SummedClass[]): string =>
+    start
+      .copy()
+      .update(
+        JSON.stringify([classes.map(summaryOf), transparent_exit, ...Object.entries(optional)]).slice(1),
+      )
+      .digest('hex');
 }
-
-const sums = new WeakMap<RouteClass, ClassSum>();
-
-/** Says the sum of a class whose routes need not be listed for it. */
-export const presetDigest = (routeClass: RouteClass, sum: ClassSum): void => void sums.set(routeClass, sum);
-
-function sumOf(routeClass: RouteClass): ClassSum {
-  const known = sums.get(routeClass);
-  if (known) return known;
-  const total = routeClass.routes.reduce((all, route) => all + numberOf(route), 0n) % MODULUS;
-  const sum = { count: routeClass.routes.length, sum: total };
-  sums.set(routeClass, sum);
-  return sum;
-}
-
-/** A copy that keeps the sum of the class, and lists its routes only on demand. */
-export function withSpared(one: RouteClass, spared: readonly Spared[]): RouteClass {
-  const { family, source_length, dest_length } = one;
-  const copy = {
-    family,
-    source_length,
-    dest_length,
-    spared,
-    get routes() {
-      return one.routes;
-    },
-  };
-  sums.set(copy, sumOf(one));
-  return copy;
-}
-
-/** SHA-256 of what the firewall should hold: equal when, and only when, the same routes, services and order are desired. */
-export const firewallDigest = ({
-  services,
-  classes,
-  transparent_exit,
-  ...optional
-}: DesiredFirewall): string =>
-  sha256(
-    JSON.stringify([
-      services,
-      classes.map((one) => {
-        const { count, sum } = sumOf(one);
-        return [
-          one.family,
-          one.source_length,
-          one.dest_length,
-          count,
-          sum.toString(16),
-          ...(one.spared ?? []),
-        ];
-      }),
-      transparent_exit,
-      ...Object.entries(optional),
-    ]),
-  );

@@ -1,27 +1,18 @@
-import type { RouteView, Views } from '../views.ts';
-import type { ClassRoute, DesiredFirewall, RouteClass } from './contract.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import type { RouteView } from '../views.ts';
+import type { ClassHead, ClassRoute, DesiredServices, ListedState } from './contract.ts';
 import { interfaceName } from './interfaces.ts';
-import { serviceMarks } from './marks.ts';
+import type { ServiceMarks } from './marks.ts';
 import { compareClasses, compareEqualPrefixes, matchesTraffic, prefixLength } from './precedence.ts';
 import type { Relevant } from './relevant.ts';
-
-type ClassHead = Omit<RouteClass, 'routes'>;
 
 interface OpenClass extends ClassHead {
   /** By (source, destination): of the routes that name one pair, the one that wins. */
   readonly winners: Map<string, RouteView>;
 }
 
-/** What the kernel has to classify on this host, from nothing; `FirewallIndex` keeps the same current. */
-export const deriveFirewall = (views: Views, relevant: Relevant): DesiredFirewall => {
-  const { services, ...flags } = firewallServices(relevant);
-  const classes = deriveClasses(services.map(({ service_id }) => views.routes.ofService(service_id)));
-  return { services, classes, ...flags };
-};
-
-/** All but the routes. */
-export function firewallServices(relevant: Relevant): Omit<DesiredFirewall, 'classes'> {
-  const marks = serviceMarks(relevant);
+export function firewallServices(relevant: Relevant, marks: ServiceMarks): DesiredServices['firewall'] {
+  const refusing = new Set(relevant.refusing);
   const named = new Set<string>();
   return {
     services: [...relevant.entries, ...relevant.refusing].map((service) => {
@@ -34,7 +25,7 @@ export function firewallServices(relevant: Relevant): Omit<DesiredFirewall, 'cla
         mark: marks.get(service.id) ?? 0,
         interface_name: first ? name : null,
         on_failure: service.on_failure,
-        ...(relevant.refusing.includes(service) ? { rests: true } : {}),
+        ...(refusing.has(service) ? { rests: true } : {}),
       };
     }),
     transparent_exit: relevant.exits.some((service) => service.fully_transparent),
@@ -43,24 +34,22 @@ export function firewallServices(relevant: Relevant): Omit<DesiredFirewall, 'cla
 }
 
 /** Groups routes into kernel maps in order of evaluation. Inside a class the order is that of the input. */
-export function deriveClasses(routesByService: readonly (readonly RouteView[])[]): readonly RouteClass[] {
+export function* listClasses(routes: Iterable<RouteView>): Work<ListedState['firewall']['classes']> {
   const open = new Map<string, OpenClass>();
-  for (const routes of routesByService) {
-    for (const route of routes) {
-      if (!matchesTraffic(route)) continue;
-      const { source_cidr: source, dest_cidr: dest } = route;
-      const head = classOfRoute(route);
-      const key = classKey(head);
-      let one = open.get(key);
-      if (one === undefined) {
-        one = { ...head, winners: new Map() };
-        open.set(key, one);
-      }
-      const pair = `${source ?? ''} ${dest ?? ''}`;
-      const held = one.winners.get(pair);
-      if (held === undefined || compareEqualPrefixes(route, held) < 0) one.winners.set(pair, route);
+  yield* forEachOf(routes, (route) => {
+    if (!matchesTraffic(route)) return;
+    const { source_cidr: source, dest_cidr: dest } = route;
+    const head = classOfRoute(route);
+    const key = classKey(head);
+    let one = open.get(key);
+    if (one === undefined) {
+      one = { ...head, winners: new Map() };
+      open.set(key, one);
     }
-  }
+    const pair = `${source ?? ''} ${dest ?? ''}`;
+    const held = one.winners.get(pair);
+    if (held === undefined || compareEqualPrefixes(route, held) < 0) one.winners.set(pair, route);
+  });
   return [...open.values()]
     .sort(compareRouteClasses)
     .map(({ family, source_length, dest_length, winners }) => ({
@@ -90,7 +79,7 @@ export function classOfRoute({
 export const classKey = ({ family, source_length, dest_length }: ClassHead): string =>
   `${family} ${source_length} ${dest_length}`;
 
-export const toClassRoute = (route: RouteView): ClassRoute => ({
+const toClassRoute = (route: RouteView): ClassRoute => ({
   key: route.key,
   number: route.id,
   service_id: route.service_id,

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { ServiceId } from '../../events/brand.ts';
 import type { DesiredInterface } from './contract.ts';
-import { serviceMarks } from './marks.ts';
+import type { ServiceMarks } from './marks.ts';
 import type { Relevant } from './relevant.ts';
 
 /** IFNAMSIZ - 1 (linux/if.h). */
@@ -18,8 +18,7 @@ function interfaceMac(service: ServiceId): string {
 }
 
 /** One interface for each service that asks for one and has this host as its source. */
-export function deriveInterfaces(relevant: Relevant): readonly DesiredInterface[] {
-  const marks = serviceMarks(relevant);
+export function deriveInterfaces(relevant: Relevant, marks: ServiceMarks): readonly DesiredInterface[] {
   return relevant.entries
     .filter((service) => service.requires_interface)
     .map((service) => ({

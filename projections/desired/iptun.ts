@@ -6,12 +6,11 @@ import { exitsOf, type Relevant } from './relevant.ts';
 
 /** One tunnel for each peer at the other end of a service, whichever end is this host. */
 export function deriveIptun(views: Views, { entries, exits }: Relevant): DesiredIptun {
-  const byPeer = new Map<PeerId, DesiredIptun['peers'][number]['services']>();
+  const byPeer = new Map<PeerId, DesiredIptun['peers'][number]['services'][number][]>();
   const add = (peer: PeerId, { id, bandwidth_limit_mbps }: ServiceView, standby = false): void => {
-    byPeer.set(peer, [
-      ...(byPeer.get(peer) ?? []),
-      { service_id: id, bandwidth_limit_mbps, ...(standby ? { standby } : {}) },
-    ]);
+    const services = byPeer.get(peer) ?? [];
+    byPeer.set(peer, services);
+    services.push({ service_id: id, bandwidth_limit_mbps, ...(standby ? { standby } : {}) });
   };
   for (const service of entries)
     for (const [rank, exit] of exitsOf(views, service).entries()) add(exit, service, rank > 0);

@@ -26,8 +26,11 @@ export type Coverage = (route: Prefixes, exits: readonly string[]) => readonly L
 export function coverageOf(networks: readonly LocalNetwork[]): Coverage {
   const byPrefix = new Map<string, LocalNetwork[]>();
   for (const network of networks)
-    for (const prefix of [network.cidr, ...widerNetworks(network.cidr)])
-      byPrefix.set(prefix, [...(byPrefix.get(prefix) ?? []), network]);
+    for (const prefix of [network.cidr, ...widerNetworks(network.cidr)]) {
+      const within = byPrefix.get(prefix) ?? [];
+      within.push(network);
+      byPrefix.set(prefix, within);
+    }
   return ({ source_cidr, dest_cidr }, exits) => {
     const within =
       byPrefix.get(dest_cidr ?? (familyOf((source_cidr ?? '') as Cidr) === 'ipv4' ? '0.0.0.0/0' : '::/0')) ??

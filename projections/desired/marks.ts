@@ -25,8 +25,10 @@ export function assignNumbers<Id extends string>(ids: Iterable<Id>): ReadonlyMap
 /** `kind` (a constant of MARK) with the number in its low bits, as the unsigned value the kernel shows. */
 export const markOf = (kind: number, number: number): number => (kind | number) >>> 0;
 
+export type ServiceMarks = ReadonlyMap<ServiceId, number>;
+
 /** The mark of each service this host takes part in. */
-export const serviceMarks = ({ entries, exits, refusing }: Relevant): ReadonlyMap<ServiceId, number> => {
+export const serviceMarks = ({ entries, exits, refusing }: Relevant): ServiceMarks => {
   const numbers = assignNumbers([...entries, ...exits, ...refusing].map((service) => service.id));
   return new Map([...numbers].map(([id, number]) => [id, markOf(MARK.service, number)]));
 };

@@ -1,16 +1,18 @@
+import { createHash } from 'node:crypto';
 import type { PeerId } from '../../events/brand.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
 import type { ServiceView, Views } from '../views.ts';
-import type { DesiredTproxy, DesiredTproxyService } from './contract.ts';
-import { serviceMarks } from './marks.ts';
+import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';
+import type { ServiceMarks } from './marks.ts';
 import { matchesTraffic } from './precedence.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
 
-/**
- * What the TCP engine carries and what it may dial. An exit's destinations follow from the log alone: nothing a peer sends
- * widens them.
- */
-export function deriveTproxy(views: Views, relevant: Relevant): DesiredTproxy {
-  const marks = serviceMarks(relevant);
+/** The services that the TCP engine carries. */
+export function tproxyServices(
+  views: Views,
+  relevant: Relevant,
+  marks: ServiceMarks,
+): DesiredServices['tproxy'] {
   const common = (service: ServiceView, peer: PeerId): DesiredTproxyService => ({
     service_id: service.id,
     name: service.name,
@@ -27,14 +29,34 @@ export function deriveTproxy(views: Views, relevant: Relevant): DesiredTproxy {
     }),
     exits: relevant.exits.map((service) => ({
       ...common(service, service.source_peer_id),
-      destinations: destinationsOf(views, service),
+      ...(service.requires_interface ? { has_interface: true } : {}),
     })),
   };
 }
 
-/** A service with an interface carries whatever arrives on it, so its exit has to dial anything. */
-function destinationsOf(views: Views, service: ServiceView): DesiredTproxy['exits'][number]['destinations'] {
-  const routes = views.routes.ofService(service.id).filter(matchesTraffic);
-  const allowed = routes.map(({ source_cidr, dest_cidr }) => ({ source_cidr, dest_cidr }));
-  return service.requires_interface ? [{ source_cidr: null, dest_cidr: null }, ...allowed] : allowed;
+/** An exit's destinations follow from the log alone. The interface of a service is listed as a pair without prefixes. */
+export function* listDestinations(
+  views: Views,
+  services: DesiredServices['tproxy'],
+): Work<ListedState['tproxy']> {
+  const exits = [];
+  for (const { has_interface, ...exit } of services.exits) {
+    const destinations: Prefixes[] = has_interface ? [{ source_cidr: null, dest_cidr: null }] : [];
+    yield* forEachOf(views.routes.eachOf(exit.service_id), ({ source_cidr, dest_cidr }) => {
+      if (matchesTraffic({ source_cidr, dest_cidr })) destinations.push({ source_cidr, dest_cidr });
+    });
+    exits.push({ ...exit, destinations });
+    yield;
+  }
+  return { entries: services.entries, exits };
+}
+
+export function* tproxyDigest({ entries, exits }: ListedState['tproxy']): Work<string> {
+  const hash = createHash('sha256').update(JSON.stringify(entries));
+  for (const { destinations, ...exit } of exits) {
+    hash.update(JSON.stringify(exit));
+    yield* forEachOf(destinations, (one) => hash.update(`${one.source_cidr} ${one.dest_cidr} `));
+    yield;
+  }
+  return hash.digest('hex');
 }

@@ -185,7 +185,7 @@ function neighboursByService({ coveringRoutes }: ApiContext) {
   for (const { route, networks } of coveringRoutes()) {
     if (route.include_local !== undefined) continue;
     const own = found.get(route.service_id) ?? [];
-    for (const { interface: device, cidr } of networks) own.push({ device, cidr, route: route.id });
+    for (const { interface: device, cidr } of networks) own.push({ device, cidr, route: route.number });
     found.set(route.service_id, own);
   }
   return found;

@@ -1,18 +1,20 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
 
 import type { PeerId } from '../../events/brand.ts';
-import type { DesiredName, DesiredState, DesiredTproxyService } from '../../projections/desired/contract.ts';
-import type { CoveringRoute, Detours } from './contract.ts';
-import { spareNetworks } from './covering-routes.ts';
+import type {
+  DesiredName,
+  DesiredServices,
+  DesiredTproxyService,
+} from '../../projections/desired/contract.ts';
+import type { Detours } from './contract.ts';
 
 export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
   readonly suspended: boolean;
   readonly detours: Detours;
-  readonly coveringRoutes: () => readonly CoveringRoute[];
 }
 
-type Configured = <N extends DesiredName>(name: N) => DesiredState[N];
+type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
 
 /**
  * The silent tunnels that a service with `on_failure: direct` uses. All services of an exit share its tunnel, so they all bypass
@@ -36,13 +38,12 @@ function exitInUse(entry: DesiredTproxyService, plane: 'tcp' | 'tunnel', detours
 }
 
 export const ADJUST: {
-  readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredState[N];
+  readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredServices[N];
 } = {
   interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
 
-  firewall(configured, { suspended, detours, coveringRoutes }) {
-    const classes = spareNetworks(configured('firewall').classes, coveringRoutes());
-    const firewall = { ...configured('firewall'), classes };
+  firewall(configured, { suspended, detours }) {
+    const firewall = configured('firewall');
     if (suspended) return { ...firewall, guard_only: true };
     return {
       ...firewall,

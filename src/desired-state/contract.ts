@@ -1,24 +1,24 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
-import type { DesiredName, DesiredState, RouteChanges } from '../../projections/desired/contract.ts';
+import type { DesiredName, DesiredState, TableRoute } from '../../projections/desired/contract.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/replay.ts';
-import type { RouteView } from '../../projections/views.ts';
 import type { ReconcilerName, ServiceReconcileStatus } from '../reconcilers/contract.ts';
 
 /** The state that kernel and engines must hold now. Reconcilers ask nothing else. */
 export interface Desired {
-  /** The same object until the part changes. */
+  /** Works off the changes of routes in slices. Without it the next `part` or `digest` does so at once. */
+  catchUp(): Promise<unknown>;
+  /** Immutable, and the same object until the part changes. */
   part<N extends DesiredName>(name: N): DesiredState[N];
   digest(name: DesiredName): string;
-  firewallChanges(since: number): RouteChanges;
-  /** The routes of this host that cover one of its own networks, whether they capture it or not. */
+  /** The routes of this host that cover one of its own networks, whether they capture it or not. As of the last pass. */
   coveringRoutes(): readonly CoveringRoute[];
   /** Reports changed parts and views. Returns the function that unsubscribes. */
   onChanged(listener: (name: ProjectionName) => void): () => void;
 }
 
 export interface CoveringRoute {
-  readonly route: RouteView;
+  readonly route: TableRoute;
   readonly networks: readonly LocalNetwork[];
 }
 

@@ -1,74 +1,90 @@
 /** Finds the routes that cover a network of this host, and takes those networks out of the capture. */
-import type { Cidr } from '../../events/brand.ts';
-import type { ClassRoute, RouteClass, Spared } from '../../projections/desired/contract.ts';
+import type { Cidr, ServiceId } from '../../events/brand.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import type { RouteClass, RouteTable, Spared, TableRoute } from '../../projections/desired/contract.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
-import { withSpared } from '../../projections/desired/firewall-digest.ts';
-import { coverageOf, type LocalNetwork, type Prefixes } from '../../projections/desired/local-networks.ts';
+import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
-import type { Projections } from '../../projections/runner.ts';
-import type { CoveringRoute, Observed } from './contract.ts';
+import { addressesOf, pairChangedRoutes, RouteTableEditor } from '../../projections/desired/route-table.ts';
+import type { ServiceView } from '../../projections/views.ts';
+import type { CoveringRoute } from './contract.ts';
 
-/** The result lists them as of now. It follows the changes of routes, so that one change does not cost a scan of 100,000. */
-export function trackCoveringRoutes(
-  projections: Pick<Projections, 'desired' | 'firewallChanges' | 'views'>,
-  networks: Pick<Observed<readonly LocalNetwork[]>, 'current'>,
-): () => readonly CoveringRoute[] {
-  const { views } = projections;
-  const candidates = new Map<string, ClassRoute>();
-  let known: readonly LocalNetwork[] | undefined;
-  let coverage = coverageOf([]);
-  let revision = 0;
-
-  function note(prefixes: Prefixes, route: ClassRoute | null): void {
-    if (coverage(prefixes, []).length === 0) return;
-    const pair = `${prefixes.source_cidr} ${prefixes.dest_cidr}`;
-    if (route === null) candidates.delete(pair);
-    else candidates.set(pair, route);
-  }
-
-  return () => {
-    const since = projections.firewallChanges(revision);
-    revision = since.revision;
-    if (since.changes !== undefined && known === networks.current()) {
-      for (const change of since.changes) note(change, change.route);
-    } else {
-      known = networks.current();
-      coverage = coverageOf(known);
-      candidates.clear();
-      for (const { routes } of projections.desired('firewall').classes)
-        for (const route of routes) note(route, route);
-    }
-    return [...candidates.values()].flatMap(({ key, service_id }) => {
-      const [route, service] = [views.routes.get(key), views.services.get(service_id)];
-      if (route === undefined || service === undefined) return [];
-      const covered = coverage(route, namedExits(service));
-      return covered.length === 0 ? [] : [{ route, networks: covered }];
-    });
-  };
+export interface CoverageInputs {
+  readonly captured: RouteTable;
+  readonly networks: readonly LocalNetwork[];
+  readonly services: readonly ServiceView[];
 }
 
-/** Gives each class the traffic that its routes with `include_local: false` leave alone. Pure. */
-export function spareNetworks(
-  classes: readonly RouteClass[],
-  covering: readonly CoveringRoute[],
-): readonly RouteClass[] {
-  const byClass = new Map<string, Map<string, Spared>>();
-  for (const { route, networks } of covering) {
-    if (route.include_local !== false) continue;
-    const key = classKey(classOfRoute(route));
-    const spared = byClass.get(key) ?? new Map<string, Spared>();
-    byClass.set(key, spared);
-    const { source_cidr } = route;
-    for (const { cidr } of networks)
-      spared.set(`${source_cidr} ${cidr}`, { source_cidr, dest_cidr: cidr as Cidr });
+const cidrsOf = (networks: readonly LocalNetwork[] = []) => new Set(networks.map(({ cidr }) => cidr as Cidr));
+
+/** Every route without a destination covers all networks, so there may be as many covering routes as routes. */
+export class CoveringRoutes {
+  #inputs: CoverageInputs = { captured: [], networks: [], services: [] };
+  #coverage = coverageOf([]);
+  #exits: ReadonlyMap<ServiceId, readonly string[]> = new Map();
+  readonly #covering = new Map<TableRoute, CoveringRoute>();
+  /** By class of the covering routes. */
+  readonly #spared = new Map<string, RouteTableEditor<Spared>>();
+  #classes: readonly RouteClass[] = [];
+
+  list(): readonly CoveringRoute[] {
+    return [...this.#covering.values()];
   }
-  return classes.map((one) => {
-    const spared = byClass.get(classKey(one));
-    return spared === undefined
-      ? one
-      : withSpared(
-          one,
-          [...spared].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, pair]) => pair),
-        );
-  });
+
+  /** The captured classes, each with the traffic that it spares. Undefined unless these inputs were followed last. */
+  classesFor({ captured, networks, services }: CoverageInputs): readonly RouteClass[] | undefined {
+    const last = this.#inputs;
+    const isSame = captured === last.captured && networks === last.networks && services === last.services;
+    return isSame ? this.#classes : undefined;
+  }
+
+  /** Reads all routes only if a network or the exits of a service changed. Run one at a time. */
+  *follow(next: CoverageInputs): Work {
+    const last = this.#inputs;
+    const exitsChanged = next.services !== last.services && this.#readExits(next.services);
+    if (next.networks !== last.networks) this.#coverage = coverageOf(next.networks);
+    yield* forEachOf(pairChangedRoutes(last.captured, next.captured), ([was, is]) => {
+      if (was === is) return;
+      if (was !== undefined) this.#set(was, []);
+      if (is !== undefined) this.#review(is);
+    });
+    if (last.captured.length > 0 && (exitsChanged || next.networks !== last.networks))
+      yield* forEachOf(pairChangedRoutes([], next.captured), ([, is]) => is && this.#review(is));
+    this.#inputs = next;
+    this.#classes = next.captured.map((one) => {
+      const spared = this.#spared.get(classKey(one))?.table ?? [];
+      return spared.length === 0 ? one : { ...one, spared };
+    });
+  }
+
+  /** True if a known service has other exits now. */
+  #readExits(services: readonly ServiceView[]): boolean {
+    const before = this.#exits;
+    this.#exits = new Map(services.map((service) => [service.id, namedExits(service)]));
+    return [...this.#exits].some(([id, exits]) => (before.get(id) ?? exits).join() !== exits.join());
+  }
+
+  #review(route: TableRoute): void {
+    this.#set(route, this.#coverage(route, this.#exits.get(route.service_id) ?? []));
+  }
+
+  #set(route: TableRoute, networks: readonly LocalNetwork[]): void {
+    const before = this.#covering.get(route)?.networks;
+    if (networks.length > 0) this.#covering.set(route, { route, networks });
+    else if (!this.#covering.delete(route)) return;
+    if (route.include_local !== false) return;
+
+    const key = classKey(classOfRoute(route));
+    const spared = this.#spared.get(key) ?? new RouteTableEditor<Spared>({ textOf: (row) => row.addresses });
+    this.#spared.set(key, spared);
+    const { source_cidr } = route;
+    const rowOf = (dest_cidr: Cidr) => ({
+      source_cidr,
+      dest_cidr,
+      addresses: addressesOf({ source_cidr, dest_cidr }),
+    });
+    const gone = cidrsOf(before);
+    for (const cidr of cidrsOf(networks)) if (!gone.delete(cidr)) spared.add(rowOf(cidr));
+    for (const cidr of gone) spared.delete(rowOf(cidr));
+  }
 }

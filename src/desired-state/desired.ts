@@ -1,19 +1,29 @@
 import type { Clock } from '../../events/clock.ts';
 import type { Log } from '../../events/log/contract.ts';
-import type { DesiredName, DesiredState } from '../../projections/desired/contract.ts';
-import { DESIRED_NAMES, desiredDigest } from '../../projections/desired/derive.ts';
+import { atOnce, inSlices, type Work } from '../../events/slices.ts';
+import type {
+  DesiredFirewall,
+  DesiredName,
+  DesiredServices,
+  DesiredState,
+  DesiredTproxy,
+} from '../../projections/desired/contract.ts';
+import { DESIRED_NAMES } from '../../projections/desired/derive.ts';
+import { firewallDigester, summaryOf } from '../../projections/desired/firewall-digest.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
+import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { ADJUST } from './adjust.ts';
 import type { Desired, Detours, Observed } from './contract.ts';
-import { trackCoveringRoutes } from './covering-routes.ts';
+import { CoveringRoutes } from './covering-routes.ts';
 
 export interface DesiredDeps {
   readonly clock: Pick<Clock, 'now'>;
   readonly log: Pick<Log, 'subscribe'>;
-  readonly projections: Pick<Projections, 'desired' | 'firewallChanges' | 'views' | 'bus'>;
+  readonly projections: Pick<Projections, 'desired' | 'desiredRoutes' | 'views' | 'bus'>;
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
   /** A clone stops its services, as a suspended license does. */
@@ -25,41 +35,87 @@ export function isSuspended(views: Pick<Views, 'license'>, now: number): boolean
   return license !== undefined && licenseStateAt(license.expires_at, now) === 'suspended';
 }
 
-interface Made<N extends DesiredName> {
-  /** The part is made again when one of these is another object. */
-  readonly inputs: readonly unknown[];
-  readonly part: DesiredState[N];
-  digest?: string;
+type Routes = Pick<DesiredFirewall, 'classes'> & Pick<DesiredTproxy, 'routes'>;
+
+const jsonDigest = (part: unknown): string => sha256(JSON.stringify(part));
+
+/** Gives the routes as of its last step. Callers that overlap advance the same work. */
+function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRoutes): () => Work<Routes> {
+  // Listed again only when a service of this host changes.
+  const servicesFor = memoLast((_own: DesiredServices['firewall']) => projections.views.services.list());
+  function* catchUp(): Work<Routes> {
+    for (;;) {
+      const { captured, exits } = yield* projections.desiredRoutes();
+      const services = servicesFor(projections.desired('firewall'));
+      const inputs = { captured, networks: networks.current(), services };
+      const classes = covering.classesFor(inputs);
+      if (classes !== undefined) return { classes, routes: exits };
+      yield* covering.follow(inputs);
+    }
+  }
+  let paused: Work<Routes> | undefined;
+  return function* () {
+    for (;;) {
+      const work = paused ?? catchUp();
+      paused = undefined;
+      const step = work.next();
+      if (step.done) return step.value;
+      paused = work;
+      yield;
+    }
+  };
 }
 
 /** The configured state of the projections, adjusted to the license and to this host's observations. */
-export function createDesired({ clock, log, projections, detours, isClone, networks }: DesiredDeps): Desired {
-  const coveringRoutes = trackCoveringRoutes(projections, networks);
-  const cache = new Map<DesiredName, Made<DesiredName>>();
+export function createDesired(deps: DesiredDeps): Desired {
+  const { clock, log, projections, detours, isClone, networks } = deps;
+  const covering = new CoveringRoutes();
+  const routes = routesWork(deps, covering);
 
-  function current<N extends DesiredName>(name: N): Made<N> {
-    const now = {
-      suspended: isClone?.current() || isSuspended(projections.views, clock.now()),
-      detours: detours.current(),
-      coveringRoutes,
-    };
-    const inputs = [projections.desired(name), now.suspended, now.detours, networks.current()];
-    const known = cache.get(name) as Made<N> | undefined;
-    if (known?.inputs.every((input, at) => input === inputs[at])) return known;
-    const made = { inputs, part: ADJUST[name]((other) => projections.desired(other), now) };
-    cache.set(name, made);
-    return made;
+  /** A part without its routes, with its digest. A change of a route computes neither again. */
+  function servicesOf<N extends DesiredName, Digest>(
+    name: N,
+    digestOf: (part: DesiredServices[N]) => Digest,
+  ) {
+    const adjust = memoLast((_configured: DesiredServices[N], suspended: boolean, now: Detours) => {
+      const part = ADJUST[name]((other) => projections.desired(other), { suspended, detours: now });
+      return { part, digest: digestOf(part) };
+    });
+    return () =>
+      adjust(
+        projections.desired(name),
+        isClone?.current() || isSuspended(projections.views, clock.now()),
+        detours.current(),
+      );
   }
 
+  const firewallServices = servicesOf('firewall', firewallDigester);
+  const firewall = memoLast(
+    ({ part, digest }: ReturnType<typeof firewallServices>, classes: Routes['classes']) => ({
+      part: { ...part, classes },
+      digest: digest(classes),
+    }),
+  );
+  const tproxyServices = servicesOf('tproxy', jsonDigest);
+  const tproxy = memoLast(({ part, digest }: ReturnType<typeof tproxyServices>, tables: Routes['routes']) => {
+    const sources = [...new Set(part.exits.map(({ peer_id }) => peer_id))];
+    return {
+      part: { ...part, routes: tables },
+      digest: jsonDigest([digest, sources.map((peer) => tables.get(peer)?.map(summaryOf))]),
+    };
+  });
+  const current: { readonly [N in DesiredName]: () => { part: DesiredState[N]; digest: string } } = {
+    interfaces: servicesOf('interfaces', jsonDigest),
+    iptun: servicesOf('iptun', jsonDigest),
+    firewall: () => firewall(firewallServices(), atOnce(routes()).classes),
+    tproxy: () => tproxy(tproxyServices(), atOnce(routes()).routes),
+  };
+
   return {
-    part: (name) => current(name).part,
-    digest(name) {
-      const made = current(name);
-      made.digest ??= desiredDigest(name, made.part);
-      return made.digest;
-    },
-    firewallChanges: (since) => projections.firewallChanges(since),
-    coveringRoutes,
+    catchUp: () => inSlices(routes()),
+    part: (name) => current[name]().part,
+    digest: (name) => current[name]().digest,
+    coveringRoutes: () => covering.list(),
     onChanged(listener) {
       const allChanged = (): void => {
         for (const name of DESIRED_NAMES) listener(name);

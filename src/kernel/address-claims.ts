@@ -1,3 +1,4 @@
+import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import { type NativeAddon, READABLE, SystemCallError, systemCall } from '../native/addon.ts';
 import type { AddressClaim, AddressClaims, AddressConflict, ClaimRefusal } from './contract.ts';
 import { MSG_DONTWAIT } from './netlink/socket.ts';
@@ -120,13 +121,18 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
     return one;
   }
 
-  function hold(claims: readonly AddressClaim[], inUse?: ReadonlySet<string>): readonly ClaimRefusal[] {
+  function* hold(
+    claims: readonly AddressClaim[],
+    inUse?: ReadonlySet<string>,
+  ): Work<readonly ClaimRefusal[]> {
     const refusals: ClaimRefusal[] = [];
     const wanted = new Map(claims.map((claim) => [JSON.stringify(claim), claim]));
     for (const [key, one] of held) {
       if (wanted.has(key)) continue;
       held.delete(key);
       one.end();
+      // Closing a packet socket waits for the kernel.
+      yield;
     }
     for (const [key, claim] of wanted) {
       if (held.has(key)) continue;
@@ -136,6 +142,7 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
         if (!(error instanceof SystemCallError)) throw error;
         refusals.push({ ...claim, call: error.syscall, code: error.code });
       }
+      yield;
     }
     return refusals;
   }
@@ -143,9 +150,9 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
   return {
     hold: async (claims, macs, inUse) => {
       own = macs;
-      const refusals = hold(claims, inUse);
+      const refusals = await inSlices(hold(claims, inUse));
       return { conflicts: [...held.values()].flatMap(({ conflict }) => conflict ?? []), refusals };
     },
-    stop: () => void hold([]),
+    stop: () => void atOnce(hold([])),
   };
 }

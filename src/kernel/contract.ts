@@ -87,19 +87,13 @@ export interface NftSnapshot {
   readonly table: NftTable | undefined;
 }
 
-/** An element that is looked up by the 100,000 when a table is compared: each comparison leaves its mark in `seen`. */
-export interface NftExpectedElement extends NftElement {
-  seen: object | undefined;
-}
-
-/** A set as it should be, its elements by key. */
+/** A set as it should be. It must never change: a comparison remembers the kernel's answer that matched it. */
 export interface NftExpectedSet extends Omit<NftSet, 'elements'> {
-  readonly elements: ReadonlyMap<string, NftExpectedElement>;
-  /**
-   * SHA-256 of what the kernel sent when it held exactly these elements: when it sends the same again nothing has to be
-   * looked up. The comparison leaves it here; whoever changes `elements` takes it away.
-   */
-  verified?: string | undefined;
+  readonly elements: {
+    readonly size: number;
+    get(key: string): NftElement | undefined;
+    values(): Iterable<NftElement>;
+  };
 }
 
 /** How the elements of one set differ from what is expected. */

@@ -1,5 +1,7 @@
 /** Kernel parameters under /proc/sys, also those of another network namespace. */
+
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
+import { pauseIfDue } from '../../events/slices.ts';
 import { errnoName, type NativeAddon } from '../native/addon.ts';
 import { type Kernel, KernelError } from './contract.ts';
 
@@ -37,6 +39,7 @@ export function createSysctl(addon: NativeAddon, netnsPath: string | undefined):
 
   return {
     read: async (key) => {
+      await pauseIfDue();
       const fd = open(key, constants.O_RDONLY);
       if (fd === undefined) return undefined;
       try {

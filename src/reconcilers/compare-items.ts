@@ -1,5 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
+import { pairChangedRoutes, sizeOf } from '../../projections/desired/route-table.ts';
+import type { EngineRoutes } from '../engines/contract.ts';
 import type { Difference } from './contract.ts';
+
+/** Whether an engine treats both alike. Reads only the blocks that differ. */
+export function isSameRoutes(a: EngineRoutes, b: EngineRoutes): boolean {
+  if (sizeOf(a) !== sizeOf(b)) return false;
+  for (const [was, is] of pairChangedRoutes(a, b)) if (was?.service_id !== is?.service_id) return false;
+  return true;
+}
 
 /** What an engine should have against what it has: one difference for each thing that is missing, foreign or altered. */
 export function compareItems<T>(
@@ -7,14 +16,17 @@ export function compareItems<T>(
   observed: readonly T[],
   nameOf: (one: T) => Pick<Difference, 'item' | 'service_id'>,
   describe: (one: T) => string,
+  isSame: (a: T, b: T) => boolean = isDeepStrictEqual,
 ): Difference[] {
   const differences: Difference[] = [];
-  const held = new Map(observed.map((one) => [nameOf(one).item, one]));
-  for (const one of desired) {
+  const held = new Map(
+    observed.filter((one, at) => one !== desired[at]).map((one) => [nameOf(one).item, one]),
+  );
+  for (const one of desired.filter((each, at) => each !== observed[at])) {
     const name = nameOf(one);
     const other = held.get(name.item);
     held.delete(name.item);
-    if (other !== undefined && isDeepStrictEqual(one, other)) continue;
+    if (other !== undefined && isSame(one, other)) continue;
     differences.push({
       ...name,
       desired: describe(one),

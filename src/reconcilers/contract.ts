@@ -10,6 +10,8 @@ export interface Difference {
   readonly service_id?: ServiceId;
   /** A policy rule that only changes its priority. Nobody undid a repair, so it never counts as a fight. */
   readonly moves?: true;
+  /** Set if it stands for that many elements, which are too many to name. */
+  readonly count?: number;
 }
 
 export interface Plan {
@@ -24,14 +26,15 @@ export type ObserveScope = 'full' | 'notice';
 export interface Reconciler<Desired, Observed, P extends Plan> {
   readonly name: ReconcilerName;
   desired(): Desired;
+  /** Reads `desired` only before its first pause. */
   observe(scope?: ObserveScope): Promise<Observed>;
   /** Decides what to do; touches nothing outside the process. */
-  plan(desired: Desired, observed: Observed): P;
+  plan(desired: Desired, observed: Observed): P | Promise<P>;
   /**
    * The plan for what is desired now, from what the last pass left in place and without observing; undefined when that is
    * not known (any more), or does not suffice.
    */
-  change?(desired: Desired): P | undefined;
+  change?(desired: Desired): Promise<P> | undefined;
   apply(plan: P): Promise<void>;
   /** Status a service has with this reconciler after a pass that applied, from what was observed; default `applied`. */
   serviceStatus?(service: ServiceId): ServiceReconcileStatus | undefined;

@@ -1,21 +1,11 @@
-import type { DesiredFirewall, RouteChanges } from '../../projections/desired/contract.ts';
-import {
-  type IpFamily,
-  type Kernel,
-  KernelError,
-  type NftComparison,
-  type NftTable,
-} from '../kernel/contract.ts';
-import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
+import { inSlices } from '../../events/slices.ts';
+import type { DesiredFirewall } from '../../projections/desired/contract.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
+import type { IpFamily, Kernel } from '../kernel/contract.ts';
+import { hostWord } from '../kernel/nft/expressions.ts';
+import type { ObserveScope, Plan, Reconciler } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
-import {
-  compareTables,
-  elementNames,
-  type HeldTable,
-  heldOf,
-  heldSince,
-  type TableStep,
-} from './firewall/difference.ts';
+import { elementNames } from './firewall/element-names.ts';
 import { GUARD_TABLE } from './firewall/guard.ts';
 import {
   applyRouting,
@@ -24,10 +14,9 @@ import {
   planRouting,
   type RoutingPlan,
 } from './firewall/policy-routing.ts';
-import { explainRefusal } from './firewall/refusal.ts';
-import { type MapChanges, NOTHING, RouteMaps, toSet } from './firewall/route-maps.ts';
+import { type RouteMaps, routeMaps } from './firewall/route-maps.ts';
 import { compileRuleset, type RulesetOptions, SECOND_LOOK, TABLE } from './firewall/ruleset.ts';
-import { swapTable } from './firewall/swap.ts';
+import { shapeOf } from './firewall/select.ts';
 import {
   applySysctls,
   giveBackRetired,
@@ -39,6 +28,7 @@ import {
   type SysctlMemory,
 } from './firewall/sysctls.ts';
 import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
+import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './firewall/tables.ts';
 import { type IpFamilies, readIpFamilies } from './ip-families.ts';
 
 export interface FirewallOptions {
@@ -53,8 +43,6 @@ export interface FirewallOptions {
 export interface FirewallDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features'>;
   readonly desired: () => DesiredFirewall;
-  /** How the classes came to be what they are; without it everything is compared at each change. */
-  readonly changes?: (since: number) => RouteChanges;
   /** What people call a service. */
   readonly serviceName: (id: string) => string;
   readonly memory: SysctlMemory;
@@ -63,9 +51,7 @@ export interface FirewallDeps {
 }
 
 export interface ObservedFirewall {
-  readonly generation: number;
-  /** By name of the table. `as-applied`: nobody can have changed what the last pass left. */
-  readonly tables: ReadonlyMap<string, NftComparison | 'as-applied'>;
+  readonly tables: ObservedTables;
   readonly routing: ObservedRouting;
   readonly sysctls: ObservedSysctls;
   /** That are switched on. */
@@ -73,12 +59,8 @@ export interface ObservedFirewall {
 }
 
 export interface FirewallPlan extends Plan {
-  /** The ruleset the plan was made for; undefined: the tables are ours alone, and no other change matters. */
-  readonly generation: number | undefined;
-  readonly tables: readonly TableStep[];
+  readonly tables: TablesPlan;
   readonly routing: RoutingPlan | undefined;
-  /** What stands in the kernel when this has been applied. */
-  readonly frames: readonly TableFrame[];
 }
 
 const TABLES = [TABLE, GUARD_TABLE] as const;
@@ -92,31 +74,31 @@ export function createFirewallReconciler(
   deps: FirewallDeps,
 ): Reconciler<DesiredFirewall, ObservedFirewall, FirewallPlan> {
   const { kernel, memory, pause = async () => undefined } = deps;
-  const maps = new RouteMaps();
+  const tables = createTables(TABLES, SECOND_LOOK, { nft: kernel.nft, pause });
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
   let host: Pick<RulesetOptions, 'ipv4Only' | 'bridged' | 'othersUnmarked'> = {};
-  /** What the kernel holds, after a pass that applied or found everything in place; undefined while that is not known. */
-  let applied: { readonly generation: number; readonly frames: readonly TableFrame[] } | undefined;
+  let maps: RouteMaps | undefined;
+  let compiled:
+    | { readonly key: string; readonly services: unknown; readonly frames: readonly TableFrame[] }
+    | undefined;
 
-  let compiled: { readonly key: string; readonly frames: readonly TableFrame[] } | undefined;
+  const marksOf = memoLast((services: DesiredFirewall['services']) => ({
+    values: new Map(services.map(({ service_id, mark }) => [service_id, hostWord(mark)])),
+    names: elementNames(services, deps.serviceName),
+  }));
 
-  const changesOf = (): RouteChanges | undefined => deps.changes?.(maps.revision);
-
-  /** One array while the classes of routes and the services stay. */
-  function compile(desired: DesiredFirewall): readonly TableFrame[] {
-    const rulesetOptions = {
-      listenPort: options.listenPort(),
-      owned: false,
-      ...features,
-      ...host,
-    };
-    const heads = desired.classes.map((one) => [one.family, one.source_length, one.dest_length, one.spared]);
-    const key = JSON.stringify([rulesetOptions, { ...desired, classes: heads }]);
-    if (compiled?.key !== key)
-      compiled = { key, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };
-    return compiled.frames;
+  /** The frames stay the same objects while only routes change within their classes. */
+  function compile(desired: DesiredFirewall): Ruleset {
+    const { services, classes, ...flags } = desired;
+    const rulesetOptions = { listenPort: options.listenPort(), owned: false, ...features, ...host };
+    const key = JSON.stringify([rulesetOptions, flags, shapeOf(classes)]);
+    if (compiled?.key !== key || compiled.services !== services)
+      compiled = { key, services, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };
+    const { values, names } = marksOf(services);
+    maps = routeMaps(classes, values, maps);
+    return { frames: compiled.frames, maps, names };
   }
 
   async function askFeatures(): Promise<Features> {
@@ -124,10 +106,6 @@ export function createFirewallReconciler(
     const queue = options.holdsSyns === false ? undefined : nftQueue;
     return { owned: options.firewallOwner === true && nftOwner, persists: nftPersist, queue };
   }
-
-  /** Whether nobody else can have changed them. */
-  const areOursAlone = (frames: readonly TableFrame[]): boolean =>
-    frames.length > 0 && frames.every((frame) => frame.owned === true);
 
   async function look(): Promise<IpFamilies> {
     features ??= await askFeatures();
@@ -140,167 +118,63 @@ export function createFirewallReconciler(
     return families;
   }
 
-  /** Whether the tables must be what the last pass left: nothing was committed since, or they are ours alone. */
-  async function areAsApplied(): Promise<boolean> {
-    if (applied === undefined) return false;
-    if (await kernel.nft.isOursSince(applied.generation)) return true;
-    if (!areOursAlone(applied.frames)) return false;
-    for (const { family, name } of applied.frames)
-      if (!(await kernel.nft.ownsTable(family, name))) return false;
-    return true;
-  }
-
-  async function observeTables(
-    scope: ObserveScope,
-  ): Promise<Pick<ObservedFirewall, 'generation' | 'tables'>> {
-    const tables = new Map<string, NftComparison | 'as-applied'>();
-    const generation = await kernel.nft.generation();
-    if (scope === 'notice' && (await areAsApplied())) {
-      for (const { name } of TABLES) tables.set(name, 'as-applied');
-      return { generation, tables };
-    }
-    const desired = deps.desired();
-    const since = changesOf();
-    if (maps.needsRebuild(desired, since)) await maps.rebuild(desired, since?.revision ?? 0);
-    else maps.follow(desired, since);
-    // What the maps were does not matter any more: the kernel is compared with what they are.
-    applied = undefined;
-    let seen = generation;
-    for (const { family, name } of TABLES) {
-      const comparison = await kernel.nft.compareTable(family, name, maps.maps);
-      tables.set(name, comparison);
-      seen = comparison.generation;
-    }
-    return { generation: seen, tables };
-  }
-
-  async function observe(scope: ObserveScope = 'full'): Promise<ObservedFirewall> {
-    const { known, enabled: families } = await look();
-    return {
-      families,
-      sysctls: await observeSysctls(kernel, memory),
-      routing: await observeRouting(kernel, known),
-      ...(await observeTables(scope)),
-    };
-  }
-
-  /** What stands in the kernel of a table that nobody has touched since it was applied. */
-  function asApplied(frames: readonly TableFrame[], name: string, since: MapChanges): HeldTable | undefined {
-    const frame = frames.find((one) => one.name === name);
-    return frame && heldSince(frame, maps, since);
-  }
-
-  function planTables(
-    desired: DesiredFirewall,
-    frames: readonly TableFrame[],
-    heldTable: (name: string, since: MapChanges) => HeldTable | undefined,
-  ): { readonly steps: readonly TableStep[]; readonly differences: readonly Difference[] } {
-    const since = maps.follow(desired, changesOf());
-    const names = elementNames(desired.services, deps.serviceName);
-    const steps: TableStep[] = [];
-    const differences: Difference[] = [];
-    for (const table of TABLES) {
-      const wanted = frames.find((frame) => frame.name === table.name);
-      const held = heldTable(table.name, since);
-      const comparison = compareTables(wanted, held, table, maps, wanted ? since : NOTHING, names);
-      if (comparison.step.kind !== 'none') steps.push(comparison.step);
-      differences.push(...comparison.differences);
-    }
-    return { steps, differences };
-  }
-
-  async function commit(
-    step: Extract<TableStep, { kind: 'replace' | 'change' }>,
-    lock: { readonly generation: number } | undefined,
-  ): Promise<number> {
-    if (step.kind === 'change') {
-      try {
-        return (await kernel.nft.changeTable(step.table, step.changes, lock)).generation;
-      } catch (error) {
-        // Whatever a single step stumbles over, a whole replacement clears away; unless the ruleset has moved on.
-        if (!(error instanceof KernelError) || error.code === 'ESTALE') throw error;
-      }
-    }
-    if (step.kind === 'replace' && !step.over)
-      return (await kernel.nft.replaceTable(step.table, lock)).generation;
-    const table = step.kind === 'replace' ? step.table : filled(step.table, maps);
-    return (await swapTable(kernel.nft, table, SECOND_LOOK, pause, lock)).generation;
-  }
-
-  async function applyTables(plan: FirewallPlan): Promise<void> {
-    let generation = plan.generation;
-    for (const step of plan.tables) {
-      if (step.kind === 'none') continue;
-      const lock = generation === undefined ? undefined : { generation };
-      const now =
-        step.kind === 'remove'
-          ? (await kernel.nft.deleteTable(step.table.family, step.table.name)).generation
-          : await commit(step, lock);
-      if (generation !== undefined) generation = now;
-      else applied = { frames: plan.frames, generation: now };
-    }
-    generation ??= applied?.generation ?? (await kernel.nft.generation());
-    applied = { frames: plan.frames, generation };
-  }
-
-  /** Routing before rules when they come, rules before routing when they go: a mark never leads nowhere. */
-  async function applyAll(plan: FirewallPlan): Promise<void> {
-    await applySysctls(kernel, plan.differences, memory);
-    if (captures(plan.frames) && plan.routing) await applyRouting(kernel, plan.routing);
-    await applyTables(plan);
-    if (!captures(plan.frames) && plan.routing) await applyRouting(kernel, plan.routing);
-    await giveBackRetired(kernel, memory);
-  }
-
   return {
     name: 'firewall',
     desired: deps.desired,
-    observe,
 
-    plan(desired, observed) {
-      const frames = compile(desired);
-      const wanted = captures(frames);
-      const before = applied?.frames ?? [];
-      const { steps, differences } = planTables(desired, frames, (name, since) => {
-        const seen = observed.tables.get(name);
-        if (seen === 'as-applied') return asApplied(before, name, since);
-        return seen?.table && heldOf(seen.table, seen.deviations, maps);
-      });
+    async observe(scope: ObserveScope = 'full') {
+      const desired = deps.desired();
+      const { known, enabled: families } = await look();
+      return {
+        families,
+        sysctls: await observeSysctls(kernel, memory),
+        routing: await observeRouting(kernel, known),
+        tables: await tables.observe(scope, compile(desired).maps),
+      };
+    },
+
+    async plan(desired, observed) {
+      const planned = await inSlices(tables.plan(compile(desired), observed.tables));
+      const wanted = captures(planned.ruleset.frames);
       const routing = planRouting(wanted ? observed.families : [], observed.routing);
-      const all = [...planSysctls(wanted, observed.sysctls), ...routing.differences, ...differences];
-      // Until it has been applied the kernel is not what the maps say.
-      applied = steps.length === 0 ? { frames, generation: observed.generation } : undefined;
-      return { differences: all, generation: observed.generation, tables: steps, routing, frames };
+      const differences = [
+        ...planSysctls(wanted, observed.sysctls),
+        ...routing.differences,
+        ...planned.differences,
+      ];
+      return { differences, tables: planned, routing };
     },
 
     change(desired) {
+      const applied = tables.applied();
       if (applied === undefined) return undefined;
-      const before = applied;
-      const frames = compile(desired);
+      const ruleset = compile(desired);
+      const before = applied.held.map(({ frame }) => frame);
       // Routing and kernel parameters come and go with the tables.
-      if (frames.length !== before.frames.length || captures(frames) !== captures(before.frames))
+      if (ruleset.frames.length !== before.length || captures(ruleset.frames) !== captures(before))
         return undefined;
-      const { steps, differences } = planTables(desired, frames, (name, since) =>
-        asApplied(before.frames, name, since),
-      );
-      applied = steps.length === 0 ? before : undefined;
-      const generation = areOursAlone(before.frames) ? undefined : before.generation;
-      return { differences, generation, tables: steps, routing: undefined, frames };
+      return inSlices(tables.plan(ruleset, applied)).then((planned) => ({
+        differences: planned.differences,
+        tables: planned,
+        routing: undefined,
+      }));
     },
 
+    /** Routing is added before the rules and removed after them, so that every mark has a route. */
     async apply(plan) {
-      try {
-        await applyAll(plan);
-      } catch (error) {
-        throw explainRefusal(error, maps, elementNames(deps.desired().services, deps.serviceName));
-      }
+      const wanted = captures(plan.tables.ruleset.frames);
+      await applySysctls(kernel, plan.differences, memory);
+      if (wanted && plan.routing) await applyRouting(kernel, plan.routing);
+      await tables.apply(plan.tables);
+      if (!wanted && plan.routing) await applyRouting(kernel, plan.routing);
+      await giveBackRetired(kernel, memory);
     },
 
     async cleanup(scope) {
-      applied = undefined;
+      tables.forget();
       if (scope === 'shutdown') {
         await restoreSysctls(kernel, memory, 'shutdown');
-        const { table } = await kernel.nft.readTable(TABLE.family, TABLE.name);
+        const { table } = await kernel.nft.readTable(TABLE.family, TABLE.name, { elements: false });
         // Without the engine the rules would hand connections to nobody; the maps can wait for the next start.
         const active = table?.chains.filter((chain) => chain.base || chain.name === 'apply') ?? [];
         if (table && active.length > 0)
@@ -317,9 +191,3 @@ export function createFirewallReconciler(
     },
   };
 }
-
-/** A table whose maps of routes were named without their elements, with them. */
-const filled = (table: NftTable, maps: RouteMaps): NftTable => ({
-  ...table,
-  sets: [...table.sets.filter((set) => !maps.maps.has(set.name)), ...Array.from(maps.maps.values(), toSet)],
-});

@@ -1,29 +1,22 @@
-import type { PeerId } from '../../events/brand.ts';
-import type { RouteChanges } from '../../projections/desired/contract.ts';
+import { inSlices } from '../../events/slices.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../engines/iptun/contract.ts';
-import type { IpFamily, Kernel, NftComparison } from '../kernel/contract.ts';
+import type { IpFamily, Kernel } from '../kernel/contract.ts';
+import { hostWord } from '../kernel/nft/expressions.ts';
 import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
-import {
-  compareTables,
-  type ElementNames,
-  elementNames,
-  type HeldTable,
-  heldOf,
-  heldSince,
-  type TableComparison,
-  type TableStep,
-} from './firewall/difference.ts';
-import { explainRefusal } from './firewall/refusal.ts';
-import { type MapChanges, NOTHING } from './firewall/route-maps.ts';
-import { swapTable } from './firewall/swap.ts';
+import { elementNames } from './firewall/element-names.ts';
+import { type RouteMaps, routeMaps } from './firewall/route-maps.ts';
+import { shapeOf } from './firewall/select.ts';
 import type { SysctlMemory } from './firewall/sysctls.ts';
 import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
+import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './firewall/tables.ts';
 import { readIpFamilies } from './ip-families.ts';
+import { createTunnelConfig, type EndpointOf } from './iptun/config.ts';
 import {
   carriesIpv6,
   type DesiredTunnels,
   deviceName,
-  type EndpointOf,
+  marksOfServices,
   restingMarks,
 } from './iptun/desired.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
@@ -35,7 +28,7 @@ import {
   setParameters,
 } from './iptun/parameters.ts';
 import { forgetMisled } from './iptun/passing-flows.ts';
-import { appliedStatus, comparePeers } from './iptun/peers.ts';
+import { appliedStatus, planPeers } from './iptun/peers.ts';
 import {
   addTunnelRouting,
   deleteTunnelRouting,
@@ -44,14 +37,11 @@ import {
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from './iptun/ruleset.ts';
-import { TunnelRoutes } from './iptun/tunnel-routes.ts';
 
 export interface IptunDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows'>;
   readonly engine: Pick<TunnelEngine, 'configure' | 'configured' | 'devices' | 'stats'>;
   readonly desired: () => DesiredTunnels;
-  /** How the firewall's classes came to be what they are; without it everything is compared at each change. */
-  readonly changes?: (since: number) => RouteChanges;
   /** What people call a service or a peer. */
   readonly nameOf?: (id: string) => string;
   /** Where a peer's tunnel listens; undefined while its address is not known. */
@@ -64,13 +54,11 @@ export interface IptunDeps {
 }
 
 export interface ObservedIptun {
-  readonly config: TunnelConfig;
   readonly devices: ReadonlyMap<string, TunnelDevice>;
   /** Links that are up, by index. */
   readonly links: ReadonlyMap<number, string>;
   readonly routing: ObservedTunnelRouting;
-  /** `as-applied`: nobody can have changed what the last pass left. */
-  readonly table: NftComparison | 'as-applied';
+  readonly tables: ObservedTables;
   readonly parameters: readonly Difference[];
   /** That are switched on. */
   readonly families: readonly IpFamily[];
@@ -80,22 +68,10 @@ export interface IptunPlan extends Plan {
   readonly config: TunnelConfig;
   /** With the peers that are about to go: their devices outlast the rules that lead to them. */
   readonly meanwhile: TunnelConfig;
-  readonly marks: readonly { readonly mark: number; readonly peerId: PeerId }[];
-  /** Undefined: as the last pass left it. */
-  readonly routing: ObservedTunnelRouting | undefined;
-  readonly families: readonly IpFamily[];
-  readonly table: TableStep;
-  readonly generation: number;
-  /** What stands in the kernel when this has been applied. */
-  readonly frame: TableFrame | undefined;
-}
-
-/** What the last pass left in place. */
-interface Applied {
-  readonly generation: number;
-  readonly frame: TableFrame | undefined;
-  readonly iptun: DesiredTunnels['iptun'];
-  readonly ipv6: boolean;
+  readonly desired: DesiredTunnels;
+  readonly tables: TablesPlan;
+  /** Absent if routing and kernel parameters stay as the last pass left them. */
+  readonly observed?: ObservedIptun;
 }
 
 /**
@@ -104,39 +80,50 @@ interface Applied {
  */
 export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnels, ObservedIptun, IptunPlan> {
   const { kernel, engine, pause } = deps;
-  const routes = new TunnelRoutes(deps.desired, deps.changes);
+  const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause });
+  const configOf = createTunnelConfig(deps.endpointOf);
   let owned: boolean | undefined;
   let mss: ObservedClamps | undefined;
-  let compiled: { readonly key: string; readonly frame: TableFrame | undefined } | undefined;
-  /** Everything was in place at the end of the last pass. */
-  let settled = false;
-  let applied: Applied | undefined;
+  let maps: RouteMaps | undefined;
+  let compiled:
+    | { readonly key: string; readonly values: unknown; readonly frames: readonly TableFrame[] }
+    | undefined;
+  /** Undefined unless the last pass left everything in place. */
+  let applied: DesiredTunnels | undefined;
 
-  /** The table without its maps; one object while the classes of routes, the services and the peers stay. */
-  function frameFor(desired: DesiredTunnels): TableFrame | undefined {
-    const { firewall, iptun } = desired;
-    const heads = firewall.classes.map((one) => [one.family, one.source_length, one.dest_length, one.spared]);
-    const key = JSON.stringify([owned, mss?.clamps, iptun.peers, firewall.services, heads]);
-    if (compiled?.key !== key) {
+  const marksOf = memoLast(
+    (iptun: DesiredTunnels['iptun'], services: DesiredTunnels['firewall']['services']) => ({
+      values: new Map(
+        Array.from(marksOfServices({ iptun, firewall: { services } }), ([id, mark]) => [id, hostWord(mark)]),
+      ),
+      names: elementNames(
+        iptun.peers.map(({ peer_id, mark }) => ({ service_id: peer_id, mark })),
+        deps.nameOf ?? ((id) => id),
+      ),
+    }),
+  );
+
+  const peersByService = memoLast(
+    ({ peers }: DesiredTunnels['iptun']) =>
+      new Map(
+        peers.flatMap(({ peer_id, services }) =>
+          services.filter(({ standby }) => !standby).map(({ service_id }) => [service_id, peer_id] as const),
+        ),
+      ),
+  );
+
+  /** The frame stays the same object while only routes change within their classes. */
+  function compile(desired: DesiredTunnels): Ruleset {
+    const { services, classes } = desired.firewall;
+    const { values, names } = marksOf(desired.iptun, services);
+    const key = JSON.stringify([owned, mss?.clamps, shapeOf(classes)]);
+    if (compiled?.key !== key || compiled.values !== values) {
       const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps);
-      compiled = { key, frame: frame && canonicalFrame(frame) };
+      compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };
     }
-    return compiled.frame;
+    maps = routeMaps(classes, values, maps);
+    return { frames: compiled.frames, maps, names };
   }
-
-  function compareTable(
-    desired: DesiredTunnels,
-    held: HeldTable | undefined,
-    since = NOTHING,
-  ): TableComparison {
-    return compareTables(frameFor(desired), held, TUNNEL_TABLE, routes.maps, since, namesOf(desired));
-  }
-
-  const namesOf = (desired: DesiredTunnels): ElementNames =>
-    elementNames(
-      desired.iptun.peers.map(({ peer_id, mark }) => ({ service_id: peer_id, mark })),
-      deps.nameOf ?? ((id) => id),
-    );
 
   async function parametersFor(
     desired: DesiredTunnels,
@@ -163,16 +150,15 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   }
 
   async function observe(scope: ObserveScope = 'full'): Promise<ObservedIptun> {
+    const desired = deps.desired();
     owned ??= deps.firewallOwner === true && (await kernel.features()).nftOwner;
     const { known, enabled: families } = await readIpFamilies(kernel);
-    const desired = deps.desired();
     // Not at each notice: some programs change a large ruleset every second.
     if (desired.iptun.peers.length === 0) mss = undefined;
     else if (scope === 'full' || mss === undefined) mss = await observeClamps(kernel.nft, mss);
     const links = (await kernel.rt.links()).filter((link) => link.up);
     return {
       families,
-      config: engine.configured(),
       devices: engine.devices(),
       links: new Map(links.map((link) => [link.index, link.name])),
       parameters: await differingParameters(kernel, await parametersFor(desired, families)),
@@ -181,184 +167,65 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         known,
         desired.iptun.peers.map((peer) => peer.mark),
       ),
-      table: await observeTable(scope),
+      tables: await tables.observe(scope, compile(desired).maps),
     };
   }
 
-  async function observeTable(scope: ObserveScope): Promise<NftComparison | 'as-applied'> {
-    if (scope === 'notice' && applied && (await kernel.nft.isOursSince(applied.generation)))
-      return 'as-applied';
-    await routes.prepare();
-    // What the maps were does not matter any more: the kernel is compared with what they are.
-    applied = undefined;
-    return kernel.nft.compareTable(TUNNEL_TABLE.family, TUNNEL_TABLE.name, routes.maps.maps);
+  async function plan(
+    desired: DesiredTunnels,
+    held: ObservedTables,
+    observed?: ObservedIptun,
+  ): Promise<IptunPlan> {
+    const { values } = marksOf(desired.iptun, desired.firewall.services);
+    const peers = planPeers(await inSlices(configOf(desired, values)), engine.configured());
+    const planned = await inSlices(tables.plan(compile(desired), held));
+    const differences = [
+      ...peers.differences,
+      ...(observed ? compareHost(desired, observed) : []),
+      ...planned.differences,
+    ];
+    applied = differences.length === 0 ? desired : undefined;
+    return { ...peers, differences, desired, tables: planned, ...(observed && { observed }) };
   }
 
-  function heldTable(
-    seen: ObservedIptun['table'],
-    since: MapChanges,
-  ): { readonly held: HeldTable | undefined; readonly generation: number } {
-    if (seen !== 'as-applied') {
-      const { table, deviations, generation } = seen;
-      return { held: table && heldOf(table, deviations, routes.maps), generation };
-    }
-    // A change planned meanwhile forgets what was applied: then the table is written anew.
-    const frame = applied?.frame;
-    return { held: frame && heldSince(frame, routes.maps, since), generation: applied?.generation ?? 0 };
+  async function applyTable({ desired, tables: planned }: IptunPlan): Promise<void> {
+    await tables.apply(planned);
+    if (planned.steps.length > 0)
+      await forgetMisled(kernel, desired.firewall.classes, planned.ruleset.maps, restingMarks(desired));
   }
-
-  async function applyTable(plan: IptunPlan): Promise<number> {
-    let generation: number;
-    try {
-      generation = await commit(plan);
-    } catch (error) {
-      throw explainRefusal(error, routes.maps, namesOf(deps.desired()));
-    }
-    if (plan.table.kind !== 'none') {
-      const desired = deps.desired();
-      await forgetMisled(kernel, desired.firewall.classes, routes.maps.maps, restingMarks(desired));
-    }
-    return generation;
-  }
-
-  async function commit({ table, generation }: IptunPlan): Promise<number> {
-    const lock = { generation };
-    switch (table.kind) {
-      case 'none':
-        return generation;
-      case 'remove':
-        return (await kernel.nft.deleteTable(TUNNEL_TABLE.family, TUNNEL_TABLE.name)).generation;
-      case 'replace':
-        return table.over
-          ? (await swapTable(kernel.nft, table.table, SECOND_LOOK, pause, lock)).generation
-          : (await kernel.nft.replaceTable(table.table, lock)).generation;
-      case 'change':
-        return (await kernel.nft.changeTable(table.table, table.changes, lock)).generation;
-    }
-  }
-
-  /** The peers and their configuration, and how it differs from what the engine has. */
-  function planPeers(observed: TunnelConfig) {
-    const config = routes.config(deps.endpointOf);
-    const staying = new Set(config.peers.map((peer) => peer.peerId));
-    return {
-      config,
-      differences: comparePeers(config, observed),
-      meanwhile: {
-        peers: [...config.peers, ...observed.peers.filter((peer) => !staying.has(peer.peerId))],
-      },
-    };
-  }
-
-  const appliedBy = (desired: DesiredTunnels, plan: Pick<IptunPlan, 'generation' | 'frame'>): Applied => ({
-    generation: plan.generation,
-    frame: plan.frame,
-    iptun: desired.iptun,
-    ipv6: carriesIpv6(desired),
-  });
 
   return {
     name: 'iptun',
     desired: deps.desired,
     observe,
+    plan: (desired, observed) => plan(desired, observed.tables, observed),
 
-    plan(desired, observed) {
-      const since = routes.follow();
-      const { config, differences, meanwhile } = planPeers(observed.config);
-      const marks = desired.iptun.peers.map((peer) => ({ mark: peer.mark, peerId: peer.peer_id }));
-      const held = (peerId: string): number | undefined => {
-        const device = observed.devices.get(peerId);
-        return device !== undefined && observed.links.get(device.index) === device.name
-          ? device.index
-          : undefined;
-      };
-      for (const peer of config.peers)
-        if (held(peer.peerId) === undefined)
-          differences.push({ item: `device ${peer.device}`, desired: 'up', observed: null });
-      const { held: inKernel, generation } = heldTable(observed.table, since);
-      const comparison = compareTable(desired, inKernel, since);
-      const routing = planTunnelRouting(
-        marks.map(({ mark, peerId }) => ({ mark, index: held(peerId) })),
-        observed.families,
-        observed.routing,
-      );
-      differences.push(...observed.parameters, ...routing.differences, ...comparison.differences);
-      settled = differences.length === 0;
-      const frame = frameFor(desired);
-      applied = settled ? appliedBy(desired, { generation, frame }) : undefined;
-      return {
-        differences,
-        config,
-        meanwhile,
-        marks,
-        routing: observed.routing,
-        families: observed.families,
-        table: comparison.step,
-        generation,
-        frame,
-      };
-    },
-
-    /** Routes and addresses of peers come and go without a look at the kernel; peers themselves do not. */
+    /** Routes and addresses of peers change without a look at the kernel; peers and services do not. */
     change(desired) {
-      const before = applied;
-      if (before === undefined || before.iptun !== desired.iptun || before.ipv6 !== carriesIpv6(desired))
-        return undefined;
-      if (routes.isBehind) return undefined;
-      const since = routes.follow();
-      const { config, differences, meanwhile } = planPeers(engine.configured());
-      const held = before.frame && heldSince(before.frame, routes.maps, since);
-      const comparison = compareTable(desired, held, since);
-      differences.push(...comparison.differences);
-      settled = differences.length === 0;
-      const frame = frameFor(desired);
-      applied = settled ? before : undefined;
-      return {
-        differences,
-        config,
-        meanwhile,
-        marks: [],
-        routing: undefined,
-        families: [],
-        table: comparison.step,
-        generation: before.generation,
-        frame,
-      };
+      const held = tables.applied();
+      const isSameHost = applied?.iptun === desired.iptun && carriesIpv6(applied) === carriesIpv6(desired);
+      return held && isSameHost ? plan(desired, held) : undefined;
     },
 
-    /** A mark never leads nowhere: device, route and rule come before the table that marks, and go after it. */
-    async apply(plan) {
-      const desired = deps.desired();
-      await engine.configure(plan.meanwhile);
-      if (plan.routing === undefined) {
-        const generation = await applyTable(plan);
-        applied = appliedBy(desired, { generation, frame: plan.frame });
-        settled = true;
-        return;
+    /** Device, route and rule are added before the table and removed after it, so that every mark has a route. */
+    async apply(planned) {
+      const { desired, observed, config, meanwhile } = planned;
+      await engine.configure(meanwhile);
+      if (observed === undefined) await applyTable(planned);
+      else {
+        await setParameters(kernel, await parametersFor(desired, observed.families), deps.memory);
+        const routing = routingFor(desired, observed, engine.devices());
+        await addTunnelRouting(kernel, routing);
+        await applyTable(planned);
+        await deleteTunnelRouting(kernel, routing);
+        if (meanwhile.peers.length > config.peers.length) await engine.configure(config);
       }
-      await setParameters(kernel, await parametersFor(desired, plan.families), deps.memory);
-      const devices = engine.devices();
-      const routing = planTunnelRouting(
-        plan.marks.map(({ mark, peerId }) => ({ mark, index: devices.get(peerId)?.index })),
-        plan.families,
-        plan.routing,
-      );
-      await addTunnelRouting(kernel, routing);
-      const generation = await applyTable(plan);
-      await deleteTunnelRouting(kernel, routing);
-      if (plan.meanwhile.peers.length > plan.config.peers.length) await engine.configure(plan.config);
-      applied = appliedBy(desired, { generation, frame: plan.frame });
-      settled = true;
+      applied = desired;
     },
 
     serviceStatus(service) {
-      if (!settled) return undefined;
-      const peer = deps
-        .desired()
-        .iptun.peers.find((one) =>
-          one.services.some(({ service_id, standby }) => service_id === service && !standby),
-        );
-      const stats = peer && engine.stats().peers.find((one) => one.peerId === (peer.peer_id as string));
+      const peer = applied && peersByService(applied.iptun).get(service);
+      const stats = peer && engine.stats().peers.find((one) => one.peerId === peer);
       return stats && appliedStatus(stats);
     },
 
@@ -367,13 +234,34 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
      * empty is looked up in the main table.
      */
     async cleanup(scope) {
-      settled = false;
+      tables.forget();
       applied = undefined;
       if (scope === 'shutdown') return;
       await removeTunnels(deps);
       if (engine.configured().peers.length > 0) await engine.configure({ peers: [] });
     },
   };
+}
+
+const routingFor = ({ iptun }: DesiredTunnels, observed: ObservedIptun, devices: ObservedIptun['devices']) =>
+  planTunnelRouting(
+    iptun.peers.map(({ mark, peer_id }) => ({ mark, index: devices.get(peer_id)?.index })),
+    observed.families,
+    observed.routing,
+  );
+
+/** The differences of devices, kernel parameters and routing. */
+function compareHost(desired: DesiredTunnels, observed: ObservedIptun): readonly Difference[] {
+  const up = new Map(
+    [...observed.devices].filter(([, { index, name }]) => observed.links.get(index) === name),
+  );
+  return [
+    ...desired.iptun.peers
+      .filter(({ peer_id }) => !up.has(peer_id))
+      .map(({ mark }) => ({ item: `device ${deviceName(mark)}`, desired: 'up', observed: null })),
+    ...observed.parameters,
+    ...routingFor(desired, observed, up).differences,
+  ];
 }
 
 /** Takes table, policy routing and kernel parameters of the tunnels away; for a host whose agent need not run any more. */

@@ -16,6 +16,9 @@ const LONGEST_ITEM = 300;
 const LONGEST_VALUE = 1_000;
 const LONGEST_PROGRAM = 64;
 
+export const countOf = (differences: readonly Difference[]): number =>
+  differences.reduce((sum, { count = 1 }) => sum + count, 0);
+
 /** Tells of a reconciler's transitions, each as a local event and as a line of the log. */
 export class Journal {
   readonly #name: ReconcilerName;
@@ -55,7 +58,7 @@ export class Journal {
       desired: desired?.slice(0, LONGEST_VALUE) ?? null,
       observed: observed?.slice(0, LONGEST_VALUE) ?? null,
     }));
-    const total = differences.length;
+    const total = countOf(differences);
     this.#event('drift.found', {
       reconciler: this.#name,
       differences: shown,

@@ -12,7 +12,7 @@ import type {
 } from './contract.ts';
 import { Culprits } from './culprits.ts';
 import { Fights } from './fights.ts';
-import { Journal, MOST_DIFFERENCES } from './journal.ts';
+import { countOf, Journal, MOST_DIFFERENCES } from './journal.ts';
 import type { Passable, Problem } from './pass.ts';
 
 export interface LoopOptions {
@@ -135,7 +135,7 @@ export class ReconcileLoop {
     const fought = this.#fights.item(this.#deps.clock.monotonic()) !== undefined;
     return {
       reconciler: this.name,
-      differences: differences.map(({ moves: _, ...shown }) => shown),
+      differences: differences.map(({ moves: _, count: _count, ...shown }) => shown),
       repair_at: fought ? this.#nextRun() : null,
     };
   }
@@ -250,7 +250,7 @@ export class ReconcileLoop {
         digest = this.#deps.digest();
         position = this.#deps.position();
       }, scope);
-      if (prepared.observed) this.#observedAt = clock.monotonic();
+      if (scope === 'full') this.#observedAt = clock.monotonic();
       const { differences, problems } = prepared;
       if (this.#options.observeOnly === true) {
         this.#report(differences);
@@ -293,7 +293,7 @@ export class ReconcileLoop {
     this.#problems = new Map(problems.map((problem) => [problem.service_id, problem.reason]));
     if (drifted) {
       this.#noteRepairs(differences);
-      this.#journal.driftRepaired(differences.length, digest);
+      this.#journal.driftRepaired(countOf(differences), digest);
     }
     // Also a pass that had nothing to do leaves the digest of what is desired now, so that `drift --at` can compare.
     const news = this.#applied?.digest !== digest;
@@ -301,7 +301,7 @@ export class ReconcileLoop {
     this.#applied = { digest, position };
     for (const one of this.#awaited) if (one.position <= position && this.#awaited.delete(one)) one.resolve();
     if (differences.length > 0 || news || recovered)
-      this.#journal.applied(differences.length, digest, position);
+      this.#journal.applied(countOf(differences), digest, position);
     if (problems.length > 0) {
       this.#fail(problems.map((problem) => `${problem.service_id}: ${problem.reason}`).join('; '));
       return;

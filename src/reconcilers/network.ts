@@ -1,3 +1,5 @@
+import { groupBy } from '../../events/group-by.ts';
+import { inSlices, isPause, mapping, type Work } from '../../events/slices.ts';
 import type { DesiredInterface } from '../../projections/desired/contract.ts';
 import type { Address, ClaimsState, Kernel, Link, NftTable, Route } from '../kernel/contract.ts';
 import type { Difference, Reconciler } from './contract.ts';
@@ -93,21 +95,23 @@ export const createNetworkReconciler = (
   }
 
   async function observe(): Promise<ObservedNetwork> {
+    const desired = deps.desired();
     const links = await rt.links();
     const ours = links.filter(isOurs);
+    const byName = new Map(ours.map((link) => [link.name, link]));
+    const ownIndexes = new Set<number | undefined>(ours.map(({ index }) => index));
     const addresses = await rt.addresses();
-    // A router may hold a million routes: they are listed only where a default route is asked for.
-    const desired = deps.desired();
     const foreign = links.filter((link) => !isOurs(link));
     const { usable } = withoutHostAddresses(desired, foreign, addresses);
+    // A router may hold a million routes, so a host without interfaces does not list them.
     const routes = desired.length > 0 ? await rt.routes({ table: MAIN_TABLE }) : [];
     return {
       links,
       addresses,
       claims: await claims.hold(
         usable.flatMap((one) => {
-          const link = ours.find(({ name, mac }) => name === one.name && mac === one.mac);
-          return link === undefined || one.ipv4_cidr === null
+          const link = byName.get(one.name);
+          return link?.mac !== one.mac || one.ipv4_cidr === null
             ? []
             : [{ linkIndex: link.index, mac: one.mac, address: addressOf(one.ipv4_cidr) }];
         }),
@@ -120,7 +124,7 @@ export const createNetworkReconciler = (
         ours.map(({ name }) => name),
       ),
       answers: (await hasArpTables()) ? (await nft.readTable(ARP_TABLE.family, ARP_TABLE.name)).table : null,
-      ownRoutes: routes.filter(({ oif }) => ours.some(({ index }) => index === oif)),
+      ownRoutes: routes.filter(({ oif }) => ownIndexes.has(oif)),
       defaultRoutes: routes.filter(
         (route) => route.destination === '0.0.0.0/0' || route.destination === '::/0',
       ),
@@ -154,7 +158,7 @@ export const createNetworkReconciler = (
     name: 'network',
     desired: deps.desired,
     observe,
-    plan: (desired, observed) => planNetwork(desired, observed, options.parentInterface),
+    plan: (desired, observed) => inSlices(planNetwork(desired, observed, options.parentInterface)),
     async apply(plan) {
       await removeSources(rt, plan.sources.remove);
       if (plan.answers?.table !== undefined) await nft.replaceTable(plan.answers.table);
@@ -177,11 +181,11 @@ export const createNetworkReconciler = (
 };
 
 /** Pure. What cannot be done for a service is a problem of that service, and no other waits for it. */
-function planNetwork(
+function* planNetwork(
   desired: readonly DesiredInterface[],
   observed: ObservedNetwork,
   parentInterface: string | undefined,
-): NetworkPlan {
+): Work<NetworkPlan> {
   const steps: NetworkStep[] = [];
   const differences: Difference[] = [];
   const foreign = observed.links.filter((link) => !isOurs(link));
@@ -189,6 +193,13 @@ function planNetwork(
   const problems: Problem[] = [...own];
   const byName = new Map(observed.links.map((link) => [link.name, link]));
   const wanted = new Map<string, DesiredInterface>();
+  const addressesOf = groupBy(observed.addresses, ({ linkIndex }) => linkIndex);
+  const routesOf = groupBy(observed.ownRoutes, ({ oif }) => oif);
+  const parents = {
+    ...observed,
+    links: foreign,
+    addresses: foreign.flatMap(({ index }) => addressesOf.get(index) ?? []),
+  };
 
   const kept: { readonly one: DesiredInterface; readonly link: Link }[] = [];
   /** The device stays, and its addresses become what is desired. */
@@ -206,7 +217,8 @@ function planNetwork(
         service_id: one.service_id,
       });
     }
-    const addressing = planAddresses(free, link, observed.addresses, observed.ownRoutes);
+    const addresses = addressesOf.get(link.index) ?? [];
+    const addressing = planAddresses(free, link, addresses, routesOf.get(link.index) ?? []);
     steps.push(...addressing.steps);
     differences.push(...addressing.differences);
     const contested = (cidr: string | null, other: string): Problem => ({
@@ -217,8 +229,7 @@ function planNetwork(
     const refusal = observed.claims.refusals.find(({ linkIndex }) => linkIndex === link.index);
     if (refusal !== undefined)
       problems.push({ service_id: one.service_id, reason: explainClaim(one, refusal) });
-    for (const address of observed.addresses)
-      if (address.linkIndex === link.index && address.duplicate) problems.push(contested(address.cidr, ''));
+    for (const address of addresses) if (address.duplicate) problems.push(contested(address.cidr, ''));
   }
 
   for (const one of usable) {
@@ -244,7 +255,8 @@ function planNetwork(
     byName.delete(link.name);
   }
 
-  for (const one of wanted.values()) {
+  for (const [index, one] of [...wanted.values()].entries()) {
+    if (isPause(index)) yield;
     const { service_id } = one;
     const link = byName.get(one.name);
     if (link !== undefined && !isOurs(link)) {
@@ -254,7 +266,7 @@ function planNetwork(
       });
       continue;
     }
-    const parent = findParent(one, link, observed, parentInterface);
+    const parent = findParent(one, link, parents, parentInterface);
     if (parent.link === undefined) {
       problems.push({ service_id, reason: parent.reason });
       // A parent that was renamed still carries it.
@@ -278,14 +290,14 @@ function planNetwork(
     } else keep(one, link);
   }
   const sources = planSources(
-    kept.map(({ one, link }) => ({
+    yield* mapping(kept, ({ one, link }) => ({
       one,
       routing: sourceRouting(one, link.index, observed.defaultRoutes),
     })),
     observed.sources,
   );
   const answering =
-    observed.answers === null ? undefined : planAnswers([...wanted.values()], observed.answers);
+    observed.answers === null ? undefined : yield* planAnswers([...wanted.values()], observed.answers);
   return {
     steps,
     answers: answering?.differences.length === 0 ? undefined : answering,

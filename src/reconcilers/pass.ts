@@ -13,8 +13,6 @@ export interface Passable {
     atDesired: () => void,
     scope?: ObserveScope | 'change',
   ): Promise<{
-    /** False when the plan follows from what the last pass left. */
-    readonly observed: boolean;
     readonly differences: readonly Difference[];
     /** Services that cannot have what is desired, whatever is applied. */
     readonly problems: readonly Problem[];
@@ -37,23 +35,24 @@ export interface PlanWithProblems extends Plan {
 const problemsOf = (plan: Plan): readonly Problem[] =>
   'problems' in plan ? (plan as PlanWithProblems).problems : [];
 
-export const passable = <D, O, P extends Plan>(reconciler: Reconciler<D, O, P>): Passable => ({
+/** `catchUp` prepares the desired state in slices, so that reading it is cheap. */
+export const passable = <D, O, P extends Plan>(
+  reconciler: Reconciler<D, O, P>,
+  catchUp?: () => Promise<unknown>,
+): Passable => ({
   name: reconciler.name,
   async prepare(atDesired, scope = 'full') {
-    let plan = scope === 'change' ? reconciler.change?.(reconciler.desired()) : undefined;
-    const isObserved = plan === undefined;
-    if (plan === undefined) {
-      const observed = await reconciler.observe(scope === 'change' ? 'full' : scope);
-      atDesired();
-      plan = reconciler.plan(reconciler.desired(), observed);
-    } else atDesired();
-    const chosen = plan;
-    return {
-      observed: isObserved,
-      differences: chosen.differences,
-      problems: problemsOf(chosen),
-      apply: () => reconciler.apply(chosen),
-    };
+    await catchUp?.();
+    let planning: P | Promise<P> | undefined =
+      scope === 'change' ? reconciler.change?.(reconciler.desired()) : undefined;
+    if (planning === undefined) {
+      const observed = await reconciler.observe(scope === 'change' ? 'notice' : scope);
+      await catchUp?.();
+      planning = reconciler.plan(reconciler.desired(), observed);
+    }
+    atDesired();
+    const plan = await planning;
+    return { differences: plan.differences, problems: problemsOf(plan), apply: () => reconciler.apply(plan) };
   },
   serviceStatus: (service) => reconciler.serviceStatus?.(service),
   cleanup: (scope) => reconciler.cleanup(scope),

@@ -1,6 +1,9 @@
 import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredTproxy, DesiredTproxyService } from '../../projections/desired/contract.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
+import { sizeOf } from '../../projections/desired/route-table.ts';
 import type {
   TproxyConfig,
   TproxyEngine,
@@ -8,7 +11,7 @@ import type {
   TproxyPeer,
   TproxyService,
 } from '../engines/tproxy/contract.ts';
-import { compareItems } from './compare-items.ts';
+import { compareItems, isSameRoutes } from './compare-items.ts';
 import type { Reconciler } from './contract.ts';
 import type { PlanWithProblems } from './pass.ts';
 
@@ -25,76 +28,77 @@ export interface TproxyPlan extends PlanWithProblems {
 }
 
 /** Configures the TCP engine. Its configuration is replaced at once; flows of services that remain go on. */
-export const createTproxyReconciler = (
-  deps: TproxyDeps,
-): Reconciler<DesiredTproxy, TproxyConfig, TproxyPlan> & {
-  /** SHA-256 of what the engine should hold: the desired state together with where the peers are. */
-  digest(): string;
-} => ({
-  name: 'tproxy',
-  desired: deps.desired,
-  observe: async () => deps.engine.configured(),
-  plan(desired, observed) {
-    const { config, unknown } = toConfig(desired, deps.endpointOf);
-    return {
-      config,
-      differences: [
-        ...compareItems(config.entries, observed.entries, named('entry'), describeService),
-        ...compareItems(config.exits, observed.exits, named('exit'), describeExit),
-        ...compareItems(
-          config.peers,
-          observed.peers,
-          (one) => ({ item: `peer ${one.peerId}` }),
-          describePeer,
-        ),
-      ],
-      problems: [...desired.entries, ...desired.exits]
-        .filter((service) => unknown.has(service.peer_id))
-        .map((service) => ({
-          service_id: service.service_id,
-          reason: `the address of ${service.peer_id} is not known`,
-        })),
-    };
-  },
-  digest: () => hash('sha256', JSON.stringify(toConfig(deps.desired(), deps.endpointOf).config), 'hex'),
-  apply: async (plan) => deps.engine.configure(plan.config),
-  cleanup: async () => deps.engine.configure({ entries: [], exits: [], peers: [] }),
-});
+export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
+  DesiredTproxy,
+  TproxyConfig,
+  TproxyPlan
+> & {
+  /** Extends the digest of the desired state by the addresses of the peers. */
+  digest(ofDesired: string): string;
+} {
+  const servicesOf = memoLast((entries: DesiredTproxy['entries'], exits: DesiredTproxy['exits']) => ({
+    entries: entries.map(toService),
+    peerIds: [
+      ...new Set([...entries, ...exits].flatMap((one) => [one.peer_id, ...(one.standby_peer_ids ?? [])])),
+    ].sort(),
+  }));
 
-/** What the engine is told. Megabits become bits: 10^6, as for every link speed. */
-function toConfig(
-  desired: DesiredTproxy,
-  endpointOf: TproxyDeps['endpointOf'],
-): { readonly config: TproxyConfig; readonly unknown: ReadonlySet<PeerId> } {
-  const peers: TproxyPeer[] = [];
-  const unknown = new Set<PeerId>();
-  const ids = new Set(
-    [...desired.entries, ...desired.exits].flatMap((service) => [
-      service.peer_id,
-      ...(service.standby_peer_ids ?? []),
-    ]),
-  );
-  for (const peerId of [...ids].sort()) {
-    const endpoint = endpointOf(peerId);
-    if (endpoint) peers.push({ peerId, host: endpoint.host, port: endpoint.port });
-    else unknown.add(peerId);
-  }
+  const peersOf = ({ entries, exits }: DesiredTproxy): readonly TproxyPeer[] =>
+    servicesOf(entries, exits).peerIds.flatMap((peerId) => {
+      const endpoint = deps.endpointOf(peerId);
+      return endpoint ? [{ peerId, ...endpoint }] : [];
+    });
+
+  const lastExits = new WeakMap<DesiredTproxyService, TproxyExit>();
+  /** An exit stays the same object while its settings and routes stay, and is then not compared. */
+  const exitsOf = ({ exits, routes }: DesiredTproxy): readonly TproxyExit[] =>
+    exits.map((service) => {
+      const allowed = routes.get(service.service_id) ?? [];
+      const last = lastExits.get(service);
+      if (last?.allowed === allowed) return last;
+      const exit = { ...toService(service), allowed };
+      lastExits.set(service, exit);
+      return exit;
+    });
+
   return {
-    unknown,
-    config: {
-      entries: desired.entries.map(toService),
-      exits: desired.exits.map((exit) => ({
-        ...toService(exit),
-        allowed: exit.destinations.map(({ source_cidr, dest_cidr }) => ({
-          source: source_cidr,
-          destination: dest_cidr,
-        })),
-      })),
-      peers,
+    name: 'tproxy',
+    desired: deps.desired,
+    observe: async () => deps.engine.configured(),
+    plan(desired, observed) {
+      const { entries } = servicesOf(desired.entries, desired.exits);
+      const config = { entries, exits: exitsOf(desired), peers: peersOf(desired) };
+      const known = new Set(config.peers.map(({ peerId }) => peerId));
+      return {
+        config,
+        differences: [
+          ...compareItems(config.entries, observed.entries, named('entry'), describeService),
+          ...compareItems(config.exits, observed.exits, named('exit'), describeExit, isSameExit),
+          ...compareItems(
+            config.peers,
+            observed.peers,
+            (one) => ({ item: `peer ${one.peerId}` }),
+            describePeer,
+          ),
+        ],
+        problems: [...desired.entries, ...desired.exits]
+          .filter((service) => !known.has(service.peer_id))
+          .map((service) => ({
+            service_id: service.service_id,
+            reason: `the address of ${service.peer_id} is not known`,
+          })),
+      };
     },
+    digest: (ofDesired) => hash('sha256', JSON.stringify([ofDesired, peersOf(deps.desired())]), 'hex'),
+    apply: async (plan) => deps.engine.configure(plan.config),
+    cleanup: async () => deps.engine.configure({ entries: [], exits: [], peers: [] }),
   };
 }
 
+const isSameExit = (a: TproxyExit, b: TproxyExit): boolean =>
+  isSameRoutes(a.allowed, b.allowed) && isDeepStrictEqual({ ...a, allowed: b.allowed }, b);
+
+/** Megabits are 10^6 bits, as for every link speed. */
 const toService = (service: DesiredTproxyService): TproxyService => ({
   serviceId: service.service_id,
   name: service.name,
@@ -122,5 +126,5 @@ const describeService = (one: TproxyService): string =>
     .filter((part) => part !== '')
     .join(', ');
 const describeExit = (one: TproxyExit): string =>
-  `${describeService(one)}, ${one.allowed.length} destinations`;
+  `${describeService(one)}, ${sizeOf(one.allowed)} destinations`;
 const describePeer = (one: TproxyPeer): string => `${one.host}:${one.port}`;

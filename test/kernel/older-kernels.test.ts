@@ -180,7 +180,7 @@ async function firewall(
     },
   );
   const pass = async (): Promise<number> => {
-    const next = plan(desired, await observe());
+    const next = await plan(desired, await observe());
     await apply(next);
     return next.differences.length;
   };

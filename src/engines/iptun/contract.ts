@@ -3,28 +3,12 @@
  * enter JavaScript.
  */
 
-import type { PackedRoutes } from './packed-routes.ts';
-
-export interface TunnelRoute {
-  readonly source: string | null;
-  readonly dest: string | null;
-  readonly serviceId: string;
-}
-
-/** Routes of one family that look at the same lengths. The order of classes is the order of evaluation. */
-export interface TunnelClass {
-  readonly family: 'ipv4' | 'ipv6';
-  /** Prefix length, or null when the class does not look at that side. */
-  readonly sourceLength: number | null;
-  readonly destLength: number | null;
-  /** Packed where there may be very many. */
-  readonly routes: readonly TunnelRoute[] | PackedRoutes;
-}
+import type { EngineRoutes } from '../contract.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
   readonly fallback: string | null;
-  readonly classes: readonly TunnelClass[];
+  readonly classes: EngineRoutes;
 }
 
 /** What may pass between this host and a peer. Nothing the peer sends widens it. */

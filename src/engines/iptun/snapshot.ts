@@ -1,8 +1,8 @@
 /** Encodes what the native threads work by; the layouts are native/tunnel/table.h and native/tunnel/policy.h. */
 import { addressBytes } from '../../native/sockaddr.ts';
+import { createRoutePacker } from '../route-packer.ts';
 import type { TunnelPolicy, TunnelSide } from './contract.ts';
 import type { HeldDevice } from './device.ts';
-import { PackedRoutes } from './packed-routes.ts';
 
 export const AES_256_GCM = 1;
 export const CHACHA20_POLY1305 = 2;
@@ -76,10 +76,9 @@ class Writer {
     const at = this.#room(value.length);
     this.#bytes.set(value, at);
   }
-  /** Bytes that somebody else writes. */
-  reserve(length: number): Buffer {
-    const at = this.#room(length);
-    return this.#bytes.subarray(at, at + length);
+  latin1(value: string): void {
+    const at = this.#room(value.length);
+    this.#bytes.write(value, at, 'latin1');
   }
   done(): Buffer {
     return this.#bytes.subarray(0, this.#used);
@@ -146,34 +145,31 @@ export function createPolicyEncoder(
   serviceNumber: (serviceId: string) => number,
 ): (policy: TunnelPolicy) => Buffer {
   const out = new Writer();
-  return (policy) => {
-    out.again();
-    writePolicy(out, policy, serviceNumber);
-    return out.done();
-  };
-}
-
-function writePolicy(out: Writer, policy: TunnelPolicy, serviceNumber: (serviceId: string) => number): void {
+  const words = new Map<string, string>();
+  const pack = createRoutePacker(({ addresses, service_id }) => {
+    if (!words.has(service_id)) {
+      const word = Buffer.alloc(4);
+      word.writeUInt32LE(serviceNumber(service_id));
+      words.set(service_id, word.toString('hex'));
+    }
+    return addresses + words.get(service_id);
+  });
   const side = ({ fallback, classes }: TunnelSide): void => {
     out.u32(fallback === null ? NO_SERVICE : serviceNumber(fallback));
     out.u32(classes.length);
     for (const one of classes) {
       out.u8(one.family === 'ipv4' ? 4 : 6);
-      out.u8(one.sourceLength ?? ANY_ADDRESS);
-      out.u8(one.destLength ?? ANY_ADDRESS);
+      out.u8(one.source_length ?? ANY_ADDRESS);
+      out.u8(one.dest_length ?? ANY_ADDRESS);
       out.u8(0);
-      out.u32(one.routes.length);
-      if (one.routes instanceof PackedRoutes) {
-        one.routes.writeTo(out.reserve(one.routes.records.length), serviceNumber);
-        continue;
-      }
-      for (const route of one.routes) {
-        for (const cidr of [route.source, route.dest])
-          if (cidr !== null) out.bytes(addressBytes(cidr.slice(0, cidr.lastIndexOf('/'))));
-        out.u32(serviceNumber(route.serviceId));
-      }
+      out.u32(one.size);
+      for (const records of pack(one)) out.latin1(records);
     }
   };
-  side(policy.entries);
-  side(policy.exits);
+  return ({ entries, exits }) => {
+    out.again();
+    side(entries);
+    side(exits);
+    return out.done();
+  };
 }

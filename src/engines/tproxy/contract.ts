@@ -1,3 +1,4 @@
+import type { EngineRoutes } from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 
@@ -26,7 +27,7 @@ export interface TproxyService {
 
 export interface TproxyExit extends TproxyService {
   /** A dial is allowed when destination (and client source, where given) lie in one of these. */
-  readonly allowed: readonly { readonly source: string | null; readonly destination: string | null }[];
+  readonly allowed: EngineRoutes;
 }
 
 export interface TproxyPeer {

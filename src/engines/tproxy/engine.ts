@@ -5,6 +5,7 @@
  */
 
 import { lookup } from 'node:dns/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
@@ -29,6 +30,7 @@ import {
   encodeRetire,
   encodeSampleFlows,
   encodeSetPath,
+  encodeSetRules,
   encodeSetSession,
   encodeStopAccepting,
 } from './native-commands.ts';
@@ -65,6 +67,14 @@ const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen
     path === undefined ? [] : [[peerId, path] as const],
   );
 
+const differsOnlyInRoutes = (before: TproxyConfig, after: TproxyConfig): boolean =>
+  isDeepStrictEqual([before.entries, before.peers], [after.entries, after.peers]) &&
+  before.exits.length === after.exits.length &&
+  before.exits.every((exit, at) => {
+    const next = after.exits[at];
+    return exit === next || isDeepStrictEqual({ ...exit, allowed: next?.allowed }, next);
+  });
+
 export function createTproxyEngine(
   options: TproxyEngineOptions,
   deps: TproxyEngineDependencies,
@@ -75,6 +85,8 @@ export function createTproxyEngine(
   const warnSeldom = createWarnSeldom(logger, clock);
   const logEvent = createEventLog(logger, warnSeldom);
   let config: TproxyConfig = EMPTY;
+  /** The exits whose rules the relay has. */
+  let ruled = config.exits;
   let slot: number | undefined;
   let poll = -1;
   let holdsSyns = false;
@@ -188,6 +200,11 @@ export function createTproxyEngine(
       chosen: selection.of(service.peerId)?.transport ?? 'tcp',
     }));
 
+  function sendRules({ exits }: TproxyConfig): void {
+    command(encodeSetRules(ruled, exits));
+    ruled = exits;
+  }
+
   function sendConfig(wanted: TproxyConfig): void {
     command(
       encodeConfigure({
@@ -246,6 +263,8 @@ export function createTproxyEngine(
           shortPath: SHORT_RTT_MS * 1_000,
         }),
       );
+      ruled = [];
+      sendRules(config);
       sendConfig(config);
       addresses.follow(config.peers);
       command(encodeListenDatagrams(carriers[0]?.port ?? chosen.carrierPort));
@@ -293,9 +312,12 @@ export function createTproxyEngine(
       relay.relayStop(ended);
     },
     configure(wanted) {
-      // Comes first: a malformed CIDR throws, and then nothing has changed.
-      sendConfig(wanted);
+      // Comes first: a malformed route throws, and then nothing has changed.
+      sendRules(wanted);
+      const onlyRoutes = differsOnlyInRoutes(config, wanted);
+      if (!onlyRoutes) sendConfig(wanted);
       config = wanted;
+      if (onlyRoutes) return;
       if (slot !== undefined) addresses.follow(wanted.peers);
       selection.review();
     },

@@ -1,5 +1,7 @@
 /** Commands to the native relay as bytes; `src/native/relay/commands.cc` decodes them. Integers are big-endian. */
+
 import { addressBytes } from '../../native/sockaddr.ts';
+import { createRoutePacker } from '../route-packer.ts';
 import type { CarrierSession, TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
 import type { PathKind } from './path-kind.ts';
 
@@ -17,6 +19,7 @@ const COMMAND = {
   setPath: 11,
   listenSyns: 12,
   ownVerdict: 13,
+  setRules: 14,
 } as const;
 
 /** In the order of `struct Limits`. Milliseconds and bytes. */
@@ -58,23 +61,27 @@ export interface NativeLimits {
 }
 
 class Writer {
-  readonly #parts: Buffer[] = [];
+  /** A number is one byte, and a string is latin1. */
+  readonly #parts: (Buffer | string | number)[] = [];
+  #length = 0;
 
-  u8(value: number): this {
-    this.#parts.push(Buffer.of(value));
+  #add(part: Buffer | string | number): this {
+    this.#parts.push(part);
+    this.#length += typeof part === 'number' ? 1 : part.length;
     return this;
   }
 
+  u8(value: number): this {
+    if (!(value >= 0 && value < 256)) throw new RangeError('a number is out of range for the native relay');
+    return this.#add(value);
+  }
+
   u16(value: number): this {
-    const bytes = Buffer.alloc(2);
-    bytes.writeUInt16BE(value);
-    return this.raw(bytes);
+    return this.u8(Math.floor(value / 0x100)).u8(value & 0xff);
   }
 
   u32(value: number): this {
-    const bytes = Buffer.alloc(4);
-    bytes.writeUInt32BE(value);
-    return this.raw(bytes);
+    return this.u16(Math.floor(value / 0x1_0000)).u16(value & 0xffff);
   }
 
   u64(value: number): this {
@@ -95,8 +102,11 @@ class Writer {
   }
 
   raw(bytes: Buffer): this {
-    this.#parts.push(bytes);
-    return this;
+    return this.#add(bytes);
+  }
+
+  latin1(bytes: string): this {
+    return this.#add(bytes);
   }
 
   address(text: string): this {
@@ -104,16 +114,14 @@ class Writer {
     return this.u8(bytes.length).raw(bytes);
   }
 
-  prefix(cidr: string | null): this {
-    if (cidr === null) return this.flag(false);
-    const [address = '', width = ''] = cidr.split('/');
-    if (!/^\d{1,3}$/.test(width) || Number(width) > addressBytes(address).length * 8)
-      throw new RangeError(`not a CIDR: ${cidr}`);
-    return this.flag(true).address(address).u8(Number(width));
-  }
-
   done(): Buffer {
-    return Buffer.concat(this.#parts);
+    const out = Buffer.allocUnsafe(this.#length);
+    let at = 0;
+    for (const part of this.#parts) {
+      if (typeof part === 'number') out[at++] = part;
+      else at += typeof part === 'string' ? out.write(part, at, 'latin1') : part.copy(out, at);
+    }
+    return out;
   }
 }
 
@@ -165,22 +173,18 @@ function transportByte({ transport, chosen }: ChosenService): number {
 /** `chosen`: what `auto` means now. */
 export type ChosenService = TproxyService & { readonly chosen?: 'tcp' | 'kcp' };
 
-/** `peers` have addresses, not names. Throws RangeError for a malformed CIDR or address. */
+/** `peers` have addresses, not names. Throws RangeError for a malformed address. */
 export function encodeConfigure(config: {
   readonly entries: readonly ChosenService[];
-  readonly exits: readonly TproxyExit[];
+  readonly exits: readonly TproxyService[];
   readonly peers: readonly TproxyPeer[];
 }): Buffer {
   const out = new Writer().u8(COMMAND.configure);
-  const services = (all: readonly (ChosenService & Partial<Pick<TproxyExit, 'allowed'>>)[]): void => {
+  const services = (all: readonly ChosenService[]): void => {
     out.u32(all.length);
     for (const service of all) {
       out.text(service.serviceId).text(service.peerId).u32(service.mark).flag(service.fullyTransparent);
-      out
-        .u8(transportByte(service))
-        .u64(service.limitBitsPerSecond)
-        .u32(service.allowed?.length ?? 0);
-      for (const rule of service.allowed ?? []) out.prefix(rule.source).prefix(rule.destination);
+      out.u8(transportByte(service)).u64(service.limitBitsPerSecond);
       out.u8(service.standbyPeerIds?.length ?? 0);
       for (const peerId of service.standbyPeerIds ?? []) out.text(peerId);
     }
@@ -189,6 +193,34 @@ export function encodeConfigure(config: {
   services(config.exits);
   out.u32(config.peers.length);
   for (const peer of config.peers) out.text(peer.peerId).address(peer.host).u16(peer.port);
+  return out.done();
+}
+
+/** In place of a prefix length (`RuleClass::kAny`). */
+const ANY = 0xff;
+const pack = createRoutePacker(({ addresses }) => addresses);
+
+/** Sets the rules of the exits whose routes are not those of `before`. An exit that is gone gets none. */
+export function encodeSetRules(before: readonly TproxyExit[], exits: readonly TproxyExit[]): Buffer {
+  const changed = new Map(
+    exits.filter((exit, at) => exit !== before[at]).map(({ serviceId, allowed }) => [serviceId, allowed]),
+  );
+  for (const { serviceId, allowed } of before.filter((exit, at) => exit !== exits[at])) {
+    if (changed.get(serviceId) === allowed) changed.delete(serviceId);
+    else if (!changed.has(serviceId)) changed.set(serviceId, []);
+  }
+  const out = new Writer().u8(COMMAND.setRules).u32(changed.size);
+  for (const [serviceId, allowed] of changed) {
+    out.text(serviceId).u32(allowed.length);
+    for (const one of allowed) {
+      out
+        .u8(one.family === 'ipv4' ? 4 : 16)
+        .u8(one.source_length ?? ANY)
+        .u8(one.dest_length ?? ANY)
+        .u32(one.size);
+      for (const records of pack(one)) out.latin1(records);
+    }
+  }
   return out.done();
 }
 

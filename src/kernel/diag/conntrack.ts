@@ -34,6 +34,8 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
     const datagram = new Datagram(256);
     const head = { type: GET, flags: NLM_F_DUMP, header: nfgenmsg(0), subject: 'list tracked connections' };
     datagram.add(head, {}, {});
+    // The kernel walks its whole hash table, even if it is empty.
+    datagram.isSlow = true;
     try {
       await socket.dump(datagram, (message) => {
         const flow = readFlow(message);

@@ -42,6 +42,8 @@ export interface MessageHead {
 }
 
 export class Datagram {
+  /** The kernel works or waits for milliseconds on this request, so it is sent from the thread pool. */
+  isSlow = false;
   readonly #writer: NetlinkWriter;
   readonly #messages: SentMessage[] = [];
 

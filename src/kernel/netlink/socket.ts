@@ -3,6 +3,7 @@
  * the first datagram of a dump are queued, so nothing here polls. One request runs at a time.
  */
 
+import { pauseIfDue } from '../../../events/slices.ts';
 import { errnoName, type NativeAddon, SystemCallError, systemCall } from '../../native/addon.ts';
 import { hostInt, readHost16, readHost32, readHostInt32, writeHost16 } from '../../native/byte-order.ts';
 import { KernelError } from '../contract.ts';
@@ -44,8 +45,6 @@ const RECEIVE_BYTES = 256 * 1024;
 const ASYNC_BYTES = 64 * 1024;
 /** Replies of up to 4,000 messages; the default of 212,992 bytes holds only 256. */
 const RECEIVE_BUFFER = 4 * 1024 * 1024;
-/** Dump datagrams decoded before the event loop gets its turn (about 3 x 32 KiB, 2 ms). */
-const DATAGRAMS_PER_TURN = 3;
 /** What the kernel takes of a send buffer for itself (af_netlink.c netlink_sendmsg: len > sk_sndbuf - 32). */
 const SEND_OVERHEAD = 32;
 
@@ -182,9 +181,9 @@ export function openNetlinkSocket(addon: NativeAddon, options: NetlinkSocketOpti
   let tail: Promise<unknown> = Promise.resolve();
   let open = true;
 
-  /** Runs `work` when everything before it has settled. */
+  /** Runs `work` when everything before it has settled. A run of requests would otherwise be one turn. */
   function exclusively<T>(work: () => Promise<T>): Promise<T> {
-    const result = tail.then(() => {
+    const result = tail.then(pauseIfDue).then(() => {
       if (!open) throw new KernelError('EBADF', 9, 'netlink', 'the socket is closed');
       return work();
     });
@@ -215,7 +214,10 @@ export function openNetlinkSocket(addon: NativeAddon, options: NetlinkSocketOpti
     sequence = (sequence + datagram.messages.length) >>> 0;
     const bytes = datagram.numbered(first);
     growSendBuffer(bytes.length);
-    const sent = bytes.length > ASYNC_BYTES ? await addon.sendAsync(fd, bytes, 0) : addon.send(fd, bytes, 0);
+    const sent =
+      datagram.isSlow || bytes.length > ASYNC_BYTES
+        ? await addon.sendAsync(fd, bytes, 0)
+        : addon.send(fd, bytes, 0);
     if (sent < 0) {
       throw refusal(
         -sent,
@@ -314,7 +316,7 @@ export function openNetlinkSocket(addon: NativeAddon, options: NetlinkSocketOpti
         const first = await send(datagram);
         const subject = datagram.messages[0]?.subject ?? 'dump';
         let interrupted = false;
-        for (let datagrams = 1; ; datagrams += 1) {
+        for (;;) {
           const length = receive();
           if (length < 0)
             throw refusal(-length, { subject, path: undefined }, `reading: ${errnoName(-length)}`);
@@ -338,7 +340,7 @@ export function openNetlinkSocket(addon: NativeAddon, options: NetlinkSocketOpti
             }
             onMessage(message);
           }
-          if (datagrams % DATAGRAMS_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve));
+          await pauseIfDue();
         }
       }),
 

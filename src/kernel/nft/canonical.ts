@@ -52,8 +52,15 @@ function withoutUnknown(value: unknown): unknown {
   );
 }
 
-function canonicalRule(rule: NftRule): NftRule {
-  return { comment: rule.comment, expressions: rule.expressions.map(canonicalExpression) };
+/** Most rules of our tables are constants, and a rule that was read is canonical already. */
+const canonicalRules = new WeakMap<NftRule, NftRule>();
+
+export function canonicalRule(rule: NftRule): NftRule {
+  const known = canonicalRules.get(rule);
+  if (known !== undefined) return known;
+  const made = { comment: rule.comment, expressions: rule.expressions.map(canonicalExpression) };
+  canonicalRules.set(rule, made).set(made, made);
+  return made;
 }
 
 function canonicalChain(chain: NftChain): NftChain {

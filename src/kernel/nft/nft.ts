@@ -1,4 +1,5 @@
 /** Reading and committing nf_tables, with the generation id as optimistic lock. */
+import { inSlices } from '../../../events/slices.ts';
 import type { NativeAddon } from '../../native/addon.ts';
 import {
   KernelError,
@@ -67,8 +68,14 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
   let isEchoed = false;
   /** An unbroken run of our own commits: the generations of the first and of the last. */
   let run = { from: Number.NaN, to: Number.NaN };
-  /** Between reading the generation and having committed: our own second commit must not make the first stale. */
   let tail: Promise<unknown> = Promise.resolve();
+
+  /** Commits and reads take turns, so that our own commit never outdates either. */
+  function alone<T>(work: () => Promise<T>): Promise<T> {
+    const result = tail.then(work);
+    tail = result.catch(() => undefined);
+    return result;
+  }
 
   const hasEndAck = () => (endAck ??= probeEndAck(socket));
   const hasDestroy = () => (destroy ??= rehearse(socket, (transaction) => transaction.destroyTable()));
@@ -85,7 +92,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
   async function commitOnce(transaction: Transaction, generation: number): Promise<NftCommit> {
     const acknowledge = (await hasEndAck()) ? 'end' : 'last';
     const echo = transaction.elementBytes <= BULK_BYTES;
-    const datagram = await transaction.encodeInTurns({ generation, acknowledge, echo });
+    const datagram = await inSlices(transaction.encoding({ generation, acknowledge, echo }));
     if (datagram.length > BULK_BYTES) return commitBulk(datagram, generation);
     let isToldNext = false;
     await socket.request(datagram, (message) => {
@@ -138,9 +145,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
         }
       }
     };
-    const result = tail.then(work);
-    tail = result.catch(() => undefined);
-    return result;
+    return alone(work);
   }
 
   /** Adds the step that removes the table if it is there; safe because the generation locks what was read. */
@@ -151,11 +156,12 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
 
   return {
     portId: socket.portId,
-    readTable: (family, name, options) => readSnapshot(socket, family, name, options?.elements),
-    compareTable: (family, name, expected) => compareSnapshot(socket, family, name, expected),
+    readTable: (family, name, options) => readSnapshot({ socket, alone }, family, name, options?.elements),
+    compareTable: (family, name, expected) => compareSnapshot({ socket, alone }, family, name, expected),
     ownsTable: (family, name) => ownsTable(socket, family, name),
     generation: () => readGeneration(socket),
-    isOursSince: async (generation) => (await readGeneration(socket)) === latestOfOurs(generation),
+    isOursSince: (generation) =>
+      alone(async () => (await readGeneration(socket)) === latestOfOurs(generation)),
     listTables: () => readTables(socket),
 
     replaceTable: (table, options) =>

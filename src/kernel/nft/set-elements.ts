@@ -1,5 +1,7 @@
 /** The elements of one set as the kernel holds them: read, or compared with what they should be. */
+
 import { createHash, type Hash } from 'node:crypto';
+import { forEachOf, inSlices } from '../../../events/slices.ts';
 import type { NftDeviation, NftElement, NftExpectedSet } from '../contract.ts';
 import { KernelError } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';
@@ -39,41 +41,36 @@ export async function readAll(source: SetSource): Promise<readonly NftElement[]>
   });
 }
 
+/** By table: SHA-256 of the dump that held exactly the expected elements. The same dump again needs no lookups. */
+const verified = new WeakMap<NftExpectedSet, Map<string, string>>();
+
 /** How the elements differ from what is expected; undefined: they do not. */
 export async function compareElementsOf(
   source: SetSource,
   expected: NftExpectedSet,
 ): Promise<NftDeviation | undefined> {
-  const { verified = '' } = expected;
-  if (verified !== '' && (await digestElements(source)) === verified) return undefined;
+  const digests = verified.get(expected) ?? new Map<string, string>();
+  verified.set(expected, digests);
+  if (digests.has(source.table) && (await digestElements(source)) === digests.get(source.table))
+    return undefined;
   const { deviation } = await untilSettled(source, async (each) => {
-    const pass = {};
+    const right = new Set<string>();
     const foreign = new Map<string, NftElement>();
     const hash = createHash('sha256');
-    let right = 0;
-    let twice = false;
     let count = 0;
-    // An empty one equals no digest, and is gone when the elements change meanwhile.
-    expected.verified = '';
     await each((element) => {
       count += 1;
       const wanted = expected.elements.get(element.key);
-      if (wanted !== undefined && wanted.data === element.data) {
-        if (wanted.seen === pass) twice = true;
-        wanted.seen = pass;
-        right += 1;
-      } else {
-        if (foreign.has(element.key)) twice = true;
-        foreign.set(element.key, element);
-      }
+      if (wanted !== undefined && wanted.data === element.data) right.add(wanted.key);
+      else foreign.set(element.key, element);
     }, hash);
-    if (twice || (source.count ?? count) !== count) return undefined;
-    if (foreign.size === 0 && right === expected.elements.size) {
-      if (expected.verified === '') expected.verified = hash.digest('hex');
+    if (right.size + foreign.size !== count || (source.count ?? count) !== count) return undefined;
+    if (foreign.size === 0 && right.size === expected.elements.size) {
+      digests.set(source.table, hash.digest('hex'));
       return { deviation: undefined };
     }
     const missing: NftElement[] = [];
-    for (const element of expected.elements.values()) if (element.seen !== pass) missing.push(element);
+    await inSlices(forEachOf(expected.elements.values(), (one) => right.has(one.key) || missing.push(one)));
     return { deviation: { set: expected.name, missing, foreign: [...foreign.values()] } };
   });
   return deviation;

@@ -13,7 +13,7 @@ import type {
 import { KernelError } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';
 import type { NetlinkSocket } from '../netlink/socket.ts';
-import { canonicalTable } from './canonical.ts';
+import { canonicalRule, canonicalTable } from './canonical.ts';
 import { dataTypeName, isSameKind, keyTypeNames } from './data-types.ts';
 import { decode, dump, get } from './requests.ts';
 import {
@@ -38,6 +38,12 @@ import { decodeComment } from './userdata.ts';
 
 /** Reads that another program's commits may spoil before we give up. */
 const ATTEMPTS = 20;
+
+interface Reader {
+  readonly socket: NetlinkSocket;
+  /** Runs the work while this process commits nothing. */
+  readonly alone: <T>(work: () => Promise<T>) => Promise<T>;
+}
 
 export async function readGeneration(socket: NetlinkSocket): Promise<number> {
   let generation: number | undefined;
@@ -76,27 +82,27 @@ export async function readTables(socket: NetlinkSocket): Promise<{ family: strin
  * (NLM_F_DUMP_INTR covers rules and chains only), so the generation is the lock of this reader.
  */
 export async function readSnapshot(
-  socket: NetlinkSocket,
+  reader: Reader,
   family: TableFamily,
   name: string,
   elements = true,
 ): Promise<{ readonly generation: number; readonly table: NftTable | undefined }> {
-  const { generation, result } = await consistently(socket, family, name, () =>
-    readOnce(socket, family, name, elements ? readAll : async () => []),
+  const { generation, result } = await consistently(reader, family, name, () =>
+    readOnce(reader.socket, family, name, elements ? readAll : async () => []),
   );
   return { generation, table: result === undefined ? undefined : canonicalTable(result) };
 }
 
 /** Reads like `readSnapshot`, but hands the elements of expected sets to a comparison instead of keeping them. */
 export async function compareSnapshot(
-  socket: NetlinkSocket,
+  reader: Reader,
   family: TableFamily,
   name: string,
   expected: ReadonlyMap<string, NftExpectedSet>,
 ): Promise<NftComparison> {
-  const { generation, result } = await consistently(socket, family, name, async () => {
+  const { generation, result } = await consistently(reader, family, name, async () => {
     const deviations: NftDeviation[] = [];
-    const table = await readOnce(socket, family, name, async (source) => {
+    const table = await readOnce(reader.socket, family, name, async (source) => {
       if (setOf(source.head, []).timeoutMs !== undefined) return [];
       const wanted = expected.get(source.head.name ?? '');
       if (wanted === undefined || !isSameKind(setOf(source.head, []), wanted)) return readAll(source);
@@ -104,7 +110,7 @@ export async function compareSnapshot(
       if (deviation !== undefined) deviations.push(deviation);
       return [];
     });
-    if (table?.owned !== true || (await ownsTable(socket, family, name))) return { table, deviations };
+    if (table?.owned !== true || (await ownsTable(reader.socket, family, name))) return { table, deviations };
     // A table that outlived its owner carries the flag, and protects nothing until it is taken over.
     return { table: { ...table, owned: false }, deviations };
   });
@@ -113,16 +119,18 @@ export async function compareSnapshot(
 }
 
 async function consistently<T>(
-  socket: NetlinkSocket,
+  { socket, alone }: Reader,
   family: TableFamily,
   name: string,
   read: () => Promise<T>,
 ): Promise<{ readonly generation: number; readonly result: T }> {
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
+  async function once() {
     const generation = await readGeneration(socket);
     try {
       const result = await read();
-      if ((await readGeneration(socket)) === generation) return { generation, result };
+      const now = await readGeneration(socket);
+      // No other program can change a table that we own.
+      if (now === generation || (await ownsTable(socket, family, name))) return { generation: now, result };
     } catch (error) {
       // Objects may vanish between two dumps; then the generation has moved on too.
       const moved =
@@ -131,6 +139,11 @@ async function consistently<T>(
         (await readGeneration(socket)) !== generation;
       if (!moved && !isInterrupted(error)) throw error;
     }
+    return undefined;
+  }
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
+    const consistent = await alone(once);
+    if (consistent !== undefined) return consistent;
   }
   throw new KernelError(
     'EAGAIN',
@@ -203,7 +216,7 @@ async function readOnce(
     { table: name },
     (message) => {
       const rule = decode(ruleSchema, message);
-      if (rule.table === name) byName.get(rule.chain)?.rules.push(ruleOf(rule));
+      if (rule.table === name) byName.get(rule.chain)?.rules.push(canonicalRule(ruleOf(rule)));
     },
   );
 

@@ -1,4 +1,5 @@
 /** Encodes an nf_tables transaction: BATCH_BEGIN with the generation it was computed from, the steps, BATCH_END. */
+import { atOnce, type Work } from '../../../events/slices.ts';
 import type {
   NftBaseChain,
   NftChain,
@@ -81,9 +82,6 @@ export interface TransactionOptions {
 
 /** Room for a step beside its elements: the longest rules take some 400 bytes. A datagram grows where it takes more. */
 const BYTES_A_STEP = 512;
-
-/** Encoded before the event loop gets its turn: some 8,000 elements. */
-const BYTES_PER_TURN = 256 * 1024;
 
 /** Steps are encoded when given, except that the one which shall acknowledge is only known at the end. */
 export class Transaction {
@@ -255,24 +253,14 @@ export class Transaction {
 
   /** The whole transaction as one datagram: the kernel takes a batch only in one send. */
   encode(options: TransactionOptions): Datagram {
-    const datagram = this.#begin(options);
-    for (let index = 0; index < this.#steps.length; index += 1) this.#step(datagram, index, options);
-    return this.#end(datagram, options);
+    return atOnce(this.encoding(options));
   }
 
-  /** The same; a large one lets the event loop have its turn every few milliseconds. */
-  encodeInTurns(options: TransactionOptions): Datagram | Promise<Datagram> {
-    return this.#bytes < BYTES_PER_TURN ? this.encode(options) : this.#encodeInTurns(options);
-  }
-
-  async #encodeInTurns(options: TransactionOptions): Promise<Datagram> {
+  *encoding(options: TransactionOptions): Work<Datagram> {
     const datagram = this.#begin(options);
-    let turn = BYTES_PER_TURN;
     for (let index = 0; index < this.#steps.length; index += 1) {
       this.#step(datagram, index, options);
-      if (datagram.length < turn) continue;
-      turn = datagram.length + BYTES_PER_TURN;
-      await new Promise((resolve) => setImmediate(resolve));
+      yield;
     }
     return this.#end(datagram, options);
   }

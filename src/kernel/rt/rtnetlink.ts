@@ -73,6 +73,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
   ): Promise<boolean> {
     const datagram = new Datagram(512);
     datagram.add({ type, flags: flags | NLM_F_ACK, header, subject }, schema, value);
+    datagram.isSlow = type === RTM.deleteLink;
     try {
       await socket.request(datagram);
       return true;
@@ -146,29 +147,34 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     return found;
   }
 
-  async function routeTo(address: string): Promise<Route | undefined> {
-    const destination = hexOfAddress(address);
-    const header = eightBytes(familyNumber(address.includes(':') ? 'ipv6' : 'ipv4'), destination.length * 4);
+  /** Asks for one object. Undefined if the kernel answers with one of the errors in `absent`. */
+  async function get<S extends Schema, T>(
+    head: { readonly type: number; readonly header: Buffer; readonly subject: string },
+    schema: S,
+    question: Of<S>,
+    read: (value: Of<S>, message: ReceivedMessage) => T | undefined,
+    absent: readonly string[],
+  ): Promise<T | undefined> {
     const datagram = new Datagram(256);
-    datagram.add(
-      { type: RTM.getRoute, flags: NLM_F_ACK, header, subject: `find the route to ${address}` },
-      routeSchema,
-      { destination },
-    );
-    // No route, or one of the types unreachable, prohibit and blackhole.
-    const [route] = await emptyWhere(['ENETUNREACH', 'EHOSTUNREACH', 'EACCES', 'EINVAL'], async () => {
-      const found: (Route | undefined)[] = [];
+    datagram.add({ ...head, flags: NLM_F_ACK }, schema, question);
+    const [one] = await emptyWhere(absent, async () => {
+      const found: (T | undefined)[] = [];
       await socket.request(datagram, (message) => {
-        found.push(
-          readAnyRoute(
-            decodeAttributes(routeSchema, message.bytes, message.start + header.length, message.end),
-            message,
-          ),
-        );
+        const { bytes, start, end } = message;
+        found.push(read(decodeAttributes(schema, bytes, start + head.header.length, end), message));
       });
       return found;
     });
-    return route;
+    return one;
+  }
+
+  async function routeTo(address: string): Promise<Route | undefined> {
+    const destination = hexOfAddress(address);
+    const header = eightBytes(familyNumber(address.includes(':') ? 'ipv6' : 'ipv4'), destination.length * 4);
+    const head = { type: RTM.getRoute, header, subject: `find the route to ${address}` };
+    // No route, or one of the types unreachable, prohibit and blackhole.
+    const absent = ['ENETUNREACH', 'EHOSTUNREACH', 'EACCES', 'EINVAL'];
+    return get(head, routeSchema, { destination }, readAnyRoute, absent);
   }
 
   async function rules(family?: IpFamily): Promise<PolicyRule[]> {
@@ -194,7 +200,8 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
       group: LINK_GROUP,
       info: { kind: 'macvlan', data: { mode: MACVLAN_MODE_BRIDGE } },
     });
-    const made = (await links()).find((link) => link.name === request.name);
+    const head = { type: RTM.getLink, header: linkHeader(), subject };
+    const made = await get(head, linkSchema, { name: request.name }, readLink, ['ENODEV']);
     if (made === undefined)
       throw new KernelError('ENODEV', 19, subject, 'it vanished right after it was made');
     try {

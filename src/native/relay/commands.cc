@@ -41,6 +41,10 @@ class Reader {
     const uint8_t* from = Take(N);
     if (from != nullptr) memcpy(out->data(), from, N);
   }
+  std::vector<uint8_t> Bytes(size_t length) {
+    const uint8_t* from = Take(length);
+    return from == nullptr ? std::vector<uint8_t>() : std::vector<uint8_t>(from, from + length);
+  }
   Address Ip() {
     Address address;
     address.width = U8();
@@ -70,13 +74,27 @@ class Reader {
   bool ok_ = true;
 };
 
-std::optional<Prefix> ReadPrefix(Reader& in) {
-  if (!in.Flag()) return std::nullopt;
-  Prefix prefix;
-  prefix.address = in.Ip();
-  prefix.length = in.U8();
-  if (prefix.length > prefix.address.width * 8) in.Fail();
-  return prefix;
+RuleClass ReadRuleClass(Reader& in) {
+  RuleClass one;
+  one.width = in.U8();
+  one.source = in.U8();
+  one.destination = in.U8();
+  if ((one.width != 4 && one.width != 16) || one.key_length() == 0) in.Fail();
+  for (const uint8_t length : {one.source, one.destination}) {
+    if (length != RuleClass::kAny && length > one.width * 8) in.Fail();
+  }
+  one.keys = in.Bytes(in.U32() * one.key_length());
+  return one;
+}
+
+SetRules ReadRules(Reader& in) {
+  SetRules change;
+  for (uint32_t count = in.U32(); count > 0 && in.ok(); count -= 1) {
+    auto rules = std::make_shared<Rules>();
+    change.services.emplace_back(in.Text(), rules);
+    for (uint32_t classes = in.U32(); classes > 0 && in.ok(); classes -= 1) rules->push_back(ReadRuleClass(in));
+  }
+  return change;
 }
 
 std::vector<Service> ReadServices(Reader& in) {
@@ -93,12 +111,6 @@ std::vector<Service> ReadServices(Reader& in) {
     if (transport > 3) in.Fail();
     service.bits_per_second = in.U64();
     if (!IsServiceId(service.id)) in.Fail();
-    for (uint32_t rules = in.U32(); rules > 0 && in.ok(); rules -= 1) {
-      Rule rule;
-      rule.source = ReadPrefix(in);
-      rule.destination = ReadPrefix(in);
-      service.rules.push_back(std::move(rule));
-    }
     for (uint8_t peers = in.U8(); peers > 0 && in.ok(); peers -= 1) service.standby.push_back(in.Text());
     services.push_back(std::move(service));
   }
@@ -147,45 +159,11 @@ SetSession ReadSession(Reader& in) {
 
 }  // namespace
 
-int SpecialPrefix(const Address& address) {
-  const uint8_t first = address.bytes[0];
-  if (address.width == 4) {
-    if (first == 127 || first == 0) return 8;
-    return first >= 224 ? 3 : -1;
-  }
-  if (first == 0xff) return 8;
-  for (int index = 0; index < 15; index += 1) {
-    if (address.bytes[index] != 0) return -1;
-  }
-  return address.bytes[15] <= 1 ? 128 : -1;
-}
-
-bool Prefix::Contains(const Address& other) const {
-  if (other.width != address.width) return false;
-  const size_t whole = length / 8, rest = length % 8;
-  if (memcmp(address.bytes, other.bytes, whole) != 0) return false;
-  if (rest == 0) return true;
-  const uint8_t mask = static_cast<uint8_t>(0xff << (8 - rest));
-  return (address.bytes[whole] & mask) == (other.bytes[whole] & mask);
-}
-
 bool Service::Allows(const std::string& from_peer, const Open& open) const {
   if (from_peer != peer || open.service != id || open.destination_port == 0) return false;
   if (open.source.width != open.destination.width) return false;
   // Nobody's client has such an address; a server of the exit itself would take it for the exit.
-  if (transparent && SpecialPrefix(open.source) >= 0) return false;
-  const int special = SpecialPrefix(open.destination);
-  for (const Rule& rule : rules) {
-    // A rule without either would allow everything; no route looks like that.
-    if (!rule.source && !rule.destination) continue;
-    if (rule.source && !rule.source->Contains(open.source)) continue;
-    if (!rule.destination) {
-      if (special < 0) return true;
-      continue;
-    }
-    if (rule.destination->Contains(open.destination) && (special < 0 || rule.destination->length >= special)) return true;
-  }
-  return false;
+  return !transparent || SpecialPrefix(open.source) < 0;
 }
 
 std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length) {
@@ -253,6 +231,9 @@ std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length) {
       break;
     case 13:
       command = OwnVerdict{in.Text(), in.U16()};
+      break;
+    case 14:
+      command = ReadRules(in);
       break;
     default:
       return std::nullopt;

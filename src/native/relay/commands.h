@@ -8,22 +8,9 @@
 #include <vector>
 
 #include "link_keys.h"
+#include "rules.h"
 
 namespace arctic::relay {
-
-struct Prefix {
-  Address address;
-  uint8_t length = 0;
-  bool Contains(const Address& other) const;
-};
-
-// For loopback, unspecified and multicast addresses the length of their prefix, else -1. A rule has to name these: `0.0.0.0/0`
-// does not include the exit's loopback.
-int SpecialPrefix(const Address& address);
-
-struct Rule {
-  std::optional<Prefix> source, destination;
-};
 
 struct Service {
   std::string id, peer;
@@ -35,13 +22,11 @@ struct Service {
   bool probed = false;
   // 0 is unlimited.
   uint64_t bits_per_second = 0;
-  // Exit only.
-  std::vector<Rule> rules;
   // Entry only: further exits of the service, to which links are kept warm.
   std::vector<std::string> standby;
 
   bool HasExit(const std::string& one) const { return one == peer || std::count(standby.begin(), standby.end(), one) > 0; }
-  // The configuration alone decides which dials an exit allows; nothing that a peer sends widens it.
+  // An exit dials only if this and its RuleBook allow it. Nothing that a peer sends widens either.
   bool Allows(const std::string& from_peer, const Open& open) const;
 };
 
@@ -118,7 +103,7 @@ struct SampleFlows {
 };
 
 using Command = std::variant<Limits, Configure, SetSession, NoSession, Retire, Listen, StopAccepting, ResetAll, ListenDatagrams,
-                             SampleFlows, SetPath, ListenSyns, OwnVerdict>;
+                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules>;
 
 // Nothing for bytes that are not exactly one command.
 std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length);

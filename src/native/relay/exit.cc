@@ -72,7 +72,12 @@ void Exit::RefuseOpen(Link* link, const Open& open) {
 // Whether a service and route of this peer allow it.
 bool Exit::Allowed(const Link* link, const Open& open) const {
   const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
-  return state != nullptr && state->config->Allows(link->session->peer, open);
+  return state != nullptr && state->config->Allows(link->session->peer, open) && rules_.Allows(open);
+}
+
+void Exit::Set(const SetRules& change) {
+  rules_.Set(change);
+  ServeEarly();
 }
 
 // False while it has to wait: for a route that allows it, or for the verdict on a destination on this host.

@@ -18,6 +18,7 @@ class Exit : public FlowOwner {
   bool OnRefusedFrame(Link* link, FrameType type, const uint8_t* payload, size_t length);
   // Decides again on the OPENs that wait.
   void ServeEarly();
+  void Set(const SetRules& change);
   // Ends the wait of the link's OPEN, if it has one.
   std::unique_ptr<Open> TakeEarly(Link* link);
   void FinishConnect(Flow* flow);
@@ -37,6 +38,7 @@ class Exit : public FlowOwner {
   Flows& flows_;
   OwnHost& own_host_;
   KeySet& dialed_;
+  RuleBook rules_;
   Dialer dialer_;
   LinkSet early_;
 };

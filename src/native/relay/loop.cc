@@ -126,6 +126,7 @@ void Loop::Obey(const Order& order) {
       [this](const SharedListener& listener) { listeners_.Add(listener); },
       [this](const ListenDatagrams& listen) { lines_.Listen(listen); },
       [this](const ListenSyns& listen) { entry_.Listen(listen); },
+      [this](const SetRules& change) { exit_.Set(change); },
       [this](const OwnVerdict& verdict) {
         own_host_.Note(verdict, thread_.now());
         exit_.ServeEarly();

@@ -17,7 +17,7 @@ struct SharedListener {
 };
 struct Quit {};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
-                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, Quit>;
+                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, Quit>;
 
 // A captured connection.
 struct Captured {

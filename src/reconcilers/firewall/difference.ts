@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ClassRoute } from '../../../projections/desired/contract.ts';
+import { forEachOf, type Work } from '../../../events/slices.ts';
 import type {
   NftChain,
   NftChange,
@@ -8,125 +8,169 @@ import type {
   NftSet,
   NftTable,
 } from '../../kernel/contract.ts';
-import { hostWord } from '../../kernel/nft/expressions.ts';
 import type { Difference } from '../contract.ts';
-import { INTERFACES } from './packets.ts';
-import { type MapChanges, type RouteElement, type RouteMaps, toSet } from './route-maps.ts';
-import { routeOfKey } from './select.ts';
+import type { ElementNames } from './element-names.ts';
+import { pairElements, type RouteElement, type RouteMap, type RouteMaps } from './route-maps.ts';
 import type { TableFrame } from './table-frame.ts';
 
-/** How a table becomes what is desired: not at all, step by step, or anew. */
+export type TableId = Pick<NftTable, 'family' | 'name'>;
+
 export type TableStep =
-  | { readonly kind: 'none' }
-  | { readonly kind: 'remove'; readonly table: TableId }
-  /** `over`: there is a table in its place. */
-  | { readonly kind: 'replace'; readonly table: NftTable; readonly over: boolean }
-  | { readonly kind: 'change'; readonly table: NftTable; readonly changes: readonly NftChange[] };
+  | { readonly kind: 'remove' | 'create' | 'replace'; readonly table: TableFrame }
+  | { readonly kind: 'change'; readonly table: TableFrame; readonly changes: readonly NftChange[] };
 
-type TableId = Pick<NftTable, 'family' | 'name'>;
-
-export interface TableComparison {
-  readonly step: TableStep;
-  readonly differences: readonly Difference[];
-}
-
-/** Past this share of the elements a whole replacement is cheaper than single steps (netlink note, section 5). */
+/** Past this share of the elements a whole replacement is cheaper than single steps. */
 const REPLACE_SHARE = 0.5;
+/** Differences of one table from which further elements are only counted. */
+const MOST_NAMED = 1_000;
 const itemOf = ({ family, name }: TableId): string => `table ${family} ${name}`;
 
-/** What stands in the kernel, as far as is known: the frame, the sets besides our maps, and how the maps differ. */
+/** A table in the kernel. Its maps of routes hold `maps`, apart from the `deviations`. */
 export interface HeldTable {
   readonly frame: TableFrame;
-  /** Names of the maps of routes that are there. */
-  readonly maps: ReadonlySet<string>;
+  readonly maps: RouteMaps;
   readonly deviations: NftComparison['deviations'];
 }
 
-/** What was read, split into our maps and the rest. */
-export function heldOf(table: NftTable, deviations: NftComparison['deviations'], maps: RouteMaps): HeldTable {
-  const isMap = (set: NftSet): boolean => {
-    const map = maps.maps.get(set.name);
-    return map !== undefined && describeType(map) === describeType(set);
-  };
-  const ours = table.sets.filter(isMap);
-  return {
-    frame: { ...table, sets: table.sets.filter((set) => !ours.includes(set)) },
-    maps: new Set(ours.map((set) => set.name)),
-    deviations,
-  };
+/** Splits a table that was compared with these maps into them and its frame. */
+export function heldOf(
+  table: NftTable,
+  deviations: NftComparison['deviations'],
+  expected: RouteMaps,
+): HeldTable {
+  const maps = new Map<string, RouteMap>();
+  const sets: NftSet[] = [];
+  for (const set of table.sets) {
+    const map = expected.get(set.name);
+    if (map !== undefined && describeType(map) === describeType(set)) maps.set(map.name, map);
+    else sets.push(set);
+  }
+  return { frame: { ...table, sets }, maps, deviations };
 }
 
-/** What stands in the kernel of a table that nobody has touched since it was applied, before the maps changed by `since`. */
-export function heldSince(frame: TableFrame, maps: RouteMaps, since: MapChanges): HeldTable {
-  const names = new Set([...maps.maps.keys()].filter((map) => !since.come.has(map)));
-  for (const map of since.gone) names.add(map);
-  return { frame, maps: names, deviations: [] };
+function* toSet({ name, keyTypes, dataType, elements: all }: RouteMap): Work<NftSet> {
+  const elements: NftElement[] = [];
+  yield* forEachOf(all.values(), (element) => elements.push(element));
+  return { name, keyTypes, ...(dataType && { dataType }), elements };
 }
 
 /** The table as one transaction writes it. */
-const wholeTable = (frame: TableFrame, maps: RouteMaps): NftTable => ({
-  ...frame,
-  sets: [...frame.sets, ...Array.from(maps.maps.values(), toSet)],
-});
-
-/**
- * Compares a table with what is held, when the maps have since changed by `since`. `names` is asked only where something
- * differs.
- */
-export function compareTables(
-  desired: TableFrame | undefined,
-  held: HeldTable | undefined,
-  table: TableId,
-  maps: RouteMaps,
-  since: MapChanges,
-  names: ElementNames,
-): TableComparison {
-  const item = itemOf(table);
-  if (desired === undefined)
-    return held === undefined
-      ? { step: { kind: 'none' }, differences: [] }
-      : {
-          step: { kind: 'remove', table },
-          differences: [{ item, desired: null, observed: 'present' }],
-        };
-  if (held === undefined)
-    return {
-      step: { kind: 'replace', table: wholeTable(desired, maps), over: false },
-      differences: [{ item, desired: 'present', observed: null }],
-    };
-
-  const differences: Difference[] = [];
-  const steps = new Steps();
-  let whole = compareHeads(desired, held.frame, differences);
-  if (compareChains(desired.chains, held.frame.chains, differences, steps)) whole = true;
-  if (compareSets(desired.sets, held.frame.sets, differences, steps, names)) whole = true;
-  if (compareMaps(maps, held, since, differences, steps, names)) whole = true;
-  if (differences.length === 0) return { step: { kind: 'none' }, differences };
-  if (whole || steps.elements > Math.max(100, maps.size * REPLACE_SHARE))
-    return { step: { kind: 'replace', table: wholeTable(desired, maps), over: true }, differences };
-  // A change names the types of the sets it touches; their elements are none of its business.
-  const shapes = Array.from(maps.maps.values(), (map) => ({ ...map, elements: [] }));
-  const sets = [...desired.sets, ...shapes];
-  return { step: { kind: 'change', table: { ...desired, sets }, changes: steps.inOrder() }, differences };
+export function* wholeTable(frame: TableFrame, maps: RouteMaps): Work<NftTable> {
+  const sets = [...frame.sets];
+  for (const map of maps.values()) sets.push(yield* toSet(map));
+  return { ...frame, sets };
 }
 
-/** The order that keeps every reference satisfied: sets before the rules that use them, and away after. */
+/** Undefined if the kernel holds the desired table. */
+export function* compareTables(
+  desired: TableFrame | undefined,
+  held: HeldTable | undefined,
+  maps: RouteMaps,
+  names: ElementNames,
+): Work<{ readonly step: TableStep; readonly differences: readonly Difference[] } | undefined> {
+  if (desired === undefined)
+    return (
+      held && {
+        step: { kind: 'remove', table: held.frame },
+        differences: [{ item: itemOf(held.frame), desired: null, observed: 'present' }],
+      }
+    );
+  if (held === undefined)
+    return {
+      step: { kind: 'create', table: desired },
+      differences: [{ item: itemOf(desired), desired: 'present', observed: null }],
+    };
+
+  const steps = new Steps(names);
+  const { differences } = steps;
+  let whole = false;
+  if (desired !== held.frame) {
+    if (compareHeads(desired, held.frame, differences)) whole = true;
+    if (compareChains(desired.chains, held.frame.chains, differences, steps)) whole = true;
+    if (yield* compareSets(desired.sets, held.frame.sets, steps)) whole = true;
+  }
+  if (yield* compareMaps(maps, held, steps)) whole = true;
+  if (differences.length === 0) return undefined;
+  const size = [...maps.values()].reduce((sum, map) => sum + map.elements.size, 0);
+  return whole || steps.elements > Math.max(100, size * REPLACE_SHARE)
+    ? { step: { kind: 'replace', table: desired }, differences }
+    : { step: { kind: 'change', table: desired, changes: steps.inOrder() }, differences };
+}
+
+type ElementPair = readonly [held: RouteElement | undefined, wanted: RouteElement | undefined];
+
+/** The steps for one table, and the differences that they remove. */
 class Steps {
-  readonly addSets: NftChange[] = [];
-  readonly elementChanges: NftChange[] = [];
+  readonly differences: Difference[] = [];
+  readonly #addSets: NftChange[] = [];
   readonly rules: NftChange[] = [];
   readonly deleteSets: NftChange[] = [];
   elements = 0;
+  readonly #elementChanges: NftChange[] = [];
+  readonly #names: ElementNames;
 
-  /** Removes before it adds: an element that gets another value goes first. */
-  elementsOf(set: string, remove: readonly NftElement[], add: readonly NftElement[]): void {
-    if (remove.length > 0) this.elementChanges.push({ kind: 'delete-elements', set, elements: remove });
-    if (add.length > 0) this.elementChanges.push({ kind: 'add-elements', set, elements: add });
+  constructor(names: ElementNames) {
+    this.#names = names;
+  }
+
+  addSet(set: NftSet): void {
+    this.differences.push({
+      item: `map ${set.name}`,
+      desired: `${set.elements.length} elements`,
+      observed: null,
+    });
+    this.#addSets.push({ kind: 'add-set', set });
+    this.elements += set.elements.length;
+  }
+
+  /** An element that gets another value is deleted, then added. */
+  *changeElements(set: string, pairs: Iterable<ElementPair>): Work {
+    const names = this.#names;
+    const remove: NftElement[] = [];
+    const add: NftElement[] = [];
+    let count = 0;
+    yield* forEachOf(pairs, ([held, wanted]) => {
+      const element = wanted ?? held;
+      if (element === undefined || (held && wanted && held.data === wanted.data)) return;
+      if (held) remove.push(held);
+      if (wanted) add.push(wanted);
+      if (this.differences.length >= MOST_NAMED) count += 1;
+      else
+        this.differences.push({
+          ...names.of(set, element),
+          desired: wanted ? names.value(wanted.data) : null,
+          observed: held ? names.value(held.data) : null,
+        });
+    });
+    if (count > 0)
+      this.differences.push({
+        item: `map ${set}`,
+        desired: 'as configured',
+        observed: `${count} more elements differ`,
+        count,
+      });
+    if (remove.length > 0) this.#elementChanges.push({ kind: 'delete-elements', set, elements: remove });
+    if (add.length > 0) this.#elementChanges.push({ kind: 'add-elements', set, elements: add });
     this.elements += remove.length + add.length;
   }
 
+  /** The same for two lists in any order. */
+  *replaceElements(set: string, held: readonly NftElement[], wanted: readonly NftElement[]): Work {
+    const left = new Map<string, NftElement>();
+    yield* forEachOf(held, (element) => left.set(element.key, element));
+    function* pairs(): Generator<ElementPair> {
+      for (const element of wanted) {
+        yield [left.get(element.key), element];
+        left.delete(element.key);
+      }
+      for (const element of left.values()) yield [element, undefined];
+    }
+    yield* this.changeElements(set, pairs());
+  }
+
+  /** Sets are added before the rules that use them, and deleted after those. */
   inOrder(): readonly NftChange[] {
-    return [...this.addSets, ...this.elementChanges, ...this.rules, ...this.deleteSets];
+    return [...this.#addSets, ...this.#elementChanges, ...this.rules, ...this.deleteSets];
   }
 }
 
@@ -212,34 +256,22 @@ function compareRules(desired: NftChain, observed: NftChain, differences: Differ
 }
 
 /** True when only a whole replacement will do. */
-function compareSets(
-  desired: readonly NftSet[],
-  observed: readonly NftSet[],
-  differences: Difference[],
-  steps: Steps,
-  names: ElementNames,
-): boolean {
+function* compareSets(desired: readonly NftSet[], observed: readonly NftSet[], steps: Steps): Work<boolean> {
+  const { differences } = steps;
   let whole = false;
   const held = new Map(observed.map((set) => [set.name, set]));
   for (const set of desired) {
     const other = held.get(set.name);
     held.delete(set.name);
-    if (other === undefined) {
-      differences.push({
-        item: `map ${set.name}`,
-        desired: `${set.elements.length} elements`,
-        observed: null,
-      });
-      steps.addSets.push({ kind: 'add-set', set });
-      steps.elements += set.elements.length;
-    } else if (describeType(set) !== describeType(other)) {
+    if (other === undefined) steps.addSet(set);
+    else if (describeType(set) !== describeType(other)) {
       differences.push({
         item: `map ${set.name}`,
         desired: describeType(set),
         observed: describeType(other),
       });
       whole = true;
-    } else compareElements(set, other.elements, differences, steps, names);
+    } else yield* steps.replaceElements(set.name, other.elements, set.elements);
   }
   for (const set of held.values()) {
     differences.push({ item: `map ${set.name}`, desired: null, observed: `${set.elements.length} elements` });
@@ -253,118 +285,20 @@ function compareSets(
 const describeType = (set: Omit<NftSet, 'elements'>): string =>
   `${set.keyTypes.join(' . ')}${set.dataType ? ` : ${set.dataType}` : ''}${set.flags ? ` flags ${set.flags}` : ''}`;
 
-/** For the few elements of sets that are no maps of routes. */
-function compareElements(
-  set: NftSet,
-  observed: readonly NftElement[],
-  differences: Difference[],
-  steps: Steps,
-  names: ElementNames,
-): void {
-  const held = new Map(observed.map((element) => [element.key, element.data]));
-  const wanted = new Map(set.elements.map((element) => [element.key, element.data]));
-  const added = set.elements.filter(({ key, data }) => !held.has(key) || held.get(key) !== data);
-  const removed = observed.filter(({ key, data }) => !wanted.has(key) || wanted.get(key) !== data);
-  steps.elementsOf(set.name, removed, added);
-  describeElements(set.name, removed, added, differences, names);
-}
-
-/** Addresses of an element that stands for no route (any more), from the name of its map. */
-function describeKey(set: string, key: string): string {
-  const route = routeOfKey(set, key);
-  return route === undefined ? key : `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}`;
-}
-
-/** The maps of routes: what was read, and what has changed since. True when only a whole replacement will do. */
-function compareMaps(
-  maps: RouteMaps,
-  held: HeldTable,
-  since: MapChanges,
-  differences: Difference[],
-  steps: Steps,
-  names: ElementNames,
-): boolean {
-  const deviating = new Map(held.deviations.map((deviation) => [deviation.set, deviation]));
-  for (const map of maps.maps.values()) {
-    if (held.maps.has(map.name)) {
-      const read = deviating.get(map.name);
-      if (read !== undefined) steps.elementsOf(map.name, read.foreign, read.missing);
-      const changed = since.maps.get(map.name);
-      if (changed !== undefined) steps.elementsOf(map.name, changed.removed, changed.added);
-      if (read !== undefined) describeElements(map.name, read.foreign, read.missing, differences, names);
-      if (changed !== undefined)
-        describeElements(map.name, changed.removed, changed.added, differences, names);
-      continue;
-    }
-    differences.push({
-      item: `map ${map.name}`,
-      desired: `${map.elements.size} elements`,
-      observed: null,
-    });
-    steps.addSets.push({ kind: 'add-set', set: toSet(map) });
-    steps.elements += map.elements.size;
+/** Repairs the deviations, then follows the changes of routes. True when only a whole replacement will do. */
+function* compareMaps(maps: RouteMaps, held: HeldTable, steps: Steps): Work<boolean> {
+  for (const { set, foreign, missing } of held.deviations)
+    if (maps.has(set)) yield* steps.replaceElements(set, foreign, missing);
+  for (const map of maps.values()) {
+    const before = held.maps.get(map.name);
+    if (before === undefined) steps.addSet(yield* toSet(map));
+    else if (before !== map) yield* steps.changeElements(map.name, pairElements(before, map));
   }
-  for (const name of held.maps) {
-    if (maps.maps.has(name)) continue;
-    const { length } = since.maps.get(name)?.removed ?? [];
-    differences.push({ item: `map ${name}`, desired: null, observed: `${length} elements` });
+  for (const { name, elements } of held.maps.values()) {
+    if (maps.has(name)) continue;
+    steps.differences.push({ item: `map ${name}`, desired: null, observed: `${elements.size} elements` });
     steps.deleteSets.push({ kind: 'delete-set', set: name });
   }
-  // A map whose name is taken by a set of another kind.
-  return held.frame.sets.some((set) => maps.maps.has(set.name));
-}
-
-/** One difference an element; one that has another value is in both lists. */
-function describeElements(
-  set: string,
-  theirs: readonly NftElement[],
-  ours: readonly NftElement[],
-  differences: Difference[],
-  names: ElementNames,
-): void {
-  const others = new Map(theirs.map((element) => [element.key, element]));
-  for (const element of ours) {
-    const other = others.get(element.key);
-    others.delete(element.key);
-    differences.push({
-      ...names.of(set, element),
-      desired: names.value(element.data),
-      observed: other === undefined ? null : names.value(other.data),
-    });
-  }
-  for (const element of others.values())
-    differences.push({ ...names.of(set, element), desired: null, observed: names.value(element.data) });
-}
-
-/** Says in an operator's words what an element stands for. */
-export interface ElementNames {
-  of(set: string, element: NftElement): Pick<Difference, 'item' | 'service_id'>;
-  value(data: string | undefined): string;
-}
-
-/** `services` by mark. */
-export function elementNames(
-  services: readonly { readonly service_id: string; readonly mark: number }[],
-  nameOf: (service: string) => string,
-): ElementNames {
-  const byMark = new Map(services.map((service) => [hostWord(service.mark), service.service_id]));
-  return {
-    of(set, element) {
-      const route: ClassRoute | undefined = 'route' in element ? (element as RouteElement).route : undefined;
-      if (route)
-        return {
-          item: `route ${route.number} of ${nameOf(route.service_id)}: ${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}`,
-          service_id: route.service_id,
-        };
-      if (set === INTERFACES)
-        return {
-          item: `interface ${Buffer.from(element.key, 'hex').toString().replace(/\0+$/, '')} of ${set}`,
-        };
-      return { item: `element ${describeKey(set, element.key)} of map ${set}` };
-    },
-    value(data) {
-      const service = data === undefined ? undefined : byMark.get(data);
-      return service === undefined ? `mark ${data ?? 'none'}` : `to ${nameOf(service)}`;
-    },
-  };
+  // A set of another kind has the name of a map.
+  return held.frame.sets.some((set) => maps.has(set.name));
 }

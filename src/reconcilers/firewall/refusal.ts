@@ -1,5 +1,5 @@
 import { KernelError } from '../../kernel/contract.ts';
-import type { ElementNames } from './difference.ts';
+import type { ElementNames } from './element-names.ts';
 import type { RouteMaps } from './route-maps.ts';
 
 /** How a transaction names the element that the kernel refused (kernel/nft/transaction.ts). */
@@ -10,6 +10,6 @@ export function explainRefusal(error: unknown, maps: RouteMaps, names: ElementNa
   if (!(error instanceof KernelError)) return error;
   const [, key, set] = ELEMENT.exec(error.subject) ?? [];
   if (key === undefined || set === undefined) return error;
-  const { item } = names.of(set, maps.maps.get(set)?.elements.get(key) ?? { key });
+  const { item } = names.of(set, maps.get(set)?.elements.get(key) ?? { key });
   return new KernelError(error.code, error.errno, item, `${error.subject}: ${error.reason}`, error.path);
 }

@@ -52,7 +52,7 @@ import {
   taken,
   unmark,
 } from './packets.ts';
-import { byFamily, type ClassHead, selectChains, selectSets } from './select.ts';
+import { byFamily, type ClassHead, selectChains } from './select.ts';
 import type { SecondLook } from './swap.ts';
 import type { TableFrame } from './table-frame.ts';
 
@@ -113,7 +113,6 @@ export function compileRuleset(
     ...(options.owned ? { owned: true } : {}),
     sets: [
       ...arrivalMaps,
-      ...selectSets(classes),
       ...admission.sets,
       ...(resting.length === 0 ? [] : [restingSet(marksOf(resting))]),
     ],
@@ -134,7 +133,7 @@ export function compileRuleset(
   const guard: TableFrame = {
     ...GUARD_TABLE,
     ...(options.owned && options.persists === true ? { owned: true, persist: true } : {}),
-    sets: [...arrivalMaps, ...selectSets(classes), marksSet(REFUSED, marksOf(refused))],
+    sets: [...arrivalMaps, marksSet(REFUSED, marksOf(refused))],
     chains: guardChains(classes, interfaces.length > 0),
   };
   const captures = desired.guard_only !== true && (desired.services.length > 0 || desired.transparent_exit);

@@ -1,5 +1,4 @@
-import type { ClassRoute, RouteClass } from '../../../projections/desired/contract.ts';
-import { prefixLength } from '../../../projections/desired/precedence.ts';
+import type { ClassHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   jumpTo,
@@ -12,13 +11,17 @@ import {
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { hexOfAddress, textOfAddress } from '../../kernel/rt/cidr.ts';
+import { textOfAddress } from '../../kernel/rt/cidr.ts';
 
 /**
  * How a packet's route is found: one map a class of routes (a pair of prefix lengths at one priority), one rule a map, in
  * order of evaluation. Every table of ours that classifies has these two chains.
  */
-export type ClassHead = Omit<RouteClass, 'routes'>;
+export type ClassHead = Head & { readonly spared?: readonly Head[] };
+
+/** The same text while the chains for these classes stay the same. */
+export const shapeOf = (classes: readonly ClassHead[]): string =>
+  classes.map((one) => [className(one), ...(one.spared ?? []).map(className)].join('+')).join();
 
 /** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. */
 export function className({ family, source_length, dest_length }: ClassHead): string {
@@ -27,12 +30,7 @@ export function className({ family, source_length, dest_length }: ClassHead): st
   return `m${family === 'ipv4' ? 4 : 6}${source}${dest}`;
 }
 
-/** Map key of a route in its class. */
-export function elementKey(route: Pick<ClassRoute, 'source_cidr' | 'dest_cidr'>): string {
-  return `${addressHex(route.source_cidr)}${addressHex(route.dest_cidr)}`;
-}
-
-/** The inverse of `className` and `elementKey`; undefined for a key that is no route. */
+/** The inverse of `className` and `addressesOf`; undefined for a key that is no route. */
 export function routeOfKey(
   set: string,
   key: string,
@@ -44,26 +42,6 @@ export function routeOfKey(
   const cidr = (length: string | undefined, at: number): string | null =>
     length === undefined ? null : `${textOfAddress(key.slice(at, at + digits))}/${length}`;
   return { source_cidr: cidr(source, 0), dest_cidr: cidr(dest, source === undefined ? 0 : digits) };
-}
-
-function addressHex(cidr: string | null): string {
-  if (cidr === null) return '';
-  const address = cidr.slice(0, cidr.lastIndexOf('/'));
-  return address.includes(':') ? hexOfAddress(address) : ipv4Hex(address);
-}
-
-/** Dotted quad to hex, without a parser's allocations: there may be 100,000. */
-function ipv4Hex(address: string): string {
-  let value = 0;
-  let octet = 0;
-  for (let at = 0; at < address.length; at += 1) {
-    const code = address.charCodeAt(at);
-    if (code === 0x2e) {
-      value = value * 256 + octet;
-      octet = 0;
-    } else octet = octet * 10 + (code - 0x30);
-  }
-  return (value * 256 + octet).toString(16).padStart(8, '0');
 }
 
 function selectName(family: RouteClass['family']): string {
@@ -87,7 +65,7 @@ export const loadSource = (family: RouteClass['family']): NftExpression =>
 
 /** Matches a packet that a route of the class claims, and leaves the route's mark in the first register. */
 export const matchClass = (one: ClassHead): readonly NftExpression[] => [
-  ...sparedOf(one).flatMap(({ head, set }) => [...loadKey(head), notInSet(set.name)]),
+  ...(one.spared ?? []).flatMap((spared) => [...loadKey(spared), notInSet(sparedName(one, spared))]),
   ...loadKey(one),
   lookupMap(className(one)),
 ];
@@ -121,23 +99,7 @@ export function keyTypesOf({ family, source_length, dest_length }: ClassHead): N
 }
 
 /** The traffic that skips a class: one set for each prefix length of the local networks, such as `m4_d8_local24`. */
-export function sparedOf(one: ClassHead): readonly { readonly head: ClassHead; readonly set: NftSet }[] {
-  const { family, source_length, spared = [] } = one;
-  return [...new Set(spared.map(({ dest_cidr }) => prefixLength(dest_cidr)))].map((dest_length) => {
-    const head = { family, source_length, dest_length };
-    const elements = spared
-      .filter(({ dest_cidr }) => prefixLength(dest_cidr) === dest_length)
-      .map((pair) => ({ key: elementKey(pair) }));
-    return {
-      head,
-      set: { name: `${className(one)}_local${dest_length}`, keyTypes: keyTypesOf(head), elements },
-    };
-  });
-}
-
-/** The sets that `selectChains` needs beside the maps of routes. */
-export const selectSets = (classes: readonly ClassHead[]): readonly NftSet[] =>
-  classes.flatMap(sparedOf).map(({ set }) => set);
+export const sparedName = (one: Head, spared: Head): string => `${className(one)}_local${spared.dest_length}`;
 
 /** Two masked loads rather than one: a mask of 4 bytes has a fast path in the kernel, and 16 bytes are the most one can have. */
 function loadKey({ family, source_length, dest_length }: ClassHead): NftExpression[] {

@@ -1,9 +1,10 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
+import { findRow } from '../../../projections/desired/route-table.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
-import type { RouteMap } from '../firewall/route-maps.ts';
-import { type ClassHead, className, sparedOf } from '../firewall/select.ts';
+import type { RouteMaps } from '../firewall/route-maps.ts';
+import { type ClassHead, className } from '../firewall/select.ts';
 
 /**
  * NAT is decided with the first packet of a flow, and a call or a VPN may go on for days. Where a route is changed under it, it
@@ -13,34 +14,29 @@ import { type ClassHead, className, sparedOf } from '../firewall/select.ts';
 export async function forgetMisled(
   kernel: Pick<Kernel, 'flows'>,
   classes: DesiredFirewall['classes'],
-  maps: ReadonlyMap<string, RouteMap>,
+  maps: RouteMaps,
   resting: readonly number[],
 ): Promise<void> {
   const passedBy = new Set(resting.map(hostWord));
   const tunnelOf = routeLookup(classes, maps);
   await kernel.flows.forget((flow) => {
     const { source, destination, answeredBy, answeredTo, mark } = flow;
+    const isMasqueraded = answeredTo !== source && answeredBy === destination;
+    const hasEntered = (mark & MARK.kindMask) >>> 0 === MARK.entered;
+    if (!isMasqueraded && !hasEntered) return false;
     const tunnel = tunnelOf(flow);
-    return tunnel !== undefined && !passedBy.has(tunnel)
-      ? answeredTo !== source && answeredBy === destination
-      : (mark & MARK.kindMask) >>> 0 === MARK.entered;
+    return tunnel !== undefined && !passedBy.has(tunnel) ? isMasqueraded : hasEntered;
   });
 }
 
 /** Finds the mark of a flow's tunnel, as the kernel's chains do. */
-function routeLookup(classes: DesiredFirewall['classes'], maps: ReadonlyMap<string, RouteMap>) {
-  const lookups = classes.map((one) => ({
-    one,
-    spared: sparedOf(one).map(({ head, set }) => ({
-      head,
-      keys: new Set(set.elements.map(({ key }) => key)),
-    })),
-  }));
+function routeLookup(classes: DesiredFirewall['classes'], maps: RouteMaps) {
   return ({ family, source, destination }: TrackedFlow): string | undefined => {
     const keyIn = (head: ClassHead) =>
       networkOf(source, head.source_length) + networkOf(destination, head.dest_length);
-    for (const { one, spared } of lookups) {
-      if (one.family !== family || spared.some(({ head, keys }) => keys.has(keyIn(head)))) continue;
+    for (const one of classes) {
+      if (one.family !== family || one.spared?.some((spared) => findRow(spared.blocks, keyIn(spared))))
+        continue;
       const found = maps.get(className(one))?.elements.get(keyIn(one));
       if (found !== undefined) return found.data ?? '';
     }

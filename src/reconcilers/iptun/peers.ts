@@ -1,6 +1,8 @@
-import type { TunnelConfig, TunnelPeer, TunnelPeerStats } from '../../engines/iptun/contract.ts';
-import { compareItems } from '../compare-items.ts';
-import type { Difference, ServiceReconcileStatus } from '../contract.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { sizeOf } from '../../../projections/desired/route-table.ts';
+import type { TunnelConfig, TunnelPeer, TunnelPeerStats, TunnelSide } from '../../engines/iptun/contract.ts';
+import { compareItems, isSameRoutes } from '../compare-items.ts';
+import type { ServiceReconcileStatus } from '../contract.ts';
 
 /** Applied, with how the tunnel stands: `handshake 12 s ago, 10.0.0.2:51840, 120 B out, 240 B in, 0 lost`. */
 export function appliedStatus(stats: TunnelPeerStats): ServiceReconcileStatus {
@@ -16,19 +18,33 @@ export function appliedStatus(stats: TunnelPeerStats): ServiceReconcileStatus {
   return { state: 'applied', reason: parts.join(', ') };
 }
 
-export const comparePeers = (desired: TunnelConfig, observed: TunnelConfig): Difference[] =>
-  compareItems(
-    desired.peers,
+const isSameSide = (a: TunnelSide, b: TunnelSide): boolean =>
+  a.fallback === b.fallback && isSameRoutes(a.classes, b.classes);
+
+/** A policy that did not change stays the engine's own object, so the engine does not encode it again. */
+export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
+  const leaving = new Map(observed.peers.map((peer) => [peer.peerId, peer]));
+  const peers = desired.peers.map((peer) => {
+    const policy = leaving.get(peer.peerId)?.policy;
+    leaving.delete(peer.peerId);
+    return policy &&
+      isSameSide(policy.entries, peer.policy.entries) &&
+      isSameSide(policy.exits, peer.policy.exits)
+      ? { ...peer, policy }
+      : peer;
+  });
+  const differences = compareItems(
+    peers,
     observed.peers,
     ({ peerId }) => ({ item: `tunnel to ${peerId}` }),
     describePeer,
+    (a, b) => a.policy === b.policy && isDeepStrictEqual(a, b),
   );
+  return { differences, config: { peers }, meanwhile: { peers: [...peers, ...leaving.values()] } };
+}
 
 function describePeer({ device, endpoint, policy, limits }: TunnelPeer): string {
-  const routes = [...policy.entries.classes, ...policy.exits.classes].reduce(
-    (sum, one) => sum + one.routes.length,
-    0,
-  );
+  const routes = sizeOf(policy.entries.classes) + sizeOf(policy.exits.classes);
   const where = endpoint === undefined ? 'address not known' : `${endpoint.host} port ${endpoint.port}`;
   return [
     `${device} to ${where}`,

@@ -39,7 +39,7 @@ import {
   staysOnLink,
   unmark,
 } from '../firewall/packets.ts';
-import { byFamily, loadSource, selectChains, selectSets } from '../firewall/select.ts';
+import { byFamily, loadSource, selectChains } from '../firewall/select.ts';
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
 import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
@@ -85,7 +85,6 @@ export function compileTunnelRuleset(
     return interface_name !== null && mark !== undefined && !resting.includes(mark);
   });
   const sets: NftSet[] = [
-    ...selectSets(classes),
     {
       name: TUNNELS,
       keyTypes: ['ifname'],

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import { mapping, type Work } from '../../../events/slices.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import type { NftExpression, NftRule, NftTable } from '../../kernel/contract.ts';
-import { canonicalTable } from '../../kernel/nft/canonical.ts';
+import { canonicalRule } from '../../kernel/nft/canonical.ts';
 import { compare, interfaceNameBytes, loadMeta, loadPayload, verdict } from '../../kernel/nft/expressions.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
 import type { Difference } from '../contract.ts';
@@ -58,12 +59,16 @@ export interface AnswersPlan {
 }
 
 /** Pure. Also for an interface that is not there: then nobody has its address, and what is desired alone decides over the table. */
-export function planAnswers(
+export function* planAnswers(
   desired: readonly DesiredInterface[],
   observed: NftTable | undefined,
-): AnswersPlan {
-  const rules = rulesOf(desired);
-  const table = rules.length === 0 ? undefined : canonicalTable(tableOf(rules));
+): Work<AnswersPlan> {
+  const rules = yield* mapping(rulesOf(desired), (rule, at) => {
+    // An equal rule becomes the observed object, so the comparison of the tables skips it.
+    const [wanted, held] = [canonicalRule(rule), observed?.chains[0]?.rules[at]];
+    return held && isDeepStrictEqual(wanted, held) ? held : wanted;
+  });
+  const table = rules.length === 0 ? undefined : tableOf(rules);
   const differences = isDeepStrictEqual(table, observed)
     ? []
     : [{ item: 'table arp arctic', desired: describe(table), observed: describe(observed) }];

@@ -1,3 +1,4 @@
+import { groupBy } from '../../../events/group-by.ts';
 import { type DesiredInterface, MARK } from '../../../projections/desired/contract.ts';
 import type { Kernel, PolicyRule, Route, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
@@ -99,10 +100,11 @@ export function planSources(
   observed: ObservedSources,
 ): SourcePlan {
   const differences: Difference[] = [];
-  const rules = [...observed.rules];
-  const routes = [...observed.routes];
+  const rulesOf = groupBy(observed.rules, ({ table }) => table);
+  const routesOf = groupBy(observed.routes, ({ table }) => table);
   const add = { routes: [] as RouteRequest[], rules: [] as RuleRequest[] };
   for (const { one, routing } of wanted) {
+    const [rules = [], routes = []] = [rulesOf.get(tableOf(one)), routesOf.get(tableOf(one))];
     const missing = (item: string): number =>
       differences.push({ item, desired: 'present', observed: null, service_id: one.service_id });
     for (const route of routing.routes) {
@@ -122,7 +124,10 @@ export function planSources(
       }
     }
   }
-  const remove = { routes: routes.map((route) => toRouteRequest(route)), rules: rules.map(toRuleRequest) };
+  const remove = {
+    routes: [...routesOf.values()].flat().map((route) => toRouteRequest(route)),
+    rules: [...rulesOf.values()].flat().map(toRuleRequest),
+  };
   for (const route of remove.routes)
     differences.push({ item: describeRoute(route), desired: null, observed: 'present' });
   for (const rule of remove.rules)

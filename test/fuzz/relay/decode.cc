@@ -9,6 +9,7 @@
 #include "../../../src/native/relay/frames.h"
 #include "../../../src/native/relay/link_keys.h"
 #include "../../../src/native/relay/syn_queue.h"
+#include "routes.h"
 
 using namespace arctic::relay;
 
@@ -37,7 +38,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Service service;
     service.id = open.service;
     service.peer = "peer";
-    service.rules.push_back({std::nullopt, Prefix{open.destination, static_cast<uint8_t>(open.destination.width * 8)}});
+    const RuleClass exact = Route({}, Prefix{open.destination, static_cast<uint8_t>(open.destination.width * 8)});
+    Require(exact.Allows(open) == (open.destination.width == open.source.width));
     Require(service.Allows("peer", open) == (open.destination_port != 0 && open.destination.width == open.source.width));
     Require(!service.Allows("other", open));
   }
@@ -54,7 +56,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     EncodeWelcome(nonce, suite, again);
     Require(memcmp(again, bytes.data(), sizeof again) == 0);
   }
-  DecodeCommand(bytes.data(), size);
+  if (const std::optional<Command> command = DecodeCommand(bytes.data(), size); command && std::holds_alternative<SetRules>(*command)) {
+    for (const auto& service : std::get<SetRules>(*command).services) {
+      for (const RuleClass& one : *service.second) {
+        Open dial;
+        dial.source.width = dial.destination.width = one.width;
+        dial.destination.bytes[0] = 10;
+        Require(!one.Allows(dial) || !one.keys.empty());
+      }
+    }
+  }
   Syn syn;
   if (DecodeSyn(bytes.data(), size, &syn) && syn.mark != 0) Require(syn.quoted >= 40 && syn.quoted <= sizeof syn.quote);
   if (size >= kHeaderLength + kTagLength && size <= kMaxFrame) {

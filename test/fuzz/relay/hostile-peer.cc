@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "carrier-end.h"
+#include "routes.h"
 
 using namespace arctic::relay;
 
@@ -176,10 +177,7 @@ int main(int count, char** arguments) {
     Service service;
     service.id = "svc";
     service.peer = "peer";
-    Prefix loopback;
-    loopback.address.bytes[0] = 127;
-    loopback.length = 8;
-    service.rules.push_back({std::nullopt, loopback});
+    relay.Post(Allow("svc"));
     config.exits.push_back(service);
     relay.Post(config);
     SetSession session;

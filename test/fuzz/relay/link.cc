@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "carrier-end.h"
+#include "routes.h"
 
 using namespace arctic::relay;
 
@@ -44,10 +45,7 @@ struct World {
     Service exit;
     exit.id = "svc";
     exit.peer = "peer";
-    Prefix loopback;
-    loopback.address.bytes[0] = 127;
-    loopback.length = 8;
-    exit.rules.push_back({std::nullopt, loopback});
+    relay.Post(Allow("svc"));
     config.exits.push_back(exit);
     Service entry;
     entry.id = "entry";

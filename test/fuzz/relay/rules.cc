@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "carrier-end.h"
+#include "routes.h"
 
 using namespace arctic::relay;
 
@@ -31,15 +32,10 @@ Limits Few() {
   return limits;
 }
 
-Service Exit(const char* id, const char* peer, uint8_t first, uint8_t last, uint8_t length) {
+Service Exit(const char* id, const char* peer) {
   Service service;
   service.id = id;
   service.peer = peer;
-  Prefix prefix;
-  prefix.address.bytes[0] = first;
-  prefix.address.bytes[3] = last;
-  prefix.length = length;
-  service.rules.push_back({std::nullopt, prefix});
   return service;
 }
 
@@ -52,14 +48,14 @@ struct World {
     Require(relay.Start() == 0, "start");
     relay.Post(Few());
     Configure config;
-    config.exits = {Exit("svc", "peer", 127, 0, 8), Exit("narrow", "peer", 127, 2, 32), Exit("wide", "peer", 0, 0, 0),
-                    Exit("foreign", "other", 127, 0, 8), Exit("sourced", "peer", 127, 0, 8)};
-    Service posing = Exit("posing", "peer", 127, 0, 8);
+    config.exits = {Exit("svc", "peer"), Exit("narrow", "peer"), Exit("wide", "peer"),
+                    Exit("foreign", "other"), Exit("sourced", "peer")};
+    Service posing = Exit("posing", "peer");
     posing.transparent = true;
-    Prefix ten;
-    ten.address.bytes[0] = 10;
-    ten.length = 8;
-    config.exits.back().rules[0].source = ten;
+    for (const char* service : {"svc", "foreign", "posing"}) relay.Post(Allow(service));
+    relay.Post(Allow("narrow", {Route({}, Ipv4(127, 2, 32))}));
+    relay.Post(Allow("wide", {Route({}, Ipv4(0, 0, 0))}));
+    relay.Post(Allow("sourced", {Route(Ipv4(10, 0, 8), Ipv4(127, 0, 8))}));
     config.exits.push_back(posing);
     relay.Post(config);
     Know();
@@ -152,31 +148,41 @@ Address Ip(const char* text) {
 }
 
 // The rules by themselves, without a socket.
-void Rules() {
-  const auto allows = [](std::vector<Rule> rules, const char* destination) {
-    Service service;
-    service.rules = std::move(rules);
+void RulesAlone() {
+  const auto allows = [](const Rules& rules, const char* destination) {
+    RuleBook book;
+    book.Set(Allow(""));
+    book.Set(Allow("", rules));
     Open open;
     open.destination = Ip(destination);
     open.source = Ip(open.destination.width == 4 ? "192.0.2.9" : "fd00::9");
     open.destination_port = 80;
-    return service.Allows(service.peer, open);
+    return book.Allows(open);
   };
-  const auto to = [](const char* network, uint8_t length) { return Rule{std::nullopt, Prefix{Ip(network), length}}; };
-  const Rule by_source{Prefix{Ip("192.0.2.0"), 24}, std::nullopt};
-  const std::vector<Rule> wide{to("0.0.0.0", 0), to("::", 0), by_source};
-  Require(!allows({}, "10.0.0.1") && !allows({Rule{}}, "10.0.0.1"), "no rule, or an empty one");
+  const auto to = [](const char* network, uint8_t length) { return Route({}, Prefix{Ip(network), length}); };
+  const RuleClass by_source = Route(Prefix{Ip("192.0.2.0"), 24}, {});
+  const Rules wide{to("0.0.0.0", 0), to("::", 0), by_source};
+  Require(!allows({}, "10.0.0.1") && !allows({RuleClass{}}, "10.0.0.1"), "no rule, or an empty one");
   Require(allows({by_source}, "203.0.113.1") && allows(wide, "2001:db8::1"), "wide rules");
   for (const char* special : {"127.0.0.1", "127.9.9.9", "0.0.0.0", "224.0.0.1", "255.255.255.255", "::1", "::", "ff02::1"}) {
     Require(!allows(wide, special), special);
   }
   Require(allows({to("::1", 128)}, "::1"), "a rule that names loopback");
+  Require(!allows({}, "127.0.0.1"), "rules that were taken away");
+  RuleClass odd = to("10.0.1.0", 24);
+  for (uint8_t third = 3; third < 200; third += 2) odd.keys.insert(odd.keys.end(), {10, 0, third, 0});
+  for (int third = 0; third <= 200; ++third) {
+    Require(allows({odd}, ("10.0." + std::to_string(third) + ".7").c_str()) == (third % 2 == 1), "each of many rules");
+  }
   for (const Address& network : {Ip("10.170.85.3"), Ip("fd02:aa55::f00f")}) {
     for (uint8_t length = 0; length <= network.width * 8; ++length) {
       for (int bit = 0; bit < network.width * 8; ++bit) {
         Address other = network;
         other.bytes[bit / 8] ^= static_cast<uint8_t>(0x80 >> bit % 8);
-        Require(Prefix{network, length}.Contains(other) == (bit >= length), "a prefix matches by its bits");
+        Open open;
+        open.source = other;
+        open.destination = network;
+        Require(Route(Prefix{network, length}, {}).Allows(open) == (bit >= length), "a prefix matches by its bits");
       }
     }
   }
@@ -323,7 +329,7 @@ void Sessions(World* world) {
 }  // namespace
 
 int main() {
-  Rules();
+  RulesAlone();
   World world;
   Destinations(&world);
   Order(&world);

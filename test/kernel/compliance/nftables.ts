@@ -1,6 +1,12 @@
 /** What every Kernel must do with tables, sets and rules. */
 import type { Test } from 'tap';
-import type { KernelNotice, NftExpectedSet, NftSet, NftTable } from '../../../src/kernel/contract.ts';
+import type {
+  KernelNotice,
+  NftElement,
+  NftExpectedSet,
+  NftSet,
+  NftTable,
+} from '../../../src/kernel/contract.ts';
 import { canonicalTable } from '../../../src/kernel/nft/canonical.ts';
 import {
   hostWord,
@@ -111,8 +117,11 @@ export function nftablesCompliance(t: Test, make: MakeSubject): void {
     if (a === undefined || b === undefined || c === undefined) throw new Error('three elements');
     const table = exampleTable([a, b]);
     await kernel.nft.replaceTable(table);
-    const elements = new Map([a, b].map((one) => [one.key, { ...one, seen: undefined }]));
-    const routes: NftExpectedSet = { ...MAP4, elements };
+    const expecting = (...all: NftElement[]): NftExpectedSet => ({
+      ...MAP4,
+      elements: new Map(all.map((one) => [one.key, one])),
+    });
+    let routes = expecting(a, b);
     const deviations = async () =>
       (await kernel.nft.compareTable('inet', 'arctic', new Map([[routes.name, routes]]))).deviations.map(
         ({ missing, foreign }) => [missing.map(({ key }) => key), foreign.map(({ key }) => key)],
@@ -123,11 +132,22 @@ export function nftablesCompliance(t: Test, make: MakeSubject): void {
     t.strictSame(await deviations(), [[[], [c.key]]], 'changed in the kernel');
     await kernel.nft.changeTable(table, [{ kind: 'delete-elements', set: MAP4.name, elements: [c] }]);
     t.strictSame(await deviations(), []);
-    elements.set(c.key, { ...c, seen: undefined });
-    routes.verified = undefined;
+    routes = expecting(a, b, c);
     t.strictSame(await deviations(), [[[c.key], []]], 'expected otherwise');
     await kernel.nft.replaceTable(exampleTable([{ ...a, data: hostWord(7) }, b, c]));
     t.strictSame(await deviations(), [[[a.key], [a.key]]], 'another value');
+  });
+
+  t.test('nftables: a stream of commits does not keep a table from being read', async (t) => {
+    const { kernel } = await make(t);
+    await kernel.nft.replaceTable(exampleTable(routeElements(100)));
+    let isReading = true;
+    const read = kernel.nft.readTable('inet', 'arctic').finally(() => {
+      isReading = false;
+    });
+    while (isReading)
+      await kernel.nft.replaceTable({ family: 'inet', name: 'arctic_iptun', sets: [], chains: [] });
+    t.equal((await read).table?.sets.find(({ name }) => name === MAP4.name)?.elements.length, 100);
   });
 
   t.test('nftables: a refused transaction changes nothing and names our object', async (t) => {

@@ -1,10 +1,12 @@
 /** How the relay behaves over its life: keys renewed and withdrawn, short times, a peer that dies, its own end. */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { failure, readAll, resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
+import { routesOf } from '../../unit/projections/route-tables.ts';
 import { type Lab, SERVER, SERVICES } from './lab.ts';
 import { whenQuiet, whenWarm } from './quiet.ts';
 
@@ -100,15 +102,18 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
     },
   );
 
-  await t.test('a removed service resets its connections; a malformed CIDR changes nothing', async (t) => {
+  await t.test('a removed service resets its connections; a malformed route changes nothing', async (t) => {
     const listener = await lab.serve(4, 5_044, (socket) => socket.pipe(socket));
     const client = lab.dial(SERVER.v4, 5_044);
     client.write('x');
     await once(client, 'data');
     const ended = failure(client);
     const before = (await lab.entry.call({ verb: 'configured' })) as TproxyConfig;
-    for (const destination of ['10.0.0.0', '10.0.0.0/33', '10.0.0.0/', 'x/8', '::/129']) {
-      const exits = before.entries.map((one) => ({ ...one, allowed: [{ source: null, destination }] }));
+    for (const destination of ['10.0.0.0', '10.0.0.0/33', '10.0.0.0/300', '10.0/8', '::/129']) {
+      const exits = before.entries.map((one) => ({
+        ...one,
+        allowed: routesOf(one.serviceId, [destination]),
+      }));
       await t.rejects(lab.entry.call({ verb: 'configure', config: { ...before, exits } }), destination);
     }
     t.same(await lab.entry.call({ verb: 'configured' }), before);

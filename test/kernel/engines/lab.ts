@@ -2,6 +2,7 @@
  * client -- entry == exit -- server, each a network namespace. The engines are processes inside theirs, so that
  * descriptors and memory are theirs alone; client and server sockets are opened by the test, inside those namespaces.
  */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -14,6 +15,7 @@ import type { TproxyConfig, TproxyStats } from '../../../src/engines/tproxy/cont
 import type { RelayOptions } from '../../../src/engines/tproxy/relay-options.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
+import { routesOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeNetns, type Netns } from '../netns.ts';
 import type { HostCall, HostReply } from './engine-process.ts';
 
@@ -197,10 +199,7 @@ function configs(transport: Transport): { readonly entry: TproxyConfig; readonly
       exits: services.map((service) => ({
         ...service,
         peerId: 'entry',
-        allowed: (service.name === 'narrow' ? little : everything).map((destination) => ({
-          source: null,
-          destination,
-        })),
+        allowed: routesOf(service.serviceId, service.name === 'narrow' ? little : everything),
       })),
       peers: [{ peerId: 'entry', host: ENTRY_LINK, port: CARRIER_PORT }],
     },

@@ -1,7 +1,5 @@
 /** The tunnel beside what others have conntrack do, or not do. */
 import t from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
-import type { DesiredTunnels } from '../../../src/reconcilers/iptun/desired.ts';
 import { joinByVeth, mayMakeNamespaces } from '../netns.ts';
 import { CLIENT, desiredOf, makeReconcilerLab, SERVER } from './reconciler-lab.ts';
 import { comesThrough, ECHO_PORT, ping, serve, udpEchoes } from './traffic.ts';
@@ -58,28 +56,7 @@ t.test('what others masquerade on its way out goes into the tunnel as who it is'
 });
 
 /** The lab's service, for the clients' network alone. */
-function fromClients(side: 'entry' | 'exit'): DesiredTunnels {
-  const { iptun, firewall, tproxy } = desiredOf(side);
-  const source_cidr = '10.71.1.0/24' as Cidr;
-  const dest_cidr = '10.71.3.0/24' as Cidr;
-  return {
-    iptun,
-    firewall: {
-      ...firewall,
-      classes: firewall.classes
-        .filter(({ family }) => family === 'ipv4')
-        .map((one) => ({
-          ...one,
-          source_length: 24,
-          routes: one.routes.map((route) => ({ ...route, source_cidr })),
-        })),
-    },
-    tproxy: {
-      ...tproxy,
-      exits: tproxy.exits.map((exit) => ({ ...exit, destinations: [{ source_cidr, dest_cidr }] })),
-    },
-  };
-}
+const fromClients = (side: 'entry' | 'exit') => desiredOf(side, 0, [['10.71.1.0/24', '10.71.3.0/24']]);
 
 t.test('a flow under way on a gateway follows its route into the tunnel, and out of it', async (t) => {
   const lab = await makeReconcilerLab(t);

@@ -1,6 +1,7 @@
 /** A tunnel engine in a process of its own, inside its namespace, led by its parent over IPC. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { ServiceId } from '../../../events/brand.ts';
 import { systemClock } from '../../../events/clock.ts';
 import { watchLoop } from '../../../ops/bench/idle-loop.ts';
@@ -172,10 +173,10 @@ async function answer(call: HostCall): Promise<unknown> {
       return process.resourceUsage();
     case 'reconcile': {
       const one = requireReconciler(call.firewallOwner);
-      if (JSON.stringify(desired) !== JSON.stringify(call.desired)) desired = call.desired;
+      if (!isDeepStrictEqual(desired, call.desired)) desired = call.desired;
       endpoint = call.endpoint;
       const observed = await one.observe();
-      const plan = one.plan(one.desired(), observed);
+      const plan = await one.plan(one.desired(), observed);
       if (plan.differences.length > 0) await one.apply(plan);
       return plan.differences.map((difference) => difference.item);
     }

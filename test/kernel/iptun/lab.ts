@@ -1,11 +1,13 @@
 /** Two hosts joined by a wire, each with a tunnel engine in a process of its own. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
 import { programArguments } from '../../../ops/lab/program.ts';
-import type { TunnelConfig, TunnelPolicy, TunnelStats } from '../../../src/engines/iptun/contract.ts';
+import type { TunnelConfig, TunnelStats } from '../../../src/engines/iptun/contract.ts';
+import { routesOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeNetns, type Netns } from '../netns.ts';
 import type { HostCall, HostReply } from './engine-process.ts';
 
@@ -28,6 +30,7 @@ export interface HostOptions {
 export async function startHost(netns: Netns, options: HostOptions = {}): Promise<EngineHost> {
   const child = spawn('ip', [...netns.prefix, process.execPath, ...programArguments(HOST)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    serialization: 'advanced',
   });
   const waiting = new Map<number, { resolve(value: unknown): void; reject(error: Error): void }>();
   let next = 0;
@@ -68,21 +71,10 @@ export const INSIDE = {
 } as const;
 
 /** Everything between the inside addresses, of which `a` is the source. */
-const pairs = (source: string, dest: string) => ({ source, dest, serviceId: 'svc_lab' });
-const CLASSES: TunnelPolicy['entries']['classes'] = [
-  {
-    family: 'ipv4',
-    sourceLength: 32,
-    destLength: 32,
-    routes: [pairs(`${INSIDE.a.v4}/32`, `${INSIDE.b.v4}/32`)],
-  },
-  {
-    family: 'ipv6',
-    sourceLength: 128,
-    destLength: 128,
-    routes: [pairs(`${INSIDE.a.v6}/128`, `${INSIDE.b.v6}/128`)],
-  },
-];
+const CLASSES = routesOf('svc_lab', [
+  [`${INSIDE.a.v4}/32`, `${INSIDE.b.v4}/32`],
+  [`${INSIDE.a.v6}/128`, `${INSIDE.b.v6}/128`],
+]);
 const NOTHING = { fallback: null, classes: [] };
 
 export function configOf(

@@ -6,14 +6,12 @@ import t, { type Test } from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { deriveClasses } from '../../../projections/desired/firewall.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
-import { RouteMaps, toSet } from '../../../src/reconcilers/firewall/route-maps.ts';
 import { swapTable } from '../../../src/reconcilers/firewall/swap.ts';
 import { deviceName } from '../../../src/reconcilers/iptun/desired.ts';
 import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/reconcilers/iptun/ruleset.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces, type Netns } from '../netns.ts';
-import { desiredOf, routeViews } from '../reconcilers/lab.ts';
+import { desiredOf, withRoutes } from '../reconcilers/lab.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 
@@ -65,14 +63,12 @@ async function checkSwaps(
   };
   const desired = {
     iptun: { peers: [peer] },
-    firewall: { services, transparent_exit: false, classes: deriveClasses([routeViews(routes)]) },
-    tproxy: { entries: [], exits: [] },
+    firewall: { services, transparent_exit: false, classes: desiredOf(routes).classes },
+    tproxy: { entries: [], exits: [], routes: new Map() },
   };
-  const maps = new RouteMaps();
-  maps.follow({ ...desired.firewall, services: [{ ...service, mark }] }, undefined);
   const frame = compileTunnelRuleset(desired, false);
   if (frame === undefined) throw new Error('no table');
-  const table = { ...frame, sets: [...frame.sets, ...Array.from(maps.maps.values(), toSet)] };
+  const table = withRoutes(frame, desired.firewall, mark);
   await kernel.nft.replaceTable(table);
   // Each datagram is a new flow: the one before is forgotten at once.
   await kernel.sysctl.write('net.netfilter.nf_conntrack_udp_timeout', '0');

@@ -2,11 +2,13 @@
  * client -- entry == exit -- server. The server knows no way back to the client, so that an answer proves the masquerade; the
  * entry knows none to the server but by the tunnel and, where a test wants it, directly.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Test } from 'tap';
-import type { Cidr, PeerId, RouteKey, ServiceId } from '../../../events/brand.ts';
+import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { DesiredTunnels } from '../../../src/reconcilers/iptun/desired.ts';
+import { routesOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeNetns, type Netns } from '../netns.ts';
 import { type EngineHost, startHost } from './lab.ts';
 
@@ -18,13 +20,10 @@ const ENTRY_PEER = 'peer_entry' as PeerId;
 const EXIT_PEER = 'peer_exit' as PeerId;
 const SERVICE = 'svc_lab' as ServiceId;
 
-const ROUTES = [
-  { family: 'ipv4', length: 24, dest: '10.71.3.0/24' },
-  { family: 'ipv6', length: 64, dest: 'fd71:3::/64' },
-] as const;
+const ROUTES: Parameters<typeof routesOf>[1] = ['10.71.3.0/24', 'fd71:3::/64'];
 
 /** One service from entry to exit, by destination. */
-export function desiredOf(side: 'entry' | 'exit', limitMbps = 0): DesiredTunnels {
+export function desiredOf(side: 'entry' | 'exit', limitMbps = 0, routes = ROUTES): DesiredTunnels {
   const peer = side === 'entry' ? EXIT_PEER : ENTRY_PEER;
   return {
     iptun: {
@@ -48,27 +47,12 @@ export function desiredOf(side: 'entry' | 'exit', limitMbps = 0): DesiredTunnels
               },
             ]
           : [],
-      classes:
-        side === 'entry'
-          ? ROUTES.map(({ family, length, dest }, index) => ({
-              family,
-              source_length: null,
-              dest_length: length,
-              routes: [
-                {
-                  key: `rk_${index}` as RouteKey,
-                  number: index + 1,
-                  service_id: SERVICE,
-                  source_cidr: null,
-                  dest_cidr: dest as Cidr,
-                },
-              ],
-            }))
-          : [],
+      classes: side === 'entry' ? routesOf(SERVICE, routes) : [],
       transparent_exit: false,
     },
     tproxy: {
       entries: [],
+      routes: new Map(side === 'entry' ? [] : [[ENTRY_PEER, routesOf(SERVICE, routes)]]),
       exits:
         side === 'entry'
           ? []
@@ -81,7 +65,6 @@ export function desiredOf(side: 'entry' | 'exit', limitMbps = 0): DesiredTunnels
                 transport_type: 'tcp',
                 fully_transparent: false,
                 bandwidth_limit_mbps: limitMbps,
-                destinations: ROUTES.map(({ dest }) => ({ source_cidr: null, dest_cidr: dest as Cidr })),
               },
             ],
     },
@@ -91,7 +74,7 @@ export function desiredOf(side: 'entry' | 'exit', limitMbps = 0): DesiredTunnels
 export const NOTHING_DESIRED: DesiredTunnels = {
   iptun: { peers: [] },
   firewall: { services: [], classes: [], transparent_exit: false },
-  tproxy: { entries: [], exits: [] },
+  tproxy: { entries: [], exits: [], routes: new Map() },
 };
 
 export interface ReconcilerLab {

@@ -6,12 +6,10 @@ import t, { type Test } from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { deriveClasses } from '../../../projections/desired/firewall.ts';
-import { RouteMaps, toSet } from '../../../src/reconcilers/firewall/route-maps.ts';
 import { swapTable } from '../../../src/reconcilers/firewall/swap.ts';
 import { compileTunnelRuleset, SECOND_LOOK } from '../../../src/reconcilers/iptun/ruleset.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
-import { desiredOf, makeLab, routeViews } from '../reconcilers/lab.ts';
+import { desiredOf, makeLab, withRoutes } from '../reconcilers/lab.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 
@@ -71,14 +69,12 @@ async function checkSwaps(t: Test, origin: 'client' | 'router', family: Family):
   if (service === undefined) throw new Error('no service');
   const desired = {
     iptun: { peers: [{ ...peer, services: [{ service_id: service.service_id, bandwidth_limit_mbps: 0 }] }] },
-    firewall: { services, transparent_exit: false, classes: deriveClasses([routeViews(routes)]) },
-    tproxy: { entries: [], exits: [] },
+    firewall: { services, transparent_exit: false, classes: desiredOf(routes).classes },
+    tproxy: { entries: [], exits: [], routes: new Map() },
   };
-  const maps = new RouteMaps();
-  maps.follow({ ...desired.firewall, services: [{ ...service, mark: peer.mark }] }, undefined);
   const frame = compileTunnelRuleset(desired, false);
   if (frame === undefined) throw new Error('no table');
-  const table = { ...frame, sets: [...frame.sets, ...Array.from(maps.maps.values(), toSet)] };
+  const table = withRoutes(frame, desired.firewall, peer.mark);
   const ip = (...args: string[]): Promise<string> => router.exec('ip', family.option, ...args);
   // Frames without neighbours are addressed to nobody at the other end, and end there.
   await ip('link', 'add', 'sink', 'type', 'veth', 'peer', 'name', 'drain');

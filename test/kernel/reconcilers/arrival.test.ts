@@ -27,7 +27,7 @@ async function place(t: Test, lab: Lab, ipv4_cidr: string, ipv6_cidr: string): P
     ipv6_cidr: ipv6_cidr as Cidr,
   };
   const reconciler = createNetworkReconciler({ parentInterface: 'wan0' }, { kernel, desired: () => [one] });
-  const plan = reconciler.plan([one], await reconciler.observe());
+  const plan = await reconciler.plan([one], await reconciler.observe());
   await reconciler.apply(plan);
   t.strictSame(plan.problems, []);
   const routes = [ipv4, ipv6].map(({ dests }) => ({ service: 1, source: null, dest: dests }));

@@ -92,7 +92,7 @@ t.test('a change between observing and applying is not overwritten blindly', asy
   const lab = await makeLab(t);
   const { reconciler } = firewallOf(lab);
   const desired = desiredOf([{ service: 1, source: null, dest: '172.16.0.0/16' }]);
-  const plan = reconciler.plan(desired, await reconciler.observe());
+  const plan = await reconciler.plan(desired, await reconciler.observe());
   await lab.router.exec('nft', 'add', 'table', 'inet', 'theirs');
   await t.rejects(reconciler.apply(plan), { code: 'ESTALE' });
 });

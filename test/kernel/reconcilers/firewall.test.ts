@@ -291,8 +291,8 @@ t.test('changes are told in words and applied one element at a time', async (t) 
   ];
   await pass(desiredOf(first));
   state.desired = desiredOf([...first, { service: 2, source: null, dest: '172.19.0.0/16' }]);
-  const plan = reconciler.plan(state.desired, await reconciler.observe());
-  t.match(plan.tables, [{ kind: 'change' }]);
+  const plan = await reconciler.plan(state.desired, await reconciler.observe());
+  t.match(plan.tables.steps, [{ kind: 'change' }]);
   t.match(plan.differences, [
     { item: 'route 3 of name-of-2: any -> 172.19.0.0/16', desired: 'to name-of-2', observed: null },
   ]);

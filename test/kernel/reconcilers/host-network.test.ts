@@ -28,7 +28,7 @@ function networkOf(lab: Lab) {
     { kernel: lab.kernel, desired: () => [one] },
   );
   return async (): Promise<readonly string[]> => {
-    const plan = reconciler.plan([one], await reconciler.observe());
+    const plan = await reconciler.plan([one], await reconciler.observe());
     await reconciler.apply(plan);
     t.strictSame(plan.problems, []);
     return plan.differences.map(({ item }) => item);

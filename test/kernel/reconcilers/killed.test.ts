@@ -95,10 +95,10 @@ function agent(kernel: Kernel, wanted: Wanted, memory: Map<string, string>) {
     /** As the runner does it: each by itself, whatever becomes of the other. */
     async pass(): Promise<readonly string[]> {
       const items: string[] = [];
-      const networkPlan = network.plan(wanted.interfaces, await network.observe());
+      const networkPlan = await network.plan(wanted.interfaces, await network.observe());
       items.push(...networkPlan.differences.map(({ item }) => item));
       if (networkPlan.differences.length > 0) await network.apply(networkPlan);
-      const firewallPlan = firewall.plan(wanted.firewall, await firewall.observe());
+      const firewallPlan = await firewall.plan(wanted.firewall, await firewall.observe());
       items.push(...firewallPlan.differences.map(({ item }) => item));
       if (firewallPlan.differences.length > 0) await firewall.apply(firewallPlan);
       return items;

@@ -1,17 +1,24 @@
 /** Client, router and server, with a stand-in for the engine on the router that says what it was given. */
+
 import { once } from 'node:events';
 import { createServer, Socket } from 'node:net';
 import type { Test } from 'tap';
 import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { type DesiredFirewall, MARK } from '../../../projections/desired/contract.ts';
-import { deriveClasses } from '../../../projections/desired/firewall.ts';
+import { listClasses } from '../../../projections/desired/firewall.ts';
 import type { RouteView } from '../../../projections/views.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
+import { wholeTable } from '../../../src/reconcilers/firewall/difference.ts';
+import { routeMaps } from '../../../src/reconcilers/firewall/route-maps.ts';
+import type { TableFrame } from '../../../src/reconcilers/firewall/table-frame.ts';
 import { createFirewallReconciler, type FirewallOptions } from '../../../src/reconcilers/firewall.ts';
 import { readMark } from '../../unit/engines/tproxy/stream-ends.ts';
+import { tableOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeSpaces, type Netns } from '../netns.ts';
 
 const addon = loadAddon();
@@ -178,7 +185,7 @@ export function desiredOf(
       interface_name: interfaces[n] ?? null,
       on_failure: refused.includes(n) ? 'reject' : 'direct',
     })),
-    classes: deriveClasses([routeViews(routes)]),
+    classes: tableOf(atOnce(listClasses(routeViews(routes))).flatMap((one) => one.routes)),
     transparent_exit: false,
   };
 }
@@ -202,9 +209,15 @@ export function firewallOf(
   /** One pass; answers the items that differed. */
   const pass = async (desired?: DesiredFirewall): Promise<readonly string[]> => {
     if (desired) state.desired = desired;
-    const plan = reconciler.plan(state.desired, await reconciler.observe());
+    const plan = await reconciler.plan(state.desired, await reconciler.observe());
     if (plan.differences.length > 0) await reconciler.apply(plan);
     return plan.differences.map((difference) => difference.item);
   };
   return { reconciler, state, memory, pass };
+}
+
+/** The table with its maps of routes. `mark` replaces the marks of the services. */
+export function withRoutes(frame: TableFrame, { services, classes }: DesiredFirewall, mark?: number) {
+  const values = new Map(services.map((one) => [one.service_id, hostWord(mark ?? one.mark)]));
+  return atOnce(wholeTable(frame, routeMaps(classes, values)));
 }

@@ -45,7 +45,7 @@ async function setup(t: Test, options: NetworkOptions = { parentInterface: 'lan0
   const state: { desired: readonly DesiredInterface[] } = { desired: [one] };
   const reconciler = createNetworkReconciler(options, { kernel, desired: () => state.desired });
   const pass = async () => {
-    const plan = reconciler.plan(state.desired, await reconciler.observe());
+    const plan = await reconciler.plan(state.desired, await reconciler.observe());
     await reconciler.apply(plan);
     return plan;
   };

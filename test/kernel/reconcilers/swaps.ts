@@ -1,10 +1,8 @@
 /** Whole tables replaced while connections are made through them; for the test and the bench. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deriveClasses } from '../../../projections/desired/firewall.ts';
-import { RouteMaps, toSet } from '../../../src/reconcilers/firewall/route-maps.ts';
 import { compileRuleset, SECOND_LOOK } from '../../../src/reconcilers/firewall/ruleset.ts';
 import { swapTable } from '../../../src/reconcilers/firewall/swap.ts';
-import { desiredOf, firewallOf, type Lab, LISTEN_PORT, routeViews, WORLD } from './lab.ts';
+import { desiredOf, firewallOf, type Lab, LISTEN_PORT, WORLD, withRoutes } from './lab.ts';
 
 /** Enough for a commit to leave on the thread pool, so that packets meet it half way. */
 const ROUTES = 3_000;
@@ -31,12 +29,10 @@ export async function swapUnderLoad(lab: Lab, swaps: number, connections: number
     dest: `172.${16 + (n >> 8)}.${n & 255}.0/24`,
   }));
   const { services, transparent_exit } = desiredOf(routes.slice(0, 1));
-  const desired = { services, transparent_exit, classes: deriveClasses([routeViews(routes)]) };
-  const maps = new RouteMaps();
-  maps.follow(desired, undefined);
+  const desired = { services, transparent_exit, classes: desiredOf(routes).classes };
   const [frame] = compileRuleset(desired, { listenPort: LISTEN_PORT, owned: false });
   if (frame === undefined) throw new Error('no table');
-  const table = { ...frame, sets: [...frame.sets, ...Array.from(maps.maps.values(), toSet)] };
+  const table = withRoutes(frame, desired);
   await firewallOf(lab).pass(desired);
 
   let made = 0;

@@ -155,7 +155,7 @@ t.test('a service takes its next exit, and returns once the first has been well 
       desired.part('iptun'),
       desired.part('tproxy'),
     ];
-    const mark = marksOfServices({ firewall, iptun, tproxy }).get(web);
+    const mark = marksOfServices({ firewall, iptun }).get(web);
     return [tproxy.entries[0]?.peer_id, iptun.peers.find((one) => one.mark === mark)?.peer_id];
   };
   setFallbacks(rome);

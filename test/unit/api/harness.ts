@@ -23,7 +23,7 @@ import { operationOf } from '../../../src/api/schemas/operations.ts';
 import { type Api, createApi } from '../../../src/api/server.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import type { ServicePaths } from '../../../src/desired-state/contract.ts';
-import { trackCoveringRoutes } from '../../../src/desired-state/covering-routes.ts';
+import { observed } from '../../../src/desired-state/observed.ts';
 import { type ServiceStateDeps, serviceState } from '../../../src/desired-state/service-state.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
 import {
@@ -35,6 +35,7 @@ import {
 import { createRecoveryToken } from '../../../src/identity/recovery-token.ts';
 import { installedPath } from '../../../src/installation.ts';
 import { newIdentity, openLocalPeer, random, START, type TestClock } from '../local-peer.ts';
+import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 
 const DAY = 86_400_000;
 
@@ -236,7 +237,11 @@ export function createHarness(
       peerSide,
       reconcilers,
       networks: () => networks,
-      coveringRoutes: trackCoveringRoutes(projections, { current: () => networks }),
+      coveringRoutes() {
+        const desired = desiredIn(projections, observed(networks));
+        desired.part('firewall');
+        return desired.coveringRoutes();
+      },
       serviceState(service) {
         const detours = { current: () => new Map(listen.paths && [[service.id, listen.paths]]) };
         return serviceState(

@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t from 'tap';
 import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
-import { deriveClasses } from '../../../projections/desired/firewall.ts';
+import { atOnce } from '../../../events/slices.ts';
+import { listClasses } from '../../../projections/desired/firewall.ts';
 import { compareRoutes, prefixLength } from '../../../projections/desired/precedence.ts';
 import type { RouteView } from '../../../projections/views.ts';
 import { hlcAt, id } from './history.ts';
@@ -72,7 +73,7 @@ t.test('class maps carry what a naive matcher, written from SPEC section 10, say
             version: 1,
           }),
         );
-        const classes = deriveClasses([views]);
+        const classes = atOnce(listClasses(views));
         for (const { source, dest } of packets) {
           const expected = naive(views, source, dest);
           const found = classes

@@ -2,10 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { Hlc, Position, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { desiredDigest } from '../../../projections/desired/derive.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { storeSnapshot } from '../../../projections/snapshot.ts';
+import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { History, id, peer } from './history.ts';
 import { MemoryLog } from './memory-log.ts';
 
@@ -55,7 +56,7 @@ t.test('an append is visible to the next read, and says what it changed', async 
   t.equal(projections.caughtUp, true);
   log.append(h.events);
   t.equal(projections.views.services.get(service as ServiceId)?.name, 'service-1');
-  t.equal(projections.desired('firewall').classes.length, 1);
+  t.equal(atOnce(projections.desiredRoutes()).captured.length, 1);
 
   const changed: string[] = [];
   projections.bus.on('changed', (name) => changed.push(name));
@@ -68,7 +69,7 @@ t.test('an append is visible to the next read, and says what it changed', async 
   h.route(peer(1), 3, service, null, '10.3.0.0/16');
   log.append(h.events.slice(-1));
   t.strictSame(changed.splice(0), ['routes', 'firewall']);
-  t.equal(projections.desired('firewall').classes.length, 2);
+  t.equal(atOnce(projections.desiredRoutes()).captured.length, 2);
   h.add(peer(1), 'peer.removed', peer(2), { peer_id: peer(2), last_seq: 100 });
   log.append(h.events.slice(-1));
   t.strictSame(changed.splice(0), ['peers', 'interfaces', 'firewall', 'tproxy', 'iptun']);
@@ -85,12 +86,15 @@ t.test('the entry and the exit of one service desire their own side of it', asyn
   t.match(entry.desired('tproxy'), { entries: [{ service_id: service, peer_id: peer(2) }], exits: [] });
   t.match(exit.desired('tproxy'), {
     entries: [],
-    exits: [{ peer_id: peer(1), destinations: [{ source_cidr: '10.1.0.0/16', dest_cidr: '10.2.0.0/16' }] }],
+    exits: [{ peer_id: peer(1) }],
   });
+  t.match(atOnce(exit.desiredRoutes()).exits.get(peer(1)), [
+    { blocks: [[{ source_cidr: '10.1.0.0/16', dest_cidr: '10.2.0.0/16' }]] },
+  ]);
   t.strictSame(third.desired('tproxy'), { entries: [], exits: [] });
-  t.equal(exit.desired('firewall').classes.length, 0);
+  t.equal(atOnce(exit.desiredRoutes()).captured.length, 0);
   t.equal(entry.digest(), exit.digest());
-  t.not(desiredDigest('tproxy', entry.desired('tproxy')), desiredDigest('tproxy', exit.desired('tproxy')));
+  t.not(desiredIn(entry).digest('tproxy'), desiredIn(exit).digest('tproxy'));
 });
 
 t.test('a snapshot is written as events come, and the next start uses it', async (t) => {
@@ -225,10 +229,7 @@ t.test('verify folds the log anew; rebuild puts the result in place', async (t) 
   if (held) held.data.name = 'as the log says';
   t.match(await projections.verify(), { matches: false, differing: ['services'] });
   const entry = () => projections.desired('tproxy').entries[0]?.name;
-  const digests = () => [
-    projections.digest('services'),
-    desiredDigest('tproxy', projections.desired('tproxy')),
-  ];
+  const digests = () => [projections.digest('services'), desiredIn(projections).digest('tproxy')];
   t.equal(entry(), 'service-1');
   const [views, desired] = digests();
   const changed: string[] = [];

@@ -2,8 +2,9 @@
 
 import { systemClock } from '../../../events/clock.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { desiredDigest } from '../../../projections/desired/derive.ts';
 import type { Projections } from '../../../projections/runner.ts';
+import { createDesired, type DesiredDeps } from '../../../src/desired-state/desired.ts';
+import { observed } from '../../../src/desired-state/observed.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
@@ -21,18 +22,29 @@ interface Wiring {
   readonly serviceName?: (id: string) => string;
 }
 
+/** The desired state of a host without outages, under a license that has not expired. */
+export const desiredIn = (projections: Projections, networks: DesiredDeps['networks'] = observed([])) =>
+  createDesired({
+    projections,
+    networks,
+    clock: { now: () => 0 },
+    log: { subscribe: () => () => undefined },
+    detours: observed(new Map()),
+  });
+
 /** As `createReconcilers` takes them. */
 export function kernelReconcilers({ kernel, projections, owned = false, serviceName = (id) => id }: Wiring) {
+  const desired = desiredIn(projections);
   const memory = new Map<string, string>();
   return [
     {
       passable: passable(
         createNetworkReconciler(
           { parentInterface: PARENT },
-          { kernel, desired: () => projections.desired('interfaces') },
+          { kernel, desired: () => desired.part('interfaces') },
         ),
       ),
-      digest: () => desiredDigest('interfaces', projections.desired('interfaces')),
+      digest: () => desired.digest('interfaces'),
       wakesOn: ['interfaces'],
       watches: ['link', 'address', 'rule', 'route'],
     },
@@ -42,14 +54,14 @@ export function kernelReconcilers({ kernel, projections, owned = false, serviceN
           { listenPort: () => LISTEN_PORT, firewallOwner: owned },
           {
             kernel,
-            desired: () => projections.desired('firewall'),
-            changes: (since) => projections.firewallChanges(since),
+            desired: () => desired.part('firewall'),
             serviceName,
             memory: { get: (key) => memory.get(key), set: (key, value) => void memory.set(key, value) },
           },
         ),
+        desired.catchUp,
       ),
-      digest: () => desiredDigest('firewall', projections.desired('firewall')),
+      digest: () => desired.digest('firewall'),
       wakesOn: ['firewall'],
       watches: ['nftables', 'rule', 'route', 'bridge', 'sysctl'],
     },

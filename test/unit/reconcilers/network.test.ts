@@ -162,7 +162,9 @@ t.test('without a parent interface it says which is missing', async (t) => {
     { parentInterface: undefined },
     { kernel, desired: () => [wanted(1)] },
   );
-  t.match(byRoute.plan([wanted(1)], await byRoute.observe()).problems, [{ reason: /no default route/ }]);
+  t.match((await byRoute.plan([wanted(1)], await byRoute.observe())).problems, [
+    { reason: /no default route/ },
+  ]);
   await kernel.rt.addAddress(parent.index, '192.0.2.2/24');
   await kernel.rt.setLink(parent.index, { up: true });
   await kernel.rt.addRoute({
@@ -173,7 +175,7 @@ t.test('without a parent interface it says which is missing', async (t) => {
     gateway: '192.0.2.1',
     oif: parent.index,
   });
-  t.match(byRoute.plan([wanted(1)], await byRoute.observe()).steps, [
+  t.match((await byRoute.plan([wanted(1)], await byRoute.observe())).steps, [
     { kind: 'create', parentIndex: parent.index },
   ]);
   t.equal(reconciler.name, 'network');

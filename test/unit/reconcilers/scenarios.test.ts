@@ -1,10 +1,13 @@
 /** Plays `fixtures/scenarios`: events in; desired state and plan out. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { parse } from 'yaml';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
+import { atOnce } from '../../../events/slices.ts';
+import type { ListedState } from '../../../projections/desired/contract.ts';
 import { deriveOne } from '../../../projections/desired/derive.ts';
+import { RouteIndex } from '../../../projections/desired/route-index.ts';
 import type { Fold } from '../../../projections/fold.ts';
 import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { describeClass } from '../../../src/reconcilers/firewall/select.ts';
@@ -68,7 +71,7 @@ function happen(history: History, line: Readonly<Record<string, unknown>>): void
   else throw new Error(`no such line: ${JSON.stringify(line)}`);
 }
 
-const classesOf = ({ classes }: DesiredFirewall): readonly string[] =>
+const classesOf = ({ classes }: ListedState['firewall']): readonly string[] =>
   classes.map((one) => {
     const routes = one.routes.map(
       (route) => `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'} by route ${route.number}`,
@@ -100,7 +103,10 @@ async function play(
     { listenPort: () => 17_000 },
     {
       kernel,
-      desired: () => desired().firewall,
+      desired: () => ({
+        ...desired().firewall,
+        classes: atOnce(new RouteIndex(fold, local).catchUp()).captured,
+      }),
       serviceName: (service) => fold.services.list().find((row) => row.id === service)?.name ?? service,
       memory: { get: (key) => memory.get(key), set: (key, value) => void memory.set(key, value) },
     },
@@ -133,8 +139,8 @@ async function play(
           `${step.title}: ${side}`,
         );
     const plans = {
-      network: network.plan(network.desired(), await network.observe()),
-      firewall: firewall.plan(firewall.desired(), await firewall.observe()),
+      network: await network.plan(network.desired(), await network.observe()),
+      firewall: await firewall.plan(firewall.desired(), await firewall.observe()),
     };
     const items = [...plans.network.differences, ...plans.firewall.differences].map((one) => one.item);
     if (step.differences) t.strictSame(items.sort(), [...step.differences].sort(), `${step.title}: plan`);
@@ -142,7 +148,7 @@ async function play(
     await network.apply(plans.network);
     await firewall.apply(plans.firewall);
     t.strictSame(
-      firewall.plan(firewall.desired(), await firewall.observe()).differences,
+      (await firewall.plan(firewall.desired(), await firewall.observe())).differences,
       [],
       `${step.title}: in place`,
     );

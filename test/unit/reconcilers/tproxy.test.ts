@@ -1,8 +1,9 @@
 import t from 'tap';
-import type { Cidr, PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../../events/brand.ts';
 import type { DesiredTproxy, DesiredTproxyService } from '../../../projections/desired/contract.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { createTproxyReconciler } from '../../../src/reconcilers/tproxy.ts';
+import { routesOf } from '../projections/route-tables.ts';
 import { serviceId } from './harness.ts';
 
 const peer = (n: number): PeerId => `peer_${String(n).padStart(26, '0')}` as PeerId;
@@ -17,12 +18,13 @@ const service = (n: number, settings: Partial<DesiredTproxyService> = {}): Desir
   ...settings,
 });
 
-function setup(desired: DesiredTproxy) {
+function setup(desired: Omit<DesiredTproxy, 'routes'>) {
   let config: TproxyConfig = { entries: [], exits: [], peers: [] };
   const hosts = new Map([
     [peer(1), '10.0.0.1'],
     [peer(2), '10.0.0.2'],
   ]);
+  const routes = new Map([[serviceId(2), routesOf(serviceId(2), ['10.0.0.0/8'])]]);
   const state = { desired };
   const reconciler = createTproxyReconciler({
     engine: {
@@ -31,14 +33,14 @@ function setup(desired: DesiredTproxy) {
       },
       configured: () => config,
     },
-    desired: () => state.desired,
+    desired: () => ({ ...state.desired, routes }),
     endpointOf: (id) => {
       const host = hosts.get(id);
       return host === undefined ? undefined : { host, port: 61_000 };
     },
   });
   const pass = async () => {
-    const plan = reconciler.plan(state.desired, await reconciler.observe());
+    const plan = await reconciler.plan(reconciler.desired(), await reconciler.observe());
     await reconciler.apply(plan);
     return plan;
   };
@@ -48,12 +50,7 @@ function setup(desired: DesiredTproxy) {
 t.test('tells the engine its entries, its exits and where the peers are', async (t) => {
   const { pass, configured } = setup({
     entries: [service(1, { bandwidth_limit_mbps: 2.5 })],
-    exits: [
-      {
-        ...service(2, { transport_type: 'kcp' }),
-        destinations: [{ source_cidr: null, dest_cidr: '10.0.0.0/8' as Cidr }],
-      },
-    ],
+    exits: [service(2, { transport_type: 'kcp' })],
   });
   t.match((await pass()).differences, [
     { item: `entry ${serviceId(1)}`, desired: /s1 with .* over tcp, mark 0x41000001, limit 2500000 bit\/s/ },
@@ -63,7 +60,12 @@ t.test('tells the engine its entries, its exits and where the peers are', async 
   ]);
   t.match(configured(), {
     entries: [{ serviceId: serviceId(1), limitBitsPerSecond: 2_500_000 }],
-    exits: [{ transport: 'kcp', allowed: [{ source: null, destination: '10.0.0.0/8' }] }],
+    exits: [
+      {
+        transport: 'kcp',
+        allowed: [{ source_length: null, dest_length: 8, blocks: [[{ addresses: '0a000000' }]] }],
+      },
+    ],
   });
   t.strictSame((await pass()).differences, []);
 });
@@ -71,9 +73,9 @@ t.test('tells the engine its entries, its exits and where the peers are', async 
 t.test('a peer that moves is a change of what is desired', async (t) => {
   const { pass, hosts, reconciler, configured } = setup({ entries: [service(1)], exits: [] });
   await pass();
-  const digest = reconciler.digest();
+  const digest = reconciler.digest('');
   hosts.set(peer(1), '10.9.9.9');
-  t.not(reconciler.digest(), digest);
+  t.not(reconciler.digest(''), digest);
   t.match((await pass()).differences, [
     { item: `peer ${peer(1)}`, desired: '10.9.9.9:61000', observed: '10.0.0.1:61000' },
   ]);

@@ -1,0 +1,143 @@
+import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import type { RouteView, Views } from '../views.ts';
+import type { HostRoutes, TableRoute } from './contract.ts';
+import { routeText } from './firewall-digest.ts';
+import { compareEqualPrefixes, matchesTraffic } from './precedence.ts';
+import { relevantServices } from './relevant.ts';
+import { addressesOf, RouteTableEditor, rowsOf } from './route-table.ts';
+
+type Editor = RouteTableEditor<TableRoute>;
+
+interface IndexedService {
+  readonly source: PeerId;
+  readonly own: Editor;
+  /** The routes of all services with that source. */
+  readonly ofSource: Editor;
+}
+
+/** The priority decides between the services of one source, so it counts in an exit's digest. */
+const exitText = (route: TableRoute): string => `${routeText(route)} ${route.priority} ${route.created_hlc}`;
+
+const toTableRoute = (route: RouteView): TableRoute => ({
+  key: route.key,
+  number: route.id,
+  service_id: route.service_id,
+  source_cidr: route.source_cidr,
+  dest_cidr: route.dest_cidr,
+  addresses: addressesOf(route),
+  priority: route.priority,
+  created_hlc: route.created_hlc,
+  include_local: route.include_local,
+});
+
+/**
+ * Keeps the route tables of a host current. An append only notes its changes, and `catchUp` works them off. All tables share one
+ * object for each route.
+ */
+export class RouteIndex {
+  readonly #views: Views;
+  readonly #local: PeerId;
+  readonly #rows = new Map<RouteKey, TableRoute>();
+  readonly #services = new Map<ServiceId, IndexedService>();
+  readonly #sources = new Map<PeerId, Editor>();
+  readonly #captured: Editor = new RouteTableEditor<TableRoute>({ textOf: routeText });
+  #exits: HostRoutes['exits'] | undefined;
+  #servicesChanged = true;
+  readonly #written: Iterable<RouteKey>[] = [];
+
+  constructor(views: Views, local: PeerId) {
+    this.#views = views;
+    this.#local = local;
+  }
+
+  /** Services or members changed. */
+  servicesChanged(): void {
+    this.#servicesChanged = true;
+  }
+
+  /** Returns the parts that hold one of these routes so far. */
+  routesChanged(keys: ReadonlySet<RouteKey>): readonly ('firewall' | 'tproxy')[] {
+    this.#written.push(keys);
+    const services = new Set<ServiceId>();
+    for (const key of keys) {
+      const row = this.#rows.get(key);
+      if (row !== undefined) services.add(row.service_id);
+    }
+    return [...services].map((id) =>
+      this.#services.get(id)?.source === this.#local ? 'firewall' : 'tproxy',
+    );
+  }
+
+  /** Returns the tables for the views as they are at its last step. Run one at a time. */
+  *catchUp(): Work<HostRoutes> {
+    yield* forEachOf(this.#changes(), ([key, route]) => this.#replace(key, route));
+    this.#exits ??= this.#exitTables();
+    return { captured: this.#captured.table, exits: this.#exits };
+  }
+
+  #exitTables(): HostRoutes['exits'] {
+    const tables = new Map<ServiceId | PeerId, Editor['table']>();
+    for (const [id, { source, own, ofSource }] of this.#services)
+      if (source !== this.#local) tables.set(id, own.table).set(source, ofSource.table);
+    return tables;
+  }
+
+  /** Each route that may differ from its row, read just before it is used. Ends when nothing is noted. */
+  *#changes(): Generator<readonly [RouteKey, RouteView | undefined]> {
+    while (this.#servicesChanged || this.#written.length > 0) {
+      if (this.#servicesChanged) yield* this.#followServices();
+      for (const keys of this.#written.splice(0))
+        for (const key of keys) yield [key, this.#views.routes.get(key)];
+    }
+  }
+
+  *#followServices(): Generator<readonly [RouteKey, undefined]> {
+    this.#servicesChanged = false;
+    this.#exits = undefined;
+    const { entries, exits, refusing } = relevantServices(this.#views, this.#local);
+    const sources = new Map([...entries, ...exits, ...refusing].map((one) => [one.id, one.source_peer_id]));
+    for (const [id, { source, own }] of this.#services) {
+      if (sources.get(id) === source) continue;
+      for (const { blocks } of own.table) for (const { key } of rowsOf(blocks)) yield [key, undefined];
+      this.#services.delete(id);
+    }
+    const options = { compareRivals: compareEqualPrefixes };
+    for (const [id, source] of sources) {
+      if (this.#services.has(id)) continue;
+      const ofSource =
+        this.#sources.get(source) ??
+        new RouteTableEditor<TableRoute>(source === this.#local ? options : { ...options, textOf: exitText });
+      this.#sources.set(source, ofSource);
+      this.#services.set(id, { source, own: new RouteTableEditor<TableRoute>(options), ofSource });
+      this.#written.push(this.#keysOf(id));
+    }
+  }
+
+  *#keysOf(service: ServiceId): Generator<RouteKey> {
+    for (const { key } of this.#views.routes.ofService(service)) yield key;
+  }
+
+  #replace(key: RouteKey, route: RouteView | undefined): void {
+    const held = this.#rows.get(key);
+    if (held !== undefined) this.#edit('delete', held);
+    if (route !== undefined && matchesTraffic(route)) this.#edit('add', toTableRoute(route));
+  }
+
+  #edit(verb: 'add' | 'delete', row: TableRoute): void {
+    const service = this.#services.get(row.service_id);
+    if (service === undefined) return;
+    if (verb === 'add') this.#rows.set(row.key, row);
+    else this.#rows.delete(row.key);
+    service.own[verb](row);
+    service.ofSource[verb](row);
+    if (service.source !== this.#local) {
+      this.#exits = undefined;
+      return;
+    }
+    const [before, winner] = [this.#captured.firstLike(row), service.ofSource.firstLike(row)];
+    if (before === winner) return;
+    if (before !== undefined) this.#captured.delete(before);
+    if (winner !== undefined) this.#captured.add(winner);
+  }
+}

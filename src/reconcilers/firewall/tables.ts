@@ -1,0 +1,134 @@
+/** Observes, plans and commits the nftables tables of one reconciler. They share their maps of routes. */
+import { inSlices, type Work } from '../../../events/slices.ts';
+import { KernelError, type Nft } from '../../kernel/contract.ts';
+import type { Difference, ObserveScope } from '../contract.ts';
+import {
+  compareTables,
+  type HeldTable,
+  heldOf,
+  type TableId,
+  type TableStep,
+  wholeTable,
+} from './difference.ts';
+import type { ElementNames } from './element-names.ts';
+import { explainRefusal } from './refusal.ts';
+import type { RouteMaps } from './route-maps.ts';
+import { type SecondLook, swapTable } from './swap.ts';
+import type { TableFrame } from './table-frame.ts';
+
+export interface Ruleset {
+  readonly frames: readonly TableFrame[];
+  readonly maps: RouteMaps;
+  readonly names: ElementNames;
+}
+
+export interface ObservedTables {
+  readonly generation: number;
+  readonly held: readonly HeldTable[];
+}
+
+export interface TablesPlan {
+  readonly ruleset: Ruleset;
+  readonly generation: number;
+  /** False if the tables are owned, so that no foreign commit can outdate the plan. */
+  readonly locks: boolean;
+  readonly steps: readonly TableStep[];
+  readonly differences: readonly Difference[];
+}
+
+export interface TablesDeps {
+  readonly nft: Nft;
+  /** Waits that many milliseconds. */
+  readonly pause: (ms: number) => Promise<void>;
+}
+
+const areOwned = ({ held }: ObservedTables): boolean =>
+  held.length > 0 && held.every(({ frame }) => frame.owned === true);
+
+const inPlace = ({ frames, maps }: Ruleset, generation: number): ObservedTables => ({
+  generation,
+  held: frames.map((frame) => ({ frame, maps, deviations: [] })),
+});
+
+export function createTables(ids: readonly TableId[], secondLook: SecondLook, { nft, pause }: TablesDeps) {
+  let applied: ObservedTables | undefined;
+
+  async function isUntouched(tables: ObservedTables): Promise<boolean> {
+    if (await nft.isOursSince(tables.generation)) return true;
+    if (!areOwned(tables)) return false;
+    for (const { frame } of tables.held) if (!(await nft.ownsTable(frame.family, frame.name))) return false;
+    return true;
+  }
+
+  async function commit(step: TableStep, maps: RouteMaps, lock: { readonly generation: number } | undefined) {
+    if (step.kind === 'remove') return nft.deleteTable(step.table.family, step.table.name);
+    if (step.kind === 'change') {
+      // A change needs only the types of the sets.
+      const types = Array.from(maps.values(), (map) => ({ ...map, elements: [] }));
+      try {
+        return await nft.changeTable(
+          { ...step.table, sets: [...step.table.sets, ...types] },
+          step.changes,
+          lock,
+        );
+      } catch (error) {
+        // A replacement succeeds where a single step fails, unless the plan is outdated.
+        if (!(error instanceof KernelError) || error.code === 'ESTALE') throw error;
+      }
+    }
+    const table = await inSlices(wholeTable(step.table, maps));
+    return step.kind === 'create'
+      ? nft.replaceTable(table, lock)
+      : swapTable(nft, table, secondLook, pause, lock);
+  }
+
+  return {
+    /** The tables as the last pass left them; undefined while the kernel may differ. */
+    applied: () => applied,
+
+    forget(): void {
+      applied = undefined;
+    },
+
+    async observe(scope: ObserveScope, maps: RouteMaps): Promise<ObservedTables> {
+      let generation = await nft.generation();
+      const known = applied;
+      if (scope === 'notice' && known && (await isUntouched(known))) return { ...known, generation };
+      applied = undefined;
+      const held: HeldTable[] = [];
+      for (const [index, { family, name }] of ids.entries()) {
+        const read = await nft.compareTable(family, name, maps);
+        // A foreign commit between two reads may have changed the earlier table, unless it is owned.
+        if (index === 0 || areOwned({ generation, held })) generation = read.generation;
+        if (read.table !== undefined) held.push(heldOf(read.table, read.deviations, maps));
+      }
+      return { generation, held };
+    },
+
+    *plan(ruleset: Ruleset, observed: ObservedTables): Work<TablesPlan> {
+      const steps: TableStep[] = [];
+      const differences: Difference[] = [];
+      for (const id of ids) {
+        const wanted = ruleset.frames.find(({ name }) => name === id.name);
+        const held = observed.held.find(({ frame }) => frame.name === id.name);
+        const comparison = yield* compareTables(wanted, held, ruleset.maps, ruleset.names);
+        if (comparison === undefined) continue;
+        steps.push(comparison.step);
+        differences.push(...comparison.differences);
+      }
+      const { generation } = observed;
+      applied = steps.length === 0 ? inPlace(ruleset, generation) : undefined;
+      return { ruleset, generation, locks: !areOwned(observed), steps, differences };
+    },
+
+    async apply({ ruleset, generation, locks, steps }: TablesPlan): Promise<void> {
+      let latest = { generation };
+      try {
+        for (const step of steps) latest = await commit(step, ruleset.maps, locks ? latest : undefined);
+      } catch (error) {
+        throw explainRefusal(error, ruleset.maps, ruleset.names);
+      }
+      applied = inPlace(ruleset, latest.generation);
+    },
+  };
+}

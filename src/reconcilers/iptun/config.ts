@@ -1,0 +1,92 @@
+/** The tunnel engine's configuration. Its policies share their blocks of routes with the desired state. */
+import type { PeerId } from '../../../events/brand.ts';
+import { forEachOf, type Work } from '../../../events/slices.ts';
+import type { RouteTable, TableRoute } from '../../../projections/desired/contract.ts';
+import { memoLast } from '../../../projections/desired/memo.ts';
+import type { EngineRoutes } from '../../engines/contract.ts';
+import type { TunnelConfig } from '../../engines/iptun/contract.ts';
+import { hostWord } from '../../kernel/nft/expressions.ts';
+import { agree, type MapValues } from '../firewall/route-maps.ts';
+import { type DesiredTunnels, deviceName } from './desired.ts';
+
+export type EndpointOf = (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
+
+type Block = readonly TableRoute[];
+
+/** The fallback of a side is its oldest service with an interface. Megabits are 10^6 bits, as for every link speed. */
+function peersOf(
+  iptun: DesiredTunnels['iptun'],
+  entries: DesiredTunnels['firewall']['services'],
+  exits: DesiredTunnels['tproxy']['exits'],
+) {
+  return iptun.peers.map(({ peer_id, mark, services }) => {
+    const ids = new Set(services.map(({ service_id }) => service_id));
+    return {
+      peerId: peer_id,
+      mark,
+      entry:
+        entries.find((one) => one.interface_name !== null && ids.has(one.service_id))?.service_id ?? null,
+      exit: exits.find((one) => one.has_interface && one.peer_id === peer_id)?.service_id ?? null,
+      limits: services
+        .filter((one) => one.bandwidth_limit_mbps > 0)
+        .map((one) => ({
+          serviceId: one.service_id,
+          bitsPerSecond: Math.round(one.bandwidth_limit_mbps * 1e6),
+        })),
+    };
+  });
+}
+
+function append<Item>(lists: Map<string, Item[]>, key: string, item: Item): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [item]);
+  else list.push(item);
+}
+
+/** The result takes the tunnel of each service as `values`. */
+export function createTunnelConfig(endpointOf: EndpointOf) {
+  const peers = memoLast(peersOf);
+  let tunnels: MapValues = new Map();
+  /** The routes of a block by tunnel. */
+  let shares = new WeakMap<Block, ReadonlyMap<string, Block>>();
+
+  function* routesByTunnel(captured: RouteTable): Work<ReadonlyMap<string, EngineRoutes>> {
+    const tables = new Map<string, EngineRoutes[number][]>();
+    for (const { family, source_length, dest_length, blocks } of captured) {
+      const byTunnel = new Map<string, Block[]>();
+      for (const block of blocks)
+        for (const [tunnel, rows] of shares.get(block) ?? (yield* split(block)))
+          append(byTunnel, tunnel, rows);
+      for (const [tunnel, own] of byTunnel) {
+        const size = own.reduce((sum, rows) => sum + rows.length, 0);
+        append(tables, tunnel, { family, source_length, dest_length, blocks: own, size });
+      }
+    }
+    return tables;
+  }
+
+  function* split(block: Block): Work<ReadonlyMap<string, Block>> {
+    const share = new Map<string, TableRoute[]>();
+    yield* forEachOf(block, (route) => append(share, tunnels.get(route.service_id) ?? '', route));
+    shares.set(block, share);
+    return share;
+  }
+
+  return function* ({ iptun, firewall, tproxy }: DesiredTunnels, values: MapValues): Work<TunnelConfig> {
+    if (!agree(tunnels, values)) shares = new WeakMap();
+    tunnels = values;
+    const entering = yield* routesByTunnel(firewall.classes);
+    return {
+      peers: peers(iptun, firewall.services, tproxy.exits).map(({ peerId, mark, entry, exit, limits }) => ({
+        peerId,
+        device: deviceName(mark),
+        endpoint: endpointOf(peerId),
+        policy: {
+          entries: { fallback: entry, classes: entering.get(hostWord(mark)) ?? [] },
+          exits: { fallback: exit, classes: tproxy.routes.get(peerId) ?? [] },
+        },
+        limits,
+      })),
+    };
+  };
+}

@@ -1,0 +1,182 @@
+/** Kernel and engines follow the routes change by change. */
+import { deepStrictEqual } from 'node:assert/strict';
+import fc from 'fast-check';
+import t from 'tap';
+import type { AnyEvent } from '../../../events/envelope.ts';
+import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import { createProjections } from '../../../projections/runner.ts';
+import { observed } from '../../../src/desired-state/observed.ts';
+import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
+import { createPolicyEncoder } from '../../../src/engines/iptun/snapshot.ts';
+import { createRoutePacker } from '../../../src/engines/route-packer.ts';
+import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
+import { encodeSetRules } from '../../../src/engines/tproxy/native-commands.ts';
+import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
+import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
+import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
+import { countOf } from '../../../src/reconcilers/journal.ts';
+import { passable } from '../../../src/reconcilers/pass.ts';
+import { createTproxyReconciler } from '../../../src/reconcilers/tproxy.ts';
+import { History, id, peer } from '../projections/history.ts';
+import { MemoryLog } from '../projections/memory-log.ts';
+import { routeHistories } from '../projections/route-histories.ts';
+import { desiredIn } from './kernel-reconcilers.ts';
+import { VirtualClock } from './virtual-clock.ts';
+
+const lan = (cidr: string): LocalNetwork => ({ interface: 'lan0', address: '', cidr, leads_to: [peer(3)] });
+const NETWORKS = [[lan('10.2.2.0/24')], [lan('10.2.2.0/24'), lan('10.3.0.0/16'), lan('fd02::/64')], []];
+
+/** The fake kernel keeps each element as it was given. */
+const withoutRoute = (key: string, value: unknown) => (key === 'route' ? undefined : value);
+
+/** Peer 1, with a fake kernel and with engines that only keep their configuration. */
+async function makeHost() {
+  const kernel = createFakeKernel({ sysctl: { 'net.ipv4.tcp_fwmark_accept': '0' } });
+  await kernel.start();
+  const log = new MemoryLog();
+  const projections = createProjections({ localPeer: peer(1) }, { log, clock: new VirtualClock() });
+  projections.start();
+  const networks = observed<readonly LocalNetwork[]>([]);
+  const { part, digest, catchUp } = desiredIn(projections, networks);
+  const engines = {
+    relay: { entries: [], exits: [], peers: [] } as TproxyConfig,
+    tunnel: { peers: [] } as TunnelConfig,
+  };
+  const devices = new Map<string, TunnelDevice>();
+  const tunnel = {
+    async configure(config: TunnelConfig) {
+      engines.tunnel = config;
+      for (const { peerId, device } of config.peers)
+        if (!devices.has(peerId)) devices.set(peerId, kernel.addDevice({ name: device, up: true }));
+    },
+    configured: () => engines.tunnel,
+    devices: () => devices,
+    stats: () => ({ port: 1, peers: [], refused: { foreign: 0, unknown: 0, forged: 0 } }),
+  } satisfies Partial<TunnelEngine>;
+  const relay = {
+    configure(config: TproxyConfig) {
+      engines.relay = config;
+    },
+    configured: () => engines.relay,
+  };
+  const deps = {
+    kernel,
+    memory: new Map<string, string>(),
+    pause: async () => undefined,
+    endpointOf: () => ({ host: '192.0.2.1', port: 1 }),
+    serviceName: String,
+  };
+  const parts = () => ({ iptun: part('iptun'), firewall: part('firewall'), tproxy: part('tproxy') });
+  const reconcilers = [
+    passable(
+      createFirewallReconciler({ listenPort: () => 1 }, { ...deps, desired: () => part('firewall') }),
+      catchUp,
+    ),
+    passable(createTproxyReconciler({ ...deps, engine: relay, desired: () => part('tproxy') }), catchUp),
+    passable(createIptunReconciler({ ...deps, engine: tunnel, desired: parts }), catchUp),
+  ];
+  const encodePolicy = createPolicyEncoder((service) => Number(service.slice(-3)));
+  const digests = () => [digest('firewall'), digest('tproxy'), digest('iptun')];
+  return {
+    kernel,
+    engines,
+    digests,
+    /** Returns the differences that each reconciler found. */
+    follow(events: readonly AnyEvent[], local = NETWORKS[0] ?? []) {
+      log.append(events);
+      networks.set(local);
+      return Promise.all(
+        reconcilers.map(async ({ prepare }) => {
+          const { differences, apply } = await prepare(() => undefined, 'change');
+          if (differences.length > 0) await apply();
+          return differences;
+        }),
+      );
+    },
+    state: async () => ({
+      digests: digests(),
+      tables: await Promise.all(
+        ['arctic', 'arctic_guard', 'arctic_iptun'].map(async (name) =>
+          JSON.stringify((await kernel.nft.readTable('inet', name)).table, withoutRoute),
+        ),
+      ),
+      rules: encodeSetRules([], engines.relay.exits),
+      policies: engines.tunnel.peers.map(({ policy }) => encodePolicy(policy).toString('hex')),
+    }),
+  };
+}
+
+t.test('change by change gives the same tables and policies as a start', async (t) => {
+  await fc.assert(
+    fc.asyncProperty(routeHistories, async (batches) => {
+      const [live, fresh] = [await makeHost(), await makeHost()];
+      const networksAt = (index: number) => NETWORKS[(index >> 2) % NETWORKS.length];
+      for (const [index, events] of batches.entries()) {
+        const before = live.digests().join();
+        const differences = await live.follow(events, networksAt(index));
+        // A difference under the same digest would be reported as drift.
+        if (index > 0 && live.digests().join() === before) deepStrictEqual(differences.flat(), []);
+      }
+      await fresh.follow(batches.flat(), networksAt(batches.length - 1));
+      deepStrictEqual(await live.state(), await fresh.state());
+    }),
+    { numRuns: 25 },
+  );
+  t.pass();
+});
+
+t.test('one route among many costs the work of one', async (t) => {
+  const { kernel, engines, follow } = await makeHost();
+  const history = new History();
+  for (const n of [1, 2, 3]) history.member(n);
+  const network = (n: number): string => `20.${n >> 8}.${n & 255}.0/24`;
+  for (let n = 0; n < 60; n += 1)
+    history.service(peer(1), n, peer(1 + (n % 2)), peer(2 - (n % 2)), { on_failure: 'reject' });
+  for (let n = 0; n < 6_000; n += 1) history.route(peer(1), n, id('svc', n % 60), null, network(n));
+  await follow(history.events);
+
+  let packed = 0;
+  const pack = createRoutePacker(({ addresses }) => {
+    packed += 1;
+    return addresses;
+  });
+  const packPolicies = (): number => {
+    packed = 0;
+    for (const { policy } of engines.tunnel.peers)
+      for (const one of [...policy.entries.classes, ...policy.exits.classes]) pack(one);
+    return packed;
+  };
+  t.equal(packPolicies(), 6_000);
+  const wholeTables = () => [kernel.calls.get('nft.compareTable'), kernel.calls.get('nft.replaceTable')];
+  const before = wholeTables();
+
+  for (const [side, n] of [
+    ['entry', 0],
+    ['exit', 1],
+  ] as const) {
+    const [route, service_id] = [id('rte', 9_000 + n), id('svc', n)];
+    history.route(peer(1), 9_000 + n, service_id, null, network(9_000));
+    history.add(peer(1), 'route.updated', route, { service_id, dest_cidr: network(9_001) });
+    history.add(peer(1), 'route.deleted', route, { service_id });
+    for (const event of history.events.slice(-3)) {
+      const { exits } = engines.relay;
+      const elements = event.type === 'route.updated' ? 2 : 1;
+      t.strictSame(
+        (await follow([event])).map(countOf),
+        side === 'entry' ? [2 * elements, 0, 1 + elements] : [0, 1, 1],
+        `${event.type} at the ${side}`,
+      );
+      t.ok(packPolicies() <= 257, 'the tunnel encodes one block');
+      t.ok(encodeSetRules(exits, engines.relay.exits).length < 500, 'the relay gets one service at most');
+    }
+  }
+
+  history.service(peer(1), 70, peer(1), peer(2));
+  await follow(history.events.slice(-1));
+  t.strictSame(wholeTables(), before, 'no table was read or replaced');
+
+  for (let n = 0; n < 24; n += 2) history.add(peer(1), 'service.deleted', id('svc', n), {});
+  const [firewall = []] = await follow(history.events.slice(-12));
+  t.equal(firewall.length, 2 * 1_001, 'two tables name 1,000 differences each');
+  t.equal(countOf(firewall), 2 * 1_200 + 12, 'and count the others');
+});
