@@ -183,8 +183,8 @@ function createLog(opened: Opened, deps: LogDeps): Log {
 
   const { recalling, recallsPrefix, repeated } = createIdempotency(queries, reads, origin);
 
-  function* committing(transaction: Transaction, publish: () => void): Work {
-    const isLarge = transaction.rows.length >= THREAD_FROM && isInJob();
+  function* committing(transaction: Transaction, publish: () => void, mayWait = isInJob()): Work {
+    const isLarge = transaction.rows.length >= THREAD_FROM && mayWait;
     yield* store.putting(transaction, publish, isLarge && (yield* thread.starting()) ? thread : undefined);
   }
 
@@ -199,7 +199,11 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     );
   };
 
-  function* appending(events: readonly AnyNewEvent[], context: AppendContext): Work<readonly AnyEvent[]> {
+  function* appending(
+    events: readonly AnyNewEvent[],
+    context: AppendContext,
+    mayWait?: boolean,
+  ): Work<readonly AnyEvent[]> {
     beginWrite();
     if (events.length === 0) return [];
     if (events.length > MAX_TRANSACTION) {
@@ -233,7 +237,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
       changed: [...staged.values()].map(({ head }) => head),
       also: keyStatements(context.idempotencyKey, appended, now),
     };
-    yield* committing(transaction, () => subscribers.publish(appended));
+    yield* committing(transaction, () => subscribers.publish(appended), mayWait);
     return appended;
   }
 
@@ -250,7 +254,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     recalling,
     recallsPrefix,
     appending,
-    append: (events, context) => atOnce(appending(events, context)),
+    append: (events, context) => atOnce(appending(events, context, false)),
 
     *receiving(from, publicKey, batch) {
       beginWrite();

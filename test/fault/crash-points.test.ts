@@ -26,7 +26,7 @@ const LONG = process.env['ARCTIC_LONG'] === '1';
 const FAULTS = LONG ? 600 : 30;
 const KILLS = LONG ? 500 : 40;
 const POWER_CUTS = LONG ? 300 : 24;
-/** The 25th is a large transaction. */
+/** A large transaction follows the 25th. */
 const APPENDS = 28;
 const AT_ONCE = 2;
 /** Far beyond any run on a busy machine; one that hangs is a failure, not a stuck suite. Counted, not timed: the whole test may be stopped for minutes. */

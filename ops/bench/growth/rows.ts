@@ -81,6 +81,25 @@ export const isApplied = (site: Site) =>
     LIMIT_MS,
   );
 
+const isReplicated = (site: Site) =>
+  eventually(
+    'the exit',
+    async () => {
+      await sleep(200);
+      const [entry, exit] = await Promise.all(
+        [site.entry, site.exit].map(async (agent) => {
+          const { text } = await agent.request('GET', '/v1/cluster/status', {
+            token: site.token,
+            timeout: LIMIT_MS,
+          });
+          return JSON.parse(text).projection_digest;
+        }),
+      );
+      return entry === exit;
+    },
+    LIMIT_MS,
+  );
+
 export const ROWS: Readonly<Record<string, Row>> = {
   'first-pass': { run: isApplied },
   'services-list': command('services list'),
@@ -147,4 +166,20 @@ export const ROWS: Readonly<Record<string, Row>> = {
         })),
       }),
   },
+  'catch-up': {
+    // The first reading of the meter lets the exit continue.
+    async prepare({ call, data, exit, scale }) {
+      exit.process.kill('SIGSTOP');
+      for (let round = 1; round <= 200; round += 1) {
+        const changes = Array.from({ length: scale }, (_, n) => ({
+          kind: 'update_service',
+          id: data.services[3],
+          bandwidth_limit_mbps: round * scale + n,
+        }));
+        await call('POST', '/v1/changes', { changes });
+      }
+    },
+    run: isReplicated,
+  },
+  'delete-peer': { run: ({ call, data }) => call('DELETE', `/v1/peers/${data.exit.peer_id}`) },
 };
