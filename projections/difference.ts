@@ -1,12 +1,13 @@
 import type { Hlc, PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { inSlices, type Work } from '../events/slices.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import type { Fold } from './fold.ts';
-import { type ComparedItem, itemsOf } from './items.ts';
+import { type ComparedItem, itemsOf, meaningful } from './items.ts';
 import { type EventSource, eachBetween, type Moment, type Past, pastAt } from './past.ts';
 import { PROJECTION_NAMES } from './projection-names.ts';
 import { type ProjectionName, stateOf } from './replay.ts';
-import { compareStamps, type Stamp } from './stamp.ts';
+import { compareStamps } from './stamp.ts';
 
 export interface FieldChange {
   readonly field: string;
@@ -75,15 +76,20 @@ export async function compareMoments(
   const second = moments.to ?? { position: to.position };
   await eachBetween(log, first, second, note(1));
   await eachBetween(log, second, first, note(-1));
-  const { projection } = moments;
   const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
-  const held = itemsOf(stateOf(from.fold, local, projection), nameOf);
-  const wanted = itemsOf(stateOf(to.fold, local, projection), nameOf);
-  return {
-    from: summaryOf(from),
-    to: summaryOf(to),
-    changes: changesOf(held, wanted, between, ahead < 0 ? 'removed' : 'added'),
-  };
+  const wanted = [moments.projection ?? PROJECTION_NAMES].flat();
+  function* comparing(): Work<StateDifference> {
+    yield* from.fold.digesting();
+    yield* to.fold.digesting();
+    let changes: readonly ItemChange[] = [];
+    for (const name of PROJECTION_NAMES.filter((one) => wanted.includes(one))) {
+      const before = itemsOf(yield* stateOf(from.fold, local, name), nameOf);
+      const after = itemsOf(yield* stateOf(to.fold, local, name), nameOf);
+      changes = changes.concat(yield* changesOf(before, after, between, ahead < 0 ? 'removed' : 'added'));
+    }
+    return { from: summaryOf(from), to: summaryOf(to), changes };
+  }
+  return inSlices(comparing(), log.signal);
 }
 
 const nameIn = (fold: Fold, id: string): string | undefined =>
@@ -96,10 +102,8 @@ const summaryOf = ({ position, hlc, last_change, fold }: Past): MomentSummary =>
   digest: fold.digest(),
 });
 
-interface Author {
-  readonly stamp: Stamp;
-  readonly mark: EventMark;
-}
+/** Small, because one or two are kept for each of 50,000 routes. */
+type Author = Parameters<typeof markOf>[0];
 
 interface Authorship {
   first: Author;
@@ -110,10 +114,15 @@ interface Authorship {
 /** For each entity the first and the last event between the moments, and the last for each field it wrote. */
 class Authors {
   readonly #byEntity = new Map<string, Authorship>();
+  /** Consecutive events share its texts. */
+  #like: AnyEvent | undefined;
 
   note(event: AnyEvent): void {
-    const stamp: Stamp = { hlc: event.hlc, origin: event.origin, id: event.id };
-    const author: Author = { stamp, mark: markOf(event) };
+    const like = this.#like;
+    if (like?.type !== event.type || like.origin !== event.origin || !isSame(like.actor, event.actor))
+      this.#like = event;
+    const { type, origin, actor } = this.#like ?? event;
+    const author: Author = { id: event.id, position: event.position, hlc: event.hlc, type, origin, actor };
     const data = event.data as Readonly<Record<string, unknown>>;
     this.#note(event.entity, author, data);
     if (event.type === 'route.include_local_set')
@@ -143,7 +152,7 @@ class Authors {
   writer(keys: readonly string[], field: string): EventMark | undefined {
     for (const key of keys) {
       const author = this.#byEntity.get(key)?.byField.get(field);
-      if (author !== undefined) return author.mark;
+      if (author !== undefined) return markOf(author);
     }
     return undefined;
   }
@@ -152,21 +161,27 @@ class Authors {
   behind(keys: readonly string[], which: 'first' | 'last'): EventMark | null {
     for (const key of keys) {
       const held = this.#byEntity.get(key);
-      if (held !== undefined) return held[which].mark;
+      if (held !== undefined) return markOf(held[which]);
     }
     return null;
   }
 }
 
-const latest = (a: Author, b: Author): Author => (compareStamps(b.stamp, a.stamp) > 0 ? b : a);
+const latest = (a: Author, b: Author): Author => (compareStamps(b, a) > 0 ? b : a);
 
-function changesOf(
-  before: ReadonlyMap<string, ComparedItem>,
-  after: ReadonlyMap<string, ComparedItem>,
+/** A quick test: rows with equal lists or objects in them count as different. */
+function isSame<Row extends object>(a: Row, b: Row): boolean {
+  for (const field in a) if (a[field] !== b[field]) return false;
+  return Object.keys(a).length === Object.keys(b).length;
+}
+
+function* changesOf(
+  before: Iterator<ComparedItem, undefined>,
+  after: Iterator<ComparedItem, undefined>,
   authors: Authors,
   /** What becomes of a thing, read from the first moment to the second, that was made between them. */
   made: 'added' | 'removed',
-): readonly ItemChange[] {
+): Work<readonly ItemChange[]> {
   const changes: ItemChange[] = [];
   const add = (
     kind: ItemChange['kind'],
@@ -178,7 +193,8 @@ function changesOf(
     const event = authors.behind(item.behind, kind === made ? 'first' : 'last');
     // Of what is made anew only its own events say more; what it hangs on has fields of the same names.
     const keys = kind === 'changed' ? item.behind : item.behind.slice(0, 1);
-    const written = fieldChanges(held, wanted, (field) => authors.writer(keys, field) ?? event);
+    const [was, is] = [held && meaningful(held.row), wanted && meaningful(wanted.row)];
+    const written = fieldChanges(was ?? {}, is ?? {}, (field) => authors.writer(keys, field) ?? event);
     const fields =
       kind === 'changed' ? written : written.filter((one) => kind === made && one.event?.id !== event?.id);
     if (kind === 'changed' && fields.length === 0) return;
@@ -187,32 +203,50 @@ function changesOf(
       kind,
       item: item.id,
       label: item.label,
-      before: held?.fields ?? null,
-      after: wanted?.fields ?? null,
+      before: was ?? null,
+      after: is ?? null,
       fields,
       event,
     });
   };
-  for (const [key, held] of before) {
-    const wanted = after.get(key);
-    add(wanted === undefined ? 'removed' : 'changed', held, wanted);
+  // Both lists have nearly the same order, so reading them in step keeps only the differing items in memory.
+  const [held, wanted] = [new Map<string, ComparedItem>(), new Map<string, ComparedItem>()];
+  const take = (item: ComparedItem | undefined, own: typeof held, other: typeof held): void => {
+    if (item === undefined) return;
+    const twin = other.get(item.id);
+    if (twin !== undefined && isSame(item.row, twin.row)) other.delete(item.id);
+    else own.set(item.id, item);
+  };
+  for (let count = 1; ; count += 1) {
+    const [a, b] = [before.next(), after.next()];
+    if (a.done && b.done) break;
+    take(a.value, held, wanted);
+    take(b.value, wanted, held);
+    if (count % 64 === 0) yield;
   }
-  for (const [key, wanted] of after) if (!before.has(key)) add('added', undefined, wanted);
-  // All of a projection together, whatever became of it.
-  return changes.sort(
-    (a, b) => PROJECTION_NAMES.indexOf(a.projection) - PROJECTION_NAMES.indexOf(b.projection),
-  );
+  for (const [id, item] of held) {
+    add(wanted.has(id) ? 'changed' : 'removed', item, wanted.get(id));
+    held.delete(id);
+    wanted.delete(id);
+    yield;
+  }
+  for (const item of wanted.values()) {
+    add('added', undefined, item);
+    yield;
+  }
+  return changes;
 }
 
 function fieldChanges(
-  before: ComparedItem | undefined,
-  after: ComparedItem | undefined,
+  held: ComparedItem['row'],
+  wanted: ComparedItem['row'],
   writerOf: (field: string) => EventMark | null,
 ): readonly FieldChange[] {
-  const held = before?.fields ?? {};
-  const wanted = after?.fields ?? {};
   return [...new Set([...Object.keys(held), ...Object.keys(wanted)])]
-    .filter((field) => JSON.stringify(held[field]) !== JSON.stringify(wanted[field]))
+    .filter(
+      (field) =>
+        held[field] !== wanted[field] && JSON.stringify(held[field]) !== JSON.stringify(wanted[field]),
+    )
     .map((field) => ({
       field,
       before: held[field] ?? null,

@@ -7,9 +7,9 @@ import { type DampedLog, type Surroundings, surroundings } from '../events/flapp
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import type { DesiredName } from './desired/contract.ts';
-import { DESIRED_NAMES, deriveOne, desiredDigest } from './desired/derive.ts';
+import { desiredThen } from './desired-then.ts';
 import { namesIn } from './names.ts';
-import { type EventSource, foldAt } from './past.ts';
+import type { EventSource } from './past.ts';
 import { restoreAfter } from './restore-gap.ts';
 import { timeOf } from './stamp.ts';
 import type { Views } from './views.ts';
@@ -223,18 +223,22 @@ export async function driftAt(
   const names = Object.keys(FOLLOWS) as FollowerName[];
   const around = surroundings(log, { ...moment, position });
   const last = new Map(names.map((name) => [name, newest(around, name)]));
-  const desired = await digestsAt(source, local, [
-    position,
-    ...[...last.values()].flatMap((event) =>
-      event?.type === 'reconcile.applied' ? [event.data.position as Position] : [],
-    ),
-  ]);
+  const passes = names.flatMap((name) => {
+    const event = last.get(name);
+    return event?.type === 'reconcile.applied' ? [{ part: FOLLOWS[name], ...event.data }] : [];
+  });
+  const { digests, outdated } = await desiredThen(source, local, position, passes);
   const reconcilers = names.map((name) =>
-    stateThen(
-      log,
-      { name, position, ms, around, last: last.get(name), agent: agent as AnyEvent | undefined },
-      (at) => desired.get(at)?.[FOLLOWS[name]],
-    ),
+    stateThen(log, {
+      name,
+      position,
+      ms,
+      around,
+      last: last.get(name),
+      agent: agent as AnyEvent | undefined,
+      desired: digests.get(FOLLOWS[name]) ?? null,
+      isOutdated: outdated.has(FOLLOWS[name]),
+    }),
   );
   return {
     at: new Date(ms).toISOString(),
@@ -247,25 +251,13 @@ export async function driftAt(
 const newest = (around: Surroundings, reconciler: string) =>
   around.before({ entity: entityOf(reconciler), types: TRANSITIONS }).next().value as Transition | undefined;
 
-/** Digest of each part of the desired state at several positions. */
-async function digestsAt(
-  log: EventSource,
-  local: PeerId,
-  positions: readonly Position[],
-): Promise<ReadonlyMap<Position, Readonly<Record<DesiredName, string>>>> {
-  const found = new Map<Position, Record<DesiredName, string>>();
-  for (const position of new Set(positions)) {
-    const { fold } = await foldAt(log, { position });
-    const parts = DESIRED_NAMES.map((name) => [name, desiredDigest(name, deriveOne(name, fold, local))]);
-    found.set(position, Object.fromEntries(parts) as Record<DesiredName, string>);
-  }
-  return found;
-}
-
 interface Then {
   readonly name: FollowerName;
   readonly position: Position;
   readonly ms: number;
+  readonly desired: string | null;
+  /** The desired state has changed since the last pass. */
+  readonly isOutdated: boolean;
   readonly around: Surroundings;
   readonly last: Transition | undefined;
   readonly agent: AnyEvent | undefined;
@@ -273,11 +265,9 @@ interface Then {
 
 function stateThen(
   log: History,
-  { name: reconciler, position, ms, around, last, agent }: Then,
-  desiredAt: (position: Position) => string | undefined,
+  { name: reconciler, position, ms, around, last, agent, desired, isOutdated }: Then,
 ): StateThen {
   const whenOf = (event: AnyEvent): string => isoTime(happenedAt(log, event));
-  const desired = desiredAt(position) ?? null;
   const nothing = { by: null, differences: [], until: null };
   const digests = { desired_digest: desired, applied_digest: null };
   const observed = Math.max(last?.position ?? 0, agent?.type === 'agent.stopped' ? agent.position : 0);
@@ -334,9 +324,7 @@ function stateThen(
     }
     default: {
       const { digest } = last.data;
-      // A pass puts in place what was desired at its position; its digest also covers what the log alone does not say.
-      const applied = last.type === 'reconcile.applied' ? desiredAt(last.data.position as Position) : desired;
-      if (applied === desired) {
+      if (!isOutdated) {
         const broken = next(['reconcile.failed', 'drift.found']);
         const by = broken === undefined ? null : culpritOf(broken);
         const text = `applied at ${at}${broken === undefined ? '' : `; ${describeEvent(broken)} at ${whenOf(broken)}`}`;

@@ -12,7 +12,14 @@ export interface EventMark {
   readonly actor: Actor;
 }
 
-export const markOf = ({ id, position, hlc, type, origin, actor }: AnyEvent): EventMark => ({
+export const markOf = ({
+  id,
+  position,
+  hlc,
+  type,
+  origin,
+  actor,
+}: Omit<EventMark, 'time'> & Pick<AnyEvent, 'hlc'>): EventMark => ({
   id,
   position,
   time: timeOf(hlc),

@@ -2,7 +2,7 @@ import type { PeerId, Position } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { atOnce, inSlices, type Work } from '../events/slices.ts';
 import type { ListedState } from './desired/contract.ts';
-import { deriveOne } from './desired/derive.ts';
+import { deriving } from './desired/derive.ts';
 import { Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
 import { advance, beginning, type EventSource, type Moment, type Past, pagesAfter, pastAt } from './past.ts';
@@ -54,31 +54,44 @@ export async function replay(
   projection?: ProjectionName,
 ): Promise<Replayed> {
   const { fold, ...summary } = await pastAt(log, until);
-  return { ...summary, digest: fold.digest(), state: stateOf(fold, local, projection) };
+  await inSlices(fold.digesting());
+  return { ...summary, digest: fold.digest(), state: await inSlices(stateOf(fold, local, projection)) };
 }
 
-/** Plain JSON of all projections or some. Secrets' hashes are no configuration anyone has to see. */
-export function stateOf(
-  fold: Fold,
-  local: PeerId,
-  projection?: ProjectionName | readonly ProjectionName[],
-): ReplayedState {
-  const parts: { readonly [N in ProjectionName]: () => unknown } = {
-    peers: () => fold.peers.list(),
-    services: () => fold.services.list(),
-    routes: () => fold.services.list().flatMap((service) => fold.routes.ofService(service.id)),
-    credentials: () =>
-      fold.credentials.list().map(({ secret_hash: _hash, previous: _previous, ...shown }) => shown),
-    license: () => fold.license() ?? null,
-    cluster: () => fold.cluster(),
-    interfaces: () => deriveOne('interfaces', fold, local),
-    firewall: () => deriveOne('firewall', fold, local),
-    tproxy: () => deriveOne('tproxy', fold, local),
-    iptun: () => deriveOne('iptun', fold, local),
-  };
-  const names = projection === undefined ? PROJECTION_NAMES : [projection].flat();
-  return Object.fromEntries(names.map((name) => [name, parts[name]()])) as ReplayedState;
+/** The hashes of secrets are left out. */
+function* partOf(fold: Fold, local: PeerId, name: ProjectionName): Work<unknown> {
+  switch (name) {
+    case 'peers':
+    case 'services':
+      return fold[name].list();
+    case 'routes': {
+      const routes: RouteView[] = [];
+      for (const { id } of fold.services.list()) {
+        for (const route of fold.routes.ofService(id)) routes.push(route);
+        yield;
+      }
+      return routes;
+    }
+    case 'credentials':
+      return fold.credentials.list().map(({ secret_hash: _hash, previous: _previous, ...shown }) => shown);
+    case 'license':
+    case 'cluster':
+      return fold[name]() ?? null;
+    default:
+      return yield* deriving(name, fold, local);
+  }
 }
+
+/** Plain JSON of all projections or one. */
+export function* stateOf(fold: Fold, local: PeerId, projection?: ProjectionName): Work<ReplayedState> {
+  const state: Record<string, unknown> = {};
+  for (const name of projection === undefined ? PROJECTION_NAMES : [projection])
+    state[name] = yield* partOf(fold, local, name);
+  return state;
+}
+
+/** So many events may be left for the last step, which cannot be interrupted. */
+const LAST_EVENTS = 256;
 
 /** A fold of everything up to the head as it is when this ends; `finish` runs in the same tick, before anything is appended. */
 export function foldAll<T>(
@@ -89,7 +102,10 @@ export function foldAll<T>(
   function* folding(): Work<T> {
     const past = beginning(trusts);
     const catchUp = () => advance(log, past, undefined, pagesAfter(log, past.position));
-    yield* catchUp();
+    do {
+      yield* catchUp();
+      yield* past.fold.digesting();
+    } while (!pagesAfter(log, (past.position + LAST_EVENTS) as Position).next().done);
     // The events that were appended meanwhile.
     atOnce(catchUp());
     return finish(past.fold, past.position, past.events);

@@ -3,7 +3,7 @@ import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
-import { atOnce, type Work } from '../events/slices.ts';
+import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
 import { namedExits } from './desired/relevant.ts';
@@ -235,19 +235,20 @@ class Runner implements Projections {
     );
   }
 
-  rebuild(): Promise<Verification> {
+  async rebuild(): Promise<Verification> {
     const adopt = (fold: Fold, position: Position, events: number): Verification => {
       const result = this.#compare(fold, position, events);
       this.#fold = fold;
       this.#adopt();
-      // Only now: this write may finish a large transaction, which the new fold must follow.
       this.history.clear();
-      this.#storeSnapshot();
       if (!result.matches)
         for (const name of [...VIEW_NAMES, ...DESIRED_NAMES]) this.bus.emit('changed', name);
       return result;
     };
-    return foldAll(this.#deps.log, adopt, this.#trusts);
+    const verification = await foldAll(this.#deps.log, adopt, this.#trusts);
+    while (this.#storing) await nextSlice();
+    await this.#deps.log.writes.run(calling(() => (this.#storing ? undefined : this.#storeInTurns())));
+    return verification;
   }
 
   reconsiderLicenses(): void {

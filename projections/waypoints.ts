@@ -2,7 +2,7 @@ import type { Hlc, Position } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import { ZERO_HLC } from '../events/hlc.ts';
 import type { Log, Waypoint } from '../events/log/contract.ts';
-import { inSlices, nextSlice } from '../events/slices.ts';
+import { calling, inSlices, nextSlice } from '../events/slices.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
 import {
@@ -38,7 +38,7 @@ export interface Waypoints extends Required<Omit<EventSource, 'signal'>> {
 }
 
 export function createWaypoints(deps: {
-  readonly log: Pick<Log, 'pages' | 'head' | 'waypoints'>;
+  readonly log: Pick<Log, 'pages' | 'head' | 'waypoints' | 'writes'>;
   readonly clock: Pick<Clock, 'after'>;
   readonly trusts?: Trusts;
   /** False once the log may be closed. */
@@ -57,6 +57,7 @@ export function createWaypoints(deps: {
     const { position = 0, bytes = 0 } = list().at(-1) ?? {};
     return (position + Math.max(SPACING, Math.ceil(bytes / BYTES_AN_EVENT))) as Position;
   };
+  const write = <T>(run: () => T): Promise<T> => log.writes.run(calling(run));
   const report = (what: string, error: unknown): undefined => {
     if (isRunning()) onProblem(`${what} (${error instanceof Error ? error.message : String(error)})`);
   };
@@ -75,8 +76,8 @@ export function createWaypoints(deps: {
   async function writeNext(held: Past | undefined): Promise<Past | undefined> {
     const waypoints = list();
     const last = waypoints.at(-1);
-    while (isRunning() && log.waypoints.dropOne(waypoints.length > 0 ? FOLD_VERSION : undefined))
-      await nextSlice();
+    const kept = last && FOLD_VERSION;
+    while (isRunning() && (await write(() => log.waypoints.dropOne(kept)))) await nextSlice();
     const past = (held?.position === last?.position ? held : last && (await load(last))) ?? beginning();
     const position = nextDue();
     let oldest: Hlc | undefined;
@@ -98,7 +99,7 @@ export function createWaypoints(deps: {
     const state = await packInTurns(pieces(), () => isRunning() && known === waypoints);
     if (state === undefined) return undefined;
     const waypoint = { position, oldest: oldest ?? ZERO_HLC, newest, bytes: state.length };
-    log.waypoints.put(FOLD_VERSION, waypoint, state);
+    await write(() => log.waypoints.put(FOLD_VERSION, waypoint, state));
     waypoints.push(waypoint);
     return past;
   }

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
-import { atOnce, forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
 import { sha256 } from '../digest.ts';
 import { DESIRED_NAMES } from '../projection-names.ts';
 import type { Views } from '../views.ts';
@@ -55,9 +55,3 @@ export function* digesting<N extends DesiredName>(name: N, part: ListedState[N])
   }
   return firewallDigester(services)(summed);
 }
-
-export const deriveOne = <N extends DesiredName>(name: N, views: Views, local: PeerId): ListedState[N] =>
-  atOnce(deriving(name, views, local));
-
-export const desiredDigest = <N extends DesiredName>(name: N, part: ListedState[N]): string =>
-  atOnce(digesting(name, part));

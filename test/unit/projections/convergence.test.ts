@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { stateOf } from '../../../projections/replay.ts';
 import { foldOf, History, id, peer, serviceSettings } from './history.ts';
@@ -204,7 +205,7 @@ const arrival = (events: readonly AnyEvent[]): fc.Arbitrary<readonly AnyEvent[]>
       return fc.shuffledSubarray(pool, { minLength: pool.length });
     });
 
-const picture = (fold: Fold): string => JSON.stringify(stateOf(fold, peer(1)));
+const picture = (fold: Fold): string => JSON.stringify(atOnce(stateOf(fold, peer(1))));
 
 t.test('any order of arrival, with duplicates, gives the same views and the same digest', async (t) => {
   fc.assert(

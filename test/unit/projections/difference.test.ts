@@ -2,7 +2,6 @@ import t from 'tap';
 import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
 import type { LogReader } from '../../../events/log/contract.ts';
 import { createChanges } from '../../../projections/change.ts';
-import { deriveOne, desiredDigest } from '../../../projections/desired/derive.ts';
 import { compareMoments } from '../../../projections/difference.ts';
 import {
   driftAt,
@@ -11,6 +10,7 @@ import {
   lastEventBehind,
   undoings,
 } from '../../../projections/drift-history.ts';
+import { deriveOne, desiredDigest } from './derived.ts';
 import { foldOf, History, id, peer } from './history.ts';
 
 /** The part of a log these read, over a list. */

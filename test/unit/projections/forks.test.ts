@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { replay, settled, stateOf } from '../../../projections/replay.ts';
 import { createProjections } from '../../../projections/runner.ts';
@@ -27,7 +28,7 @@ const fold = (events: readonly AnyEvent[]): Fold => {
   for (const event of events) made.apply(event);
   return settled(made, () => [events]);
 };
-const picture = (made: Fold): string => JSON.stringify([made.digest(), stateOf(made, peer(1))]);
+const picture = (made: Fold): string => JSON.stringify([made.digest(), atOnce(stateOf(made, peer(1)))]);
 
 /** What each of two hosts holds of one life: the same of everybody, and one of the liar's two histories, as far as it got. */
 const lives = fc

@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { ClientId, RouteKey, ServiceId } from '../../../events/brand.ts';
-import { deriveOne } from '../../../projections/desired/derive.ts';
 import type { Fold } from '../../../projections/fold.ts';
+import { deriveOne } from './derived.ts';
 import { given, type History, id, peer, serviceSettings } from './history.ts';
 
 const hash = (letter: string): string => `sha256:${letter.repeat(43)}`;

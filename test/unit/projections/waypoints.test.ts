@@ -59,7 +59,7 @@ const open = (waypoints = log.waypoints) => {
     }
   }
   return createWaypoints({
-    log: { head: log.head, waypoints, pages },
+    log: { head: log.head, writes: log.writes, waypoints, pages },
     clock,
     isRunning: () => true,
     onProblem: (reason) => problems.push(reason),

@@ -6,13 +6,13 @@ import { parse } from 'yaml';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { atOnce } from '../../../events/slices.ts';
 import type { ListedState } from '../../../projections/desired/contract.ts';
-import { deriveOne } from '../../../projections/desired/derive.ts';
 import { RouteIndex } from '../../../projections/desired/route-index.ts';
 import type { Fold } from '../../../projections/fold.ts';
 import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { describeClass } from '../../../src/reconcilers/firewall/select.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
+import { deriveOne } from '../projections/derived.ts';
 import { foldOf, History, id, peer } from '../projections/history.ts';
 
 const FIXTURES = new URL('../../../fixtures/scenarios/', import.meta.url);
