@@ -25,7 +25,7 @@ export function addressHex(cidr: string): string {
       .map((group) => group.padStart(4, '0'))
       .join(''),
   );
-  return head + tail.padStart(32 - head.length, '0');
+  return [head, '0'.repeat(32 - head.length - tail.length), tail].join('');
 }
 
 /** A network in canonical form; host bits are refused with the corrected network. */

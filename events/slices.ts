@@ -85,10 +85,10 @@ export function* mapping<Item, Result>(
 }
 
 /** Visits items that cost a few microseconds each. A short list takes one step. */
-export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => void): Work {
+export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item, index: number) => void): Work {
   let count = 0;
   for (const item of items) {
-    visit(item);
+    visit(item, count);
     count += 1;
     if (count % 128 === 0) yield;
   }

@@ -13,8 +13,9 @@ const BLOCK_SIZE = 256;
 type Blocks<Row> = SortedClass<Row>['blocks'];
 type Classes<Row> = readonly Omit<SortedClass<Row>, 'sum'>[];
 
-export const addressesOf = ({ source_cidr, dest_cidr }: Prefixes): string =>
-  (source_cidr === null ? '' : addressHex(source_cidr)) + (dest_cidr === null ? '' : addressHex(dest_cidr));
+/** `join` makes a flat string, which is smaller and compares faster than a concatenation. */
+export const addressesOf = ({ source_cidr: source, dest_cidr: dest }: Prefixes): string =>
+  [source && addressHex(source), dest && addressHex(dest)].join('');
 
 function firstNotBefore<T>(sorted: readonly T[], isBefore: (item: T) => boolean): number {
   let low = 0;
@@ -34,11 +35,11 @@ function locate<Row>(blocks: Blocks<Row>, isBefore: (row: Row) => boolean): { bl
   return { block, at: firstNotBefore(blocks[block] ?? [], isBefore) };
 }
 
-/** The first row with these addresses. */
-export function findRow<Row extends Addressed>(blocks: Blocks<Row>, addresses: string): Row | undefined {
+/** The first row with these addresses, and its place. */
+export function findRow<Row extends Addressed>(blocks: Blocks<Row>, addresses: string) {
   const { block, at } = locate(blocks, (row) => row.addresses < addresses);
   const row = blocks[block]?.[at];
-  return row?.addresses === addresses ? row : undefined;
+  return row?.addresses === addresses ? { row, block, at } : undefined;
 }
 
 export function* rowsOf<Row>(blocks: Blocks<Row>): Generator<Row, undefined> {
@@ -61,11 +62,25 @@ export function* pairRows<Row extends Addressed>(
   }
 }
 
+/** Two lists without their common start and end. */
+function trim<Item>(a: readonly Item[] = [], b: readonly Item[] = []): readonly [Item[], Item[]] {
+  const most = Math.min(a.length, b.length);
+  let start = 0;
+  let end = 0;
+  while (start < most && a[start] === b[start]) start += 1;
+  while (start + end < most && a[a.length - 1 - end] === b[b.length - 1 - end]) end += 1;
+  return [a.slice(start, a.length - end), b.slice(start, b.length - end)];
+}
+
 /** Like `pairRows`, but skips the blocks that both versions share. */
 export function pairChangedRows<Row extends Addressed>(before: Blocks<Row>, after: Blocks<Row>) {
-  if (before === after) return [];
-  const gone = new Set(before);
-  const come = after.filter((block) => !gone.delete(block));
+  const [olds, news] = trim(before, after);
+  if (olds.length <= 1 && news.length <= 1) {
+    const [was, is] = trim(olds[0], news[0]);
+    return pairRows([was], [is]);
+  }
+  const gone = new Set(olds);
+  const come = news.filter((block) => !gone.delete(block));
   return pairRows([...gone], come);
 }
 
@@ -123,7 +138,7 @@ export class RouteTableEditor<Row extends Addressed & Prefixes> {
 
   /** The first row with the prefixes of this one. */
   firstLike(row: Row): Row | undefined {
-    return findRow(this.#classes.get(classKey(classOfRoute(row)))?.blocks ?? [], row.addresses);
+    return findRow(this.#classes.get(classKey(classOfRoute(row)))?.blocks ?? [], row.addresses)?.row;
   }
 
   add(row: Row): void {

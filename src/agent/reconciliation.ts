@@ -3,6 +3,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
+import { calling, pauseIfDue } from '../../events/slices.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Desired } from '../desired-state/contract.ts';
@@ -23,7 +24,7 @@ export interface ReconciliationDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: ReconcilersDeps['logger'];
-  readonly log: Pick<Log, 'meta'>;
+  readonly log: Pick<Log, 'meta' | 'writes'>;
   readonly projections: Projections;
   readonly desired: Desired;
   readonly kernel: Kernel;
@@ -37,6 +38,15 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
   const { clock, random, logger, log, projections, desired, kernel, engine, tunnel, record } = deps;
   const { views } = projections;
   const pause = (ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve));
+  const memory = {
+    get: (key: string) => log.meta.get(key),
+    set: (key: string, value: string) => log.writes.run(calling(() => log.meta.set(key, value))),
+  };
+  // Without the pause, all reconcilers would plan in the turn of the append.
+  const catchUp = async () => {
+    await pauseIfDue();
+    await desired.catchUp();
+  };
   const tproxy = createTproxyReconciler({
     engine,
     desired: () => desired.part('tproxy'),
@@ -67,7 +77,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           watches: ['link', 'address', 'rule', 'route', 'nftables', 'sysctl'],
         },
         {
-          passable: passable(tproxy, desired.catchUp),
+          passable: passable(tproxy, catchUp),
           digest: () => tproxy.digest(desired.digest('tproxy')),
           wakesOn: ['tproxy', 'peers'],
           watches: [],
@@ -84,11 +94,11 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
                 kernel,
                 desired: () => desired.part('firewall'),
                 serviceName: (id) => nameOfService(views, id),
-                memory: log.meta,
+                memory,
                 pause,
               },
             ),
-            desired.catchUp,
+            catchUp,
           ),
           digest: () => desired.digest('firewall'),
           wakesOn: ['firewall'],
@@ -107,10 +117,10 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               }),
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
               endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tunnelPort),
-              memory: log.meta,
+              memory,
               pause,
             }),
-            desired.catchUp,
+            catchUp,
           ),
           digest: () =>
             tunnelDigest([desired.digest('iptun'), desired.digest('firewall'), desired.digest('tproxy')]),

@@ -91,7 +91,8 @@ export interface NftSnapshot {
 export interface NftExpectedSet extends Omit<NftSet, 'elements'> {
   readonly elements: {
     readonly size: number;
-    get(key: string): NftElement | undefined;
+    /** `index`: its place among the `values`. */
+    find(key: string): { readonly element: NftElement; readonly index: number } | undefined;
     values(): Iterable<NftElement>;
   };
 }

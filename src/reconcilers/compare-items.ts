@@ -5,6 +5,7 @@ import type { Difference } from './contract.ts';
 
 /** Whether an engine treats both alike. Reads only the blocks that differ. */
 export function isSameRoutes(a: EngineRoutes, b: EngineRoutes): boolean {
+  if (a === b) return true;
   if (sizeOf(a) !== sizeOf(b)) return false;
   for (const [was, is] of pairChangedRoutes(a, b)) if (was?.service_id !== is?.service_id) return false;
   return true;

@@ -210,7 +210,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     /** Device, route and rule are added before the table and removed after it, so that every mark has a route. */
     async apply(planned) {
       const { desired, observed, config, meanwhile } = planned;
-      await engine.configure(meanwhile);
+      await engine.configure(meanwhile, { keepsDevices: observed === undefined });
       if (observed === undefined) await applyTable(planned);
       else {
         await setParameters(kernel, await parametersFor(desired, observed.families), deps.memory);

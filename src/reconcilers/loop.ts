@@ -87,6 +87,11 @@ export class ReconcileLoop {
     this.#journal = new Journal(passable.name, deps);
   }
 
+  /** A pass is under way, and has not come to its record yet. */
+  get mayRecord(): boolean {
+    return this.#running;
+  }
+
   start(): void {
     if (!this.#stopped) return;
     this.#stopped = false;
@@ -289,6 +294,7 @@ export class ReconcileLoop {
     readonly drifted: boolean;
   }): void {
     const { digest, position, differences, problems, drifted } = pass;
+    this.#running = false;
     this.#settled = true;
     this.#problems = new Map(problems.map((problem) => [problem.service_id, problem.reason]));
     if (drifted) {

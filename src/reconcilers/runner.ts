@@ -44,10 +44,12 @@ export interface ReconcilersDeps {
 /** One append's changes come in one tick; a foreign transaction's notices within a few milliseconds. */
 const CHANGE_COALESCE_MS = 0;
 const NOTICE_COALESCE_MS = 3;
+/** The longest time for which the record of a pass waits for that of another reconciler. */
+const RECORD_COALESCE_MS = 20;
 
 /** Creates the runner of all reconcilers; nothing is observed before `start()`. */
 export function createReconcilers(options: ReconcilersOptions, deps: ReconcilersDeps): Reconcilers {
-  const { clock, random, position, record } = deps;
+  const { clock, random, position } = deps;
   const running = deps.reconcilers.map((entry) => {
     const logger = deps.logger.child({ reconciler: entry.passable.name });
     const loop = new ReconcileLoop(
@@ -66,6 +68,22 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
     return { entry, loop };
   });
   let unsubscribe: (() => void)[] = [];
+  const unrecorded: AnyNewEvent[] = [];
+  let cancelFlush: (() => void) | undefined;
+
+  /** One change wakes several reconcilers. Their passes share a transaction, which costs more than a pass. */
+  function record(events: readonly AnyNewEvent[]): void {
+    unrecorded.push(...events);
+    const isLast = !running.some(({ loop }) => loop.mayRecord);
+    if (isLast || events.some(({ type }) => type !== 'reconcile.applied')) flush();
+    else cancelFlush ??= clock.after(RECORD_COALESCE_MS, flush);
+  }
+
+  function flush(): void {
+    cancelFlush?.();
+    cancelFlush = undefined;
+    if (unrecorded.length > 0) deps.record(unrecorded.splice(0));
+  }
 
   function waitingFor(): string | undefined {
     if (!deps.caughtUp()) return 'waiting for the event log to be read';
@@ -94,9 +112,11 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
       for (const end of unsubscribe) end();
       unsubscribe = [];
       await Promise.all(running.map(({ loop }) => loop.stop()));
+      flush();
     },
     async sync() {
       await Promise.all(running.map(({ loop }) => loop.passNow()));
+      flush();
     },
     async applied(name) {
       await running.find(({ loop }) => loop.name === name)?.loop.applied();

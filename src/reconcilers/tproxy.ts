@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredTproxy, DesiredTproxyService } from '../../projections/desired/contract.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
@@ -96,7 +95,7 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
 }
 
 const isSameExit = (a: TproxyExit, b: TproxyExit): boolean =>
-  isSameRoutes(a.allowed, b.allowed) && isDeepStrictEqual({ ...a, allowed: b.allowed }, b);
+  isSameRoutes(a.allowed, b.allowed) && describeService(a) === describeService(b);
 
 /** Megabits are 10^6 bits, as for every link speed. */
 const toService = (service: DesiredTproxyService): TproxyService => ({
@@ -115,6 +114,7 @@ const named = (side: 'entry' | 'exit') => (one: TproxyService) => ({
   service_id: one.serviceId as ServiceId,
 });
 
+/** Names every setting, so equal texts mean equal services. */
 const describeService = (one: TproxyService): string =>
   [
     `${one.name} with ${one.peerId} over ${one.transport}`,

@@ -119,8 +119,8 @@ export interface TunnelEngine {
   start(): Promise<void>;
   /** Ends the threads, wipes the keys and lets the devices go. */
   stop(): Promise<void>;
-  /** Makes what is configured so: devices come and go, peers that remain keep their keys and counters. */
-  configure(config: TunnelConfig): Promise<void>;
+  /** Devices come and go; peers that remain keep their keys and counters. `keepsDevices`: all devices are known to be in place. */
+  configure(config: TunnelConfig, options?: { readonly keepsDevices: boolean }): Promise<void>;
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */
   devices(): ReadonlyMap<string, TunnelDevice>;

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import { inSlices } from '../../../events/slices.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
 import { type NativeAddon, systemCall } from '../../native/addon.ts';
 import type {
@@ -15,7 +16,7 @@ import { type Carried, defaultAead, Keyring } from './keyring.ts';
 import { Liveness, type ProbeTarget } from './liveness.ts';
 import { PathSize } from './path-size.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
-import { AEGIS_128L, createPolicyEncoder, encodeSnapshot } from './snapshot.ts';
+import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
 import { decodeTotals, type PeerTotals } from './totals.ts';
 
@@ -92,6 +93,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let socket = -1;
   let life: 'new' | 'running' | 'stopped' = 'new';
   let config: TunnelConfig = { peers: [] };
+  /** Ahead of `config`: a tick must not drop a peer whose device is still being opened. */
+  let wantedPeers: ReadonlySet<string> = new Set();
   let numbers = 0;
   let keyIds = 0;
   let tokens = 0;
@@ -112,8 +115,6 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     services.set(id, services.size + 1);
     return services.size;
   };
-
-  const encodePolicy = createPolicyEncoder(serviceNumber);
 
   function stateOf(peerId: string): PeerState {
     const known = states.get(peerId);
@@ -141,16 +142,15 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     return made;
   }
 
+  /** Takes effect with the next `publish`. */
+  function setPolicy(state: PeerState, policy?: TunnelPolicy, encoded?: Buffer): void {
+    systemCall('tunnelPolicy', addon.tunnelPolicy(slot, state.number, encoded), state.peerId);
+    state.policy = policy;
+  }
+
   /** Gives the threads what is true now. */
   function publish(): void {
     if (life !== 'running' || slot < 0) return;
-    for (const state of states.values()) {
-      const policy = state.config?.policy;
-      if (policy === state.policy) continue;
-      const encoded = policy === undefined ? undefined : encodePolicy(policy);
-      systemCall('tunnelPolicy', addon.tunnelPolicy(slot, state.number, encoded), state.peerId);
-      state.policy = policy;
-    }
     const snapshot = encodeSnapshot(
       [...states.values()].map((state) => ({
         id: state.number,
@@ -222,10 +222,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     let dirty = false;
     for (const [peerId, state] of states) {
       if (look(state, now, refused.unknown > unknownBefore)) dirty = true;
-      if (state.config === undefined && state.keyring.empty) {
+      if (!wantedPeers.has(peerId) && state.keyring.empty) {
         states.delete(peerId);
         counted.delete(state.number);
-        addon.tunnelPolicy(slot, state.number);
         dirty = true;
       }
       if (state.config !== undefined) {
@@ -349,31 +348,38 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     schedule();
   }
 
-  async function reconfigure(next: TunnelConfig): Promise<void> {
+  async function reconfigure(next: TunnelConfig, keepsDevices: boolean): Promise<void> {
     if (life !== 'running') throw new Error('the tunnel engine is not running');
     if (slot < 0) {
       if (next.peers.length === 0) return;
       open();
     }
-    const wanted = new Set(next.peers.map((peer) => peer.peerId));
+    wantedPeers = new Set(next.peers.map((peer) => peer.peerId));
     const leaving = [...states.values()].filter(
-      (state) => state.config !== undefined && !wanted.has(state.peerId),
+      (state) => state.config !== undefined && !wantedPeers.has(state.peerId),
     );
     for (const state of leaving) {
       state.config = undefined;
       state.endpoint = undefined;
+      setPolicy(state);
     }
     // Nothing reaches a device that is about to go.
     if (leaving.length > 0) publish();
     for (const state of leaving) await release(state);
-    const present = new Set((await rt.links()).map((link) => link.index));
+    const present = keepsDevices ? undefined : new Set((await rt.links()).map((link) => link.index));
     const now = clock.monotonic();
     for (const peer of next.peers) {
+      const previous = states.get(peer.peerId)?.policy;
+      const encoded =
+        peer.policy === previous
+          ? undefined
+          : await inSlices(encodePolicy(peer.policy, previous, serviceNumber));
       const state = stateOf(peer.peerId);
       const moved =
         state.config?.endpoint?.host !== peer.endpoint?.host ||
         state.config?.endpoint?.port !== peer.endpoint?.port;
-      await hold(state, peer, present);
+      if (present !== undefined) await hold(state, peer, present);
+      if (encoded !== undefined) setPolicy(state, peer.policy, encoded);
       state.config = peer;
       if (moved) state.resolvedAt = Number.NEGATIVE_INFINITY;
       await refreshEndpoint(state, now);
@@ -418,7 +424,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         config = { peers: [] };
       }),
 
-    configure: (next) => inTurn(() => reconfigure(next)),
+    configure: (next, options) => inTurn(() => reconfigure(next, options?.keepsDevices === true)),
     configured: () => config,
     keepalive: (peerId) => probe(states.get(peerId), 'current'),
 

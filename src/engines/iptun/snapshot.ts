@@ -1,7 +1,7 @@
 /** Encodes what the native threads work by; the layouts are native/tunnel/table.h and native/tunnel/policy.h. */
+import type { Work } from '../../../events/slices.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
-import { createRoutePacker } from '../route-packer.ts';
-import type { TunnelPolicy, TunnelSide } from './contract.ts';
+import type { TunnelPolicy } from './contract.ts';
 import type { HeldDevice } from './device.ts';
 
 export const AES_256_GCM = 1;
@@ -76,15 +76,12 @@ class Writer {
     const at = this.#room(value.length);
     this.#bytes.set(value, at);
   }
-  latin1(value: string): void {
-    const at = this.#room(value.length);
-    this.#bytes.write(value, at, 'latin1');
+  hex(value: string): void {
+    const at = this.#room(value.length / 2);
+    this.#bytes.write(value, at, 'hex');
   }
   done(): Buffer {
     return this.#bytes.subarray(0, this.#used);
-  }
-  again(): void {
-    this.#used = 0;
   }
 }
 
@@ -138,38 +135,37 @@ export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
 }
 
 /**
- * Encodes one policy after another into the same memory: with 100,000 routes each is most of a megabyte. What it gives is
- * good until the next. `serviceNumber` gives the number that limits of the same peer name.
+ * Refers to the blocks of `previous`, the policy that the threads have, instead of repeating them. `serviceNumber` gives the
+ * number that limits of the same peer name.
  */
-export function createPolicyEncoder(
+export function* encodePolicy(
+  policy: TunnelPolicy,
+  previous: TunnelPolicy | undefined,
   serviceNumber: (serviceId: string) => number,
-): (policy: TunnelPolicy) => Buffer {
+): Work<Buffer> {
   const out = new Writer();
-  const words = new Map<string, string>();
-  const pack = createRoutePacker(({ addresses, service_id }) => {
-    if (!words.has(service_id)) {
-      const word = Buffer.alloc(4);
-      word.writeUInt32LE(serviceNumber(service_id));
-      words.set(service_id, word.toString('hex'));
-    }
-    return addresses + words.get(service_id);
-  });
-  const side = ({ fallback, classes }: TunnelSide): void => {
+  for (const side of ['entries', 'exits'] as const) {
+    const { fallback, classes } = policy[side];
+    const known = new Map<unknown, number>();
+    for (const { blocks } of previous?.[side].classes ?? [])
+      for (const block of blocks) known.set(block, known.size);
     out.u32(fallback === null ? NO_SERVICE : serviceNumber(fallback));
-    out.u32(classes.length);
-    for (const one of classes) {
-      out.u8(one.family === 'ipv4' ? 4 : 6);
-      out.u8(one.source_length ?? ANY_ADDRESS);
-      out.u8(one.dest_length ?? ANY_ADDRESS);
-      out.u8(0);
-      out.u32(one.size);
-      for (const records of pack(one)) out.latin1(records);
-    }
-  };
-  return ({ entries, exits }) => {
-    out.again();
-    side(entries);
-    side(exits);
-    return out.done();
-  };
+    out.u32(classes.reduce((sum, { blocks }) => sum + blocks.length, 0));
+    for (const { family, source_length, dest_length, blocks } of classes)
+      for (const block of blocks) {
+        const index = known.get(block);
+        out.u8(family === 'ipv4' ? 4 : 6);
+        out.u8(source_length ?? ANY_ADDRESS);
+        out.u8(dest_length ?? ANY_ADDRESS);
+        out.u8(index === undefined ? 0 : 1);
+        out.u32(index ?? block.length);
+        if (index !== undefined) continue;
+        for (const { addresses, service_id } of block) {
+          out.hex(addresses);
+          out.u32(serviceNumber(service_id));
+        }
+        yield;
+      }
+  }
+  return out.done();
 }

@@ -1,7 +1,7 @@
 /** Commands to the native relay as bytes; `src/native/relay/commands.cc` decodes them. Integers are big-endian. */
 
 import { addressBytes } from '../../native/sockaddr.ts';
-import { createRoutePacker } from '../route-packer.ts';
+import type { EngineRoute } from '../contract.ts';
 import type { CarrierSession, TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
 import type { PathKind } from './path-kind.ts';
 
@@ -85,9 +85,8 @@ class Writer {
   }
 
   u64(value: number): this {
-    const bytes = Buffer.alloc(8);
-    bytes.writeBigUInt64BE(BigInt(Math.round(value)));
-    return this.raw(bytes);
+    const whole = Math.round(value);
+    return this.u32(Math.floor(whole / 2 ** 32)).u32(whole % 2 ** 32);
   }
 
   flag(value: boolean): this {
@@ -198,7 +197,17 @@ export function encodeConfigure(config: {
 
 /** In place of a prefix length (`RuleClass::kAny`). */
 const ANY = 0xff;
-const pack = createRoutePacker(({ addresses }) => addresses);
+/** In latin1, because a small Buffer would keep its whole pool alive. */
+const packed = new WeakMap<readonly EngineRoute[], string>();
+
+function keysOf(block: readonly EngineRoute[]): string {
+  let keys = packed.get(block);
+  if (keys === undefined) {
+    keys = Buffer.from(block.map(({ addresses }) => addresses).join(''), 'hex').toString('latin1');
+    packed.set(block, keys);
+  }
+  return keys;
+}
 
 /** Sets the rules of the exits whose routes are not those of `before`. An exit that is gone gets none. */
 export function encodeSetRules(before: readonly TproxyExit[], exits: readonly TproxyExit[]): Buffer {
@@ -218,7 +227,7 @@ export function encodeSetRules(before: readonly TproxyExit[], exits: readonly Tp
         .u8(one.source_length ?? ANY)
         .u8(one.dest_length ?? ANY)
         .u32(one.size);
-      for (const records of pack(one)) out.latin1(records);
+      for (const block of one.blocks) out.latin1(keysOf(block));
     }
   }
   return out.done();

@@ -44,7 +44,7 @@ export function modelCompare(
     if (wanted === undefined || !isSameKind(set, wanted)) return set;
     const held = new Map(set.elements.map((element) => [element.key, element.data]));
     const foreign = set.elements.filter(({ key, data }) => {
-      const other = wanted.elements.get(key);
+      const other = wanted.elements.find(key)?.element;
       return other === undefined || other.data !== data;
     });
     const missing = [...wanted.elements.values()].filter(

@@ -1,7 +1,7 @@
 /** The elements of one set as the kernel holds them: read, or compared with what they should be. */
 
 import { createHash, type Hash } from 'node:crypto';
-import { forEachOf, inSlices } from '../../../events/slices.ts';
+import { forEachOf, inSlices, sorting } from '../../../events/slices.ts';
 import type { NftDeviation, NftElement, NftExpectedSet } from '../contract.ts';
 import { KernelError } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';
@@ -35,7 +35,7 @@ export async function readAll(source: SetSource): Promise<readonly NftElement[]>
   return untilSettled(source, async (each) => {
     const elements: NftElement[] = [];
     await each((element) => elements.push(element));
-    const unique = canonicalElements(elements);
+    const unique = canonicalElements(await inSlices(sorting(elements, (a, b) => (a.key < b.key ? -1 : 1))));
     const complete = unique.length === elements.length && (source.count ?? unique.length) === unique.length;
     return complete ? unique : undefined;
   });
@@ -54,23 +54,27 @@ export async function compareElementsOf(
   if (digests.has(source.table) && (await digestElements(source)) === digests.get(source.table))
     return undefined;
   const { deviation } = await untilSettled(source, async (each) => {
-    const right = new Set<string>();
+    const seen = new Uint8Array(expected.elements.size);
+    let right = 0;
     const foreign = new Map<string, NftElement>();
     const hash = createHash('sha256');
     let count = 0;
     await each((element) => {
       count += 1;
-      const wanted = expected.elements.get(element.key);
-      if (wanted !== undefined && wanted.data === element.data) right.add(wanted.key);
-      else foreign.set(element.key, element);
+      const wanted = expected.elements.find(element.key);
+      if (wanted === undefined || wanted.element.data !== element.data) foreign.set(element.key, element);
+      else if (seen[wanted.index] === 0) {
+        seen[wanted.index] = 1;
+        right += 1;
+      }
     }, hash);
-    if (right.size + foreign.size !== count || (source.count ?? count) !== count) return undefined;
-    if (foreign.size === 0 && right.size === expected.elements.size) {
+    if (right + foreign.size !== count || (source.count ?? count) !== count) return undefined;
+    if (foreign.size === 0 && right === expected.elements.size) {
       digests.set(source.table, hash.digest('hex'));
       return { deviation: undefined };
     }
     const missing: NftElement[] = [];
-    await inSlices(forEachOf(expected.elements.values(), (one) => right.has(one.key) || missing.push(one)));
+    await inSlices(forEachOf(expected.elements.values(), (one, index) => seen[index] || missing.push(one)));
     return { deviation: { set: expected.name, missing, foreign: [...foreign.values()] } };
   });
   return deviation;

@@ -3,9 +3,6 @@
 #include <string.h>
 
 #include <algorithm>
-#include <numeric>
-
-#include "reader.h"
 
 namespace arctic::tunnel {
 namespace {
@@ -23,56 +20,44 @@ void Mask(uint8_t* address, size_t length, uint8_t prefix) {
 
 }  // namespace
 
-std::shared_ptr<const Policy> Policy::Parse(const uint8_t* bytes, size_t length) {
+std::shared_ptr<const Policy> Policy::Parse(const uint8_t* bytes, size_t length, const Policy* previous) {
   Reader in(bytes, length);
   auto policy = std::make_shared<Policy>();
-  for (Side* side : {&policy->entries_, &policy->exits_}) {
-    side->fallback = in.U32();
-    const uint32_t classes = in.U32();
-    for (uint32_t i = 0; i < classes && in.ok(); ++i) {
-      Class one{};
-      one.family = in.U8();
-      one.source = in.U8();
-      one.dest = in.U8();
-      const uint8_t zero = in.U8();
-      const uint32_t routes = in.U32();
-      if (!in.ok() || (one.family != 4 && one.family != 6) || zero != 0) return nullptr;
-      const size_t address = one.family == 4 ? 4 : 16;
-      for (const uint8_t prefix : {one.source, one.dest})
-        if (prefix != kAnyAddress && prefix > address * 8) return nullptr;
-      one.key = (one.source == kAnyAddress ? 0 : address) + (one.dest == kAnyAddress ? 0 : address);
-      if (one.key == 0 || routes > in.left() / (one.key + 4)) return nullptr;
-      std::vector<uint8_t> keys(routes * one.key);
-      std::vector<uint32_t> services(routes);
-      for (uint32_t r = 0; r < routes; ++r) {
-        in.Copy(keys.data() + r * one.key, one.key);
-        services[r] = in.U32();
-      }
-      const size_t key = one.key;
-      bool sorted = true;
-      for (uint32_t r = 1; r < routes && sorted; ++r)
-        sorted = memcmp(keys.data() + (r - 1) * key, keys.data() + r * key, key) <= 0;
-      if (sorted) {
-        one.keys = std::move(keys);
-        one.services = std::move(services);
-        side->classes.push_back(std::move(one));
-        continue;
-      }
-      std::vector<uint32_t> order(routes);
-      std::iota(order.begin(), order.end(), 0);
-      std::stable_sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) {
-        return memcmp(keys.data() + a * key, keys.data() + b * key, key) < 0;
-      });
-      one.keys.resize(keys.size());
-      one.services.resize(routes);
-      for (uint32_t r = 0; r < routes; ++r) {
-        memcpy(one.keys.data() + r * key, keys.data() + order[r] * key, key);
-        one.services[r] = services[order[r]];
-      }
-      side->classes.push_back(std::move(one));
-    }
+  const bool sound = policy->entries_.Read(in, previous ? &previous->entries_ : nullptr) &&
+                     policy->exits_.Read(in, previous ? &previous->exits_ : nullptr);
+  return sound && in.left() == 0 ? policy : nullptr;
+}
+
+bool Policy::Side::Read(Reader& in, const Side* previous) {
+  fallback = in.U32();
+  for (uint32_t count = in.U32(); count > 0; --count) {
+    const uint8_t family = in.U8(), source = in.U8(), dest = in.U8(), shared = in.U8();
+    const uint32_t number = in.U32();
+    if (!in.ok() || (family != 4 && family != 6) || shared > 1) return false;
+    const size_t address = family == 4 ? 4 : 16;
+    for (const uint8_t prefix : {source, dest})
+      if (prefix != kAnyAddress && prefix > address * 8) return false;
+    const size_t key = (source == kAnyAddress ? 0 : address) + (dest == kAnyAddress ? 0 : address);
+    if (shared && (previous == nullptr || number >= previous->blocks.size())) return false;
+    const Block* block = blocks.emplace_back(shared ? previous->blocks[number] : ReadBlock(in, key, number)).get();
+    if (block == nullptr || block->key != key) return false;
+    if (classes.empty() || classes.back().family != family || classes.back().source != source || classes.back().dest != dest)
+      classes.push_back({family, source, dest, {}});
+    if (!block->services.empty()) classes.back().blocks.push_back(block);
   }
-  return in.ok() && in.left() == 0 ? policy : nullptr;
+  return in.ok();
+}
+
+std::shared_ptr<const Policy::Block> Policy::ReadBlock(Reader& in, size_t key, uint32_t routes) {
+  if (key == 0 || routes > in.left() / (key + 4)) return nullptr;
+  auto block = std::make_shared<Block>(Block{key, std::vector<uint8_t>(routes * key), std::vector<uint32_t>(routes)});
+  for (uint32_t r = 0; r < routes; ++r) {
+    uint8_t* at = block->keys.data() + r * key;
+    in.Copy(at, key);
+    block->services[r] = in.U32();
+    if (r > 0 && memcmp(at - key, at, key) > 0) return nullptr;
+  }
+  return block;
 }
 
 uint32_t Policy::Side::Find(const uint8_t* source, const uint8_t* dest, size_t address_length) const {
@@ -89,17 +74,22 @@ uint32_t Policy::Side::Find(const uint8_t* source, const uint8_t* dest, size_t a
       memcpy(wanted + at, dest, address_length);
       Mask(wanted + at, address_length, one.dest);
     }
-    size_t low = 0, high = one.services.size();
+    const auto found = std::partition_point(one.blocks.begin(), one.blocks.end(), [&](const Block* block) {
+      return memcmp(block->keys.data() + block->keys.size() - block->key, wanted, block->key) < 0;
+    });
+    if (found == one.blocks.end()) continue;
+    const Block& block = **found;
+    size_t low = 0, high = block.services.size() - 1;
     while (low < high) {
       const size_t middle = (low + high) / 2;
-      if (memcmp(one.keys.data() + middle * one.key, wanted, one.key) < 0) {
+      if (memcmp(block.keys.data() + middle * block.key, wanted, block.key) < 0) {
         low = middle + 1;
       } else {
         high = middle;
       }
     }
-    if (low < one.services.size() && memcmp(one.keys.data() + low * one.key, wanted, one.key) == 0)
-      return one.services[low];
+    if (memcmp(block.keys.data() + low * block.key, wanted, block.key) == 0)
+      return block.services[low];
   }
   return fallback;
 }

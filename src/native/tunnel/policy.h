@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "packet.h"
+#include "reader.h"
 
 namespace arctic::tunnel {
 
@@ -17,13 +18,15 @@ constexpr uint8_t kAnyAddress = 0xff;
 
 // Encoding (integers little-endian), for each side, entries then exits:
 //   u32 service that takes whatever no route names, or kNoService
-//   u32 number of classes, in order of evaluation; each
-//     u8 family (4, 6), u8 source length, u8 destination length (kAnyAddress: not looked at), u8 zero, u32 number of routes; each
-//       source and destination address (4 or 16 bytes, absent when not looked at), u32 service
+//   u32 number of blocks, in order of evaluation; each
+//     u8 family (4, 6), u8 source length, u8 destination length (kAnyAddress: not looked at), then either
+//       u8 0, u32 number of routes; each source and destination address (4 or 16 bytes, absent when not looked at), u32 service
+//       u8 1, u32 index of a block in the same side of the previous policy, which both then share
+// Adjacent blocks with the same family and lengths are one class, in ascending order. Of equal addresses the first counts.
 class Policy {
  public:
   // Null when the bytes are not a policy.
-  static std::shared_ptr<const Policy> Parse(const uint8_t* bytes, size_t length);
+  static std::shared_ptr<const Policy> Parse(const uint8_t* bytes, size_t length, const Policy* previous = nullptr);
 
   // The service a packet of ours to the peer belongs to.
   uint32_t Outbound(const Packet& packet) const;
@@ -31,18 +34,24 @@ class Policy {
   bool MayArrive(const Packet& packet, const uint8_t* bytes, size_t length) const;
 
  private:
-  struct Class {
-    uint8_t family, source, dest;
+  struct Block {
     size_t key;                     // Bytes of a key.
     std::vector<uint8_t> keys;      // Sorted.
     std::vector<uint32_t> services;
   };
+  struct Class {
+    uint8_t family, source, dest;
+    std::vector<const Block*> blocks;  // None is empty.
+  };
   struct Side {
     uint32_t fallback = kNoService;
+    std::vector<std::shared_ptr<const Block>> blocks;
     std::vector<Class> classes;
+    bool Read(Reader& in, const Side* previous);
     uint32_t Find(const uint8_t* source, const uint8_t* dest, size_t address_length) const;
   };
 
+  static std::shared_ptr<const Block> ReadBlock(Reader& in, size_t key, uint32_t routes);
   uint32_t Inbound(const Packet& packet) const;
 
   Side entries_;  // This host is the source.

@@ -49,7 +49,8 @@ Cipher* ReceiveKey::Of(Aead aead) {
 }
 
 bool TableBuilder::SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) {
-  auto policy = Policy::Parse(bytes, length);
+  const auto previous = policies_.find(id);
+  auto policy = Policy::Parse(bytes, length, previous == policies_.end() ? nullptr : previous->second.get());
   if (!policy) return false;
   policies_[id] = std::move(policy);
   return true;

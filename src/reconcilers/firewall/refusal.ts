@@ -10,6 +10,6 @@ export function explainRefusal(error: unknown, maps: RouteMaps, names: ElementNa
   if (!(error instanceof KernelError)) return error;
   const [, key, set] = ELEMENT.exec(error.subject) ?? [];
   if (key === undefined || set === undefined) return error;
-  const { item } = names.of(set, maps.get(set)?.elements.get(key) ?? { key });
+  const { item } = names.of(set, maps.get(set)?.elements.find(key)?.element ?? { key });
   return new KernelError(error.code, error.errno, item, `${error.subject}: ${error.reason}`, error.path);
 }

@@ -33,6 +33,8 @@ const elementOf = (row: Row, values: MapValues): RouteElement =>
 
 function mapOf(name: string, one: SortedClass<Row>, values: MapValues): RouteMap {
   const { blocks, size } = one;
+  const starts = [0];
+  for (const block of blocks) starts.push((starts.at(-1) ?? 0) + block.length);
   return {
     name,
     keyTypes: keyTypesOf(one),
@@ -41,9 +43,11 @@ function mapOf(name: string, one: SortedClass<Row>, values: MapValues): RouteMap
     values,
     elements: {
       size,
-      get(key) {
-        const row = findRow(blocks, key);
-        return row && elementOf(row, values);
+      find(key) {
+        const found = findRow(blocks, key);
+        return (
+          found && { element: elementOf(found.row, values), index: (starts[found.block] ?? 0) + found.at }
+        );
       },
       *values() {
         for (const row of rowsOf(blocks)) yield elementOf(row, values);

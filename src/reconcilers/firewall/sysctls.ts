@@ -39,7 +39,8 @@ const RETIRED: readonly Sysctl[] = [
 /** Where the values found before ours are kept, so that an uninstall can put them back. */
 export interface SysctlMemory {
   get(key: string): string | undefined;
-  set(key: string, value: string): void;
+  /** The result is awaited before the parameter changes. */
+  set(key: string, value: string): unknown;
 }
 const memoryKey = (key: string): string => `sysctl.before.${key}`;
 const before = (memory: SysctlMemory, key: string): string | undefined =>
@@ -93,7 +94,7 @@ export async function applySysctls(
     const difference = differences.find((one) => one.item === `sysctl ${key}`);
     if (difference === undefined) continue;
     if (before(memory, key) === undefined && difference.observed !== null)
-      memory.set(memoryKey(key), difference.observed);
+      await memory.set(memoryKey(key), difference.observed);
     await kernel.sysctl.write(key, value);
   }
 }
@@ -108,7 +109,7 @@ async function giveBack(
     const found = before(memory, key);
     if (found === undefined) continue;
     if ((await kernel.sysctl.read(key)) === value) await kernel.sysctl.write(key, found);
-    memory.set(memoryKey(key), '');
+    await memory.set(memoryKey(key), '');
   }
 }
 

@@ -114,8 +114,8 @@ export async function setParameters(
     if (now === undefined || now === value) continue;
     if (!passing && (memory.get(memoryKey(key)) ?? '') === '')
       for (const each of [...(await setAlong(kernel, key)), key]) {
-        memory.set(memoryKey(each), (await kernel.sysctl.read(each)) ?? '');
-        memory.set(KEPT, [...keptKeys(memory), each].join(' '));
+        await memory.set(memoryKey(each), (await kernel.sysctl.read(each)) ?? '');
+        await memory.set(KEPT, [...keptKeys(memory), each].join(' '));
       }
     await kernel.sysctl.write(key, value);
   }
@@ -126,13 +126,13 @@ async function forgetOtherBoot(kernel: Pick<Kernel, 'sysctl'>, memory: SysctlMem
   const boot = (await kernel.sysctl.read('kernel.random.boot_id')) ?? '';
   const before = memory.get(BOOT);
   if (before === boot) return;
-  if (before !== undefined) forget(memory);
-  memory.set(BOOT, boot);
+  if (before !== undefined) await forget(memory);
+  await memory.set(BOOT, boot);
 }
 
-function forget(memory: SysctlMemory): void {
-  for (const key of keptKeys(memory)) memory.set(memoryKey(key), '');
-  memory.set(KEPT, '');
+async function forget(memory: SysctlMemory): Promise<void> {
+  for (const key of keptKeys(memory)) await memory.set(memoryKey(key), '');
+  await memory.set(KEPT, '');
 }
 
 /**
@@ -152,7 +152,7 @@ export async function restoreParameters(
     if (before !== '' && !stays && (await kernel.sysctl.read(key)) === ours)
       await kernel.sysctl.write(key, before);
   }
-  forget(memory);
+  await forget(memory);
 }
 
 const keptKeys = (memory: SysctlMemory): string[] =>

@@ -37,7 +37,7 @@ function routeLookup(classes: DesiredFirewall['classes'], maps: RouteMaps) {
     for (const one of classes) {
       if (one.family !== family || one.spared?.some((spared) => findRow(spared.blocks, keyIn(spared))))
         continue;
-      const found = maps.get(className(one))?.elements.get(keyIn(one));
+      const found = maps.get(className(one))?.elements.find(keyIn(one))?.element;
       if (found !== undefined) return found.data ?? '';
     }
     return undefined;

@@ -292,12 +292,49 @@ std::vector<uint8_t> MakePolicy() {
       const uint32_t routes = static_cast<uint32_t>(Pick(5));
       Put32(&bytes, routes);
       for (uint32_t r = 0; r < routes; ++r) {
-        for (size_t i = 0; i < address; ++i) bytes.push_back(static_cast<uint8_t>(Pick(256)));
+        for (size_t i = 0; i < address; ++i) bytes.push_back(static_cast<uint8_t>(i == 0 ? r * 50 + Pick(50) : Pick(256)));
         Put32(&bytes, r);
       }
     }
   }
   return bytes;
+}
+
+// Versions of one class in eight blocks, each kept or written anew, against a list of services by the first byte of the source.
+void FuzzSharedBlocks() {
+  std::shared_ptr<const Policy> policy;
+  uint32_t services[32];
+  std::vector<uint8_t> packet = MakePacket(false, kUdp, 8, 0);
+  for (int version = 0; version < 3; ++version) {
+    std::vector<uint8_t> bytes;
+    Put32(&bytes, kNoService);
+    Put32(&bytes, 8);
+    for (uint8_t block = 0; block < 8; ++block) {
+      const bool shared = policy && Pick(2) == 0;
+      const auto routes = static_cast<uint32_t>(Pick(4));
+      bytes.insert(bytes.end(), {4, 8, kAnyAddress, shared});
+      Put32(&bytes, shared ? block : routes);
+      if (shared) continue;
+      for (uint32_t r = 0; r < 4; ++r) {
+        services[block * 4 + r] = r < routes ? static_cast<uint32_t>(Pick(100)) : kNoService;
+        if (r >= routes) continue;
+        Put32(&bytes, block * 4 + r);
+        Put32(&bytes, services[block * 4 + r]);
+      }
+    }
+    Put32(&bytes, kNoService);
+    Put32(&bytes, 0);
+    policy = Policy::Parse(bytes.data(), bytes.size(), policy.get());
+    Require(policy != nullptr, "shared blocks are taken");
+    Mutate(&bytes);
+    const auto mutated = Policy::Parse(bytes.data(), bytes.size(), policy.get());
+    for (uint8_t first = 0; first < 32; ++first) {
+      packet[12] = first;
+      Packet parsed;
+      Require(ParsePacket(packet.data(), packet.size(), &parsed) && policy->Outbound(parsed) == services[first], "a route's service");
+      if (mutated) mutated->Outbound(parsed);
+    }
+  }
 }
 
 void FuzzPolicy() {
@@ -413,6 +450,7 @@ int main(int argc, char** argv) {
       FuzzText();
       FuzzFrame();
       FuzzPolicy();
+      FuzzSharedBlocks();
       FuzzSnapshot();
     }
   } while (time(nullptr) < end);

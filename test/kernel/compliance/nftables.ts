@@ -119,7 +119,12 @@ export function nftablesCompliance(t: Test, make: MakeSubject): void {
     await kernel.nft.replaceTable(table);
     const expecting = (...all: NftElement[]): NftExpectedSet => ({
       ...MAP4,
-      elements: new Map(all.map((one) => [one.key, one])),
+      elements: {
+        size: all.length,
+        values: () => all,
+        find: (key) =>
+          all.map((element, index) => ({ element, index })).find(({ element }) => element.key === key),
+      },
     });
     let routes = expecting(a, b);
     const deviations = async () =>

@@ -26,6 +26,7 @@ export function makeRunner(
     caughtUp: options.ready ?? true,
     bootstrapped: options.ready ?? true,
     position: 7,
+    transactions: 0,
   };
   let changed: ((name: ProjectionName) => void) | undefined;
   let noticed: ((notice: KernelNotice) => void) | undefined;
@@ -45,6 +46,7 @@ export function makeRunner(
       bootstrapped: () => state.bootstrapped,
       position: () => state.position as Position,
       record: (events) => {
+        state.transactions += 1;
         recorded.push(...events);
       },
       onProjectionChanged: (listener) => {

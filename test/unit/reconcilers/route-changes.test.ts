@@ -3,12 +3,12 @@ import { deepStrictEqual } from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import { atOnce } from '../../../events/slices.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
-import { createPolicyEncoder } from '../../../src/engines/iptun/snapshot.ts';
-import { createRoutePacker } from '../../../src/engines/route-packer.ts';
+import { encodePolicy } from '../../../src/engines/iptun/snapshot.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { encodeSetRules } from '../../../src/engines/tproxy/native-commands.ts';
 import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
@@ -28,6 +28,13 @@ const NETWORKS = [[lan('10.2.2.0/24')], [lan('10.2.2.0/24'), lan('10.3.0.0/16'),
 
 /** The fake kernel keeps each element as it was given. */
 const withoutRoute = (key: string, value: unknown) => (key === 'route' ? undefined : value);
+
+const policiesOf = ({ peers }: TunnelConfig, before?: TunnelConfig): Buffer =>
+  Buffer.concat(
+    peers.map(({ policy }, at) =>
+      atOnce(encodePolicy(policy, before?.peers[at]?.policy, (service) => Number(service.slice(-3)))),
+    ),
+  );
 
 /** Peer 1, with a fake kernel and with engines that only keep their configuration. */
 async function makeHost() {
@@ -75,7 +82,6 @@ async function makeHost() {
     passable(createTproxyReconciler({ ...deps, engine: relay, desired: () => part('tproxy') }), catchUp),
     passable(createIptunReconciler({ ...deps, engine: tunnel, desired: parts }), catchUp),
   ];
-  const encodePolicy = createPolicyEncoder((service) => Number(service.slice(-3)));
   const digests = () => [digest('firewall'), digest('tproxy'), digest('iptun')];
   return {
     kernel,
@@ -101,7 +107,7 @@ async function makeHost() {
         ),
       ),
       rules: encodeSetRules([], engines.relay.exits),
-      policies: engines.tunnel.peers.map(({ policy }) => encodePolicy(policy).toString('hex')),
+      policies: policiesOf(engines.tunnel),
     }),
   };
 }
@@ -135,18 +141,7 @@ t.test('one route among many costs the work of one', async (t) => {
   for (let n = 0; n < 6_000; n += 1) history.route(peer(1), n, id('svc', n % 60), null, network(n));
   await follow(history.events);
 
-  let packed = 0;
-  const pack = createRoutePacker(({ addresses }) => {
-    packed += 1;
-    return addresses;
-  });
-  const packPolicies = (): number => {
-    packed = 0;
-    for (const { policy } of engines.tunnel.peers)
-      for (const one of [...policy.entries.classes, ...policy.exits.classes]) pack(one);
-    return packed;
-  };
-  t.equal(packPolicies(), 6_000);
+  t.ok(policiesOf(engines.tunnel).length > 6_000 * 8);
   const wholeTables = () => [kernel.calls.get('nft.compareTable'), kernel.calls.get('nft.replaceTable')];
   const before = wholeTables();
 
@@ -159,15 +154,18 @@ t.test('one route among many costs the work of one', async (t) => {
     history.add(peer(1), 'route.updated', route, { service_id, dest_cidr: network(9_001) });
     history.add(peer(1), 'route.deleted', route, { service_id });
     for (const event of history.events.slice(-3)) {
-      const { exits } = engines.relay;
+      const { relay, tunnel } = engines;
       const elements = event.type === 'route.updated' ? 2 : 1;
       t.strictSame(
         (await follow([event])).map(countOf),
         side === 'entry' ? [2 * elements, 0, 1 + elements] : [0, 1, 1],
         `${event.type} at the ${side}`,
       );
-      t.ok(packPolicies() <= 257, 'the tunnel encodes one block');
-      t.ok(encodeSetRules(exits, engines.relay.exits).length < 500, 'the relay gets one service at most');
+      t.ok(policiesOf(engines.tunnel, tunnel).length < 2_500, 'the tunnel gets one block');
+      t.ok(
+        encodeSetRules(relay.exits, engines.relay.exits).length < 500,
+        'the relay gets one service at most',
+      );
     }
   }
 

@@ -303,3 +303,16 @@ t.test('stop ends every timer; cleanup still works', async (t) => {
   await run.reconcilers.cleanup('shutdown');
   t.strictSame(shelf.cleaned, ['shutdown']);
 });
+
+t.test('the passes of one change are recorded together, and none is lost', async (t) => {
+  const [first, second] = [makeShelf(), makeShelf()];
+  const runner = makeRunner([first.entry, second.entry]);
+  await runner.reconcilers.start();
+  await runner.clock.advance(0);
+  t.strictSame(runner.types(), ['reconcile.applied', 'reconcile.applied']);
+  t.equal(runner.state.transactions, 1);
+  first.shelf.desired = 'b';
+  runner.changed('firewall');
+  await runner.clock.advance(20);
+  t.strictSame(runner.types(), ['reconcile.applied']);
+});
