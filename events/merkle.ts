@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { decodeBase64 } from './base64.ts';
 
 /**
@@ -16,11 +16,7 @@ export const EMPTY_FRONTIER: Frontier = { size: 0, hashes: [] };
 const LEAF = Uint8Array.of(0);
 const NODE = Uint8Array.of(1);
 
-const sha256 = (...parts: readonly Uint8Array[]): Uint8Array => {
-  const hash = createHash('sha256');
-  for (const part of parts) hash.update(part);
-  return hash.digest();
-};
+const sha256 = (...parts: readonly Uint8Array[]): Uint8Array => hash('sha256', Buffer.concat(parts), 'buffer');
 
 const join = (left: Uint8Array, right: Uint8Array): Uint8Array => sha256(NODE, left, right);
 

@@ -2,6 +2,7 @@ import type { PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Forks } from '../events/log/contract.ts';
+import { isAboutRoutes } from '../events/outline.ts';
 import { atOnce, type Work } from '../events/slices.ts';
 import { Admission } from './admission.ts';
 import { Cluster } from './cluster.ts';
@@ -148,17 +149,19 @@ export class Fold implements Views {
     this.#routes.watcher = this.#frozen;
     let folded = 0;
     for (const event of events) {
-      if (event.type.startsWith('route.') && /^(rte_|routes:)/.test(event.entity) && this.apply(event))
-        folded += 1;
+      if (isAboutRoutes(event) && this.apply(event)) folded += 1;
       yield;
     }
     yield* this.digesting();
     return folded;
   }
 
-  reveal(): void {
+  /** False when nothing was folded ahead. */
+  reveal(): boolean {
+    const wasAhead = this.#frozen !== undefined;
     this.#frozen = undefined;
     this.#routes.watcher = undefined;
+    return wasAhead;
   }
 
   #fork(peer: PeerId, seq: number): void {

@@ -3,6 +3,7 @@ import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
+import { outlineOf } from '../events/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
@@ -291,8 +292,7 @@ class Runner implements Projections {
   }
 
   #follow(events: readonly AnyEvent[]): void {
-    this.#fold.reveal();
-    for (const event of events) {
+    for (const event of this.#fold.reveal() ? outlineOf(events) : events) {
       if (this.#fold.apply(event)) this.#sinceSnapshot += 1;
       this.#position = event.position;
     }

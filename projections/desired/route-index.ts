@@ -59,6 +59,8 @@ export class RouteIndex {
   /** Returns the parts that hold one of these routes so far. */
   routesChanged(keys: ReadonlySet<RouteKey>): readonly ('firewall' | 'tproxy')[] {
     this.#written.push(keys);
+    // An idle pass of a reconciler costs less than so many lookups.
+    if (keys.size > 1_000) return ['firewall', 'tproxy'];
     const services = new Set<ServiceId>();
     for (const key of keys) {
       const row = this.#rows.get(key);

@@ -3,6 +3,7 @@
 import { lookup } from 'node:dns/promises';
 import type { PeerId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
+import { outlineOf } from '../../events/outline.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import { createDesired } from '../desired-state/desired.ts';
@@ -85,8 +86,12 @@ export function wireEnforcement(
     logger,
   });
   const unfollow = log.subscribe((events) => {
-    flowReset.follow(events);
-    if (events.some((event) => event.type === 'license.state_changed' && event.data.to === 'suspended'))
+    flowReset.follow(outlineOf(events));
+    if (
+      outlineOf(events).some(
+        (event) => event.type === 'license.state_changed' && event.data.to === 'suspended',
+      )
+    )
       logger.warn(
         'the license is suspended: traffic goes directly and unencrypted, unless on_failure is reject',
       );

@@ -2,6 +2,7 @@ import type { Clock } from '../../events/clock.ts';
 import type { Actor, ArcticEvent } from '../../events/envelope.ts';
 import { type Ids, newCorrelationId } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
+import { outlineOf } from '../../events/outline.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Executor } from './execute.ts';
 import { decideLicenseState } from './license.ts';
@@ -77,7 +78,7 @@ export function createLicenseWatch(deps: {
     start() {
       unsubscribe = log.subscribe((events) => {
         // Not inside the append that brought the license: an append from within another's tick would reorder both.
-        if (events.some((event) => event.type === 'license.installed')) {
+        if (outlineOf(events).some((event) => event.type === 'license.installed')) {
           cancel();
           cancel = clock.after(0, tick);
         }

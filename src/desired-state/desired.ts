@@ -1,5 +1,6 @@
 import type { Clock } from '../../events/clock.ts';
 import type { Log } from '../../events/log/contract.ts';
+import { outlineOf } from '../../events/outline.ts';
 import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import type {
   DesiredFirewall,
@@ -127,7 +128,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         networks.onChanged(() => listener('firewall')),
         isClone?.onChanged(allChanged),
         log.subscribe((events) => {
-          if (events.some(({ type }) => type === 'license.state_changed')) allChanged();
+          if (outlineOf(events).some(({ type }) => type === 'license.state_changed')) allChanged();
         }),
       ];
       return () => {

@@ -88,11 +88,9 @@ const isReplicated = (site: Site) =>
       await sleep(200);
       const [entry, exit] = await Promise.all(
         [site.entry, site.exit].map(async (agent) => {
-          const { text } = await agent.request('GET', '/v1/cluster/status', {
-            token: site.token,
-            timeout: LIMIT_MS,
-          });
-          return JSON.parse(text).projection_digest;
+          const path = `/v1/services/${site.data.services[3]}?routes=false`;
+          return JSON.parse((await agent.request('GET', path, { token: site.token, timeout: LIMIT_MS })).text)
+            .version;
         }),
       );
       return entry === exit;

@@ -52,7 +52,7 @@ export interface History {
   limitOf(origin: PeerId): number;
   /** Holding this much of an origin is more than its removal lets stand, and no fork excludes it. */
   beyondRemoval(origin: PeerId, seq: number): boolean;
-  /** To be called for every event the log appended. */
+  /** To be called with the outline of every transaction. */
   appended(events: readonly AnyEvent[]): void;
 }
 

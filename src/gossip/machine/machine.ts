@@ -3,6 +3,7 @@ import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ArcticError } from '../../../events/errors.ts';
 import { supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
+import { outlineOf } from '../../../events/outline.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
 import type { DataPort, PeerObservation, PeerRequest, PeerResponse } from '../contract.ts';
 import type { Request } from '../messages.ts';
@@ -293,7 +294,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       leaving = false;
       dueAt = clock.monotonic();
       ownHistory.start();
-      unsubscribe = log.subscribe(onAppended);
+      unsubscribe = log.subscribe((events) => onAppended(outlineOf(events)));
       membership.review();
       // Whoever starts has news to fetch: it does not wait for the smaller id to begin.
       for (const link of links.values())

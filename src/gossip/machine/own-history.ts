@@ -25,7 +25,7 @@ export interface OwnHistoryDeps {
 export interface OwnHistory {
   start(): void;
   stop(): void;
-  /** To be called for every event the log appended. */
+  /** To be called with the outline of every transaction. */
   appended(events: readonly AnyEvent[]): void;
   /** Why this host must not append `config` events now; undefined when it may. */
   holdReason(): string | undefined;
