@@ -16,7 +16,8 @@ export const EMPTY_FRONTIER: Frontier = { size: 0, hashes: [] };
 const LEAF = Uint8Array.of(0);
 const NODE = Uint8Array.of(1);
 
-const sha256 = (...parts: readonly Uint8Array[]): Uint8Array => hash('sha256', Buffer.concat(parts), 'buffer');
+const sha256 = (...parts: readonly Uint8Array[]): Uint8Array =>
+  hash('sha256', Buffer.concat(parts), 'buffer');
 
 const join = (left: Uint8Array, right: Uint8Array): Uint8Array => sha256(NODE, left, right);
 

@@ -44,6 +44,8 @@ export const WRITER_PRAGMAS = [
   'synchronous = FULL',
   `wal_autocheckpoint = ${CHECKPOINT_PAGES}`,
   `journal_size_limit = ${WAL_BYTES_KEPT}`,
+  // KiB. Enough for the inner pages of the indexes; the kernel caches the rest.
+  'cache_size = -4000',
   'foreign_keys = ON',
   // Never trust functions or virtual tables that a tampered schema might name.
   'trusted_schema = OFF',

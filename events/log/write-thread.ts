@@ -19,6 +19,8 @@ const START_WAITS = 5_000;
 const RETRY_MS = 60_000;
 /** Copied to the thread in 0.2 ms. */
 const ROWS_A_MESSAGE = 128;
+/** Bounds the copies that wait for the thread to about 2 MB. */
+const ROWS_UNDER_WAY = 16 * ROWS_A_MESSAGE;
 
 type Order = Statement | 'report' | 'close';
 interface Report {
@@ -93,7 +95,9 @@ export function createWriteThread(path: string, clock: Pick<Clock, 'after'>): Wr
     for (const [sql, rows] of statements) {
       for (let from = 0; from < rows.length; from += ROWS_A_MESSAGE) {
         line?.port.postMessage([sql, rows.slice(from, from + ROWS_A_MESSAGE)]);
-        yield;
+        // A failure is repeated in the last report.
+        if (from > 0 && from % ROWS_UNDER_WAY === 0) yield* asking('report');
+        else yield;
       }
     }
     const report = yield* asking('report', waits);
@@ -116,7 +120,7 @@ export function createWriteThread(path: string, clock: Pick<Clock, 'after'>): Wr
     });
     worker.on('error', hangUp).unref();
     line = { port: port1, bell };
-    const pragmas = [...WRITER_PRAGMAS, 'wal_autocheckpoint = 0', 'cache_size = -8000'];
+    const pragmas = [...WRITER_PRAGMAS, 'wal_autocheckpoint = 0'];
     yield* running(
       pragmas.map((pragma) => plain(`PRAGMA ${pragma}`)),
       START_WAITS,
