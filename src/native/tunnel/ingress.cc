@@ -17,6 +17,7 @@ Ingress::Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress
 
 void Ingress::Run() {
   pollfd watched[2] = {{socket_, POLLIN, 0}, {slot.fd(), POLLIN, 0}};
+  size_t turns = 0;
   while (!slot.stopped()) {
     if (sleeps_.Wait(-1, [&](int most) { return poll(watched, 2, most); }) < 0 && errno != EINTR) return;
     if ((watched[1].revents & POLLIN) != 0) slot.Drain();
@@ -26,10 +27,12 @@ void Ingress::Run() {
     do {
       Receive();
       Work();
-      for (Delivery& delivery : deliveries_) delivery.Wake();
+      // Wake-ups are expensive, and a backlog means that this thread is the bottleneck: one for each turn.
+      if (!deliveries_.empty()) deliveries_[turns++ % deliveries_.size()].Wake();
       entry_ = nullptr;
       slot.Take(&table_);
     } while (!waiting_.empty() && !slot.stopped());
+    for (Delivery& delivery : deliveries_) delivery.Wake();
   }
 }
 
