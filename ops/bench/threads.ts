@@ -90,10 +90,10 @@ function ratio(own: readonly number[], other: readonly number[], bar?: number): 
   return `${value.toFixed(2)}${bar === undefined ? '' : ` (>= ${bar} ${value >= bar ? 'met' : 'missed'})`}`;
 }
 
-async function relays(count: number): Promise<Candidate[]> {
+async function relays(count: number, emulated: boolean): Promise<Candidate[]> {
   const lab = await createTcpLab(PEERS, undefined, ['tcp'], { threads: count });
   teardowns.push(lab.destroy);
-  const warmup = 1.5;
+  const warmup = emulated ? 1.5 : 0.3;
   return lab.contenders
     .filter(({ processes }) => processes.length > 0)
     .map((contender) => ({
@@ -161,8 +161,9 @@ async function compare(
   counts: readonly number[],
   share?: number,
 ): Promise<void> {
+  const emulated = share !== undefined;
   const all: Candidate[] = [];
-  for (const count of counts) all.push(...(await make(count)));
+  for (const count of counts) all.push(...(await make(count, emulated)));
   for (let round = 0; round < ROUNDS; round += 1) {
     for (const one of all) {
       const taken = await (share === undefined
@@ -176,7 +177,6 @@ async function compare(
   }
   const rates = (name: string, count: number): number[] =>
     all.find((one) => one.name === name && one.count === count)?.samples.map(({ mbit }) => mbit) ?? [];
-  const emulated = share !== undefined;
   printHead(
     `${title}, ${FLOWS} flows, ${emulated ? `emulated: ${share} of a core for each thread` : 'no quota'}`,
     ...['threads', 'by', 'Mbit/s', 'to one thread', 'Arctic to it', 'CPU, s/GB'],

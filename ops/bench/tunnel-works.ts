@@ -113,10 +113,10 @@ export const echo = async (
 /** Sinks of the load; both take every address of the namespace. */
 export function serveLoad(netns: Netns, tool: string): readonly ChildProcess[] {
   requirePrograms({ iperf3: 'iperf3' });
-  return [
-    spawn('ip', [...netns.prefix, 'iperf3', '-s'], { stdio: 'ignore' }),
-    spawn('ip', [...netns.prefix, tool, 'serve', String(UDP_PORT)], { stdio: 'ignore' }),
-  ];
+  // The servers also end when the benchmark is killed.
+  const start = (...argv: string[]) =>
+    spawn('ip', [...netns.prefix, 'setpriv', '--pdeathsig=KILL', ...argv], { stdio: 'ignore' });
+  return [start('iperf3', '-s'), start(tool, 'serve', String(UDP_PORT))];
 }
 
 /** The highest of a few rates at which at most 0.5 % is lost, packets a second. */
