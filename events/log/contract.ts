@@ -149,6 +149,8 @@ export interface LogReader {
   chains(): readonly PinnedChain[];
   /** Forks this log has learned of, up to a position. */
   forks(until?: Position): Forks;
+  /** The origins of an entity's last config events up to a position, newest first. Far cheaper than reading those events. */
+  originsOf(entity: string, until: Position, limit: number): readonly string[];
   /** Number of config events about an entity: its version for If-Match. */
   entityVersion(entity: string): number;
   /** This host's wall clock (ms since the epoch) when the event was appended here; undefined for a position not held. */

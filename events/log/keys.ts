@@ -192,6 +192,30 @@ export function lookUp(queries: RowQueries, lookup: Lookup): EventRow[] {
   return found;
 }
 
+export function originsOf(
+  queries: RowQueries,
+  entity: string,
+  until: number,
+  limit: number,
+): readonly string[] {
+  const end = keysEnd(queries);
+  const last = (table: string, name: (column: KeyColumn) => string, after: number, high: number) =>
+    after >= high
+      ? []
+      : queries.all<[string]>(
+          `SELECT ${name('origin')} FROM ${table} WHERE ${name('entity')} = ? AND ${name('stream')} = ? ` +
+            'AND position > ? AND position <= ? ORDER BY position DESC LIMIT ?',
+          entity,
+          'config',
+          after,
+          high,
+          limit,
+        );
+  return [...last('events', row, end, until), ...last('event_keys', String, 0, Math.min(end, until))]
+    .slice(0, limit)
+    .map(([origin]) => origin);
+}
+
 /** How many fit. */
 export function countOf(queries: RowQueries, terms: readonly KeyTerm[]): number {
   const values = terms.map(([, , value]) => value);

@@ -15,7 +15,7 @@ import type {
 } from './contract.ts';
 import { damaged } from './errors.ts';
 import { readHeads } from './heads.ts';
-import { countOf, countTypes, type KeyTerm, type Lookup, lookUp } from './keys.ts';
+import { countOf, countTypes, type KeyTerm, type Lookup, lookUp, originsOf } from './keys.ts';
 import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from './rows.ts';
 import { createTimes } from './times.ts';
 
@@ -109,6 +109,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
     pages,
     rows,
     countTypes: (after, until) => countTypes(queries, after, until),
+    originsOf: (entity, until, limit) => originsOf(queries, entity, until, limit),
     chains: () => readHeads(queries),
     read(filter) {
       if (filter.limit === undefined) return [...pages(filter)].flat();

@@ -60,7 +60,7 @@ const overriddenLater =
 const isUpdate = ({ type }: { readonly type: string }): boolean => type.endsWith('.updated');
 
 export function createEventRows(deps: {
-  readonly log: Pick<Log, 'get' | 'pages' | 'recordedAt'>;
+  readonly log: Pick<Log, 'get' | 'originsOf' | 'pages' | 'recordedAt'>;
   readonly projections: Pick<Projections, 'explainConflict' | 'contestedFields'>;
   readonly directory: Pick<Directory, 'nameOf'>;
 }): EventRows {
@@ -81,6 +81,7 @@ export function createEventRows(deps: {
     if (!isUpdate(event)) return [];
     const { entity, position } = event;
     const until = (position - 1) as Position;
+    if (log.originsOf(entity, until, LOOK_BACK).every((origin) => origin === event.origin)) return [];
     const earlier = log.pages({ entity, stream: 'config', until, limit: LOOK_BACK }, { reverse: true });
     return overridden(event, earlier.next().value ?? []).map((one) => ({
       field: one.field,

@@ -306,11 +306,14 @@ t.test('an event that cannot be read ends the stream that comes to it, and nothi
     });
   const before = harness.log.head;
   const stream = await follow(before);
-  // One bit of the service's first event flips. The line of an update tells what it replaced, and so reads that event again.
-  const database = new Database(join(dirname(harness.recoveryFile), 'arctic.db'));
-  database.exec('DROP TRIGGER events_no_update');
-  database.prepare('UPDATE events SET checksum = checksum + 1 WHERE position = ?').run(before);
-  database.close();
+  // One bit of the next event flips before the stream reads it.
+  const unsubscribe = harness.log.subscribe(() => {
+    unsubscribe();
+    const database = new Database(join(dirname(harness.recoveryFile), 'arctic.db'));
+    database.exec('DROP TRIGGER events_no_update');
+    database.prepare('UPDATE events SET checksum = checksum + 1 WHERE position = ?').run(before + 1);
+    database.close();
+  });
   const update = { token, body: { bandwidth_limit_mbps: 5 } };
   t.equal((await harness.send('PUT', `/v1/services/${id}`, update)).status, 200);
   t.notMatch(await stream.text(), /^data:/m, 'it ends before what it cannot show');
