@@ -25,6 +25,11 @@ const keyOf = (socket: Socket): string =>
   `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
 const networkBehind = (socket: Socket): string => networkOf(socket.remoteAddress ?? 'unknown');
 
+function longestIdle(held: ReadonlyMap<string, Connection>): readonly [string, Connection] | undefined {
+  for (const entry of held) if (entry[1].request?.complete !== true) return entry;
+  return undefined;
+}
+
 /**
  * Bounds the connections, in total and from one network. At a limit the longest idle connection makes room, so idle clients lock
  * nobody out. A connection whose request is still incomplete counts as idle.
@@ -47,7 +52,7 @@ export function limitConnections(
     if (held.size === 0) networks.delete(network);
   };
   const closeIdle = ([network, held]: readonly [string, Map<string, Connection>]): boolean => {
-    const idle = [...held].find(([, { request }]) => request?.complete !== true);
+    const idle = longestIdle(held);
     if (idle === undefined) return false;
     const [key, { socket }] = idle;
     forget(network, key, socket);

@@ -37,6 +37,7 @@ import { createLanes } from './lanes.ts';
 import { metricEndpoints } from './metrics.ts';
 import { oauthEndpoints } from './oauth.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
+import { createPacing } from './pacing.ts';
 import { peerSideEndpoints } from './peer-side.ts';
 import { peerEndpoints } from './peers.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
@@ -95,6 +96,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   const sampler = sampleTraffic(context);
   const app = createFastify(options, context);
   const admit = createGatekeeper(context);
+  const pace = createPacing();
   const putInLane = createLanes(context);
 
   app.decorateRequest('caller', null as never);
@@ -102,6 +104,8 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     reply.header('x-request-id', request.id);
     // A pipelined request waits for the answer before it. Until then its response has no socket, and would not report a close.
     if (reply.raw.socket === null) await once(reply.raw, 'socket');
+    // Probes and the heartbeats of peers never wait behind a burst.
+    if (!/^\/(livez|readyz|v1\/peer\/)/.test(request.url)) await pace(reply);
     return admit(request, reply);
   });
   // A handler that may write runs between two large writes. Gossip queues its requests itself.

@@ -1,7 +1,7 @@
 /** Admission and sliced answers, on real sockets and a virtual clock. */
 import { type AddressInfo, connect } from 'node:net';
 import { Readable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import Fastify, { type FastifyError, type FastifyReply } from 'fastify';
 import { pino } from 'pino';
@@ -10,6 +10,7 @@ import { answerError } from '../../../src/api/error-answers.ts';
 import { clientGone } from '../../../src/api/http/client-gone.ts';
 import { lazyList, serialise } from '../../../src/api/http/json.ts';
 import { createLanes } from '../../../src/api/lanes.ts';
+import { createPacing } from '../../../src/api/pacing.ts';
 import { LANES, MOST_WAITING } from '../../../src/api/schemas/lanes.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
@@ -101,6 +102,21 @@ t.test('a stalled reader loses its slot, but only to a waiting request', async (
   await clock.advance(6_000);
   await until(() => started > slots);
   t.equal(ended(), 1);
+});
+
+t.test('a burst begins eight requests a turn, in order', async (t) => {
+  const { arrived, ask } = await serve(t, (reply) => reply);
+  await ask(20);
+  const pace = createPacing();
+  const begun: number[] = [];
+  const all = arrived.map(async (reply, number) => {
+    await pace(reply);
+    begun.push(number);
+  });
+  await turn();
+  t.equal(begun.length, 16);
+  await Promise.all(all);
+  t.same(begun, [...arrived.keys()]);
 });
 
 t.test('an answer is no longer made once its client has gone', async (t) => {
