@@ -15,6 +15,8 @@ const MOST_EARLIER = 256;
 /** Events that share one tally, and the tallies kept: 3 MB at most. */
 const BLOCK = 1_024;
 const MOST_BLOCKS = 1_024;
+/** Once the list is full, the count stops after this many events: a new peer receives a whole history within the hour. */
+const MOST_COUNTED = 2 * BLOCK;
 
 /** Tells one event with the values it replaced, unless the thing has too long a past. */
 export function tellChange(log: History, event: AnyEvent, nameOf: NameOf): LifeEvent {
@@ -89,7 +91,8 @@ export function createRecentChanges(log: History, nameOf: NameOf) {
     until = log.head,
   }: Pick<ReadFilter, 'after' | 'until'>) {
     const tally: Tally = { count: 0, runs: [] };
-    for (let high = until; high > after; ) {
+    let high = until;
+    while (high > after && (tally.count <= MOST || until - high < MOST_COUNTED)) {
       const low = Math.max(after, Math.floor((high - 1) / BLOCK) * BLOCK) as Position;
       extend(tally, yield* tallyOf(low, high));
       high = low;
@@ -100,6 +103,10 @@ export function createRecentChanges(log: History, nameOf: NameOf) {
         changes.push({ ...tellChange(log, event, nameOf), similar: events - 1 });
       yield;
     }
-    return { changes: changes.sort((a, b) => b.time.localeCompare(a.time)), change_count: tally.count };
+    return {
+      changes: changes.sort((a, b) => b.time.localeCompare(a.time)),
+      change_count: tally.count,
+      all_counted: high <= after,
+    };
   };
 }

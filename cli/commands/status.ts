@@ -19,6 +19,8 @@ interface Section {
   readonly entries: readonly string[];
   /** Entries in all, if the agent sent only some. */
   readonly count?: number;
+  /** The count is a lower bound. */
+  readonly atLeast?: boolean;
   /** The command that shows the rest. */
   readonly more: string;
 }
@@ -75,6 +77,7 @@ function activitySections(activity: Answer<'GET /v1/activity'>, now: number): re
           `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}`,
       ),
       count: activity.change_count,
+      atLeast: !activity.all_counted,
       more: 'events tail',
     },
     {
@@ -103,12 +106,12 @@ function layOut(head: string, sections: readonly Section[], { output: { columns,
       grew = true;
     }
   }
-  const lines = parts.flatMap(({ title, entries, count = entries.length, more, shown }) => {
+  const lines = parts.flatMap(({ title, entries, count = entries.length, atLeast, more, shown }) => {
     const rest =
       count === 0
         ? ' none'
         : shown.length < count
-          ? style.dim(` ${count - shown.length} more in 'arctic ${more}'`)
+          ? style.dim(` ${atLeast ? 'at least ' : ''}${count - shown.length} more in 'arctic ${more}'`)
           : '';
     return [`${style.bold(`${title}:`)}${rest}`, ...shown];
   });

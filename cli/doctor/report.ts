@@ -1,3 +1,4 @@
+import { groupBy } from '../../events/group-by.ts';
 import type { Area, Finding } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
 import type { Facts } from '../../src/health/facts.ts';
@@ -68,8 +69,7 @@ export function report(facts: Facts, reported: readonly Finding[], gaps: readonl
 
 /** Keeps the first `most` findings of each condition: one lost exit is a finding for each of its services. */
 function findingLines(findings: readonly Finding[], most: number): readonly string[] {
-  return [...new Set(findings.map(({ code }) => code))].flatMap((code) => {
-    const alike = findings.filter((one) => one.code === code);
+  return [...groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
     const lines = alike
       .slice(0, most)
       .flatMap(({ text, remedy, severity }) => [

@@ -1,5 +1,5 @@
 import { Counter, Gauge, Histogram } from 'prom-client';
-import { inSlices } from '../../events/slices.ts';
+import { inSlices, nextSlice } from '../../events/slices.ts';
 import { isMember } from '../commands/peers.ts';
 import { evaluate } from '../health/evaluate.ts';
 import { CONDITIONS } from '../health/table.ts';
@@ -81,7 +81,9 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     help: 'Active findings of each health condition; 0 when healthy.',
     labelNames: ['code', 'severity'],
     registers,
-    collect() {
+    async collect() {
+      // The engines' counters take the first slice of a scrape.
+      await nextSlice();
       this.reset();
       const { findings, judged } = evaluate(factsOf(context));
       for (const { code, severity } of CONDITIONS) {

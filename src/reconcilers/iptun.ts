@@ -1,6 +1,7 @@
 import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../engines/iptun/contract.ts';
+import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { IpFamily, Kernel } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
@@ -103,6 +104,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     }),
   );
 
+  const statsByPeer = oncePerTick(() => new Map(engine.stats().peers.map((one) => [one.peerId, one])));
   const peersByService = memoLast(
     ({ peers }: DesiredTunnels['iptun']) =>
       new Map(
@@ -225,7 +227,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
 
     serviceStatus(service) {
       const peer = applied && peersByService(applied.iptun).get(service);
-      const stats = peer && engine.stats().peers.find((one) => one.peerId === peer);
+      const stats = peer && statsByPeer().get(peer);
       return stats && appliedStatus(stats);
     },
 

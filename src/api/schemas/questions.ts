@@ -124,6 +124,9 @@ export const Activity = Type.Object(
       { description: 'Newest first.' },
     ),
     change_count: Count,
+    all_counted: Type.Boolean({
+      description: 'False: the period has too many events, and `change_count` is a lower bound.',
+    }),
     ...RepairedFields,
   },
   strict,

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { Answer } from '../../../cli/answers.ts';
+import { groupBy } from '../../../events/group-by.ts';
 import { utcText } from '../../../events/moment.ts';
 import { counted } from '../format.ts';
 import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
@@ -74,8 +75,8 @@ export function HealthPage() {
         {place.at && <Badge tone="past">This page always shows the present</Badge>}
       </div>
       <ul class="stack">
-        {[...new Set(data.conditions.map(({ code }) => code))].map((code) => (
-          <Findings key={code} alike={data.conditions.filter((one) => one.code === code)} />
+        {[...groupBy(data.conditions, ({ code }) => code)].map(([code, alike]) => (
+          <Findings key={code} alike={alike} />
         ))}
       </ul>
       <section class="card events">

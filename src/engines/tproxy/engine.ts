@@ -87,12 +87,13 @@ export function createTproxyEngine(
   let config: TproxyConfig = EMPTY;
   /** The exits whose rules the relay has. */
   let ruled = config.exits;
+  let entries = new Map<string, TproxyConfig['entries'][number]>();
   let slot: number | undefined;
   let poll = -1;
   let holdsSyns = false;
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
-  const counters = () => parseStats(slot === undefined ? '' : relay.relayStats(slot));
+  const counters = oncePerTick(() => parseStats(slot === undefined ? '' : relay.relayStats(slot)));
   const selection = createSelection({
     clock,
     peers: () => config.entries.filter(({ transport }) => transport === 'auto').flatMap(exitsOf),
@@ -133,8 +134,7 @@ export function createTproxyEngine(
     (token) => (slot === undefined ? '' : relay.relayFlows(slot, token)),
   );
 
-  const kcpPaths = oncePerTick(() => counters().kcp);
-  const pathTo = (peerId: string): KcpStats | undefined => kcpPaths()[peerId];
+  const pathTo = (peerId: string): KcpStats | undefined => counters().kcp[peerId];
 
   function handOver(sessionId: string): void {
     const session = keys.byId(sessionId);
@@ -317,6 +317,7 @@ export function createTproxyEngine(
       const onlyRoutes = differsOnlyInRoutes(config, wanted);
       if (!onlyRoutes) sendConfig(wanted);
       config = wanted;
+      entries = new Map(wanted.entries.map((one) => [one.serviceId, one]));
       if (onlyRoutes) return;
       if (slot !== undefined) addresses.follow(wanted.peers);
       selection.review();
@@ -329,7 +330,7 @@ export function createTproxyEngine(
       return config.peers.filter(({ peerId }) => kcp[peerId]?.state === 'unreachable' && answers(peerId));
     },
     carriage(serviceId, exit) {
-      const service = config.entries.find((one) => one.serviceId === serviceId);
+      const service = entries.get(serviceId);
       if (service === undefined) return undefined;
       const peerId = exit ?? service.peerId;
       return carriageOf(service.transport, pathTo(peerId), selection.of(peerId));

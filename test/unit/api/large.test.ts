@@ -52,6 +52,7 @@ t.test('the activity joins a request across blocks, and reads a whole block once
   const changes = async (since: number) => (await get(`/v1/activity?since=${since}`)).body;
   const expected = {
     change_count: 2,
+    all_counted: true,
     changes: [
       { type: 'route.added', similar: ROUTES - 1 },
       { type: 'service.created', similar: 0 },
@@ -69,6 +70,24 @@ t.test('the activity joins a request across blocks, and reads a whole block once
   for (let n = 1; n <= 51; n += 1)
     await agent.send('PUT', `/v1/services/${id}/routes/${n}`, { token, body: { priority: 9_000 } });
   t.has(await changes(created), { change_count: 53, changes: { length: 50, 49: { similar: 0 } } });
+  const pass = { reconciler: 'firewall', digest: '0'.repeat(64), position: 1, changes: 1 } as const;
+  agent.log.append(
+    Array.from({ length: 700 }, () => ({
+      type: 'reconcile.applied',
+      entity: 'reconciler:firewall',
+      data: pass,
+    })),
+    { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' },
+  );
+  t.has(await changes(created), { change_count: 52, all_counted: false, changes: { length: 50 } });
+});
+
+t.test('the origins of an entity come from the keys and from the tail without keys', async (t) => {
+  const { log } = agent;
+  await agent.send('PUT', `/v1/services/${id}`, { token, body: { bandwidth_limit_mbps: 5 } });
+  t.same(log.originsOf(id, log.head, 16), [log.origin, log.origin]);
+  t.same(log.originsOf(id, log.head, 1), [log.origin]);
+  t.same(log.originsOf(id, created, 16), [log.origin]);
 });
 
 t.test('commands fetch and show only the routes that they need', async (t) => {
