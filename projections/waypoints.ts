@@ -26,6 +26,8 @@ const BYTES_AN_EVENT = 80;
 const MOST_BEHIND = 20_000;
 /** Lets a burst of changes pass first. */
 const UNASKED_AFTER_MS = 10_000;
+/** More events than this in that time are a burst. A second state beside it would add 60 MB at 50,000 routes. */
+const BURST = 2_000;
 /** A rollback and the console ask several questions about one moment. */
 const SHARED_MS = 3_000;
 
@@ -146,13 +148,18 @@ export function createWaypoints(deps: {
     }
   }
 
+  function catchUpAfterBurst(): void {
+    const { head } = log;
+    clock.after(UNASKED_AFTER_MS, () => (log.head - head < BURST ? catchUp() : catchUpAfterBurst()));
+  }
+
   return {
     ...source,
     at,
     keepUp() {
       if (log.head < checkAt) return;
       checkAt = Number.POSITIVE_INFINITY;
-      clock.after(UNASKED_AFTER_MS, catchUp);
+      catchUpAfterBurst();
     },
     clear() {
       known = [];
