@@ -107,6 +107,7 @@ class Runner implements Projections {
   #caughtUp = false;
   #unsubscribe: (() => void) | undefined;
   #sinceSnapshot = 0;
+  #routesAtSnapshot = 0;
   #cancelSnapshot: (() => void) | undefined;
   #storing = false;
   #desired: DesiredServices | undefined;
@@ -297,7 +298,7 @@ class Runner implements Projections {
       this.#position = event.position;
     }
     // Unhashed routes must not pile up for the next question about the digest.
-    atOnce(this.#fold.digesting());
+    if (events.some(({ stream }) => stream === 'config')) atOnce(this.#fold.digesting());
     this.history.keepUp();
     if (this.#settle()) {
       this.#adopt();
@@ -306,8 +307,7 @@ class Runner implements Projections {
       return;
     }
     // A large state is stored more rarely, so that the cost per event stays the same.
-    if (this.#sinceSnapshot >= this.#every && this.#sinceSnapshot >= this.#fold.routes.size)
-      this.#scheduleSnapshot();
+    if (this.#sinceSnapshot >= Math.max(this.#every, this.#routesAtSnapshot)) this.#scheduleSnapshot();
     this.#announce();
   }
 
@@ -408,6 +408,7 @@ class Runner implements Projections {
   async #storeInTurns(): Promise<void> {
     const fold = this.#fold;
     this.#sinceSnapshot = 0;
+    this.#routesAtSnapshot = fold.routes.size;
     this.#storing = true;
     try {
       const isWanted = (): boolean => this.#unsubscribe !== undefined && this.#fold === fold;

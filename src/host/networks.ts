@@ -11,7 +11,7 @@ import { networkOf } from '../kernel/rt/cidr.ts';
 
 export interface NetworkWatchDeps {
   readonly kernel: Pick<Kernel, 'rt' | 'watch'>;
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'monotonic'>;
   readonly views: Pick<Views, 'peers'>;
   readonly localPeer: PeerId;
   readonly resolve: (host: string) => Promise<string>;
@@ -23,6 +23,8 @@ export interface NetworkWatchDeps {
 const SOON_MS = 20;
 /** A routing daemon changes routes all the time, and a name server may stay away for long. */
 const LATER_MS = 5_000;
+/** After a read the next one waits this many times as long, because hundreds of interfaces may come one by one. */
+const REST_FACTOR = 10;
 
 /** Not a single address, loopback or link-local. */
 const hasNeighbours = ({ family, cidr }: Address): boolean =>
@@ -45,6 +47,10 @@ export function createNetworkWatch({
   const timers = new Map<number, () => void>();
   let unwatch: (() => void) | undefined;
   let turn = Promise.resolve();
+  /** A read waits for its turn, and serves every notice until it begins. */
+  let isQueued = false;
+  let tookMs = 0;
+  let readAt = Number.NEGATIVE_INFINITY;
 
   /** A name is looked up in the background: the firewall must not wait for a name server. */
   function addressOf(host: string): string | undefined {
@@ -63,6 +69,8 @@ export function createNetworkWatch({
   }
 
   async function read(): Promise<void> {
+    isQueued = false;
+    readAt = clock.monotonic();
     const peers = views.peers.list().filter(({ id }) => id !== localPeer);
     for (const peer of peers) {
       const address = addressOf(splitAddress(peer.address).host);
@@ -83,10 +91,13 @@ export function createNetworkWatch({
         leads_to: peers.map(({ id }) => id).filter((peer) => (linkTo.get(peer) ?? link.index) === link.index),
       });
     }
+    tookMs = clock.monotonic() - readAt;
     found([...networks.values()]);
   }
 
   function readInTurn(): Promise<void> {
+    if (isQueued) return turn;
+    isQueued = true;
     turn = turn.then(read).catch((error: unknown) => {
       logger.warn({ err: error }, 'could not read the networks of this host');
       readAfter(LATER_MS);
@@ -96,9 +107,10 @@ export function createNetworkWatch({
 
   function readAfter(ms: number): void {
     if (unwatch === undefined || timers.has(ms)) return;
+    const rest = readAt + Math.min(LATER_MS, REST_FACTOR * tookMs) - clock.monotonic();
     timers.set(
       ms,
-      clock.after(ms, () => {
+      clock.after(Math.max(ms, rest), () => {
         timers.delete(ms);
         void readInTurn();
       }),

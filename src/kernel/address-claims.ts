@@ -1,4 +1,4 @@
-import { atOnce, inSlices, type Work } from '../../events/slices.ts';
+import { atOnce, inSlices, pauseIfDue, type Work } from '../../events/slices.ts';
 import { type NativeAddon, READABLE, SystemCallError, systemCall } from '../native/addon.ts';
 import type { AddressClaim, AddressClaims, AddressConflict, ClaimRefusal } from './contract.ts';
 import { MSG_DONTWAIT } from './netlink/socket.ts';
@@ -76,8 +76,12 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
 
     function schedule(ms: number, work: () => void): void {
       clearTimeout(timer);
-      timer = setTimeout(work, ms);
-      timer.unref();
+      const due = setTimeout(async () => {
+        // The timers of all claims come due together.
+        await pauseIfDue();
+        if (timer === due) work();
+      }, ms);
+      timer = due.unref();
     }
 
     /** A round of probes; one that nobody answers ends a conflict. */
@@ -105,6 +109,7 @@ export function createAddressClaims({ addon, netnsPath, onChange }: AddressClaim
       conflict: undefined,
       end() {
         clearTimeout(timer);
+        timer = undefined;
         if (slot >= 0) addon.pollStop(slot);
         addon.close(fd);
       },

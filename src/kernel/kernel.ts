@@ -48,9 +48,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
       notify(notice);
       return;
     }
-    void parameters.check().then((changed) => {
-      if (changed) tellOfSysctl();
-    });
+    void parameters.check(tellOfSysctl);
   }
 
   function notify(notice: KernelNotice): void {

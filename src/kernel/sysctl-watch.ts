@@ -5,11 +5,13 @@ import type { Kernel } from './contract.ts';
  * rest (tcp_fwmark_accept, accept_ra) the kernel tells nobody. A read takes some 15 us.
  */
 const POLL_MS = 1_000;
+/** Hundreds of interfaces have thousands of parameters. Those are read in rotation, so many at each poll. */
+const KEYS_A_POLL = 250;
 
 export interface WatchedSysctl {
   readonly sysctl: Kernel['sysctl'];
-  /** Reads what has been asked for before; true when somebody else has changed any of it. */
-  check(): Promise<boolean>;
+  /** Reads all known parameters, and calls back if another program changed one. A call during a check makes that one read again. */
+  check(onChange: () => void): Promise<void>;
   /** Checks every second, until the function it answers is called. */
   poll(onChange: () => void): () => void;
 }
@@ -23,15 +25,23 @@ export function watchSysctl(plain: Kernel['sysctl']): WatchedSysctl {
     else known.set(key, value);
   }
 
-  async function check(): Promise<boolean> {
+  async function reread(keys: readonly string[]): Promise<boolean> {
     let changed = false;
-    for (const [key, before] of [...known]) {
+    for (const key of keys) {
+      const before = known.get(key);
       const now = await plain.read(key).catch(() => undefined);
       // One that went with its device is no news: the device is.
       if (now !== undefined && now !== before && known.get(key) === before) changed = true;
       if (known.get(key) === before) note(key, now);
     }
     return changed;
+  }
+
+  let checksDue = 0;
+  async function check(onChange: () => void): Promise<void> {
+    checksDue = Math.min(checksDue + 1, 2);
+    if (checksDue > 1) return;
+    for (; checksDue > 0; checksDue -= 1) if (await reread([...known.keys()])) onChange();
   }
 
   return {
@@ -48,8 +58,10 @@ export function watchSysctl(plain: Kernel['sysctl']): WatchedSysctl {
       },
     },
     poll(onChange) {
+      let unread: string[] = [];
       const timer = setInterval(() => {
-        void check().then((changed) => {
+        if (unread.length === 0) unread = [...known.keys()];
+        void reread(unread.splice(0, KEYS_A_POLL)).then((changed) => {
           if (changed) onChange();
         });
       }, POLL_MS);

@@ -38,6 +38,7 @@ import {
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from './iptun/ruleset.ts';
+import { isOurs } from './network/own-links.ts';
 
 export interface IptunDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows'>;
@@ -132,7 +133,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     families: readonly IpFamily[],
   ): Promise<readonly Parameter[]> {
     if (desired.iptun.peers.length === 0) return [];
-    const links = await kernel.rt.links();
+    // The network reconciler sets the parameters of the services' interfaces.
+    const links = (await kernel.rt.links()).filter((link) => !isOurs(link));
     const addressed = new Set(
       (await kernel.rt.addresses())
         .filter(({ family }) => family === 'ipv4')

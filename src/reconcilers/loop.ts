@@ -58,7 +58,7 @@ export class ReconcileLoop {
   #observedAt = Number.NEGATIVE_INFINITY;
   /** One pass or observation at a time. */
   #turn: Promise<unknown> = Promise.resolve();
-  /** A pass will run as soon as the present tick's work is done. */
+  /** A pass waits for its turn. It serves every wake until it begins. */
   #queued = false;
   #timer: { readonly due: number; readonly cancel: () => void } | undefined;
   #dirty = true;
@@ -213,11 +213,7 @@ export class ReconcileLoop {
       if (this.#timer.due <= due) return;
       this.#timer.cancel();
     }
-    const cancel = this.#deps.clock.after(afterMs, () => {
-      this.#timer = undefined;
-      if (!this.#stopped) void this.#inTurn(() => this.#pass());
-    });
-    this.#timer = { due, cancel };
+    this.#timer = { due, cancel: this.#deps.clock.after(afterMs, () => this.#arm(0)) };
   }
 
   /** Never rejects: a failure is a state and a retry. */

@@ -17,6 +17,8 @@ const PARAMETERS: readonly {
   { family: 'ipv4', name: 'rp_filter', value: '2' },
   // Without it, deleting the old address also deletes a new one of the same network.
   { family: 'ipv4', name: 'promote_secondaries', value: '1' },
+  // A redirect sent during an outage would make clients bypass the service for minutes after it.
+  { family: 'ipv4', name: 'send_redirects', value: '0' },
   // Routers advertise to the host, which would get a second default route, and addresses nobody asked for.
   { family: 'ipv6', name: 'accept_ra', value: '0' },
 ];

@@ -316,3 +316,21 @@ t.test('the passes of one change are recorded together, and none is lost', async
   await runner.clock.advance(20);
   t.strictSame(runner.types(), ['reconcile.applied']);
 });
+
+t.test('any number of notices during a long pass cause one more pass', async (t) => {
+  const { shelf, entry } = makeShelf();
+  let finish = (): void => undefined;
+  const slow = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  const prepare: typeof entry.passable.prepare = (...all) => slow.then(() => entry.passable.prepare(...all));
+  const runner = makeRunner([{ ...entry, passable: { ...entry.passable, prepare } }]);
+  await runner.reconcilers.start();
+  for (let n = 0; n < 20; n += 1) {
+    runner.notice({});
+    await runner.clock.advance(10);
+  }
+  finish();
+  await runner.clock.advance(10);
+  t.equal(shelf.observed, 2);
+});
