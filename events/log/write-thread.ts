@@ -3,7 +3,7 @@
  * each takes 50 ms or more for 20,000 events.
  */
 import { statSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import type Database from 'better-sqlite3';
 import type { Clock } from '../clock.ts';
@@ -109,7 +109,7 @@ export function createWriteThread(path: string, clock: Pick<Clock, 'after'>): Wr
   function* spawning(): Work {
     const { port1, port2 } = new MessageChannel();
     const bell = new Int32Array(new SharedArrayBuffer(4));
-    const sqlite = JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'));
+    const sqlite = JSON.stringify(fileURLToPath(import.meta.resolve('better-sqlite3')));
     const worker = new Worker(`(${serve})(require(${sqlite}), require('node:worker_threads').workerData)`, {
       eval: true,
       execArgv: [],
