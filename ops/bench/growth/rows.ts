@@ -113,6 +113,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'stalled-streams': clients(({ scale }) => `${5 * scale} stall /v1/events text/event-stream`),
   'reset-streams': clients(({ scale }) => `${2 * scale} reset /v1/events text/event-stream`),
   'many-readers': clients(({ scale }) => `${2 * scale} read ${EXPENSIVE}`),
+  'stalled-exports': clients(() => '24 stall /v1/timeline/export,/v1/audit'),
+  'many-pasts': clients(
+    (site) =>
+      `64 read ${EXPENSIVE},/v1/history?of=s1,/v1/replay?until=${middle(site)},/v1/which?address=20.0.2.1&at=${middle(site) >> 1}`,
+  ),
   'drift-at': command((site) => `drift --at ${middle(site)}`, [0, 7]),
   'replay-until': command((site) => `replay --until ${middle(site) + 1_000}`),
   'replay-diff': command((site) => `replay --until ${middle(site)} --diff-with ${middle(site) - 500}`),
