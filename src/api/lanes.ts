@@ -7,6 +7,7 @@ import { nextSlice } from '../../events/slices.ts';
 import { clientGone } from './http/client-gone.ts';
 import { wantsEventStream } from './http/negotiation.ts';
 import { HttpRefusal } from './http/refusal.ts';
+import { createPacing } from './pacing.ts';
 import { LANES, type LaneName, MOST_WAITING, STALLED_SECONDS } from './schemas/lanes.ts';
 import type { Operation } from './schemas/operation.ts';
 
@@ -28,6 +29,7 @@ function createLane(name: LaneName, { clock, logger }: Deps) {
   const taken = new Map<FastifyReply, Slot>();
   /** Oldest first. Each function gives its request a slot. */
   const waiting = new Set<() => void>();
+  const pace = createPacing();
   let stopWatching: (() => void) | undefined;
 
   const full = () =>
@@ -72,28 +74,32 @@ function createLane(name: LaneName, { clock, logger }: Deps) {
     clientGone(reply).addEventListener('abort', () => release(slot));
   }
 
+  /** Resolves with whether the request got a slot. */
   const wait = (reply: FastifyReply) =>
-    new Promise<void>((resolve, reject) => {
-      const gone = clientGone(reply);
-      const leaving = (then: () => void) => () => {
+    new Promise<boolean>((resolve) => {
+      const leave = (admitted: boolean) => {
         if (!waiting.delete(admit)) return;
         cancel();
         if (waiting.size === 0) stopWatching?.();
-        then();
+        if (admitted) take(reply);
+        resolve(admitted);
       };
-      const admit: () => void = leaving(() => resolve(take(reply)));
-      const giveUp = leaving(() => reject(gone.aborted ? gone.reason : full()));
+      const admit = (): void => leave(true);
+      const giveUp = () => leave(false);
       const cancel = clock.after(waitSeconds * 1_000, giveUp);
-      gone.addEventListener('abort', giveUp);
+      clientGone(reply).addEventListener('abort', giveUp);
       if (waiting.add(admit).size === 1) stopWatching = clock.after(1_000, watch);
     });
 
   return {
     async enter(reply: FastifyReply): Promise<void> {
       clientGone(reply).throwIfAborted();
-      if (taken.size < slots) take(reply);
-      else if (waiting.size < MOST_WAITING) await wait(reply);
-      else throw full();
+      if (taken.size < slots) return take(reply);
+      if (waiting.size < MOST_WAITING && (await wait(reply))) return;
+      // Requests that arrived together also time out together.
+      await pace(reply);
+      clientGone(reply).throwIfAborted();
+      throw full();
     },
     /** Handlers start one a turn, because each may take a few milliseconds to capture its moment. */
     async run(reply: FastifyReply, handle: () => unknown): Promise<unknown> {

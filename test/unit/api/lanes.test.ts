@@ -80,6 +80,7 @@ t.test('a lane bounds the running work and the queue', async (t) => {
     'a slot is held until its work ends, and another lane is free meanwhile',
   );
   await clock.advance(waitSeconds * 1_000);
+  await until(() => ended() === slots + MOST_WAITING);
   t.equal(
     arrived.filter(({ statusCode }) => statusCode === 503).length,
     MOST_WAITING - 1,
