@@ -84,8 +84,6 @@ const { metafile } = await build({
   banner: {
     js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
   },
-  // Errors and plugins are known by their names.
-  keepNames: true,
   plugins: [lazyCommonJs],
   sourcemap: true,
   sourcesContent: false,
