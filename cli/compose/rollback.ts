@@ -89,7 +89,6 @@ export const rollback: Run = async (context, input) => {
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
   const moment = await target(context, client, to);
-  const state = await readCluster(client);
   if (moment === undefined) {
     const nothing: Plan = { changes: [], warnings: [] };
     await reportPlan(
@@ -103,7 +102,7 @@ export const rollback: Run = async (context, input) => {
     );
     return EXIT.success;
   }
-  const past = await stateAt(context, client, moment.until);
+  const [state, past] = await Promise.all([readCluster(client), stateAt(context, client, moment.until)]);
   const planFor = (now: ClusterState): Plan =>
     planChanges({ ...wantedPast(past, now, moment.group?.touched), state: now, contacts: new Map() });
   const plan = await withAuthors(client, planFor(state));
