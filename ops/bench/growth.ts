@@ -1,9 +1,10 @@
 /**
  * The growth table: the cost of each operation at 1, 10 and 100 times 5 services, 500 routes and 10,000 events.
  *
- *   node --import=tsx ops/bench/growth.ts [--scales 1,10,100] [--rows drift,one-route] [--data DIR] [--profile DIR]
+ *   node --import=tsx ops/bench/growth.ts [--scales 1,10,100] [--rows drift,one-route] [--events N] [--data DIR] [--profile DIR]
  *
- * --data keeps the agents' data for the next run. --profile writes a CPU profile for each row and agent.
+ * --events fixes the length of the log. --data keeps the agents' data for the next run.
+ * --profile writes a CPU profile for each row and agent.
  */
 import './lab-programs.ts';
 import { mkdirSync } from 'node:fs';
@@ -23,6 +24,7 @@ const { values: options } = parseArgs({
   options: {
     scales: { type: 'string', default: '1,10,100' },
     rows: { type: 'string', default: Object.keys(ROWS).join() },
+    events: { type: 'string' },
     data: { type: 'string' },
     profile: { type: 'string' },
   },

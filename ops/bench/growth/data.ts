@@ -1,21 +1,27 @@
 /** The directories of an entry and an exit that have been in service for a long time. */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { openDatabaseReadOnly } from '../../../events/log/schema.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { type Bootstrapped, callerOf, createCluster, eventually } from '../../../test/e2e/cluster.ts';
-import type { Lab } from '../../lab/lab.ts';
+import type { Lab, LabAgent } from '../../lab/lab.ts';
 import { openStoppedLog } from '../stopped-log.ts';
 
 const HOSTS = ['entry', 'exit'] as const;
 export const LIMIT_MS = 900_000;
 export const ROUTES_A_SERVICE = 100;
-export const sizeOf = (scale: number) => ({ services: 5 * scale, events: 10_000 * scale });
 /** Networks that neither overlap nor touch, so that none can be merged. */
 export const networkOf = (n: number): string => `${20 + (n >> 15)}.${(n >> 7) & 255}.${(n & 127) * 2}.0/24`;
 export const routesFrom = (first: number, length: number) =>
   Array.from({ length }, (_, n) => ({ priority: 1, dest_cidr: networkOf(first + n) }));
+
+export interface Size {
+  readonly services: number;
+  readonly events: number;
+}
 
 export interface Data {
   readonly entry: Bootstrapped;
@@ -51,14 +57,21 @@ function age(entry: Log, exit: Log, events: number): void {
   }
 }
 
+function hasWitnessed({ dataDir }: LabAgent, origin: string): boolean {
+  const db = openDatabaseReadOnly(join(dataDir, 'arctic.db'));
+  const size = db.prepare('SELECT max(size) FROM checkpoints WHERE origin = ?').pluck().get(origin);
+  const head = db.prepare('SELECT max(position) FROM events').pluck().get();
+  db.close();
+  return Number(size) > Number(head) / 2;
+}
+
 function copyHosts(from: string, to: string): void {
   for (const host of HOSTS)
     for (const part of ['data', 'config'])
       cpSync(join(from, host, part), join(to, host, part), { recursive: true });
 }
 
-async function build(scale: number, directory: string): Promise<Data> {
-  const size = sizeOf(scale);
+async function build(size: Size, directory: string): Promise<Data> {
   const terms = { maxServices: 3 * size.services };
   const { lab, member, members } = await createCluster({ license: terms });
   const call = callerOf(member(0));
@@ -78,12 +91,17 @@ async function build(scale: number, directory: string): Promise<Data> {
   age(...logs, size.events);
   for (const log of logs) log.close();
 
-  // An agent that wrote this log itself would have its snapshot and its waypoints.
+  // An agent that wrote this log itself would have its snapshot, its waypoints and a cosigned checkpoint.
   for (const { agent: former, token } of members) {
     const agent = await lab.startAgent(former.host.name, { wait: false });
     const replay = () => agent.request('GET', '/v1/replay?projection=peers', { token, timeout: LIMIT_MS });
     await eventually('the waypoints', async () => (await replay()).status === 200, LIMIT_MS);
   }
+  await eventually(
+    'the checkpoint',
+    () => sleep(1_000).then(() => hasWitnessed(member(1).agent, member(0).identity.peer_id)),
+    LIMIT_MS,
+  );
   await Promise.all(lab.agents.map((agent) => agent.process.stop(LIMIT_MS)));
   copyHosts(lab.directory, directory);
   await lab.destroy();
@@ -91,10 +109,10 @@ async function build(scale: number, directory: string): Promise<Data> {
 }
 
 /** Gives the lab's hosts a copy of the data in `directory`, which is built on first use. */
-export async function installData(lab: Lab, scale: number, directory: string): Promise<Data> {
+export async function installData(lab: Lab, size: Size, directory: string): Promise<Data> {
   const file = join(directory, 'data.json');
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  if (!existsSync(file)) writeFileSync(file, JSON.stringify(await build(scale, directory)));
+  if (!existsSync(file)) writeFileSync(file, JSON.stringify(await build(size, directory)));
   copyHosts(directory, lab.directory);
   return JSON.parse(readFileSync(file, 'utf8'));
 }

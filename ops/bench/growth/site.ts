@@ -6,7 +6,7 @@ import { eventually, obtainToken } from '../../../test/e2e/cluster.ts';
 import { arcticCommand, operatorEnvironment } from '../../lab/agent.ts';
 import { createLab, type LabAgent } from '../../lab/lab.ts';
 import { quantile } from '../statistics.ts';
-import { installData, LIMIT_MS, sizeOf } from './data.ts';
+import { installData, LIMIT_MS } from './data.ts';
 
 export interface Reading {
   readonly cpuMs: number;
@@ -57,10 +57,15 @@ async function quiet(agents: readonly LabAgent[]): Promise<void> {
 
 export async function openSite(
   scale: number,
-  options: { readonly data?: string; readonly profile?: string },
+  options: { readonly events?: string; readonly data?: string; readonly profile?: string },
 ) {
   const lab = await createLab();
-  const data = await installData(lab, scale, join(options.data ?? lab.directory, `${scale}x`));
+  const size = { services: 5 * scale, events: Number(options.events ?? 10_000 * scale) };
+  const data = await installData(
+    lab,
+    size,
+    join(options.data ?? lab.directory, `${scale}x${options.events ?? ''}`),
+  );
   const start = (host: string) =>
     lab.startAgent(host, {
       wait: false,
@@ -135,7 +140,7 @@ export async function openSite(
     token,
     data,
     scale,
-    size: sizeOf(scale),
+    size,
     call,
     arctic,
     measure,
