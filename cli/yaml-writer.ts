@@ -36,3 +36,29 @@ export const PORTABLE: SchemaOptions = {
 
 export const toYaml = (value: unknown): string =>
   stringify(value, { ...PORTABLE, lineWidth: 0, aliasDuplicateObjects: false });
+
+/** The text of `toYaml` for large JSON data with words as keys. Only the distinct scalars pass through the library. */
+export function largeToYaml(tree: object): string {
+  const entriesOf = (node: unknown) =>
+    typeof node === 'object' && node !== null
+      ? Object.entries(node).filter(([, one]) => one !== undefined)
+      : [];
+  const leaves = new Set<unknown>();
+  const collect = (node: unknown): void => {
+    const entries = entriesOf(node);
+    if (entries.length === 0) leaves.add(node);
+    for (const [, one] of entries) collect(one);
+  };
+  collect(tree);
+  const lines = toYaml([...leaves]).split('\n');
+  const texts = new Map([...leaves].map((leaf, index) => [leaf, lines[index]?.slice(2)]));
+  const write = (node: unknown, newline: string): string =>
+    texts.get(node) ??
+    entriesOf(node)
+      .map(([key, one]) => {
+        const head = Array.isArray(node) ? '- ' : `${key}:${texts.has(one) ? ' ' : `${newline}  `}`;
+        return head + write(one, `${newline}  `);
+      })
+      .join(newline);
+  return `${write(tree, '\n')}\n`;
+}

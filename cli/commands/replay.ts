@@ -127,10 +127,10 @@ export const replay: Run = async (context, input) => {
     const state = await source.state(question);
     notePastEnd(context, question.until, state);
     // A state is a tree; YAML is the readable form of one.
-    const { toYaml } = await import('../yaml-writer.ts');
+    const { largeToYaml } = await import('../yaml-writer.ts');
     const last = state.last_change;
     const shown = { ...state, last_change: last ? markText(last, await actorNames([last], source)) : null };
-    await context.output.either(state, () => toYaml(shown));
+    await context.output.either(state, () => largeToYaml(shown));
     return EXIT.success;
   } finally {
     source.close();
