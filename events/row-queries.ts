@@ -7,7 +7,7 @@ export interface RowQueries {
   get<Row>(sql: string, ...parameters: readonly unknown[]): Row | undefined;
 }
 
-/** Statements are compiled once by their text; the number of different texts is small and fixed by this file. */
+/** Statements are compiled once by their text. Write `LIMIT +?`: with a bare parameter SQLite compiles again at every run. */
 export function createRowQueries(db: Database.Database, path: string): RowQueries {
   const prepared = new Map<string, Database.Statement>();
   const statement = (sql: string): Database.Statement => {

@@ -100,7 +100,7 @@ function verifyAll(queries: RowQueries, path: string, onProgress?: (position: nu
     let rows: EventRow[];
     try {
       rows = queries.all<EventRow>(
-        `SELECT ${COLUMNS} FROM events WHERE position > ? ORDER BY position LIMIT ?`,
+        `SELECT ${COLUMNS} FROM events WHERE position > ? ORDER BY position LIMIT +?`,
         after,
         size,
       );
@@ -219,7 +219,7 @@ function cutOffFault(
 function verifyTail(queries: RowQueries, path: string): LogFault | undefined {
   const pinned = readChains(queries);
   const rows = queries
-    .all<EventRow>(`SELECT ${COLUMNS} FROM events ORDER BY position DESC LIMIT ?`, TAIL_EVENTS)
+    .all<EventRow>(`SELECT ${COLUMNS} FROM events ORDER BY position DESC LIMIT +?`, TAIL_EVENTS)
     .reverse();
   const seen = new Map<string, Seen>();
   const before = (event: AnyEvent): Seen => eventBefore(queries, event);

@@ -77,7 +77,7 @@ export function createKeyWriter(
   const after = (position: number): KeyRow[] =>
     queries
       .all<EventRow>(
-        `SELECT ${COLUMNS} FROM events WHERE position > ? ORDER BY position LIMIT ?`,
+        `SELECT ${COLUMNS} FROM events WHERE position > ? ORDER BY position LIMIT +?`,
         position,
         CATCH_UP,
       )
@@ -179,7 +179,7 @@ export function lookUp(queries: RowQueries, lookup: Lookup): EventRow[] {
     ];
     const rows = queries.all<EventRow>(
       `SELECT events.${COLUMNS} FROM ${from} ${by}.position > ? AND ${by}.position <= ? AND ${tests.join(' AND ')} ` +
-        `ORDER BY ${by}.${order} ${lookup.reverse === true ? 'DESC' : 'ASC'} LIMIT ?`,
+        `ORDER BY ${by}.${order} ${lookup.reverse === true ? 'DESC' : 'ASC'} LIMIT +?`,
       ...given,
       after,
       until,
@@ -204,7 +204,7 @@ export function originsOf(
       ? []
       : queries.all<[string]>(
           `SELECT ${name('origin')} FROM ${table} WHERE ${name('entity')} = ? AND ${name('stream')} = ? ` +
-            'AND position > ? AND position <= ? ORDER BY position DESC LIMIT ?',
+            'AND position > ? AND position <= ? ORDER BY position DESC LIMIT +?',
           entity,
           'config',
           after,
@@ -264,7 +264,7 @@ export function createKeyChecks(queries: RowQueries): KeyChecks {
   return {
     page(after, count) {
       const rows = queries.all<KeyRow>(
-        `SELECT ${KEY_COLUMNS.join(', ')} FROM event_keys WHERE position > ? ORDER BY position LIMIT ?`,
+        `SELECT ${KEY_COLUMNS.join(', ')} FROM event_keys WHERE position > ? ORDER BY position LIMIT +?`,
         after,
         count,
       );

@@ -50,7 +50,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
     const unkeyed = choices.length === 1 && choices[0]?.terms.length === 0;
     const dense = unkeyed && also === '';
     const order = reverse ? 'position DESC' : 'position ASC';
-    const sql = `${SELECT} WHERE position > ? AND position <= ?${also === '' ? '' : ` AND ${also}`} ORDER BY ${order} LIMIT ?`;
+    const sql = `${SELECT} WHERE position > ? AND position <= ?${also === '' ? '' : ` AND ${also}`} ORDER BY ${order} LIMIT +?`;
     let low: number = filter.after ?? 0;
     let high: number = filter.until ?? Number.MAX_SAFE_INTEGER;
     if (filter.sinceHlc !== undefined) low = lastOlderThan(queries, low, high, filter.sinceHlc);

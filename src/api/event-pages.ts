@@ -15,11 +15,14 @@ export function* readEvents(
   options: { readonly reverse: boolean },
 ): Work<readonly AnyEvent[]> {
   const found: AnyEvent[] = [];
+  // An index finds one entity, or some types, without reading other events.
+  const conditions = Object.keys(filter).filter((key) => !['after', 'until', 'limit'].includes(key));
+  const span = ['entity', 'types'].includes(conditions.join()) ? log.head : SPAN;
   let low = filter.after ?? 0;
   let high = Math.min(filter.until ?? log.head, log.head);
   while (low < high && found.length < filter.limit) {
-    const after = (options.reverse ? Math.max(low, high - SPAN) : low) as Position;
-    const until = (options.reverse ? high : Math.min(high, low + SPAN)) as Position;
+    const after = (options.reverse ? Math.max(low, high - span) : low) as Position;
+    const until = (options.reverse ? high : Math.min(high, low + span)) as Position;
     const limit = Math.min(BATCH, filter.limit - found.length);
     const [page = []] = log.pages({ ...filter, after, until, limit }, options);
     found.push(...page);

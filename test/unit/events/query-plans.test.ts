@@ -204,6 +204,13 @@ t.test('a new scan or sort would be found', async (t) => {
     );
 });
 
+t.test('no statement is compiled again for each limit', async (t) => {
+  t.same(
+    [...statements].filter((sql) => sql.includes('LIMIT ?')),
+    [],
+  );
+});
+
 t.test('all SQL of the source has run', async (t) => {
   const ran = [...statements].join('\n');
   const pieces = ['events', 'projections', 'src', 'cli']
