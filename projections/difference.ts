@@ -1,6 +1,6 @@
 import type { Hlc, PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
-import { inSlices, type Work } from '../events/slices.ts';
+import { forEachOf, inSlices, type Work } from '../events/slices.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import type { Fold } from './fold.ts';
 import { type ComparedItem, itemsOf, meaningful } from './items.ts';
@@ -108,7 +108,7 @@ type Author = Parameters<typeof markOf>[0];
 interface Authorship {
   first: Author;
   last: Author;
-  readonly byField: Map<string, Author>;
+  readonly byField: Record<string, Author>;
 }
 
 /** For each entity the first and the last event between the moments, and the last for each field it wrote. */
@@ -137,21 +137,22 @@ class Authors {
   #note(key: string, author: Author, data: Readonly<Record<string, unknown>>): void {
     let held = this.#byEntity.get(key);
     if (held === undefined) {
-      held = { first: author, last: author, byField: new Map() };
+      held = { first: author, last: author, byField: {} };
       this.#byEntity.set(key, held);
     }
     if (latest(held.first, author) === held.first) held.first = author;
     held.last = latest(held.last, author);
     for (const field of Object.keys(data)) {
-      const known = held.byField.get(field);
-      held.byField.set(field, known === undefined ? author : latest(known, author));
+      const known = Object.hasOwn(held.byField, field) ? held.byField[field] : undefined;
+      held.byField[field] = known === undefined ? author : latest(known, author);
     }
   }
 
   /** The last event that wrote the field of the first of these of which any did. */
   writer(keys: readonly string[], field: string): EventMark | undefined {
     for (const key of keys) {
-      const author = this.#byEntity.get(key)?.byField.get(field);
+      const byField = this.#byEntity.get(key)?.byField ?? {};
+      const author = Object.hasOwn(byField, field) ? byField[field] : undefined;
       if (author !== undefined) return markOf(author);
     }
     return undefined;
@@ -182,14 +183,12 @@ function* changesOf(
   /** What becomes of a thing, read from the first moment to the second, that was made between them. */
   made: 'added' | 'removed',
 ): Work<readonly ItemChange[]> {
-  const changes: ItemChange[] = [];
-  const add = (
-    kind: ItemChange['kind'],
-    held: ComparedItem | undefined,
-    wanted: ComparedItem | undefined,
-  ) => {
-    const item = wanted ?? held;
-    if (item === undefined) return;
+  const changeOf = (
+    item: ComparedItem,
+    held?: ComparedItem,
+    wanted?: ComparedItem,
+  ): ItemChange | undefined => {
+    const kind = held === undefined ? 'added' : wanted === undefined ? 'removed' : 'changed';
     const event = authors.behind(item.behind, kind === made ? 'first' : 'last');
     // Of what is made anew only its own events say more; what it hangs on has fields of the same names.
     const keys = kind === 'changed' ? item.behind : item.behind.slice(0, 1);
@@ -197,8 +196,8 @@ function* changesOf(
     const written = fieldChanges(was ?? {}, is ?? {}, (field) => authors.writer(keys, field) ?? event);
     const fields =
       kind === 'changed' ? written : written.filter((one) => kind === made && one.event?.id !== event?.id);
-    if (kind === 'changed' && fields.length === 0) return;
-    changes.push({
+    if (kind === 'changed' && fields.length === 0) return undefined;
+    return {
       projection: item.projection,
       kind,
       item: item.id,
@@ -207,34 +206,31 @@ function* changesOf(
       after: is ?? null,
       fields,
       event,
-    });
+    };
   };
-  // Both lists have nearly the same order, so reading them in step keeps only the differing items in memory.
-  const [held, wanted] = [new Map<string, ComparedItem>(), new Map<string, ComparedItem>()];
-  const take = (item: ComparedItem | undefined, own: typeof held, other: typeof held): void => {
-    if (item === undefined) return;
-    const twin = other.get(item.id);
-    if (twin !== undefined && isSame(item.row, twin.row)) other.delete(item.id);
-    else own.set(item.id, item);
+  // Both lists have nearly the same order, so reading them in step leaves few items waiting for their twin.
+  const held = new Map<string, ComparedItem | ItemChange>();
+  const wanted = new Map<string, ComparedItem>();
+  const pair = ({ id }: ComparedItem): void => {
+    const [was, is] = [held.get(id), wanted.get(id)];
+    if (was === undefined || is === undefined || 'kind' in was) return;
+    const change = isSame(was.row, is.row) ? undefined : changeOf(is, was, is);
+    wanted.delete(id);
+    if (change === undefined) held.delete(id);
+    else held.set(id, change);
   };
   for (let count = 1; ; count += 1) {
-    const [a, b] = [before.next(), after.next()];
-    if (a.done && b.done) break;
-    take(a.value, held, wanted);
-    take(b.value, wanted, held);
+    const [a, b] = [before.next().value, after.next().value];
+    if (a === undefined && b === undefined) break;
+    if (a !== undefined) held.set(a.id, a);
+    if (b !== undefined) wanted.set(b.id, b);
+    for (const item of [a, b]) if (item !== undefined) pair(item);
     if (count % 64 === 0) yield;
   }
-  for (const [id, item] of held) {
-    add(wanted.has(id) ? 'changed' : 'removed', item, wanted.get(id));
-    held.delete(id);
-    wanted.delete(id);
-    yield;
-  }
-  for (const item of wanted.values()) {
-    add('added', undefined, item);
-    yield;
-  }
-  return changes;
+  const changes: (ItemChange | undefined)[] = [];
+  yield* forEachOf(held.values(), (one) => changes.push('kind' in one ? one : changeOf(one, one)));
+  yield* forEachOf(wanted.values(), (one) => changes.push(changeOf(one, undefined, one)));
+  return changes.filter((change) => change !== undefined);
 }
 
 function fieldChanges(

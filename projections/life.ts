@@ -1,7 +1,7 @@
 /** The life of a thing or a network: its events in the order of time, each with the values it replaced. */
 import ipaddr from 'ipaddr.js';
 import type { Cidr, Position, RouteKey, ServiceId } from '../events/brand.ts';
-import { isCidr } from '../events/cidr.ts';
+import { familyOf, isCidr } from '../events/cidr.ts';
 import { actorName, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
@@ -277,8 +277,10 @@ const leadsTo = ({ source_cidr, dest_cidr }: RoutePath, network: Cidr): boolean 
   dest_cidr === null ? source_cidr?.includes(':') === network.includes(':') : overlaps(dest_cidr, network);
 
 function overlaps(cidr: string | null | undefined, network: Cidr): boolean {
-  if (cidr == null || !isCidr(cidr)) return false;
-  const [one, length] = ipaddr.parseCIDR(cidr);
-  const [other, otherLength] = ipaddr.parseCIDR(network);
-  return one.kind() === other.kind() && one.match(other, Math.min(length, otherLength));
+  if (cidr == null || !isCidr(cidr) || familyOf(cidr as Cidr) !== familyOf(network)) return false;
+  // The parser for both families throws and catches an error for every IPv4 network.
+  const family = familyOf(network) === 'ipv4' ? ipaddr.IPv4 : ipaddr.IPv6;
+  const [one, length] = family.parseCIDR(cidr);
+  const [other, otherLength] = family.parseCIDR(network);
+  return one.match(other, Math.min(length, otherLength));
 }

@@ -2,7 +2,7 @@ import type { Hlc, Position } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import { ZERO_HLC } from '../events/hlc.ts';
 import type { Log, Waypoint } from '../events/log/contract.ts';
-import { calling, inSlices, nextSlice } from '../events/slices.ts';
+import { calling, inSlices, nextSlice, type Work } from '../events/slices.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
 import type { Trusts } from './license.ts';
 import {
@@ -30,6 +30,15 @@ const UNASKED_AFTER_MS = 10_000;
 const BURST = 2_000;
 /** A rollback and the console ask several questions about one moment. */
 const SHARED_MS = 3_000;
+
+/** Builds the rows of the routes, which the first reader would otherwise build in one turn. */
+function* withRows(past: Past): Work<Past> {
+  for (const { id } of past.fold.services.list()) {
+    past.fold.routes.ofService(id);
+    yield;
+  }
+  return past;
+}
 
 /** A log with stored states along it, so that a past state costs the same however long the log is. */
 export interface Waypoints extends Required<Omit<EventSource, 'signal'>> {
@@ -133,7 +142,12 @@ export function createWaypoints(deps: {
     const key = 'position' in moment ? `${Math.min(moment.position, log.head)}` : `${moment.hlc} ${log.head}`;
     if (shared?.key !== key) {
       const fixed = 'position' in moment ? { position: Number(key) as Position } : moment;
-      shared = { key, past: foldAt(source, fixed, { trusts }).finally(() => forgetLater(key)) };
+      shared = {
+        key,
+        past: foldAt(source, fixed, { trusts })
+          .then((past) => inSlices(withRows(past)))
+          .finally(() => forgetLater(key)),
+      };
     }
     return shared.past;
   }

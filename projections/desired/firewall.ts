@@ -46,7 +46,7 @@ export function* listClasses(routes: Iterable<RouteView>): Work<ListedState['fir
       one = { ...head, winners: new Map() };
       open.set(key, one);
     }
-    const pair = `${source ?? ''} ${dest ?? ''}`;
+    const pair = source === null ? (dest ?? '') : `${source} ${dest}`;
     const held = one.winners.get(pair);
     if (held === undefined || compareEqualPrefixes(route, held) < 0) one.winners.set(pair, route);
   });

@@ -2,6 +2,7 @@ import t from 'tap';
 import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
 import type { LogReader } from '../../../events/log/contract.ts';
 import { createChanges } from '../../../projections/change.ts';
+import { desiredThen } from '../../../projections/desired-then.ts';
 import { compareMoments } from '../../../projections/difference.ts';
 import {
   driftAt,
@@ -10,6 +11,7 @@ import {
   lastEventBehind,
   undoings,
 } from '../../../projections/drift-history.ts';
+import { DESIRED_NAMES } from '../../../projections/projection-names.ts';
 import { deriveOne, desiredDigest } from './derived.ts';
 import { foldOf, History, id, peer } from './history.ts';
 
@@ -34,6 +36,22 @@ function logOf(history: History): LogReader {
     recordedAt: (position: Position) => Number.parseInt(events[position - 1]?.hlc ?? '0', 16),
   } as unknown as LogReader;
 }
+
+t.test('a pass of long ago is outdated only by a change of its own part', async (t) => {
+  const history = new History();
+  const [one, two] = [history.member(1), history.member(2)];
+  const service = history.service(one, 1, one, two);
+  const position = history.events.length;
+  const passes = DESIRED_NAMES.map((part) => ({ part, position, digest: 'covers more than the log' }));
+  const outdatedOn = async (host: PeerId) => [
+    ...(await desiredThen(logOf(history), host, 20_000 as Position, passes)).outdated,
+  ];
+  t.same(await outdatedOn(one), []);
+  history.route(one, 1, service, null, '10.0.0.0/8');
+  t.same([await outdatedOn(one), await outdatedOn(two)], [['firewall'], ['tproxy']]);
+  for (const pass of passes) pass.position += 1;
+  t.same([await outdatedOn(one), await outdatedOn(two)], [[], []]);
+});
 
 t.test('a difference names the thing, the field and the event, in both directions', async (t) => {
   const history = new History();

@@ -104,6 +104,7 @@ t.test('a damaged waypoint is reported and skipped', async (t) => {
   t.same(await replay(history, log.origin, at(5_001)), right);
   t.match(problems.splice(0), [/waypoint 5000 is unusable/]);
   history.clear();
+  await history.shortcuts.upTo();
   t.same(await replay(history, log.origin, at(5_001)), right);
   t.same(problems, []);
 });
@@ -116,4 +117,12 @@ t.test('the index of times finds every position', async (t) => {
   const db = new Database(path, { readonly: true });
   t.equal(db.prepare('SELECT count(*) FROM event_blocks').pluck().get(), 15);
   db.close();
+});
+
+t.test('questions about one moment share one fold', async (t) => {
+  const history = open();
+  read = 0;
+  for (const name of ['peers', 'services', 'routes'] as const)
+    await replay(history, log.origin, at(15_010), name);
+  t.equal(read, 10);
 });
