@@ -34,7 +34,13 @@ bool OwnHost::Has(const Address& address) const {
 
 std::optional<int> OwnHost::Verdict(const Open& open, int64_t now_us) {
   // Loopback itself is allowed only by a route that names it.
-  if (SpecialPrefix(open.destination) >= 0 || !Has(open.destination)) return 0;
+  if (SpecialPrefix(open.destination) >= 0) return 0;
+  std::string destination = KeyOf(open.destination);
+  if ((now_us == foreign_at_ && destination == foreign_) || !Has(open.destination)) {
+    foreign_ = std::move(destination);
+    foreign_at_ = now_us;
+    return 0;
+  }
   const std::string question = open.service + ' ' + AddressText(open.source) + ' ' + AddressText(open.destination) + ' ' +
                                std::to_string(open.destination_port);
   Answer& answer = answers_[question];

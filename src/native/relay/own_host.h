@@ -30,6 +30,9 @@ class OwnHost {
   Events& events_;
   const Descriptor routes_;
   std::unordered_map<std::string, Answer> answers_;
+  // The last destination that was not on this host. The other OPENs of that round of the loop need not ask the kernel again.
+  std::string foreign_;
+  int64_t foreign_at_ = 0;
 };
 
 }  // namespace arctic::relay

@@ -35,10 +35,10 @@ class Request {
     return *this;
   }
 
-  bool Send(int fd) {
+  void AppendTo(std::vector<uint8_t>* out) {
     const nlmsghdr head{length_, static_cast<uint16_t>(NFNL_SUBSYS_QUEUE << 8 | type_), NLM_F_REQUEST, 0, 0};
     memcpy(bytes_, &head, sizeof head);
-    return send(fd, bytes_, length_, 0) >= 0;
+    out->insert(out->end(), bytes_, bytes_ + length_);
   }
 
  private:
@@ -138,13 +138,15 @@ int SynQueue::Bind(uint16_t number) {
   SetInt(fd, SOL_NETLINK, NETLINK_NO_ENOBUFS, 1);
   // With GSO the kernel does not compute a checksum that nobody reads.
   const uint32_t flags = htonl(NFQA_CFG_F_FAIL_OPEN | NFQA_CFG_F_GSO);
-  const bool sent = Request(NFQNL_MSG_CONFIG, number)
-                        .Add(NFQA_CFG_CMD, nfqnl_msg_config_cmd{NFQNL_CFG_CMD_BIND, 0, 0})
-                        .Add(NFQA_CFG_PARAMS, nfqnl_msg_config_params{htonl(sizeof Syn::quote), NFQNL_COPY_PACKET})
-                        .Add(NFQA_CFG_QUEUE_MAXLEN, htonl(kMostQueued))
-                        .Add(NFQA_CFG_MASK, flags)
-                        .Add(NFQA_CFG_FLAGS, flags)
-                        .Send(fd);
+  std::vector<uint8_t> request;
+  Request(NFQNL_MSG_CONFIG, number)
+      .Add(NFQA_CFG_CMD, nfqnl_msg_config_cmd{NFQNL_CFG_CMD_BIND, 0, 0})
+      .Add(NFQA_CFG_PARAMS, nfqnl_msg_config_params{htonl(sizeof Syn::quote), NFQNL_COPY_PACKET})
+      .Add(NFQA_CFG_QUEUE_MAXLEN, htonl(kMostQueued))
+      .Add(NFQA_CFG_MASK, flags)
+      .Add(NFQA_CFG_FLAGS, flags)
+      .AppendTo(&request);
+  const bool sent = send(fd, request.data(), request.size(), 0) >= 0;
   struct {
     nlmsghdr head;
     int error;
@@ -172,7 +174,14 @@ std::vector<Syn> SynQueue::Read() {
     Syn syn;
     if (DecodeSyn(buffers[index], messages[index].msg_len, &syn)) syns.push_back(std::move(syn));
   }
+  collecting_ = true;
   return syns;
+}
+
+void SynQueue::Flush() {
+  if (!verdicts_.empty()) send(fd_, verdicts_.data(), verdicts_.size(), 0);
+  verdicts_.clear();
+  collecting_ = false;
 }
 
 void SynQueue::Accept(const Syn& syn) { Verdict(syn.id, NF_ACCEPT, 0); }
@@ -195,7 +204,8 @@ void SynQueue::Verdict(uint32_t id, uint32_t verdict, uint32_t mark) {
   Request request(NFQNL_MSG_VERDICT, number_);
   request.Add(NFQA_VERDICT_HDR, nfqnl_msg_verdict_hdr{htonl(verdict), htonl(id)});
   if (mark != 0) request.Add(NFQA_MARK, htonl(mark));
-  request.Send(fd_);
+  request.AppendTo(&verdicts_);
+  if (!collecting_) Flush();
 }
 
 }  // namespace arctic::relay

@@ -37,8 +37,9 @@ class SynQueue {
   SynQueue(const SynQueue&) = delete;
   SynQueue& operator=(const SynQueue&) = delete;
 
-  // Each SYN needs one verdict.
+  // Each SYN needs one verdict. From Read until Flush, verdicts are collected for one system call.
   std::vector<Syn> Read();
+  void Flush();
   void Accept(const Syn& syn);
   void Drop(const Syn& syn);
   // Makes the client's connect(2) fail with `error`, or with ECONNREFUSED if no packet can express that error.
@@ -49,6 +50,8 @@ class SynQueue {
 
   const int fd_;
   const uint16_t number_;
+  std::vector<uint8_t> verdicts_;
+  bool collecting_ = false;
 };
 
 }  // namespace arctic::relay
