@@ -59,6 +59,13 @@ void Capacity::EndFlow(const ServiceState& service, Side side) {
   counters_.flows -= 1;
 }
 
+bool Capacity::AdmitSocket() {
+  const std::lock_guard lock(mutex_);
+  if (Descriptors() >= link_descriptors_) return false;
+  AddSocket();
+  return true;
+}
+
 bool Capacity::AdmitHandshake(const std::string& source) {
   const std::lock_guard lock(mutex_);
   if (handshakes_ >= limits_.most_handshakes || Descriptors() >= link_descriptors_) return false;

@@ -20,7 +20,8 @@ class Capacity {
   // Counts and reports a refusal.
   bool AdmitFlow(const ServiceState& service, Side side);
   void EndFlow(const ServiceState& service, Side side);
-  // The descriptor of any TCP link.
+  // The descriptor of a TCP link, or of a connection on its way to another thread.
+  bool AdmitSocket();
   void AddSocket() { sockets_ += 1; }
   void RemoveSocket() { sockets_ -= 1; }
   // An accepted connection, until it is established or closed.

@@ -66,7 +66,9 @@ ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Si
       state.counters = counters->Service(service.id, name);
     }
     if (state.config == nullptr || state.config->bits_per_second != service.bits_per_second) {
-      state.bucket = service.bits_per_second == 0 ? nullptr : std::make_shared<TokenBucket>(service.bits_per_second, now_us);
+      // A change of the rate grants no new burst.
+      const bool full = state.bucket == nullptr;
+      state.bucket = service.bits_per_second == 0 ? nullptr : std::make_shared<TokenBucket>(service.bits_per_second, full, now_us);
     }
     state.config = std::make_shared<const Service>(std::move(service));
   }

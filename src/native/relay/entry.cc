@@ -40,6 +40,7 @@ void Entry::OnSyns() {
     admission_->Hold(syn, service, flow);
     Lease(flow);
   }
+  admission_->queue().Flush();
 }
 
 void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
@@ -65,12 +66,27 @@ void Entry::RefuseStray(Captured captured) {
   ResetAndClose(captured.socket.Release());
 }
 
+void Entry::OnForwarded(Captured captured) {
+  capacity_.RemoveSocket();
+  Take(std::move(captured));
+}
+
+bool Entry::NeedsFirstThread(const ServiceState* service, const Open& open) {
+  // The first thread may have passed the SYN under a configuration that still waits in this thread's mailbox.
+  if (service == nullptr) return true;
+  const Service& config = *service->config;
+  // A flow that waits for a TCP link may get KCP instead.
+  return config.kcp || (config.probed && directory_.PeerOf(config.peer)->counters->idle == 0) || destinations_.HasDialFor(open);
+}
+
 void Entry::Take(Captured captured) {
   std::shared_ptr<ServiceState> service = directory_.FindByMark(captured.mark);
-  if (service == nullptr) return RefuseStray(std::move(captured));
   Open& open = captured.open;
-  open.service = service->config->id;
-  if (!thread_.first() && (service->config->kcp || destinations_.HasDialFor(open))) return mail_.Send(kFirstThread, std::move(captured));
+  if (service != nullptr) open.service = service->config->id;
+  if (!thread_.first() && NeedsFirstThread(service.get(), open) && capacity_.AdmitSocket()) {
+    return mail_.Send(kFirstThread, std::move(captured));
+  }
+  if (service == nullptr) return RefuseStray(std::move(captured));
   const int fd = captured.socket.Release();
   if (Flow* flow = admission_ == nullptr ? nullptr : admission_->Take(open)) {
     flow->held = false;

@@ -18,7 +18,8 @@ class Entry : public FlowOwner {
   void Listen(const ListenSyns& listen);
   void OnSyns();
   void Accept(int fd, const sockaddr_storage& from, uint16_t listen_port);
-  void Take(Captured captured);
+  // A connection that another thread has accepted.
+  void OnForwarded(Captured captured);
   // Finds another link for a flow that has lost its own. False if the flow has to end.
   bool Retry(Flow* flow);
   // Flows that wait for a link to this peer follow their service to another exit, or to KCP.
@@ -30,6 +31,8 @@ class Entry : public FlowOwner {
   void OnClosing(Flow* flow, int error) override;
   void OnEnded(Flow* flow) override;
   void OnReleased(Link* link) override { pool_.OnReleased(link); }
+  void Take(Captured captured);
+  bool NeedsFirstThread(const ServiceState* service, const Open& open);
   void Lease(Flow* flow);
   void RefuseStray(Captured captured);
 

@@ -5,7 +5,7 @@
 namespace arctic::relay {
 namespace {
 
-// A route is used at the entry as soon as it is made there, and the exit hears of it by gossip: some connections come before.
+// The entry uses a new route at once, and the exit learns it by gossip, so some connections arrive before their route.
 constexpr int64_t kEarlyUs = 1000 * 1000;
 // Of one peer: each may hold an input buffer.
 constexpr size_t kMostEarly = 256;

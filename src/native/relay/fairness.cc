@@ -41,7 +41,8 @@ void Fairness::Share(const LinkSet& all) {
     if (link->sending && link->path.sent_at > 0 && (!link->writable || thread_.now() - link->path.sent_at < kSearchUs)) paths_.Follow(link);
     if (link->dead || link->flow == nullptr) continue;
     const bool backlogged = !link->writable;
-    if (backlogged || link->path.in_flow - std::min(link->share.looked_at_bytes, link->path.in_flow) >= kBulk) senders[link->peer].push_back(link);
+    const uint64_t sent = link->path.in_flow - std::min(link->share.looked_at_bytes, link->path.in_flow);
+    if (backlogged || sent >= kBulk) senders[link->peer].push_back(link);
     link->share.looked_at_bytes = link->path.in_flow;
   }
   for (const auto& [peer, links] : senders) Share(peer, links);

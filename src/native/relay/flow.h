@@ -22,8 +22,9 @@ struct Ration {
   // Bytes that were taken from this bucket and not read yet.
   std::shared_ptr<TokenBucket> bucket;
   size_t bytes = 0;
-  // The flow waits from `since` until `due`; both are 0 otherwise.
-  int64_t since = 0, due = 0;
+  // Its place in the line, if it had to wait. `since` is 0 once its turn has come.
+  std::optional<TokenBucket::Ticket> ticket;
+  int64_t since = 0;
   Timer timer;
   uint64_t waits = 0, wait_us = 0;
 };

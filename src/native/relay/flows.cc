@@ -72,6 +72,8 @@ void Flows::NoteFailed(Flow* flow, int error) {
 }
 
 void Flows::OnEvents(Flow* flow, uint32_t events) {
+  // The idle link of another thread is about to arrive, and the destination then gets the data that came before a reset.
+  if (flow->waiting() && flow->waits_for->counters->idle > 0) return;
   if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting() || flow->sent != Ended::kNo)) {
     // Nobody reads here (any more), so recv will not tell of a reset.
     const int error = PendingError(flow->fd);
@@ -152,9 +154,9 @@ void Flows::Read(Flow* flow) {
     if (wanted == 0) return;
     const ssize_t got = recv(flow->fd, links_.payload(), wanted, 0);
     const int error = got < 0 ? errno : 0;
-    if (limited) limiter_.Settle(flow, static_cast<size_t>(std::max<ssize_t>(got, 0)));
+    const auto bytes = static_cast<size_t>(std::max<ssize_t>(got, 0));
+    if (limited) limiter_.Spend(flow, bytes, bytes < wanted);
     if (got > 0) {
-      const size_t bytes = static_cast<size_t>(got);
       service.counters->bytes_in += bytes;
       flow->bytes_in += bytes;
       flow->moved_at = thread_.now();
@@ -314,7 +316,7 @@ void Flows::CloseLocal(Flow* flow, int error) {
   flow->parked.clear();
   flow->parked_at = 0;
   flow->timer.Cancel();
-  limiter_.Settle(flow, 0);
+  limiter_.Settle(flow);
 }
 
 void Flows::ReleaseWhenDone(Flow* flow) {

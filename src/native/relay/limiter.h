@@ -11,14 +11,18 @@ class Limiter {
 
   // Bytes that a flow of a limited service may read now. With 0, the flow gets a turn when its time has come.
   size_t Allow(Flow* flow, size_t most);
-  // Ends the flow's ration, of which it has read so many bytes.
-  void Settle(Flow* flow, size_t read);
+  // `drained`: the flow had less than it was allowed, which ends its turn.
+  void Spend(Flow* flow, size_t read, bool drained);
+  // Gives the rest of the flow's ration back.
+  void Settle(Flow* flow);
   // After a change of the configuration: a flow does not wait for a limit that was replaced.
   void Review(Flow* flow);
   // The flow leaves this thread. It keeps its place in the line, and Allow on the other thread resumes the wait.
   void Suspend(Flow* flow) { flow->ration.timer.Cancel(); }
 
  private:
+  void EndWait(Flow* flow);
+
   Thread& thread_;
 };
 

@@ -107,7 +107,7 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
 void Loop::ReadMail() {
   const Overloaded read{
       [this](std::shared_ptr<const Order>& order) { Obey(*order); },
-      [this](Captured& captured) { entry_.Take(std::move(captured)); },
+      [this](Captured& captured) { entry_.OnForwarded(std::move(captured)); },
       [this](MovedLink& moved) { Adopt(moved.link); },
       [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PeerOf(wanted.peer)); },
       [this](LinksDoubted& doubted) { pool_.CloseSilent(directory_.PeerOf(doubted.peer), doubted.since); },
@@ -131,7 +131,9 @@ void Loop::Obey(const Order& order) {
         own_host_.Note(verdict, thread_.now());
         exit_.ServeEarly();
       },
-      [this](const SampleFlows& sample) { shared_.events.AddToSample(sample.token, ListFlows(flows_.all(), sample.service, thread_.now())); },
+      [this](const SampleFlows& sample) {
+        shared_.events.AddToSample(sample.token, ListFlows(flows_.all(), sample.service, thread_.now()));
+      },
       [this](const StopAccepting&) {
         listeners_.Close();
         entry_.Stop();

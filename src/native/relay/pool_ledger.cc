@@ -41,7 +41,10 @@ std::optional<size_t> PoolLedger::Neediest() {
 std::optional<size_t> PoolLedger::Lender() {
   const std::lock_guard lock(mutex_);
   if (waiting_ == 0 || std::none_of(places_.begin(), places_.end(), [](const Place& one) { return one.Needs(); })) return std::nullopt;
-  const auto most = std::max_element(places_.begin(), places_.end(), [](const Place& one, const Place& other) { return one.idle < other.idle; });
+  // A thread that was asked before may be too busy to answer soon.
+  const auto most = std::max_element(places_.begin(), places_.end(), [](const Place& one, const Place& other) {
+    return (one.asked ? 0 : one.idle) < (other.asked ? 0 : other.idle);
+  });
   if (most->idle == 0 || std::exchange(most->asked, true)) return std::nullopt;
   return static_cast<size_t>(most - places_.begin());
 }

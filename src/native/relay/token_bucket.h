@@ -4,13 +4,21 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <list>
 #include <mutex>
 
 namespace arctic::relay {
 
 class TokenBucket {
  public:
-  TokenBucket(uint64_t bits_per_second, int64_t now_us) : bytes_per_us_(static_cast<double>(bits_per_second) / 8e6), at_(now_us) {}
+  struct Reservation {
+    const size_t bytes;
+    int64_t due;
+  };
+  using Ticket = std::list<Reservation>::iterator;
+
+  TokenBucket(uint64_t bits_per_second, bool full, int64_t now_us)
+      : bytes_per_us_(static_cast<double>(bits_per_second) / 8e6), tokens_(full ? kLeastBurst : 0), at_(now_us) {}
 
   // Bytes to read at once: 10 ms of the rate, so that a slow rate does not come in bursts of a second.
   size_t Quantum(size_t most) const { return std::min(most, std::max(kLeastQuantum, static_cast<size_t>(bytes_per_us_ * kQuantumUs))); }
@@ -22,13 +30,35 @@ class TokenBucket {
     tokens_ -= static_cast<double>(bytes);
     return true;
   }
-  // Takes the bytes, and answers the time from which they may be read.
-  int64_t Reserve(size_t bytes) {
+  // Takes the bytes, and a place at the end of the line. A reader with `more` to read may get more.
+  Ticket Reserve(size_t bytes, bool more) {
     const std::lock_guard lock(mutex_);
-    const int64_t due = at_ + static_cast<int64_t>(std::max(0.0, -tokens_) / bytes_per_us_) + 1;
+    if (more) bytes = std::max(bytes, static_cast<size_t>(bytes_per_us_ * kLeastCycleUs) / (line_.size() + 1));
+    line_.push_back({bytes, PaidAt(-tokens_)});
     tokens_ -= static_cast<double>(bytes);
-    return due;
+    return std::prev(line_.end());
   }
+  // The time from which the bytes may be read. It moves closer when readers leave the line early.
+  int64_t Due(Ticket ticket, int64_t now_us) {
+    const std::lock_guard lock(mutex_);
+    if (has_gaps_ && now_us >= closed_up_at_ + kCloseUpUs) {
+      has_gaps_ = false;
+      closed_up_at_ = now_us;
+      double debt = -tokens_;
+      for (auto one = line_.rbegin(); one != line_.rend(); ++one) {
+        debt -= static_cast<double>(one->bytes);
+        one->due = std::min(one->due, PaidAt(debt));
+      }
+    }
+    return ticket->due;
+  }
+  void Leave(Ticket ticket, size_t unused) {
+    const std::lock_guard lock(mutex_);
+    has_gaps_ = has_gaps_ || unused > 0;
+    tokens_ += static_cast<double>(unused);
+    line_.erase(ticket);
+  }
+  // Returns unused bytes of TryTake.
   void GiveBack(size_t bytes) {
     const std::lock_guard lock(mutex_);
     tokens_ += static_cast<double>(bytes);
@@ -37,7 +67,13 @@ class TokenBucket {
  private:
   static constexpr double kLeastBurst = 131072, kBurstUs = 20000, kQuantumUs = 10000;
   static constexpr size_t kLeastQuantum = 2048;
+  // The turns of all readers last at least this long. Timers are up to 1 ms late, and with a shorter line the first thread to wake
+  // would take the tokens of the others.
+  static constexpr double kLeastCycleUs = 4000;
+  // Closing up visits the whole line.
+  static constexpr int64_t kCloseUpUs = 20000;
 
+  int64_t PaidAt(double debt) const { return at_ + static_cast<int64_t>(std::max(0.0, debt) / bytes_per_us_) + 1; }
   void Accrue(int64_t now_us) {
     // Another thread may have read the clock later.
     const int64_t passed = std::max<int64_t>(now_us - at_, 0);
@@ -47,8 +83,10 @@ class TokenBucket {
 
   const double bytes_per_us_;
   std::mutex mutex_;
-  double tokens_ = kLeastBurst;
-  int64_t at_;
+  double tokens_;
+  int64_t at_, closed_up_at_ = 0;
+  std::list<Reservation> line_;
+  bool has_gaps_ = false;
 };
 
 }  // namespace arctic::relay

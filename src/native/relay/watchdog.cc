@@ -37,12 +37,13 @@ bool HasVanished(Flow* flow, int64_t now_us, int64_t patience_us) {
 }  // namespace
 
 void Watchdog::Check() {
-  const int64_t ping_every = Micros(thread_.limits().ping_every);
-  const int64_t silence = Micros(thread_.limits().silence_timeout);
-  const int64_t grace = Micros(thread_.limits().renewal_grace);
-  const int64_t idle_flow = thread_.limits().flow_idle_timeout == 0 ? INT64_MAX : Micros(thread_.limits().flow_idle_timeout);
-  const int64_t unanswered = Micros(thread_.limits().user_timeout);
-  const int64_t keepalive = thread_.limits().keepalive == 0 ? INT64_MAX : Micros(thread_.limits().keepalive);
+  const Limits& limits = thread_.limits();
+  const int64_t ping_every = Micros(limits.ping_every);
+  const int64_t silence = Micros(limits.silence_timeout);
+  const int64_t grace = Micros(limits.renewal_grace);
+  const int64_t idle_flow = limits.flow_idle_timeout == 0 ? INT64_MAX : Micros(limits.flow_idle_timeout);
+  const int64_t unanswered = Micros(limits.user_timeout);
+  const int64_t keepalive = limits.keepalive == 0 ? INT64_MAX : Micros(limits.keepalive);
   const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6, keepalive / 8});
   thread_.After(&timer_, std::max<int64_t>(100000, every), [this] { Check(); });
   CheckFlows();
@@ -74,11 +75,11 @@ void Watchdog::Check() {
       if (link->out.empty()) links_.Close(link, nullptr);
       continue;
     }
-    const bool beyond = link->peer->counters->idle > (link->peer->warm ? thread_.limits().warm : 0);
+    const bool beyond = link->peer->counters->idle > (link->peer->warm ? limits.warm : 0);
     const bool silent = link->pinged_at > link->heard_at && thread_.now() - link->pinged_at >= ping_every;
     if (silent) {
       links_.Close(link, "the peer does not answer on an idle link");
-    } else if (beyond && thread_.now() - link->idle_since >= Micros(thread_.limits().idle_timeout)) {
+    } else if (beyond && thread_.now() - link->idle_since >= Micros(limits.idle_timeout)) {
       links_.Close(link, nullptr);
     } else if (thread_.now() - std::max({link->heard_at, link->pinged_at, link->idle_since}) >= ping_every) {
       link->pinged_at = thread_.now();
@@ -98,6 +99,7 @@ int64_t Watchdog::MovedAt(Flow* flow) {
 }
 
 void Watchdog::CheckFlows() {
+  const Limits& limits = thread_.limits();
   const size_t flows = thread_.counters().flows;
   peak_flows_ = std::max(peak_flows_, flows);
   if (thread_.first() && peak_flows_ >= kCrowd && flows <= peak_flows_ / 8) {
@@ -106,9 +108,9 @@ void Watchdog::CheckFlows() {
     malloc_trim(0);
 #endif
   }
-  const int64_t idle = Micros(thread_.limits().flow_idle_timeout);
-  const int64_t keepalive = Micros(thread_.limits().keepalive);
-  const int64_t longest_dial = (int64_t{thread_.limits().wait_timeout} + thread_.limits().connect_timeout + thread_.limits().user_timeout) * 1000;
+  const int64_t idle = Micros(limits.flow_idle_timeout);
+  const int64_t keepalive = Micros(limits.keepalive);
+  const int64_t longest_dial = (int64_t{limits.wait_timeout} + limits.connect_timeout + limits.user_timeout) * 1000;
   for (Flow* flow : flows_.Snapshot()) {
     // No client can end a held flow, and an exit that hangs never answers it.
     if (flow->held && thread_.now() - flow->begun_at >= longest_dial) flows_.Reset(flow, ECONNABORTED);

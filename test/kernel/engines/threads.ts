@@ -179,6 +179,32 @@ export async function runThreads(t: Test): Promise<void> {
     await t.resolves(Promise.all(ended), 'no flow waits for a limit that is gone');
   });
 
+  await t.test('a limited flow does not wait for the turns of flows that have ended', async (t) => {
+    await restart();
+    // A turn takes 2 s at this rate. A new rate begins without a burst.
+    await reconfigure(lab.entry, ({ entries }) => ({
+      entries: entries.map((service) => ({ ...service, limitBitsPerSecond: 8_000 })),
+    }));
+    const whenWaiting = (count: number) =>
+      until(async () => {
+        const flows = (await lab.entry.call({ verb: 'flows' })) as readonly FlowView[];
+        return (
+          flows.filter(({ limiterWaits, state }) => limiterWaits > 0 && state === 'open').length === count
+        );
+      }, `${count} flows wait`);
+    const accepted: Socket[] = [];
+    await lab.serve(4, LIMITED_ECHO + 1, (socket) => accepted.push(socket));
+    const crowd = times(40, () =>
+      failure(lab.dial(SERVER.v4, LIMITED_ECHO + 1).end(Buffer.alloc(FRAME / 2))),
+    );
+    await whenWaiting(crowd.length);
+    const last = lab.dial(SERVER.v4, LIMITED_ECHO).end('x').resume();
+    await whenWaiting(crowd.length + 1);
+    await until(() => accepted.length === crowd.length, 'the server has them all');
+    for (const socket of accepted) resetSocket(socket);
+    await t.resolves(until(() => last.bytesRead === 1, 'the last flow has its turn'));
+  });
+
   await t.test('the dial for a held SYN meets its connection on any thread', async (t) => {
     await restart();
     const rule = ['INPUT', '-i', 'c0', '-p', 'tcp', '--syn', '-j', 'NFQUEUE', '--queue-num', '61001'];
