@@ -65,6 +65,8 @@ export interface Builder {
   ): string;
   /** Without sanitizers, over the objects of the add-on as `npm run build` has left them: in two seconds instead of a minute. */
   overAddon(name: string, files: readonly string[]): string;
+  /** The add-on with ThreadSanitizer, whose runtime the process has to preload. */
+  addonForRaces(): string;
   remove(): void;
 }
 
@@ -78,17 +80,20 @@ export function createBuilder(): Builder {
   const run = (compiler: string, argv: readonly string[]): void => {
     execFileSync(compiler, argv, { stdio: ['ignore', 'ignore', 'inherit'] });
   };
+  const compile = (compiler: string, flags: readonly string[], source: string): string => {
+    const key = [compiler, ...flags, source].join(' ');
+    const object = objects.get(key) ?? join(directory, `${objects.size}.o`);
+    if (!objects.has(key)) run(compiler, [...flags, '-c', source, '-o', object]);
+    objects.set(key, object);
+    return object;
+  };
   return {
     program(name, files, sources, { libfuzzer = false } = {}) {
       const compiler = libfuzzer ? 'clang++' : 'g++';
       const flags = [...FLAGS, `-fsanitize=${SANITIZERS}${libfuzzer ? ',fuzzer-no-link' : ''}`];
-      const made = [...sources, ...files.map((file) => join(HERE, file))].map((source) => {
-        const key = `${compiler} ${source}`;
-        const object = objects.get(key) ?? join(directory, `${objects.size}.o`);
-        if (!objects.has(key)) run(compiler, [...flags, '-c', source, '-o', object]);
-        objects.set(key, object);
-        return object;
-      });
+      const made = [...sources, ...files.map((file) => join(HERE, file))].map((source) =>
+        compile(compiler, flags, source),
+      );
       const program = join(directory, `${name}-${compiler}`);
       const link = `-fsanitize=${SANITIZERS}${libfuzzer ? ',fuzzer' : ''}`;
       run(compiler, [...made, link, '-l:libcrypto.so.3', '-pthread', '-o', program]);
@@ -99,6 +104,22 @@ export function createBuilder(): Builder {
       const sources = [...files.map((file) => join(HERE, file)), ...addonObjects()];
       run('g++', [...FLAGS, ...sources, '-l:libcrypto.so.3', '-pthread', '-o', program]);
       return program;
+    },
+    addonForRaces() {
+      const addon = join(directory, 'arctic_relay.node');
+      const flags = [
+        ...FLAGS,
+        '-g1',
+        '-fsanitize=thread',
+        '-fPIC',
+        '-fvisibility=hidden',
+        '-DNAPI_VERSION=8',
+      ];
+      const made = [...RELAY, join(NATIVE, 'relay', 'binding.cc')].map((source) =>
+        compile('g++', flags, source),
+      );
+      run('g++', [...made, '-shared', '-fsanitize=thread', '-o', addon]);
+      return addon;
     },
     remove: () => rmSync(directory, { recursive: true, force: true }),
   };

@@ -258,7 +258,8 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
   // There are no links to keep over KCP.
   if (!overKcp)
     await t.test('a link outlives a flow in which its dialer says nothing for long', async (t) => {
-      await lab.restart('entry', { pool: { warm: 1, pingEvery: 800 } });
+      // Only within one thread does the next flow always take the link that was used last.
+      await lab.restart('entry', { threads: 1, pool: { warm: 1, pingEvery: 800 } });
       const listener = await lab.serve(4, 5_056, async (socket) => {
         socket.resume();
         // Longer than the exit bears the silence of an idle link.
