@@ -159,7 +159,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     const { known, enabled: families } = await readIpFamilies(kernel);
     // Not at each notice: some programs change a large ruleset every second.
     if (desired.iptun.peers.length === 0) mss = undefined;
-    else if (scope === 'full' || mss === undefined) mss = await observeClamps(kernel.nft, mss);
+    else if (scope === 'full' || mss === undefined || applied?.iptun !== desired.iptun)
+      mss = await observeClamps(kernel.nft, mss);
     const links = (await kernel.rt.links()).filter((link) => link.up);
     return {
       families,
