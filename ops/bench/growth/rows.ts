@@ -142,6 +142,16 @@ export const ROWS: Readonly<Record<string, Row>> = {
       }),
     rounds: 200,
   },
+  'one-route-changed': {
+    run: (site, round) =>
+      site.call('PUT', `${routesOfFirst(site)}/1`, { dest_cidr: networkOf(110_000 + round) }),
+    rounds: 200,
+  },
+  'one-route-deleted': {
+    run: (site, round) => site.call('DELETE', `${routesOfFirst(site)}/${ROUTES_A_SERVICE - round}`),
+    rounds: 50,
+  },
+  'new-network': { run: ({ lab }) => lab.exec('entry', 'ip address add 10.99.0.1/24 dev lan0'.split(' ')) },
   'one-service': {
     run: ({ call, data }, round) =>
       call('POST', '/v1/services', { name: `new${round}`, target_peer_id: data.exit.peer_id }),
