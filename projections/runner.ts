@@ -261,6 +261,7 @@ class Runner implements Projections {
 
   /** Everything derived is made anew from the fold as it is now. */
   #adopt(): void {
+    atOnce(this.#fold.digesting());
     this.#fold.takeTouched();
     this.#forgetAll();
     this.#ours = this.#findOurs();
