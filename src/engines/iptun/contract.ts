@@ -121,6 +121,7 @@ export interface TunnelEngine {
   stop(): Promise<void>;
   /** Devices come and go; peers that remain keep their keys and counters. `keepsDevices`: all devices are known to be in place. */
   configure(config: TunnelConfig, options?: { readonly keepsDevices: boolean }): Promise<void>;
+  /** After a failed `configure`, this includes the part that took effect. */
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */
   devices(): ReadonlyMap<string, TunnelDevice>;

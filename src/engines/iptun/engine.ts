@@ -92,8 +92,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let slot = -1;
   let socket = -1;
   let life: 'new' | 'running' | 'stopped' = 'new';
-  let config: TunnelConfig = { peers: [] };
-  /** Ahead of `config`: a tick must not drop a peer whose device is still being opened. */
+  /** A tick must not drop a peer whose device is still being opened. */
   let wantedPeers: ReadonlySet<string> = new Set();
   let numbers = 0;
   let keyIds = 0;
@@ -102,7 +101,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   /** By number. A peer that nothing has happened to keeps its object, by which that is seen. */
   const counted = new Map<number, PeerTotals>();
   let buffer = Buffer.alloc(4096);
-  /** The threads lack something: they refused it, or there was no descriptor left. */
+  /** The threads lack a change, so the next tick publishes again. */
   let behind = false;
   let cancelTick = () => {};
   let unsubscribe = () => {};
@@ -146,11 +145,13 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   function setPolicy(state: PeerState, policy?: TunnelPolicy, encoded?: Buffer): void {
     systemCall('tunnelPolicy', addon.tunnelPolicy(slot, state.number, encoded), state.peerId);
     state.policy = policy;
+    behind = true;
   }
 
   /** Gives the threads what is true now. */
   function publish(): void {
     if (life !== 'running' || slot < 0) return;
+    behind = true;
     const snapshot = encodeSnapshot(
       [...states.values()].map((state) => ({
         id: state.number,
@@ -168,6 +169,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     );
     try {
       systemCall('tunnelApply', addon.tunnelApply(slot, snapshot));
+      behind = false;
     } finally {
       snapshot.fill(0);
     }
@@ -249,9 +251,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   function publishOrSay(): void {
     try {
       publish();
-      behind = false;
     } catch (error) {
-      behind = true;
       logger.warn({ err: error }, 'the tunnel threads refuse their configuration');
     }
   }
@@ -356,7 +356,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     }
     wantedPeers = new Set(next.peers.map((peer) => peer.peerId));
     const leaving = [...states.values()].filter(
-      (state) => state.config !== undefined && !wantedPeers.has(state.peerId),
+      (state) => state.policy !== undefined && !wantedPeers.has(state.peerId),
     );
     for (const state of leaving) {
       state.config = undefined;
@@ -364,28 +364,28 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       setPolicy(state);
     }
     // Nothing reaches a device that is about to go.
-    if (leaving.length > 0) publish();
+    if (leaving.length > 0) publishOrSay();
+    // Policies come first: a device that fails must not keep a deleted route open.
+    for (const { peerId, policy } of next.peers) {
+      const state = stateOf(peerId);
+      if (policy !== state.policy)
+        setPolicy(state, policy, await inSlices(encodePolicy(policy, state.policy, serviceNumber)));
+    }
     for (const state of leaving) await release(state);
     const present = keepsDevices ? undefined : new Set((await rt.links()).map((link) => link.index));
     const now = clock.monotonic();
     for (const peer of next.peers) {
-      const previous = states.get(peer.peerId)?.policy;
-      const encoded =
-        peer.policy === previous
-          ? undefined
-          : await inSlices(encodePolicy(peer.policy, previous, serviceNumber));
       const state = stateOf(peer.peerId);
       const moved =
         state.config?.endpoint?.host !== peer.endpoint?.host ||
         state.config?.endpoint?.port !== peer.endpoint?.port;
       if (present !== undefined) await hold(state, peer, present);
-      if (encoded !== undefined) setPolicy(state, peer.policy, encoded);
       state.config = peer;
+      behind = true;
       if (moved) state.resolvedAt = Number.NEGATIVE_INFINITY;
       await refreshEndpoint(state, now);
       look(state, now, false);
     }
-    config = next;
     publish();
   }
 
@@ -421,11 +421,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
           await release(state);
         }
         states.clear();
-        config = { peers: [] };
       }),
 
     configure: (next, options) => inTurn(() => reconfigure(next, options?.keepsDevices === true)),
-    configured: () => config,
+    configured: () => ({
+      peers: [...states.values()].flatMap(({ config, policy }) =>
+        config && policy ? { ...config, policy } : [],
+      ),
+    }),
     keepalive: (peerId) => probe(states.get(peerId), 'current'),
 
     devices() {

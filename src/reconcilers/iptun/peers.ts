@@ -21,6 +21,11 @@ export function appliedStatus(stats: TunnelPeerStats): ServiceReconcileStatus {
 const isSameSide = (a: TunnelSide, b: TunnelSide): boolean =>
   a.fallback === b.fallback && isSameRoutes(a.classes, b.classes);
 
+const withoutExit = (peer: TunnelPeer): TunnelPeer => ({
+  ...peer,
+  policy: { ...peer.policy, exits: { fallback: null, classes: [] } },
+});
+
 /** A policy that did not change stays the engine's own object, so the engine does not encode it again. */
 export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
   const leaving = new Map(observed.peers.map((peer) => [peer.peerId, peer]));
@@ -40,7 +45,11 @@ export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
     describePeer,
     (a, b) => a.policy === b.policy && isDeepStrictEqual(a, b),
   );
-  return { differences, config: { peers }, meanwhile: { peers: [...peers, ...leaving.values()] } };
+  return {
+    differences,
+    config: { peers },
+    meanwhile: { peers: [...peers, ...Array.from(leaving.values(), withoutExit)] },
+  };
 }
 
 function describePeer({ device, endpoint, policy, limits }: TunnelPeer): string {
