@@ -118,6 +118,13 @@ export function createFirewallReconciler(
     return families;
   }
 
+  /** `reject` must hold while the capture fails. The pass reports that first failure, and its retry reads both tables. */
+  async function applyGuard(plan: TablesPlan): Promise<void> {
+    const steps = plan.steps.filter(({ table }) => table.name === GUARD_TABLE.name);
+    await tables.apply({ ...plan, steps }).catch(() => undefined);
+    tables.forget();
+  }
+
   return {
     name: 'firewall',
     desired: deps.desired,
@@ -163,9 +170,14 @@ export function createFirewallReconciler(
     /** Routing is added before the rules and removed after them, so that every mark has a route. */
     async apply(plan) {
       const wanted = captures(plan.tables.ruleset.frames);
-      await applySysctls(kernel, plan.differences, memory);
-      if (wanted && plan.routing) await applyRouting(kernel, plan.routing);
-      await tables.apply(plan.tables);
+      try {
+        await applySysctls(kernel, plan.differences, memory);
+        if (wanted && plan.routing) await applyRouting(kernel, plan.routing);
+        await tables.apply(plan.tables);
+      } catch (error) {
+        await applyGuard(plan.tables);
+        throw error;
+      }
       if (!wanted && plan.routing) await applyRouting(kernel, plan.routing);
       await giveBackRetired(kernel, memory);
     },

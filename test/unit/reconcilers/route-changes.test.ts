@@ -11,6 +11,7 @@ import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../../../src/engi
 import { encodePolicy } from '../../../src/engines/iptun/snapshot.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { encodeSetRules } from '../../../src/engines/tproxy/native-commands.ts';
+import { KernelError } from '../../../src/kernel/contract.ts';
 import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
@@ -81,10 +82,12 @@ async function makeHost() {
     ),
     passable(createTproxyReconciler({ ...deps, engine: relay, desired: () => part('tproxy') }), catchUp),
     passable(createIptunReconciler({ ...deps, engine: tunnel, desired: parts }), catchUp),
-  ];
+  ] as const;
   const digests = () => [digest('firewall'), digest('tproxy'), digest('iptun')];
   return {
     kernel,
+    log,
+    firewall: reconcilers[0],
     engines,
     digests,
     /** Returns the differences that each reconciler found. */
@@ -178,3 +181,21 @@ t.test('one route among many costs the work of one', async (t) => {
   t.equal(firewall.length, 2 * 1_001, 'two tables name 1,000 differences each');
   t.equal(countOf(firewall), 2 * 1_200 + 12, 'and count the others');
 });
+
+for (const operation of ['sysctl.write', 'rt.addRule', 'nft.replaceTable'] as const)
+  t.test(`the guard is written although ${operation} fails for the capture`, async (t) => {
+    const { kernel, log, firewall } = await makeHost();
+    const history = new History();
+    for (const n of [1, 2]) history.member(n);
+    history.service(peer(1), 1, peer(1), peer(2), { on_failure: 'reject' });
+    history.route(peer(1), 1, id('svc', 1), null, '20.0.0.0/24');
+    log.append(history.events);
+    const pass = async () => (await firewall.prepare(() => undefined, 'change')).apply();
+    const tables = async () => (await kernel.nft.listTables()).map(({ name }) => name).sort();
+
+    kernel.failNext(operation, new KernelError('EPERM', 1, operation, 'refused'));
+    await t.rejects(pass(), /refused/);
+    t.strictSame(await tables(), ['arctic_guard']);
+    await pass();
+    t.strictSame(await tables(), ['arctic', 'arctic_guard']);
+  });
