@@ -20,11 +20,18 @@ const isDeleted = (events: readonly ListedEvent[]): boolean => events[0]?.type.e
 const routeName = (service: unknown, route: Row | RouteSpec): string =>
   `${service} ${route.source_cidr} ${route.dest_cidr} ${route.priority}`;
 
+/** The moment that a rollback returns to: no earlier event is undone. */
+interface Since {
+  readonly position: number;
+  /** Services and routes as they were then. */
+  readonly rows: readonly Row[];
+}
+
 /** Lives by id; routes by their content, and deleted services by their name. */
-async function readLives(client: Client): Promise<ReadonlyMap<string, Life>> {
+async function readLives(client: Client, since: Since | undefined): Promise<ReadonlyMap<string, Life>> {
   const byEntity = new Map<string, ListedEvent[]>();
   let read = 0;
-  for await (const event of changesNewestFirst(client)) {
+  for await (const event of changesNewestFirst(client, since?.position)) {
     // One event can set a field of many routes.
     const routes = isRow(event.data) ? event.data.routes : undefined;
     for (const entity of Array.isArray(routes) ? routes : [event.entity]) {
@@ -35,12 +42,21 @@ async function readLives(client: Client): Promise<ReadonlyMap<string, Life>> {
     if (++read === MOST_EVENTS) break;
   }
   const lives = new Map<string, Life>();
+  const then = new Map(since?.rows.map((row) => [row.key ?? row.id, row]));
   let lookups = 0;
   for (const [entity, events] of byEntity) {
     const isRoute = entity.startsWith('rte_');
-    const unknown = (isRoute || isDeleted(events)) && !events.some(isBirth) && ++lookups <= MOST_LOOKUPS;
+    const unknown =
+      (isRoute || isDeleted(events)) &&
+      !then.has(entity) &&
+      !events.some(isBirth) &&
+      ++lookups <= MOST_LOOKUPS;
     const earlier = unknown ? (await client.get('/v1/events', { query: { entity } })).events : [];
-    const fields: Row = Object.assign({}, ...[...earlier, ...events.toReversed()].map(({ data }) => data));
+    const fields: Row = Object.assign(
+      {},
+      then.get(entity),
+      ...[...earlier, ...events.toReversed()].map(({ data }) => data),
+    );
     const key = isRoute
       ? routeName(fields.service_id, fields)
       : isDeleted(events)
@@ -101,10 +117,10 @@ function summarise(found: readonly (ListedEvent | undefined)[]): readonly Undone
 }
 
 /** The plan, with the changes that it would undo. A credential that may not read the log gets the plan as it is. */
-export async function withAuthors(client: Client, plan: Plan): Promise<Plan> {
+export async function withAuthors(client: Client, plan: Plan, since?: Since): Promise<Plan> {
   if (plan.changes.length === 0) return plan;
   try {
-    const lives = await readLives(client);
+    const lives = await readLives(client, since);
     return {
       ...plan,
       undoes: new Map(plan.changes.map((change) => [change, summarise(undoneBy(change, lives))])),

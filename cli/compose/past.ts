@@ -58,11 +58,12 @@ export const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' &&
 
 const PAGE = 1_000;
 
-export async function* changesNewestFirst(client: Client): AsyncGenerator<ListedEvent> {
+export async function* changesNewestFirst(client: Client, after?: number): AsyncGenerator<ListedEvent> {
   const read = (types: readonly string[]) =>
     client.pages('/v1/events', 'events', {
       type: [...types, ...KEPT_TYPES].join(','),
       order: 'desc',
+      after,
       limit: PAGE,
     });
   try {

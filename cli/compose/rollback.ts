@@ -70,14 +70,19 @@ async function membershipStays(client: Client, event: NonNullable<Group['kept']>
   );
 }
 
-async function stateAt(context: Context, client: Client, until: string): Promise<PastState> {
+async function stateAt(
+  context: Context,
+  client: Client,
+  until: string,
+): Promise<PastState & Pick<Replayed, 'position'>> {
   const parts = await Promise.all(
     ['peers', 'services', 'routes'].map(
       async (projection) => (await client.get('/v1/replay', { query: { until, projection } })) as Replayed,
     ),
   );
   notePastEnd(context, until, parts[0]);
-  const past: PastState = Object.assign({}, ...parts.map(({ state }) => state));
+  const state: PastState = Object.assign({}, ...parts.map((part) => part.state));
+  const past = { ...state, position: parts[0]?.position ?? 0 };
   if (!(await knowsLocalNetworks(client))) return past;
   // A route of v1.4 comes back as such, not with the default of a new route.
   return { ...past, routes: past.routes.map((route) => ({ include_local: null, ...route })) };
@@ -105,7 +110,8 @@ export const rollback: Run = async (context, input) => {
   const [state, past] = await Promise.all([readCluster(client), stateAt(context, client, moment.until)]);
   const planFor = (now: ClusterState): Plan =>
     planChanges({ ...wantedPast(past, now, moment.group?.touched), state: now, contacts: new Map() });
-  const plan = await withAuthors(client, planFor(state));
+  const since = { position: past.position, rows: [...past.services, ...past.routes] };
+  const plan = await withAuthors(client, planFor(state), since);
   const what =
     moment.group === undefined
       ? `${isPosition(moment.until) ? 'position ' : ''}${moment.until}`
