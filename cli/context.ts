@@ -22,7 +22,7 @@ export interface Context {
   /** For what every member answers alike: the next one is asked when one is down. */
   client(): Promise<Client>;
   /** For what belongs to one host, such as its log and the positions in it: that host answers, or nobody. */
-  hostClient(): Promise<Client>;
+  hostClient(defaultTimeoutMs?: number): Promise<Client>;
   /** A client for one address, with no regard to `--url` and `--peer`. */
   clientFor(url: string, config?: Config): Promise<Client>;
   /** The value of --url or ARCTIC_URL. */

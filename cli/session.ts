@@ -92,6 +92,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
   const url = givenUrl === undefined ? undefined : normaliseUrl(givenUrl, urlName);
   const timeoutFlag = input.text('timeout');
   const timeoutMs = timeoutFlag === undefined ? undefined : parseTimeout(timeoutFlag, '--timeout');
+  let defaultTimeoutMs = DEFAULT_TIMEOUT_MS;
   const clients: Client[] = [];
   /** Whom a configuration without a cluster means. */
   const agentHere = async (): Promise<string> => {
@@ -113,7 +114,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
       {
         timeoutMs:
           timeoutMs ??
-          (preferred === undefined ? DEFAULT_TIMEOUT_MS : parseTimeout(preferred, 'preferences.timeout')),
+          (preferred === undefined ? defaultTimeoutMs : parseTimeout(preferred, 'preferences.timeout')),
         debug: input.flag('debug'),
         trace: input.flag('trace'),
       },
@@ -181,7 +182,10 @@ export async function createContext(input: Input, around: Surroundings): Promise
       return loaded;
     },
     client: () => sharedClient('cluster'),
-    hostClient: () => sharedClient('host'),
+    hostClient(ms = defaultTimeoutMs) {
+      defaultTimeoutMs = ms;
+      return sharedClient('host');
+    },
     clientFor: (to, using) => connect(to, { using }),
     url,
     async confirm(question) {

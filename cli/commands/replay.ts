@@ -13,6 +13,9 @@ import { notePastEnd, readMoment } from '../moment.ts';
 import { withProgress } from '../progress.ts';
 import type { Style } from '../style.ts';
 
+/** Default time-out of requests that fold the whole log, at about 10 s for a million events. */
+const WHOLE_LOG_MS = 600_000;
+
 type Verified = Answer<'GET /v1/replay/verify'> | Awaited<ReturnType<typeof verifyFolds>>;
 type Mark = Replayed['last_change'];
 
@@ -32,8 +35,8 @@ interface Source {
   close(): void;
 }
 
-async function agentSource(context: Context): Promise<Source> {
-  const client = await context.hostClient();
+async function agentSource(context: Context, timeoutMs?: number): Promise<Source> {
+  const client = await context.hostClient(timeoutMs);
   return {
     find: findOn(client),
     state: async ({ until, projection }) =>
@@ -103,12 +106,15 @@ export const replay: Run = async (context, input) => {
   if (rebuild && path !== undefined)
     throw usageFailure('--rebuild is for a running agent; a file has no live state. Use --verify.');
   if (rebuild) {
-    const client = await context.hostClient();
+    const client = await context.hostClient(WHOLE_LOG_MS);
     const result = await client.post('/v1/replay/rebuild', { body: {} });
     await context.output.either(result, () => verified(result, 'rebuilt', context.output.style));
     return EXIT.success;
   }
-  const source = path === undefined ? await agentSource(context) : await fileSource(context, path);
+  const source =
+    path === undefined
+      ? await agentSource(context, verify ? WHOLE_LOG_MS : undefined)
+      : await fileSource(context, path);
   try {
     if (verify) {
       const result = await source.verify();
