@@ -33,7 +33,7 @@ export const isMember = (peer: PeerView | undefined): boolean => peer?.membershi
 /** Why a peer is set aside. The joins beyond the cap are the last by the events' own clocks, so every member names the same ones. */
 export const setAsideReason = (views: Pick<Views, 'license'>): string =>
   `set aside: it joined last, past the ${views.license()?.max_nodes ?? 0} nodes of the license; ` +
-  'its services rest until a peer is removed or a license with more nodes is installed';
+  'its services are inactive until a peer is removed or a license with more nodes is installed';
 
 /** What became of a peer that is no member, after its name. */
 export function absenceOf(views: Pick<Views, 'license'>, { membership }: PeerView): string {

@@ -48,7 +48,7 @@ function handshakeRemedy(reason: string, peer: Pick<PeerFacts, 'id' | 'address' 
     );
   if (reason.includes('is not bootstrapped'))
     return (
-      `The host there was set up anew, or its database is gone. Restore a backup there ('arctic restore FILE'), or remove the old peer ` +
+      `The host there was reinstalled, or its database is gone. Restore a backup there ('arctic restore FILE'), or remove the old peer ` +
       `('arctic peers delete ${id}'), bootstrap the agent there, and 'arctic peers add ${address}'.`
     );
   if (reason.includes('has removed this host'))

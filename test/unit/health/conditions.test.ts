@@ -347,7 +347,7 @@ t.test('each refusal of a handshake has its remedy, however it is worded', async
     [FAILURES.licenseMismatch, /^Compare 'arctic license status'/],
     [FAILURES.invalidSignature, /^The agent there has another key/],
     [FAILURES.nodeLimit, /^Remove peers that are not used/],
-    [FAILURES.remoteNotBootstrapped, /^The host there was set up anew/],
+    [FAILURES.remoteNotBootstrapped, /^The host there was reinstalled/],
     [transportFailure('refused'), /^Start the agent there/],
     [transportFailure('timeout'), /^Look for a firewall or NAT/],
   ] as const)
