@@ -4,10 +4,11 @@ import { createServer as createHttpServer, type Server } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
-import Fastify, { type FastifyError } from 'fastify';
+import Fastify, { type FastifyError, type RouteOptions } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
 import { newCorrelationId } from '../../events/ids.ts';
 import { exceededJsonLimit } from '../../events/json-limits.ts';
+import type { WriteQueue } from '../../events/log/contract.ts';
 import { nextSlice } from '../../events/slices.ts';
 import { createDirectory } from '../../projections/directory.ts';
 import { isMember } from '../commands/peers.ts';
@@ -108,11 +109,6 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     if (!/^\/(livez|readyz|v1\/peer\/)/.test(request.url)) await pace(reply);
     return admit(request, reply);
   });
-  // A handler that may write runs between two large writes. Gossip queues its requests itself.
-  app.addHook('preHandler', ({ method, url }, _reply, done) => {
-    if (method === 'GET' || method === 'HEAD' || /^\/v1\/(peer|oauth)\//.test(url)) done();
-    else log.writes.whenFree(done);
-  });
   const described: Described[] = [];
   app.addHook('onRoute', (route) => {
     for (const method of [route.method].flat()) {
@@ -120,6 +116,9 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       if (operation === undefined)
         throw new Error(`${method} ${route.url} has no row in schemas/operations.ts`);
       allowWriteBack(route, operation);
+      // Gossip queues its requests itself.
+      if (method !== 'GET' && method !== 'HEAD' && !/^\/v1\/(peer|oauth)\//.test(route.url))
+        startBetweenWrites(route, log.writes);
       putInLane(route, operation);
       if (method !== 'HEAD' && !route.schema?.hide) described.push({ method, route, operation });
     }
@@ -195,6 +194,15 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
         cancel();
       }
     },
+  };
+}
+
+/** No write is under way when the handler starts, so its reads still hold when it executes a command in the same tick. */
+function startBetweenWrites(route: RouteOptions, writes: WriteQueue): void {
+  const { handler } = route;
+  route.handler = (request, reply) => {
+    const handle = async () => handler.call(request.server, request, reply);
+    return new Promise((resolve) => writes.whenFree(() => resolve(handle())));
   };
 }
 

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
+import type { ClientId, PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { Actor, AnyEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -7,6 +7,7 @@ import type { Log } from '../../events/log/contract.ts';
 import { atOnce, calling, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { revokedCredential } from './gate.ts';
 
 /** Who asks, and under which conditions. */
 export interface CommandRequest {
@@ -57,6 +58,9 @@ export function createExecutor(deps: {
   const { log, views, clock, ids, random, localPeer } = deps;
   function* executing<Result>(request: CommandRequest, decide: Deciding<Result>): Work<Executed<Result>> {
     const { actor, correlationId, idempotencyKey, expected, fence } = request;
+    // The request may have waited since its token was checked.
+    const credential = actor.kind === 'client' ? views.credentials.get(actor.id as ClientId) : undefined;
+    if (credential?.revoked) throw revokedCredential(views, localPeer, credential.client_id);
     try {
       const earlier = yield* recalling(log, request);
       if (earlier !== undefined) return { events: earlier, result: undefined };

@@ -258,11 +258,12 @@ export function createHarness(
     },
   );
   // Every answer is held against what the OpenAPI document says of it.
-  let route = '';
-  let answers: Operation['answers'] | undefined;
+  const served = new Map<unknown, { route: string; answers: Operation['answers'] | undefined }>();
   api.app.addHook('onSend', async (request, _reply, payload) => {
-    route = `${request.method} ${request.routeOptions.url}`;
-    answers = operationOf(request.method, request.routeOptions.url ?? '')?.answers;
+    served.set(request.id, {
+      route: `${request.method} ${request.routeOptions.url}`,
+      answers: operationOf(request.method, request.routeOptions.url ?? '')?.answers,
+    });
     return payload;
   });
   t.teardown(async () => {
@@ -320,6 +321,7 @@ export function createHarness(
             headers: carried,
             ...(payload === undefined ? {} : { payload }),
           });
+    const { route, answers } = served.get(answer.headers['x-request-id']) ?? {};
     const text = answer.body;
     const json = /^application\/json\b/.test(String(answer.headers['content-type']))
       ? JSON.parse(text)
