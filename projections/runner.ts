@@ -187,7 +187,8 @@ class Runner implements Projections {
 
   stop(): void {
     if (!this.#unsubscribe) return;
-    this.#deps.log.writes.finishCurrent();
+    // Waiting commands decide on the views.
+    this.#deps.log.writes.finishAll();
     this.#unsubscribe();
     this.#unsubscribe = undefined;
     this.#cancelSnapshot?.();

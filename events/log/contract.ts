@@ -178,6 +178,8 @@ export interface WriteQueue {
   whenFree(callback: () => void): void;
   /** Runs the rest of the current job at once, for a writer that cannot wait. Every synchronous write of the log does so first. */
   finishCurrent(): void;
+  /** The same for the waiting jobs too. */
+  finishAll(): void;
 }
 
 /** The append-only log. A transaction becomes visible, is folded and wakes its subscribers in one tick. */

@@ -144,7 +144,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
   );
 
   let closed = false;
-  const { writes, isInJob, drain } = createWriteQueue(deps.onError);
+  const { writes, isInJob } = createWriteQueue(deps.onError);
   const thread = createWriteThread(path, deps.clock);
   const beginWrite = (): void => {
     writes.finishCurrent();
@@ -334,7 +334,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     },
     close() {
       if (closed) return;
-      drain();
+      writes.finishAll();
       closed = true;
       thread.stop();
       subscribers.clear();

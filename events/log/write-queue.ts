@@ -2,7 +2,7 @@ import type { Clock } from '../clock.ts';
 import { calling, inSlices, type Work } from '../slices.ts';
 import type { WriteQueue } from './contract.ts';
 
-/** `drain` runs all waiting jobs at once. `onError` takes the errors of callbacks that had to wait. */
+/** `onError` takes the errors of callbacks that had to wait. */
 export function createWriteQueue(onError: (error: unknown) => void) {
   const waiting: Record<'normal' | 'last', Work[]> = { normal: [], last: [] };
   /** All normal jobs that waited when the round began, and one of the last. So neither kind starves. */
@@ -46,14 +46,11 @@ export function createWriteQueue(onError: (error: unknown) => void) {
     finishCurrent() {
       while (current !== undefined && !isInJob) step();
     },
-  };
-  return {
-    writes,
-    isInJob: () => isInJob,
-    drain(): void {
+    finishAll() {
       while (jobs > 0 && !isInJob) step();
     },
   };
+  return { writes, isInJob: () => isInJob };
 }
 
 function* settling<T>(work: Work<T>, resolve: (result: T) => void, reject: (error: unknown) => void): Work {

@@ -63,7 +63,11 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     },
   );
   projections.start();
-  undo.add('projections', () => projections.stop());
+  undo.add('projections', () => {
+    projections.stop();
+    // In the same tick, so that no command decides on views that have stopped.
+    log.close();
+  });
   const { views } = projections;
 
   requireSoundLicense(views, trustRoots);

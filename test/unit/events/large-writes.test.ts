@@ -1,9 +1,11 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { systemClock } from '../../../events/clock.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { calling, nextSlice, type Work } from '../../../events/slices.ts';
 import { verifyLog } from '../../../events/verify.ts';
+import { createProjections } from '../../../projections/runner.ts';
 import {
   agentStarted,
   keyOf,
@@ -91,6 +93,18 @@ t.test(
     t.match(verifyLog({ path }), { fault: undefined, events: SIZE + 1 });
   },
 );
+
+t.test('jobs that wait when the agent stops see the writes before them', async (t) => {
+  const { log } = given(t);
+  const projections = createProjections({ localPeer: log.origin }, { log, clock: systemClock });
+  projections.start();
+  const writing = [ROUTES, [agentStarted]].map((events) => log.writes.run(log.appending(events, operator)));
+  const seen = log.writes.run(calling(() => projections.position));
+  projections.stop();
+  log.close();
+  await Promise.all(writing);
+  t.equal(await seen, SIZE + 1);
+});
 
 t.test('a log that was moved away while open takes a large write without the thread', async (t) => {
   const { path, log } = given(t);
