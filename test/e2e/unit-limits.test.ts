@@ -5,6 +5,7 @@ import t from 'tap';
 import { arcticCommand } from '../../ops/lab/agent.ts';
 import { unitLimits } from '../../ops/lab/unit-limits.ts';
 import { callerOf, createCluster, eventually } from './cluster.ts';
+import { manyRoutes, writeThreadOf } from './large-write.ts';
 
 interface ServiceAnswer {
   readonly id: string;
@@ -77,6 +78,11 @@ t.test(
     await eventually('a datagram through the tunnel', async () => (await ask(datagram)) === exitLan?.ipv4);
     // The address of an interface is claimed by the pass after the one that made it.
     t.ok(await settled(), await call('GET', `/v1/services/${services[0]}`));
+    // An agent whose write thread cannot start writes without it, and reports nothing.
+    await Promise.all([
+      writeThreadOf(entry.agent),
+      call('POST', `/v1/services/${services[0]}/routes`, { routes: manyRoutes(200, 1) }),
+    ]);
     for (const { agent } of [entry, exit]) {
       const said = agent.process.output().split('\n');
       t.strictSame(
