@@ -18,6 +18,7 @@ import { median } from './statistics.ts';
 
 /** Keeps the reconcilers from serving several rounds in one pass. */
 const BETWEEN_ROUNDS_MS = 25;
+const IDLE_MS = 500;
 
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
 const { values: options } = parseArgs({
@@ -61,7 +62,10 @@ async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: R
     }
   });
   const each = (field: keyof Reading): number[] => readings.map((reading) => reading[field]);
-  const cpu = each('cpuMs').map((ms) => ms / rounds);
+  // The meter and the probes cost as much as a small change. The lower share is that without background work.
+  const idle = await site.measure('idle', () => sleep(IDLE_MS));
+  const idleShare = Math.min(...idle.map(({ cpuMs, spanMs }) => cpuMs / spanMs));
+  const cpu = readings.map(({ cpuMs, spanMs }) => Math.max(0, cpuMs - idleShare * spanMs) / rounds);
   const worst = [each('turnMs'), each('livezP99Ms'), each('peakMB')];
   const [cpus, turns, waits, peaks] = [cpu, ...worst].map((pair) => pair.map(show).join(' / '));
   console.error(

@@ -9,6 +9,7 @@ import { quantile } from '../statistics.ts';
 import { installData, LIMIT_MS } from './data.ts';
 
 export interface Reading {
+  readonly spanMs: number;
   readonly cpuMs: number;
   readonly turnMs: number;
   readonly peakMB: number;

@@ -40,7 +40,12 @@ if (isMainThread) {
   process.on('SIGCONT', () => {
     look();
     const peakKiB = /VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))[1];
-    const reading = { cpuMs: last.cpuMs - first.cpuMs, turnMs: longest.ms, peakMB: (peakKiB * 1024) / 1e6 };
+    const reading = {
+      spanMs: (last.atUs - first.atUs) / 1_000,
+      cpuMs: last.cpuMs - first.cpuMs,
+      turnMs: longest.ms,
+      peakMB: (peakKiB * 1024) / 1e6,
+    };
     profiler?.post('Profiler.stop', (_, { profile }) => {
       writeFileSync(`${path}.cpuprofile`, JSON.stringify({ ...profile, longestTurn: longest }));
     });
