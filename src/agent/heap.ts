@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
+import type { NativeAddon } from '../native/addon.ts';
 
 /**
  * How much the heap may grow between two full collections, percent. V8 lets a heap grow up to fourfold, for throughput; an
@@ -6,8 +7,23 @@ import { setFlagsFromString } from 'node:v8';
  * while many routes are loaded, mostly on other threads.
  */
 const GROWTH_PERCENT = 20;
+/** V8 frees dead buffers on another thread, shortly after a collection. */
+const SWEEP_MS = 100;
 
 /** Keeps the process near the size of what it holds. V8 reads the flag at each collection. */
 export function boundHeapGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
 }
+
+/**
+ * glibc keeps the pages of freed buffers: 45 MB after a few large answers. A full collection frees those buffers, and also
+ * the empty object that stands for them here.
+ */
+export function returnFreedMemory(addon: Pick<NativeAddon, 'trimMemory'>): void {
+  collections.register({}, () => {
+    addon.trimMemory();
+    returnFreedMemory(addon);
+  });
+}
+
+const collections = new FinalizationRegistry<() => void>((run) => setTimeout(run, SWEEP_MS).unref());

@@ -8,7 +8,7 @@ import { loadFault } from '../installation.ts';
 import { loadAddon } from '../native/addon.ts';
 import { readSettings } from '../settings.ts';
 import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
-import { boundHeapGrowth } from './heap.ts';
+import { boundHeapGrowth, returnFreedMemory } from './heap.ts';
 import { createLogger, PRIORITY, writesToJournal } from './logging.ts';
 import { reportToSystemd } from './systemd-notify.ts';
 
@@ -53,6 +53,7 @@ export async function runAgent(
     fail(`the agent could not start: ${text}`);
     return EXIT.general;
   }
+  returnFreedMemory(loadAddon());
   reportToSystemd(loadAddon(), env);
   return new Promise((resolve) => {
     const handler = closeWithGrace({ delay: 20_000, logger: false }, async ({ signal, err }) => {

@@ -37,6 +37,8 @@ export interface NativeAddon {
   openTun(name: string, flags: number): number;
   /** Raises RLIMIT_NOFILE's soft limit to `wanted`, at most the hard one; answers the limit in force. */
   raiseFileLimit(wanted: number): number;
+  /** Returns the free pages of the C heap to the system. */
+  trimMemory(): void;
   interfaceIndex(name: string): number;
   /** A socket that lives in another network namespace (`/run/netns/x`); the calling thread is back on return. */
   socketInNamespace(netnsPath: string, domain: number, type: number, protocol: number): number;

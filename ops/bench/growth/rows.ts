@@ -120,6 +120,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   ),
   'drift-at': command((site) => `drift --at ${middle(site)}`, [0, 7]),
   'replay-until': command((site) => `replay --until ${middle(site) + 1_000}`),
+  'replay-services': command((site) => `replay --until ${middle(site) + 1_500} --projection services`),
   'replay-diff': command((site) => `replay --until ${middle(site)} --diff-with ${middle(site) - 500}`),
   'rollback-plan': command(({ size }) => `compose rollback --dry-run --to ${size.events - 500}`),
   history: command('history s1'),
