@@ -53,7 +53,11 @@ export async function runMemberCompliance(t: Test, lab: Lab): Promise<void> {
         source: { address: '10.71.1.2', port: 1_024 },
       });
       const first = Promise.race(links.map(({ socket }, index) => once(socket, 'data').then(() => index)));
-      for (const { socket, sealer } of links) socket.write(sealer.seal(FRAME.open, open));
+      for (const [index, { socket, sealer }] of links.entries()) {
+        // Threads read their links in any order. Each answers this only after the OPENs that it already has.
+        if (index === MOST_EARLY) await lab.exit.call({ verb: 'flows' });
+        socket.write(sealer.seal(FRAME.open, open));
+      }
       t.ok((await first) >= MOST_EARLY, `the first to be answered is number ${await first}`);
       for (const { socket } of links) socket.destroy();
     },
