@@ -98,6 +98,8 @@ void Pool::OnDialed(Link* link) {
   Stock& stock = StockOf(link->peer);
   stock.peer->counters->dialed += 1;
   stock.ledger->dialed_at = thread_.now();
+  // The peer has lost its address meanwhile. A thread that learns this late replaces the links that the others close.
+  if (!stock.peer->configured) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
   Offer(stock, link);
   stock.ledger->EndDial();
