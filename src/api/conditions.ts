@@ -188,6 +188,7 @@ function neighboursByService({ coveringRoutes }: ApiContext) {
     for (const { interface: device, cidr } of networks) own.push({ device, cidr, route: route.number });
     found.set(route.service_id, own);
   }
+  for (const own of found.values()) own.sort((a, b) => a.route - b.route);
   return found;
 }
 
