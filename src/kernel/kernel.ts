@@ -12,7 +12,7 @@ import {
   type Nft,
   type Rtnetlink,
 } from './contract.ts';
-import { openConntrack } from './diag/conntrack.ts';
+import { type Conntrack, openConntrack } from './diag/conntrack.ts';
 import { openSockDiag } from './diag/sock-diag.ts';
 import { type NftService, openNft } from './nft/nft.ts';
 import { openRtnetlink, type RtnetlinkService } from './rt/rtnetlink.ts';
@@ -106,23 +106,34 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   };
 
   /** Seldom asked for, so it has a socket only while it works. */
-  async function during<S extends { close(): Promise<void> }, T>(
-    open: (addon: NativeAddon, netnsPath: string | undefined) => S,
-    work: (socket: S) => Promise<T>,
-  ): Promise<T> {
+  async function withSockDiag<T>(work: (diag: ReturnType<typeof openSockDiag>) => Promise<T>): Promise<T> {
     running();
-    const socket = open(addon, netnsPath);
-    try {
-      return await work(socket);
-    } finally {
-      await socket.close();
-    }
+    const diag = openSockDiag(addon, netnsPath);
+    return work(diag).finally(diag.close);
   }
 
+  /** Kept open: closing a netfilter socket right after a transaction blocks until the kernel has freed the old elements. */
+  let conntrack: Conntrack | undefined;
   const flows: Flows = {
-    reset: (filter) => during(openSockDiag, (diag) => diag.reset(filter)),
-    forget: (isChosen) => during(openConntrack, (conntrack) => conntrack.forget(isChosen)),
+    reset: (filter) => withSockDiag((diag) => diag.reset(filter)),
+    async forget(isChosen) {
+      running();
+      conntrack ??= openConntrack(addon, netnsPath);
+      try {
+        return await conntrack.forget(isChosen);
+      } catch (error) {
+        // An unfinished dump would block the next one.
+        await closeConntrack();
+        throw error;
+      }
+    },
   };
+
+  async function closeConntrack(): Promise<void> {
+    const closing = conntrack;
+    conntrack = undefined;
+    await closing?.close();
+  }
 
   const claims = createAddressClaims({
     addon,
@@ -162,7 +173,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
       claims.stop();
       const closing = services;
       services = undefined;
-      await Promise.all([closing?.nft.close(), closing?.rt.close()]);
+      await Promise.all([closing?.nft.close(), closing?.rt.close(), closeConntrack()]);
     },
 
     features: async (): Promise<KernelFeatures> => {
@@ -181,7 +192,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
         macvlan: await links.probeMacvlan(),
         tun: canOpen('/dev/net/tun'),
         ipv6: (await sysctl.read('net.ipv6.conf.lo.disable_ipv6')) === '0',
-        flowReset: await during(openSockDiag, (diag) => diag.probe()),
+        flowReset: await withSockDiag((diag) => diag.probe()),
         xtables: legacyTables(addon, netnsPath),
         congestionControls: controls.split(/\s+/).filter((name) => name !== ''),
       };
