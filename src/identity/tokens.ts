@@ -59,6 +59,8 @@ export function createTokens(deps: {
   readonly issuers: () => readonly TokenIssuer[];
 }): Tokens {
   const keys = () => ({ keys: deps.issuers().map(tokenKey) });
+  /** The key of the last token: importing it costs more than the check. */
+  let imported: { readonly text: string; readonly keySet: JWTVerifyGetKey } | undefined;
 
   return {
     keys,
@@ -83,7 +85,10 @@ export function createTokens(deps: {
       if (token.length > MAX_TOKEN_LENGTH) throw unauthorized('is longer than any token of this cluster');
       const key: JWTVerifyGetKey = (header, jws) => {
         if (header.alg !== 'EdDSA') throw new errors.JOSEAlgNotAllowed('only EdDSA is accepted');
-        return createLocalJWKSet({ keys: keys().keys.filter((one) => one.kid === header.kid) })(header, jws);
+        const own = keys().keys.filter((one) => one.kid === header.kid);
+        const text = JSON.stringify(own);
+        if (imported?.text !== text) imported = { text, keySet: createLocalJWKSet({ keys: own }) };
+        return imported.keySet(header, jws);
       };
       try {
         const { payload, protectedHeader } = await jwtVerify(token, key, {
