@@ -7,6 +7,7 @@
  * --profile writes a CPU profile for each row and agent.
  */
 import './lab-programs.ts';
+import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -51,6 +52,8 @@ const show = (value: number | undefined): string =>
 
 async function measure(site: Site, name: string, { prepare, run, rounds = 1 }: Row): Promise<number[]> {
   await prepare?.(site);
+  // Otherwise the agents' next commit waits for the gigabyte that the row before has written.
+  execFileSync('sync', ['-f', site.lab.directory]);
   if (run !== isApplied) await isApplied(site).then(site.quiet);
   const times: number[] = [];
   const readings = await site.measure(name, async () => {

@@ -1,4 +1,5 @@
 /** The directories of an entry and an exit that have been in service for a long time. */
+import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -114,5 +115,6 @@ export async function installData(lab: Lab, size: Size, directory: string): Prom
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(file)) writeFileSync(file, JSON.stringify(await build(size, directory)));
   copyHosts(directory, lab.directory);
+  execFileSync('sync', ['-f', lab.directory]);
   return JSON.parse(readFileSync(file, 'utf8'));
 }
