@@ -13,6 +13,12 @@ const HOST_STATE = `
   grep -rs '' /proc/sys/net | grep -Ev 'conntrack_count|fastopen_key|rss_key'`;
 const stateOf = async (machine: Machine) => new Set((await machine.sh(HOST_STATE)).split('\n'));
 
+/** Adds 500 routes, and counts the agent's connections to its log. */
+const LARGE_WRITE = `cd /tmp; arctic compose export > cluster.yaml
+  seq 500 | sed 's|.*|      - {priority: &, dest_cidr: 198.51.100.0/24}|' >> cluster.yaml
+  arctic compose apply --yes >/dev/null 2>&1
+  ls -l /proc/$(systemctl show -p MainPID --value arctic)/fd | grep -c 'arctic.db$'`;
+
 const setLogFormat = (format: number) => `cd /usr/lib/arctic; LD_LIBRARY_PATH=runtime runtime/node -e "
   require('better-sqlite3')('/opt/tillered/arctic.db').pragma('user_version = ${format}')"`;
 const secondsSince = (start: number) => `${((Date.now() - start) / 1_000).toFixed(1)} s`;
@@ -33,6 +39,7 @@ t.test('the first week', { timeout: 1_800_000 }, async (t) => {
   t.ok(await setUp(), 'setup proves a connection');
   t.comment(`from nothing to a proven connection: ${secondsSince(begun)}`);
   t.ok(await carries());
+  t.equal(Number(await entry.sh(LARGE_WRITE)), 2, 'a large write runs on the thread with its own connection');
   t.match(await entry.sh('systemctl show -p FragmentPath arctic'), '/lib/systemd/system/arctic.service');
   t.match(await entry.sh('zcat /usr/share/man/man1/arctic.1.gz'), `.TH ARCTIC 1 "${tree.date}"`);
   t.match(await entry.sh('bash -c ". /usr/share/bash-completion/completions/arctic; complete -p"'), 'arctic');
