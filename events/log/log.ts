@@ -47,7 +47,7 @@ export interface LogDeps {
   readonly signer: Signer;
   readonly clock: Clock;
   readonly random: Random;
-  /** Takes what a subscriber threw. The append stands and the other subscribers are called all the same. */
+  /** Takes errors of subscribers and background work. The append stands and the other subscribers are called all the same. */
   readonly onError: (error: unknown) => void;
   /** How the database is opened; fault injection puts itself between. */
   readonly connect?: typeof openDatabase;
@@ -145,7 +145,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
 
   let closed = false;
   const { writes, isInJob } = createWriteQueue(deps.onError);
-  const thread = createWriteThread(path, deps.clock);
+  const thread = createWriteThread(path, deps.clock, deps.onError);
   const beginWrite = (): void => {
     writes.finishCurrent();
     if (closed)

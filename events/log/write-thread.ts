@@ -68,7 +68,11 @@ export interface WriteThread {
 
 const plain = (sql: string): Statement => [sql, [[]]];
 
-export function createWriteThread(path: string, clock: Pick<Clock, 'after'>): WriteThread {
+export function createWriteThread(
+  path: string,
+  clock: Pick<Clock, 'after'>,
+  onError: (error: unknown) => void,
+): WriteThread {
   const inode = statSync(path).ino;
   let line: Line | undefined;
   let isUsable = true;
@@ -141,7 +145,10 @@ export function createWriteThread(path: string, clock: Pick<Clock, 'after'>): Wr
       try {
         // After a `mv` of the log the path names another file.
         if (line === undefined && isUsable && statSync(path).ino === inode) yield* spawning();
-      } catch {
+      } catch (cause) {
+        onError(
+          new Error('could not start the write thread, so large changes delay other requests', { cause }),
+        );
         isUsable = false;
         clock.after(RETRY_MS, () => {
           isUsable = true;

@@ -45,7 +45,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
       signer: identity,
       clock,
       random,
-      onError: (error) => logger.error({ err: error }, 'a subscriber of the log failed'),
+      onError: (error) => logger.error({ err: error }, 'background work on the log failed'),
     },
   );
   undo.add('log', () => log.close());
