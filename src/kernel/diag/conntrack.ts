@@ -1,7 +1,7 @@
 /** What conntrack keeps of connections (linux/netfilter/nfnetlink_conntrack.h): looked through, and forgotten one by one. */
 import type { NativeAddon } from '../../native/addon.ts';
 import { type Flows, KernelError, type TrackedFlow } from '../contract.ts';
-import { attributesIn, type Of, type Schema } from '../netlink/codec.ts';
+import { findAttribute, type Of, type Schema } from '../netlink/codec.ts';
 import { Datagram, NLM_F_ACK, NLM_F_DUMP } from '../netlink/datagram.ts';
 import { openNetlinkSocket, type ReceivedMessage } from '../netlink/socket.ts';
 import { decode, GENERIC_HEADER } from '../nft/requests.ts';
@@ -14,8 +14,8 @@ const GET = NFNL_SUBSYS_CTNETLINK | 1;
 const DELETE = NFNL_SUBSYS_CTNETLINK | 2;
 const CTA = { original: 1, reply: 2, mark: 8 } as const;
 const CTA_TUPLE = { addresses: 1, protocol: 2 } as const;
-/** CTA_IP_V4_SRC, CTA_IP_V6_SRC; the others are destinations. */
-const SOURCES = [1, 3];
+/** Source and destination. */
+const CTA_IP = { ipv4: [1, 2], ipv6: [3, 4] } as const;
 const CTA_PROTO_NUM = 1;
 const IPPROTO_TCP = 6;
 
@@ -84,35 +84,27 @@ interface Entry {
 
 /** Undefined for TCP, which is not asked for: a busy host tracks mostly that. */
 function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefined {
+  const message = { start: start + GENERIC_HEADER, end };
+  const find = (outer: typeof message | undefined, id: number) =>
+    outer && findAttribute(bytes, outer.start, outer.end, id);
+  const protocol = find(find(find(message, CTA.original), CTA_TUPLE.protocol), CTA_PROTO_NUM);
+  if (protocol !== undefined && bytes[protocol.start] === IPPROTO_TCP) return undefined;
   const family = familyOf(bytes.readUInt8(start));
-  let original: readonly [string, string] | undefined;
-  let reply: readonly [string, string] | undefined;
-  let mark = 0;
-  for (const { id, start: from, end: to } of attributesIn(bytes, start + GENERIC_HEADER, end)) {
-    if (id === CTA.original) {
-      original = readTuple(bytes, from, to);
-      if (original === undefined) return undefined;
-    } else if (id === CTA.reply) reply = readTuple(bytes, from, to);
-    else if (id === CTA.mark) mark = bytes.readUInt32BE(from);
-  }
-  if (family === undefined || original === undefined || reply === undefined) return undefined;
-  const [source, destination] = original;
-  const [answeredBy, answeredTo] = reply;
-  return { family, source, destination, answeredBy, answeredTo, mark };
-}
-
-function readTuple(bytes: Buffer, from: number, to: number): readonly [string, string] | undefined {
-  let source = '';
-  let destination = '';
-  for (const part of attributesIn(bytes, from, to))
-    for (const { id, start, end } of attributesIn(bytes, part.start, part.end)) {
-      if (part.id === CTA_TUPLE.protocol) {
-        if (id === CTA_PROTO_NUM && bytes.readUInt8(start) === IPPROTO_TCP) return undefined;
-      } else if (part.id === CTA_TUPLE.addresses) {
-        const address = bytes.toString('hex', start, end);
-        if (SOURCES.includes(id)) source = address;
-        else destination = address;
-      }
-    }
-  return [source, destination];
+  if (family === undefined) return undefined;
+  const [source, destination, answeredBy, answeredTo] = [CTA.original, CTA.reply].flatMap((tuple) =>
+    CTA_IP[family].map((id) => {
+      const address = find(find(find(message, tuple), CTA_TUPLE.addresses), id);
+      return address && bytes.toString('hex', address.start, address.end);
+    }),
+  );
+  if (!source || !destination || !answeredBy || !answeredTo) return undefined;
+  const mark = find(message, CTA.mark);
+  return {
+    family,
+    source,
+    destination,
+    answeredBy,
+    answeredTo,
+    mark: mark ? bytes.readUInt32BE(mark.start) : 0,
+  };
 }

@@ -221,20 +221,31 @@ export interface RawAttribute {
   readonly end: number;
 }
 
-/** Walks the attributes between two offsets; ends quietly at bytes that are no attribute. */
+/** Undefined at the end, and at bytes that are no attribute. */
+function attributeAt(bytes: Buffer, at: number, to: number): RawAttribute | undefined {
+  if (at + ATTRIBUTE_HEADER > to) return undefined;
+  const length = readHost16(bytes, at);
+  if (length < ATTRIBUTE_HEADER || at + length > to) return undefined;
+  return {
+    id: readHost16(bytes, at + 2) & NLA_TYPE_MASK,
+    at,
+    start: at + ATTRIBUTE_HEADER,
+    end: at + length,
+  };
+}
+
+const after = ({ at, end }: RawAttribute): number => at + align4(end - at);
+
+/** Walks the attributes between two offsets. */
 export function* attributesIn(bytes: Buffer, from: number, to: number): Generator<RawAttribute> {
-  let at = from;
-  while (at + ATTRIBUTE_HEADER <= to) {
-    const length = readHost16(bytes, at);
-    if (length < ATTRIBUTE_HEADER || at + length > to) return;
-    yield {
-      id: readHost16(bytes, at + 2) & NLA_TYPE_MASK,
-      at,
-      start: at + ATTRIBUTE_HEADER,
-      end: at + length,
-    };
-    at += align4(length);
-  }
+  for (let one = attributeAt(bytes, from, to); one; one = attributeAt(bytes, after(one), to)) yield one;
+}
+
+/** Much cheaper than a walk, for dumps of which most messages are skipped. */
+export function findAttribute(bytes: Buffer, from: number, to: number, id: number): RawAttribute | undefined {
+  let one = attributeAt(bytes, from, to);
+  while (one !== undefined && one.id !== id) one = attributeAt(bytes, after(one), to);
+  return one;
 }
 
 export function decodeAttributes<S extends Schema>(
