@@ -107,8 +107,12 @@ t.test('jobs that wait when the agent stops see the writes before them', async (
 });
 
 t.test('a log that was moved away while open takes a large write without the thread', async (t) => {
-  const { path, log } = given(t);
+  const path = join(temporaryDirectory(t), 'arctic.db');
+  const errors: unknown[] = [];
+  const log = openHost({ path, onError: (error) => errors.push(error) });
+  t.teardown(() => log.close());
   renameSync(path, `${path}.moved`);
   await log.writes.run(log.appending(ROUTES, operator));
+  t.match(errors.join(), /could not start the write thread/);
   t.equal(log.read({}).length, SIZE);
 });
