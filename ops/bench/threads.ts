@@ -205,7 +205,7 @@ async function compare(
 /** The works of `tcp.ts` on a clean link. */
 async function besideRelease(): Promise<void> {
   const labs = [];
-  for (const programs of [{ program: await releaseCommand() }, { threads: 1 }]) {
+  for (const programs of [{ program: await releaseCommand('1.4.0') }, { threads: 1 }]) {
     const lab = await createTcpLab([], undefined, ['tcp'], programs);
     teardowns.push(lab.destroy);
     labs.push(lab);

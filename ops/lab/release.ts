@@ -1,28 +1,42 @@
-/** The released agent, built from git history, for tests of mixed clusters. */
+/** The released agents, built from git history, for tests of mixed clusters. */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from './lab.ts';
 
-/** v1.4.0. */
-const COMMIT = 'df70af98e2102fbce885d0c706b2249890bc505c';
+export const RELEASES = ['1.4.0', '1.5.0'] as const;
+export type Release = (typeof RELEASES)[number];
 
-/** The release builds with its own lock file and scripts, and writes `dist` last. */
+const COMMITS: Readonly<Record<Release, string>> = {
+  '1.4.0': 'df70af98e2102fbce885d0c706b2249890bc505c',
+  '1.5.0': '27300672452f306327f98a2e82fb1a7276eed2f6',
+};
+
+/**
+ * A release builds with its own lock file and scripts, and writes `dist` last. It starts with this clone's binaries. Its
+ * scripts compile SQLite again if the ABI differs, and the add-ons if their stamp names other sources.
+ */
 const BUILD = `
-  test -e "$2/dist/cli/main.js" && exit
-  git cat-file -e "$1" || { echo "this clone lacks commit $1; run 'git fetch --unshallow'" >&2; exit 1; }
-  git archive "$1" | tar -x -C "$2"
-  "$3" "$2/ops/setup/prepare.mjs" build`;
+  commit=$1 release=$2 node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
+  test -e "$release/dist/cli/main.js" && exit
+  git cat-file -e "$commit" || { echo "this clone lacks commit $commit; run 'git fetch --unshallow'" >&2; exit 1; }
+  git archive "$commit" | tar -x -C "$release"
+  "$node" "$release/ops/setup/prepare.mjs" check
+  lend() { if [ -e "$1" ]; then cp --parents "$@" "$release"; fi; }
+  if cmp -s $sqlite/package.json "$release/$sqlite/package.json"; then lend $sqlite/build/Release/better_sqlite3.node; fi
+  lend $native/.arctic-sources $native/Release/*.node
+  "$node" "$release/ops/setup/prepare.mjs" build`;
 
-/** The `arctic` command of the release. The first call builds it under `.lab`, which takes a few minutes. */
-export async function releaseCommand(): Promise<readonly string[]> {
+/** The `arctic` command of a release. The first call builds it under `.lab`, which can take a few minutes. */
+export async function releaseCommand(version: Release): Promise<readonly string[]> {
+  const commit = COMMITS[version];
   // Add-ons are tied to the ABI of Node.
-  const directory = join(ROOT, '.lab', `release-${COMMIT.slice(0, 7)}-abi${process.versions.modules}`);
+  const directory = join(ROOT, '.lab', `release-${commit.slice(0, 7)}-abi${process.versions.modules}`);
   const main = join(directory, 'dist', 'cli', 'main.js');
   if (!existsSync(main)) {
     mkdirSync(directory, { recursive: true });
-    const build = ['sh', '-ec', BUILD, 'sh', COMMIT, directory, process.execPath];
+    const build = ['sh', '-ec', BUILD, 'sh', commit, directory, process.execPath];
     await promisify(execFile)('flock', [directory, ...build], { cwd: ROOT });
   }
   return [main];

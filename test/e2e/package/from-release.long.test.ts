@@ -17,7 +17,7 @@ while True:
     time.sleep(0.1)`;
 
 t.test('host by host from the release', { timeout: 1_800_000 }, async (t) => {
-  const [released = ''] = await releaseCommand();
+  const [released = ''] = await releaseCommand('1.4.0');
   const { lab, entry, exit, tree, deb, tarball, carries, setUp } = await createSite(t, {
     '/opt/arctic': realpathSync(join(released, '../../..')),
     '/usr/bin/node': process.execPath,

@@ -5,7 +5,7 @@ import { serve } from '../watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.test('the guard follows a downgrade and an upgrade', { timeout: 900_000 }, async (t) => {
-  const { lab, entry, exit, restart } = await createMixedCluster(t, 'exit');
+  const { lab, entry, exit, restart } = await createMixedCluster(t, '1.4.0', 'exit');
   const call = callerOf(entry);
   const service = { target_peer_id: exit.identity.peer_id, on_failure: 'reject' };
   const { id } = JSON.parse(await call('POST', '/v1/services', service));

@@ -6,7 +6,7 @@ t.test(
   'a cluster closes after its last upgrade, and a downgrade is reported',
   { timeout: 1_200_000 },
   async (t) => {
-    const { current, released, agree, restart } = await createMixedCluster(t, 'exit');
+    const { current, released, agree, restart } = await createMixedCluster(t, '1.4.0', 'exit');
     const call = callerOf(current);
     const close = () => call('PUT', '/v1/cluster/admission', { invitation_required: true });
     await t.rejects(close(), /peer exit runs v1\.4\.0/);

@@ -1,7 +1,7 @@
-/** A cluster of the released agent and the current one. Each feature has its test beside the release in this folder. */
+/** A cluster of a released agent and the current one. Each feature has its test beside the release in this folder. */
 import type { Test } from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { releaseCommand } from '../../../ops/lab/release.ts';
+import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually, type Member } from '../cluster.ts';
 
 export type Role = 'entry' | 'exit';
@@ -9,10 +9,11 @@ export type Role = 'entry' | 'exit';
 /** `role`: the host that runs the release. The lab is removed with the test. */
 export async function createMixedCluster(
   t: Test,
+  release: Release,
   role: Role,
   settings: Readonly<Record<string, string>> = {},
 ) {
-  const programs = { released: await releaseCommand(), current: arcticCommand() };
+  const programs = { released: await releaseCommand(release), current: arcticCommand() };
   const env = { HEARTBEAT_SECONDS: '1', ...settings };
   const { lab, member, issuer } = await createCluster({
     env,

@@ -1,46 +1,53 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { RELEASES } from '../../../ops/lab/release.ts';
 import { callerOf, obtainToken } from '../cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);
 
-t.test('credential names and audit exports beside the release', async (t) => {
-  const { lab, released, current, programs, agree } = await createMixedCluster(t, 'exit');
-  const made = JSON.parse(await callerOf(current)('POST', '/v1/credentials', { name: 'network-team' }));
-  await agree();
-  const token = await obtainToken(released.agent, made.client_id, made.client_secret);
-  const team = callerOf({ ...released, token });
-  const { id } = JSON.parse(
-    await team('POST', '/v1/services', { name: 'web', target_peer_id: current.identity.peer_id }),
-  );
-  await team('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 1, dest_cidr: '10.2.0.0/16' }] });
-  await agree();
-  t.match(JSON.parse(await callerOf(current)('GET', '/v1/history?of=web')).events, [
-    { actor_name: 'network-team', origin_name: 'exit' },
-  ]);
-
-  const verify = async (program: readonly string[], text: string) => {
-    const file = join(lab.directory, 'export');
-    writeFileSync(file, text);
-    return JSON.parse(
-      (await lab.exec('entry', [...program, 'audit', 'verify', file, '--json'], { check: false })).stdout,
+for (const release of RELEASES)
+  t.test(`${release}: credential names and audit exports beside the release`, async (t) => {
+    const { lab, released, current, programs, agree } = await createMixedCluster(t, release, 'exit');
+    const made = JSON.parse(await callerOf(current)('POST', '/v1/credentials', { name: 'network-team' }));
+    await agree();
+    const token = await obtainToken(released.agent, made.client_id, made.client_secret);
+    const team = callerOf({ ...released, token });
+    const { id } = JSON.parse(
+      await team('POST', '/v1/services', { name: 'web', target_peer_id: current.identity.peer_id }),
     );
-  };
-  for (const query of ['format=jsonl', 'without_license=true', 'without_license=true&format=csv'])
+    await team('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 1, dest_cidr: '10.2.0.0/16' }] });
+    await agree();
+    t.match(JSON.parse(await callerOf(current)('GET', '/v1/history?of=web')).events, [
+      { actor_name: 'network-team', origin_name: 'exit' },
+    ]);
+
+    const verify = async (program: readonly string[], text: string) => {
+      const file = join(lab.directory, 'export');
+      writeFileSync(file, text);
+      return JSON.parse(
+        (await lab.exec('entry', [...program, 'audit', 'verify', file, '--json'], { check: false })).stdout,
+      );
+    };
+    for (const query of ['format=jsonl', 'without_license=true', 'without_license=true&format=csv'])
+      t.same(
+        (await verify(programs.released, await callerOf(current)('GET', `/v1/audit?${query}`))).faults,
+        [],
+        query,
+      );
+    const old = await verify(programs.current, await team('GET', '/v1/audit'));
     t.same(
-      (await verify(programs.released, await callerOf(current)('GET', `/v1/audit?${query}`))).faults,
-      [],
-      query,
+      [old.faults, old.changes_recomputed],
+      [[], true],
+      'before and after of a released export are still checked',
     );
-  const old = await verify(programs.current, await team('GET', '/v1/audit'));
-  t.same(
-    [old.faults, old.changes_recomputed],
-    [[], true],
-    'before and after of a released export are still checked',
-  );
 
-  const { stdout } = await lab.cli('exit', ['status', '--url', 'http://127.0.0.1:8080', '--token', token]);
-  t.match(stdout, /web: exit -> entry.*Changes and drift:\n {2}not available/s);
-});
+    const { stdout } = await lab.cli('exit', ['status', '--url', 'http://127.0.0.1:8080', '--token', token]);
+    t.match(
+      stdout,
+      release === '1.4.0'
+        ? /web: exit -> entry.*Changes and drift:\n {2}not available/s
+        : /web: exit -> entry.*network-team/s,
+    );
+  });

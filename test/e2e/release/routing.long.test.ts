@@ -9,7 +9,7 @@ import { callerOf, createCluster, eventually } from '../cluster.ts';
 import { serve } from '../watched-line.ts';
 
 t.test('the exit runs the release', { timeout: 900_000 }, async (t) => {
-  const [released, current] = [await releaseCommand(), arcticCommand()];
+  const [released, current] = [await releaseCommand('1.4.0'), arcticCommand()];
   const { lab, member, members } = await createCluster({
     agents: ['entry', 'exit', 'spare'],
     programOf: async ({ name }) => (name === 'exit' ? released : current),
