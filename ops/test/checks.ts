@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { deadExports } from './dead-exports.ts';
+import { idleAssertions } from './idle-assertions.ts';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
@@ -213,5 +214,14 @@ const exported: Check = {
   },
 };
 
-export const CHECKS: readonly Check[] = [types, style, dependencies, exported];
+const assertions: Check = {
+  name: 'idle assertions',
+  async run(root) {
+    const paths = sourcesOf(root, ['test']);
+    const idle = paths.flatMap((path) => idleAssertions(path, readFileSync(join(root, path), 'utf8')));
+    return { passed: idle.length === 0, report: idle.join('\n') || `none in ${paths.length} modules` };
+  },
+};
+
+export const CHECKS: readonly Check[] = [types, style, dependencies, exported, assertions];
 export { dependencies as checkDependencies, style as checkStyle, types as checkTypes };

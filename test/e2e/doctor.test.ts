@@ -32,7 +32,7 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
 
   t.match(await examine(), {
     exit: 0,
-    findings: [{}, { severity: 'info', remedy: /'arctic cluster close'/ }],
+    findings: [{ code: 'api-plain-http' }, { severity: 'info', remedy: /'arctic cluster close'/ }],
   });
   await entry.agent.request('PUT', '/v1/cluster/admission', {
     token: entry.token,

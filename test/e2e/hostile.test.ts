@@ -176,10 +176,7 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
     await drip.ended;
     if (LONG) t.equal(last()?.open, 0, 'whoever drips is cut off');
     const names = (await stateOf(entry)).peers;
-    t.ok(
-      names.every(({ state }) => state === 'active'),
-      'and nobody was given up',
-    );
+    t.ok(names.length > 1 && names.every(({ state }) => state === 'active'), 'and nobody was given up');
   });
   const grown = memoryOf(entry.agent.process.pid) - memory;
   t.ok(grown < 200 * MIB, `the agent grew by ${(grown / MIB).toFixed(0)} MiB`);

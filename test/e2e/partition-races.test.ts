@@ -233,6 +233,7 @@ t.test('races, clocks and removals', { timeout: 280_000 }, async (t) => {
       await agree([north, south, there]);
       await t.rejects(
         obtainToken(west.agent, west.identity.client_id, west.identity.client_secret),
+        /401/,
         'its credentials do not come back with it',
       );
       t.equal((await write('back')).status, 201);

@@ -37,7 +37,10 @@ t.test('the core keeps to its memory and its format', { timeout: 600_000 }, asyn
   const texts = lines.filter(([kind]) => kind === 'text');
   t.equal(texts.length, 20);
   for (const [, hex = ''] of texts)
-    t.ok(decodeRecords(Buffer.from(hex, 'hex')).every(({ needsChecksum }) => needsChecksum));
+    t.strictSame(
+      new Set(decodeRecords(Buffer.from(hex, 'hex')).map(({ needsChecksum }) => needsChecksum)),
+      new Set([true]),
+    );
 
   const key = Buffer.from(Array.from({ length: 32 }, (_, index) => index));
   const sealed = lines.filter(([kind]) => kind === 'sealed');

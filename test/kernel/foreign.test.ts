@@ -80,7 +80,7 @@ t.test('an owned table is closed to others, survives a flush and is left to its 
   });
   const table = { ...exampleTable(routeElements(3)), owned: true, persist: true };
   await first.nft.replaceTable(table);
-  await t.rejects(netns.exec('nft', 'add', 'rule', 'inet', 'arctic', 'apply', 'drop'));
+  await t.rejects(netns.exec('nft', 'add', 'rule', 'inet', 'arctic', 'apply', 'drop'), /not permitted/);
   await t.rejects(second.nft.replaceTable(table), { code: 'EPERM' });
   await netns.exec('nft', 'flush', 'ruleset');
   t.strictSame((await second.nft.readTable('inet', 'arctic')).table, canonicalTable(table));

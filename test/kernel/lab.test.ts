@@ -41,7 +41,10 @@ t.test('client reaches server through entry and exit, over both families, and al
   );
 
   await lab.setInterface('entry', 'wan0', 'down');
-  await t.rejects(lab.exec('client', ['curl', '-sS', '--max-time', '1', 'http://10.91.3.2:8000/']));
+  await t.rejects(
+    lab.exec('client', ['curl', '-sS', '--max-time', '1', 'http://10.91.3.2:8000/']),
+    /curl: \((7|28)\)/,
+  );
 
   await lab.destroy();
   t.notOk(server.running || existsSync(`/proc/${server.pid}`), 'its processes are gone');

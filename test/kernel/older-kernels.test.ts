@@ -191,7 +191,7 @@ async function firewall(
   const guard = await table('arctic_guard');
   t.strictSame([guard?.owned ?? false, guard?.persist ?? false], [guarded, guarded], 'it outlives the agent');
   t.ok(guard);
-  if (owned) await t.rejects(takeAway(), 'the owner flag keeps others off');
+  if (owned) await t.rejects(takeAway(), /not permitted/, 'the owner flag keeps others off');
   else {
     await takeAway();
     t.ok((await pass()) > 0, 'what others take away comes back');

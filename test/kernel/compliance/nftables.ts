@@ -308,7 +308,11 @@ export function nftablesCompliance(t: Test, make: MakeSubject): void {
     const { kernel } = await make(t);
     const table = { ...exampleTable([]), owned: true };
     if (!(await kernel.features()).nftOwner) {
-      await t.rejects(kernel.nft.replaceTable(table), 'a kernel without the flag refuses it');
+      await t.rejects(
+        kernel.nft.replaceTable(table),
+        { code: /^(EINVAL|EOPNOTSUPP|ENOTSUP)$/ },
+        'a kernel without the flag refuses it',
+      );
       return;
     }
     await kernel.nft.replaceTable(table);

@@ -297,6 +297,6 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
   await t.test('stop closes the listeners and every descriptor it opened', async (t) => {
     await lab.entry.call({ verb: 'stop', graceMs: 100 });
     t.match(await failure(lab.dial(SERVER.v4, 5_000)), /ECONN|EHOST|ENET|ETIMEDOUT/);
-    t.match((await lab.entry.stats()).carriers, {});
+    t.strictSame((await lab.entry.stats()).carriers, {});
   });
 }

@@ -116,7 +116,7 @@ export async function runThreads(t: Test): Promise<void> {
         bytesIn: bytes,
         bytesOut: bytes,
       });
-      t.ok(threads.every(({ busyMs }) => busyMs > 0));
+      t.ok(threads.length > 0 && threads.every(({ busyMs }) => busyMs > 0));
     }
   });
 

@@ -3,6 +3,7 @@ import t from 'tap';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { obstacles } from '../../../src/host/foreign-firewalls.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { exactly } from '../../patterns.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
 import { CLIENT, desiredOf, EXIT, makeReconcilerLab, SERVER } from './reconciler-lab.ts';
 import { comesThrough, ping, serve, udpEchoes } from './traffic.ts';
@@ -84,7 +85,7 @@ t.test(
     );
     t.match(await ping(client, SERVER.v4, { count: 1 }), { received: 0 });
     const [one, ...more] = await found();
-    t.match([one?.refuses, more], ['replies to carried traffic', []]);
+    t.match([one?.refuses, more], ['replies to carried traffic', exactly([])]);
     await entry.exec('sh', '-c', /^'(nft "[^"]*")'/.exec(one?.remedy ?? '')?.[1] ?? 'false');
     t.match(await ping(client, SERVER.v4), { received: 3 });
     t.strictSame(await found(), []);

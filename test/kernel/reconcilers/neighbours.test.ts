@@ -3,6 +3,7 @@ import t from 'tap';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
 import { foreignMarks, obstacles } from '../../../src/host/foreign-firewalls.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { exactly } from '../../patterns.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab, serviceId } from './lab.ts';
 
@@ -292,7 +293,10 @@ t.test("what the host's own firewall refuses is found, and the rule that is name
       add rule inet filter input limit rate 3/minute log
       ${last}`);
     const [input, forward, ...more] = await found();
-    t.match([input?.refuses, forward?.refuses, more], ['captured connections', 'traffic of tunnels', []]);
+    t.match(
+      [input?.refuses, forward?.refuses, more],
+      ['captured connections', 'traffic of tunnels', exactly([])],
+    );
     t.not(await ask(), 'service 1 of 10.1.0.2 to 172.16.9.9');
     for (const one of [input, forward])
       await router.exec('sh', '-c', /^'(nft "[^"]*")'/.exec(one?.remedy ?? '')?.[1] ?? 'false');

@@ -7,6 +7,7 @@ import { AF_PACKET, arpAnnouncement, arpProbe, packetAddress } from '../../../sr
 import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { createNetworkReconciler, type NetworkOptions } from '../../../src/reconcilers/network.ts';
 import { eventually } from '../../e2e/cluster.ts';
+import { exactly } from '../../patterns.ts';
 import { makeNetns, mayMakeNamespaces } from '../netns.ts';
 import { serviceId } from './lab.ts';
 
@@ -149,7 +150,7 @@ t.test('without a setting an interface stays where it is when another default ro
   await ip('tuntap', 'add', 'dev', 'tun0', 'mode', 'tun');
   await ip('link', 'set', 'tun0', 'up');
   await ip('route', 'add', 'default', 'dev', 'tun0', 'metric', '50');
-  t.match(await pass(), { differences: [], problems: [] }, 'a VPN');
+  t.match(await pass(), { differences: exactly([]), problems: exactly([]) }, 'a VPN');
   state.desired = [one, elsewhere(2), elsewhere(3)];
   t.strictSame((await pass()).problems, []);
   t.equal(await parentOf('svc_3'), 'lan0', 'a new one is made where it can be');
@@ -158,7 +159,7 @@ t.test('without a setting an interface stays where it is when another default ro
   await ip('link', 'set', 'lte0', 'up');
   await ip('address', 'add', '10.88.0.2/24', 'dev', 'lte0');
   await ip('route', 'add', 'default', 'via', '10.88.0.254', 'dev', 'lte0', 'metric', '10');
-  t.match(await pass(), { differences: [], problems: [] }, 'a second uplink');
+  t.match(await pass(), { differences: exactly([]), problems: exactly([]) }, 'a second uplink');
   t.equal(await ip('-o', 'link', 'show', 'svc_2'), before, 'the same device');
   state.desired = [{ ...one, ...elsewhere(4), ipv4_cidr: '10.77.0.4/24' as Cidr }, elsewhere(5)];
   await pass();

@@ -58,7 +58,7 @@ t.test(
     t.match(await send('GET', '/v1/services', { token }), { status: 401, body: { code: 'UNAUTHORIZED' } });
     t.match(await send('DELETE', `/v1/credentials/${client_id}`, { token: admin }), { status: 404 });
     t.equal((await send('GET', '/v1/credentials', { token: admin })).body.credentials.length, 2);
-    await t.rejects(harness.token(client_id, client_secret));
+    await t.rejects(harness.token(client_id, client_secret), /invalid_client/);
 
     const key = { 'idempotency-key': 'k' };
     t.equal((await send('POST', '/v1/credentials', { token: admin, body: {}, headers: key })).status, 201);
@@ -99,11 +99,19 @@ t.test('the shared credential is rotated; each old secret lives another day', as
   for (const secret of [first.client_secret, rotated.body.client_secret, again.body.client_secret])
     await harness.token(first.client_id, secret);
   clock.advance(23 * HOUR);
-  await t.rejects(harness.token(first.client_id, first.client_secret), 'the grace of the first is over');
+  await t.rejects(
+    harness.token(first.client_id, first.client_secret),
+    /invalid_client/,
+    'the grace of the first is over',
+  );
   await harness.token(first.client_id, rotated.body.client_secret);
   clock.advance(HOUR);
   await harness.token(first.client_id, again.body.client_secret);
-  await t.rejects(harness.token(first.client_id, rotated.body.client_secret), 'that of the second, too');
+  await t.rejects(
+    harness.token(first.client_id, rotated.body.client_secret),
+    /invalid_client/,
+    'that of the second, too',
+  );
 });
 
 t.test('the token endpoint', async (t) => {

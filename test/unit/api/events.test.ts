@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import { atOnce } from '../../../events/slices.ts';
+import { exactly } from '../../patterns.ts';
 import {
   agentStarted,
   agentStopped,
@@ -129,14 +130,17 @@ t.test('a list says what happened, and which event won where one lost a conflict
   const { id: over } = second;
   t.match(
     mine,
-    { lost: [], overridden: [{ field: 'name', winner: over, winning_event: { position: second.position } }] },
+    {
+      lost: exactly([]),
+      overridden: [{ field: 'name', winner: over, winning_event: { position: second.position } }],
+    },
     'the host that wrote first tells by whom it was overridden, and does not call it a conflict',
   );
   t.match(
     second,
     {
-      lost: [],
-      overridden: [],
+      lost: exactly([]),
+      overridden: exactly([]),
       overrides: [{ field: 'name', event: { id: mine.id } }],
       data: { name: 'late' },
     },
@@ -158,7 +162,7 @@ t.test('a list says what happened, and which event won where one lost a conflict
     'what lost on arrival overrode nothing, nor did what says the same; its own host replaced only its own',
   );
   const [own] = await list(`entity=${id}&type=service.created`);
-  t.match(own, { lost: [], overridden: [{ field: 'name', winner: over }] });
+  t.match(own, { lost: exactly([]), overridden: [{ field: 'name', winner: over }] });
   const winning_event = { id: second.id, position: second.position, text: 'service late updated: name=late' };
   t.match(third, {
     data: { name: 'early' },
@@ -182,7 +186,7 @@ t.test('replay, drift and reconcilers', async (t) => {
   const replay = async (query: string) => (await send('GET', `/v1/replay?${query}`, { token })).body;
   t.match(await replay(`until=${position}&projection=services`), { position, state: { services: [{ id }] } });
   t.match(await replay(`until=${time}`), { state: { services: [{ id }] } });
-  t.match(await replay('projection=services'), { state: { services: [] } });
+  t.match(await replay('projection=services'), { state: { services: exactly([]) } });
   t.notMatch(JSON.stringify(await replay('')), /sha256:/);
   t.equal((await send('GET', '/v1/replay?projection=nothing', { token })).status, 400);
   t.equal((await send('GET', '/v1/replay?until=then', { token })).status, 400);

@@ -5,6 +5,7 @@ import { ArcticError } from '../../../events/errors.ts';
 import { ClusterStatus } from '../../../src/api/schemas/cluster.ts';
 import { listOf } from '../../../src/api/schemas/fields.ts';
 import { Peer } from '../../../src/api/schemas/peers.ts';
+import { exactly } from '../../patterns.ts';
 import { createHarness } from './harness.ts';
 
 t.test('peers: listed, added, changed, deleted', async (t) => {
@@ -45,7 +46,7 @@ t.test('peers: listed, added, changed, deleted', async (t) => {
   });
   t.match(await send('DELETE', `/v1/peers/${id}`, { token }), {
     status: 200,
-    body: { deleted: id, revoked_credentials: [], kept_credential: null },
+    body: { deleted: id, revoked_credentials: exactly([]), kept_credential: null },
   });
   t.match(await send('GET', `/v1/peers/${id}`, { token }), { status: 200, body: { state: 'removed' } });
   t.match(await send('DELETE', `/v1/peers/${id}`, { token }), { status: 404 });

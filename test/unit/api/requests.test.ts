@@ -145,7 +145,11 @@ t.test('over TLS, when the operator gives a certificate', async (t) => {
   const answer = await request(`https://127.0.0.1:${port}/livez`, { dispatcher });
   t.equal(answer.statusCode, 200);
   t.match(await answer.body.json(), { status: 'ok' });
-  await t.rejects(request(`http://127.0.0.1:${port}/livez`), 'plain HTTP is not answered there');
+  await t.rejects(
+    request(`http://127.0.0.1:${port}/livez`),
+    { code: /UND_ERR_SOCKET|ECONNRESET/ },
+    'plain HTTP is not answered there',
+  );
 });
 
 t.test('a request that drips in is cut off, a stop does not wait for it', async (t) => {

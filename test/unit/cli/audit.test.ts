@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
+import { exactly } from '../../patterns.ts';
 import { createHarness } from '../api/harness.ts';
 import { createHome } from './run-cli.ts';
 import { moveTo } from './scene.ts';
@@ -68,9 +69,10 @@ t.test('history is exported, verified, replayed and compared, live and offline',
           'services',
         ),
       );
-      t.match(back.changes, [
-        { kind: 'changed', fields: [{ field: 'bandwidth_limit_mbps', before: 50, after: 0 }] },
-      ]);
+      t.match(
+        back.changes,
+        exactly([{ kind: 'changed', fields: [{ field: 'bandwidth_limit_mbps', before: 50, after: 0 }] }]),
+      );
       t.match(await good('replay', ...source, '--verify'), /folded from the first/);
     }
     const beyond = await run('replay', '--until', String(agent.log.head + 5), '--projection', 'cluster');

@@ -112,7 +112,7 @@ t.test('a symbolic link stays one, and old versions are kept as private as the f
   t.match(readFileSync(real, 'utf8'), /^# mine\n[\s\S]*name: "4"/);
   t.match(readFileSync(`${home.configPath}.1`, 'utf8'), 'name: "3"');
   t.match(readFileSync(`${home.configPath}.2`, 'utf8'), 'name: "2"');
-  t.throws(() => statSync(`${home.configPath}.3`));
+  t.throws(() => statSync(`${home.configPath}.3`), { code: 'ENOENT' });
   t.equal(statSync(`${home.configPath}.1`).mode & 0o777, 0o600);
   const warnings: string[] = [];
   t.match(await readConfig(home.configPath, (line) => warnings.push(line)), {

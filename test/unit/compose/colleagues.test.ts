@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { exactly } from '../../patterns.ts';
 import { createHarness } from '../api/harness.ts';
 import { createHome, type RunOptions } from '../cli/run-cli.ts';
 
@@ -92,9 +93,10 @@ t.test('a plan names the author of a deletion that it would undo', async (t) => 
     ['services delete web --yes', /service web deleted/],
   ] as const) {
     await colleague(line);
-    t.match(JSON.parse((await compose(['diff', file, '--json'])).stdout).changes, [
-      { undoes: [{ actor: 'night-shift', text }] },
-    ]);
+    t.match(
+      JSON.parse((await compose(['diff', file, '--json'])).stdout).changes,
+      exactly([{ undoes: [{ actor: 'night-shift', text }] }]),
+    );
   }
 });
 

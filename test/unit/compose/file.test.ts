@@ -234,7 +234,10 @@ t.test('variables', async (t) => {
       'services:\n  - name: web\n    source_peer: a\n    target_peer: b\n    fully_transparent: ${OFF}\n    routes: [{ priority: "${PRIORITY}", dest_cidr: 10.0.0.0/8 }]\n',
     { HOST: '10.0.0.1', OFF: 'false', PRIORITY: '7' },
   );
-  t.match(spec, { peers: [{ address: '10.0.0.1:8080' }, {}], services: [{ routes: [{ priority: 7 }] }] });
+  t.match(spec, {
+    peers: [{ address: '10.0.0.1:8080' }, { address: '10.0.0.2:8080' }],
+    services: [{ routes: [{ priority: 7 }] }],
+  });
   t.match(
     faultOf('version: v1\npeers:\n  - { name: "${N}", address: "10.0.0.1:1" }\n', { N: 'a: b\n- c' })
       ?.message,

@@ -35,7 +35,7 @@ t.test('a run whose renewal was never answered still gives its lock back', async
     },
   );
   answered = false;
-  await t.rejects(lease.renew());
+  await t.rejects(lease.renew(), /the connection was reset/);
   answered = true;
   t.match((await call('GET', '/v1/cluster/lock')).body, { locked: true, lock: { fence: 2 } });
   t.equal(lease.fence(), 1, 'the number it knows is an old one');

@@ -11,6 +11,7 @@ import { type ChangeStep, type Step, stepsOf, transactionsOf } from '../../../cl
 import { Failure } from '../../../cli/failure.ts';
 import { createStyle } from '../../../cli/style.ts';
 import type { Cidr } from '../../../events/brand.ts';
+import { exactly } from '../../patterns.ts';
 import { anySpec, stateOf, twoSpecs } from './arbitrary.ts';
 
 t.setTimeout(180_000);
@@ -254,7 +255,10 @@ services:
     );
   const state = stateOf(file('web'));
   const renamed = planFor(file('shop'), state);
-  t.match(renamed.changes, [{ action: 'change', fields: [{ field: 'name', before: 'web', after: 'shop' }] }]);
+  t.match(
+    renamed.changes,
+    exactly([{ action: 'change', fields: [{ field: 'name', before: 'web', after: 'shop' }] }]),
+  );
   t.equal(renamed.changes.length, 1);
   const actions = (plan: Plan) => plan.changes.map(({ action }) => action);
   t.same(actions(planFor(file('shop'), state, false)), ['add'], 'without --prune the old one stays');
@@ -380,10 +384,13 @@ t.test('names that are no key of the cluster are refused, not guessed', async (t
   });
   t.throws(() => specOf(twins), Failure);
   const renamed = { ...state, members: state.members.map((one) => ({ ...one, name: `${one.name}-old` })) };
-  t.match(planFor(spec, renamed).changes, [
-    { action: 'change', fields: [{ field: 'name', before: 'a-old', after: 'a' }] },
-    { action: 'change', fields: [{ field: 'name', before: 'b-old', after: 'b' }] },
-  ]);
+  t.match(
+    planFor(spec, renamed).changes,
+    exactly([
+      { action: 'change', fields: [{ field: 'name', before: 'a-old', after: 'a' }] },
+      { action: 'change', fields: [{ field: 'name', before: 'b-old', after: 'b' }] },
+    ]),
+  );
 });
 
 t.test('the past is taken back for what a change touched, and for nothing else', async () => {

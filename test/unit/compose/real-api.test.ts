@@ -3,6 +3,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
+import { exactly } from '../../patterns.ts';
 import { createHarness } from '../api/harness.ts';
 import { createHome } from '../cli/run-cli.ts';
 
@@ -69,7 +70,7 @@ services:
   t.match(plan, {
     changes: [{ kind: 'service', action: 'add', name: 'web', id: null, routes: [{ action: 'add' }] }],
     summary: { add: 1, change: 0, remove: 0 },
-    warnings: [],
+    warnings: exactly([]),
   });
   const before = head();
   t.equal((await run('apply', file, '--dry-run')).code, 0);

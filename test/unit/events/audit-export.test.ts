@@ -4,6 +4,7 @@ import { CSV_COLUMNS, createCsvRows } from '../../../events/audit/csv.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { atOnce } from '../../../events/slices.ts';
+import { exactly } from '../../patterns.ts';
 import { base64, exported, FILTERS, givenLog, verified } from './audit-lab.ts';
 import {
   keyOf,
@@ -127,7 +128,7 @@ t.test('no cell of the CSV begins as a formula, and none is lost by that', async
   }
   const first = rows.findIndex((row) => row.includes('"event"'));
   const altered = rows.map((row, at) => (at === first ? row.replace('"client"', '"system"') : row));
-  t.match(verified(altered).faults, [{ line: first + 1, what: /columns do not say/ }]);
+  t.match(verified(altered).faults, exactly([{ line: first + 1, what: /columns do not say/ }]));
 });
 
 t.test('a row of the CSV is read in one way, the one it is written in', async (t) => {

@@ -4,6 +4,7 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Forks, Log } from '../../../events/log/contract.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { replay } from '../../../projections/replay.ts';
+import { exactly } from '../../patterns.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { exported, relinked, verified } from './audit-lab.ts';
 import { keyOf, openHost, operator, overTheWire, setClock, temporaryDirectory } from './given-log.ts';
@@ -56,7 +57,8 @@ t.test('what an event changed is told without what an origin signed past a fork'
   // Before it was found nothing was excluded, and an export up to then says so.
   const then = exported(log, { until: '2' });
   t.match(changesIn(then)[1], { before: { name: 'service-7' }, after: { name: 'by-the-liar' } });
-  t.match(verified(then), { sound: true, changesRecomputed: true, header: { forks: {} } });
+  t.match(verified(then), { sound: true, changesRecomputed: true });
+  t.strictSame(verified(then).header?.forks, {});
 });
 
 t.test('a fork is believed when an event tells of it, not because the header states it', async (t) => {
@@ -69,9 +71,10 @@ t.test('a fork is believed when an event tells of it, not because the header sta
       [log.origin, 4],
     ]),
   ])
-    t.match(verified(exported(believing(log, forks), {}, { seal: false })).faults, [
-      { what: /^trailer: by the header peer_.* forked .*, by the events / },
-    ]);
+    t.match(
+      verified(exported(believing(log, forks), {}, { seal: false })).faults,
+      exactly([{ what: /^trailer: by the header peer_.* forked .*, by the events / }]),
+    );
 });
 
 t.test('an export of before, which states no forks, verifies as it did', async (t) => {

@@ -7,6 +7,7 @@ import { type AuditReport, createAuditVerifier } from '../../../events/audit/ver
 import { canonicalJson, eventPreimage } from '../../../events/canonical.ts';
 import { hashPreimage } from '../../../events/chain.ts';
 import { createChanges } from '../../../projections/change.ts';
+import { exactly } from '../../patterns.ts';
 import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
 
 t.setTimeout(240_000);
@@ -104,11 +105,14 @@ t.test('no byte of a file is another, and the line it is in is named', async (t)
       { numRuns: 150 },
     );
     const sign = whole.indexOf('\ufffd');
-    t.match(await faultsOf(whole.subarray(0, sign), Buffer.of(0xff), whole.subarray(sign + 3)), [
-      { line: lineOf(sign), what: /no UTF-8/ },
-      {},
-    ]);
-    t.match(await faultsOf(whole.subarray(0, -1)), [{ line: rows.length, what: /its line end is missing/ }]);
+    t.match(
+      await faultsOf(whole.subarray(0, sign), Buffer.of(0xff), whole.subarray(sign + 3)),
+      exactly([{ line: lineOf(sign), what: /no UTF-8/ }, { what: /^trailer: it counts/ }]),
+    );
+    t.match(
+      await faultsOf(whole.subarray(0, -1)),
+      exactly([{ line: rows.length, what: /its line end is missing/ }]),
+    );
     t.match(await faultsOf(whole, Buffer.of(10)), [{ line: rows.length + 1 }], 'a blank line at the end');
     const marked = await faultsOf(Buffer.of(0xef, 0xbb, 0xbf), whole);
     t.match(marked, [{ line: 1, what: /byte order mark/ }]);
@@ -116,20 +120,23 @@ t.test('no byte of a file is another, and the line it is in is named', async (t)
     const other = rows.map((row) => (csv ? row.slice(0, -1) : `${row}\r`));
     t.match(
       await faultsOf(Buffer.from(`${other.join('\n')}\n`)),
-      [{ line: 1, what: `it and ${rows.length - 1} more up to line ${rows.length} end in` }],
+      exactly([{ line: 1, what: `it and ${rows.length - 1} more up to line ${rows.length} end in` }]),
       'saved with the line ends of another system: one fault',
     );
   }
   const [, ...headless] = exported(log, {}, { csv: true });
-  t.match(verified(headless).faults, [{ line: 1, what: /does not name the columns/ }]);
+  t.match(verified(headless).faults, exactly([{ line: 1, what: /does not name the columns/ }]));
   t.equal(verified(headless).faultCount, 1);
   const lines = exported(log);
   const moved = lines.toSpliced(6, 2, lines[7] ?? '', lines[6] ?? '');
-  t.match(verified(moved).faults, [
-    { line: 7, what: /line 7 is missing before it/ },
-    { line: 8, what: /it is line 7, which is missing from its place: it was moved here/ },
-    { what: /trailer: it counts/ },
-  ]);
+  t.match(
+    verified(moved).faults,
+    exactly([
+      { line: 7, what: /line 7 is missing before it/ },
+      { line: 8, what: /it is line 7, which is missing from its place: it was moved here/ },
+      { what: /trailer: it counts/ },
+    ]),
+  );
   t.match(verified(lines.toSpliced(0, 1)).faults.at(-1)?.what, /not known without the header/);
 });
 
@@ -209,7 +216,10 @@ t.test('with a root key, an event taken out together with the seal is noticed', 
     .replace(/"left_out":\d+/, `"left_out":${report.leftOut}`);
   const forged = relinked(altered.with(-1, trailer));
   t.match(verified(forged), { sound: true, sealed: false }, 'arithmetic alone finds nothing');
-  t.match(verified(forged, [key]).faults, [{ line: forged.length, what: /the export is not sealed/ }]);
+  t.match(
+    verified(forged, [key]).faults,
+    exactly([{ line: forged.length, what: /the export is not sealed/ }]),
+  );
 });
 
 t.test(
@@ -218,7 +228,10 @@ t.test(
     const lines = exported(givenLog(t), {}, { seal: false });
     const at = lines.findIndex((line) => line.includes('"type":"route.updated"'));
     const once = lines.with(at, (lines[at] ?? '').replace('"priority":1,', '"priority":9,'));
-    t.match(verified(relinked(once)).faults, [{ line: at + 1, what: /content does not match its hash/ }]);
+    t.match(
+      verified(relinked(once)).faults,
+      exactly([{ line: at + 1, what: /content does not match its hash/ }]),
+    );
 
     const { origin } = JSON.parse(lines[at] ?? '').event;
     let hash: string | undefined;

@@ -4,6 +4,7 @@ import { describeEvent } from '../../../events/describe.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { dataFaults, envelopeFaults, MAX_DATA_BYTES, streamOf } from '../../../events/schema-check.ts';
 import { createUpcast, upcast } from '../../../events/upcast.ts';
+import { exactly } from '../../patterns.ts';
 import { routeAdded } from './given-log.ts';
 
 const asEvent = (type: string, entity: string, data: unknown, version = 1): AnyEvent =>
@@ -12,14 +13,20 @@ const asEvent = (type: string, entity: string, data: unknown, version = 1): AnyE
 t.test('data is held to the schema of its type', async (t) => {
   const { data } = routeAdded(1);
   t.same(dataFaults('route.added', 1, data), []);
-  t.match(dataFaults('route.added', 1, { ...data, priority: 65_536 }), [{ pointer: '/data/priority' }]);
+  t.match(
+    dataFaults('route.added', 1, { ...data, priority: 65_536 }),
+    exactly([{ pointer: '/data/priority' }]),
+  );
   t.ok(dataFaults('route.added', 1, { ...data, extra: 1 }).length > 0);
   t.ok(dataFaults('route.added', 1, []).length > 0);
   t.ok(dataFaults('route.added', 1, null).length > 0);
-  t.match(dataFaults('route.added', 0, data), [{ pointer: '/version' }], 'a version that never was');
+  t.match(dataFaults('route.added', 0, data), exactly([{ pointer: '/version' }]), 'a version that never was');
   t.same(dataFaults('route.added', 2, { anything: 1 }), [], 'a newer version is a newer peer');
   t.same(dataFaults('tariff.changed', 1, { anything: 1 }), []);
-  t.match(dataFaults('tariff.changed', 1, { blob: 'x'.repeat(MAX_DATA_BYTES) }), [{ pointer: '/data' }]);
+  t.match(
+    dataFaults('tariff.changed', 1, { blob: 'x'.repeat(MAX_DATA_BYTES) }),
+    exactly([{ pointer: '/data' }]),
+  );
   t.equal(streamOf('route.added'), 'config');
   t.equal(streamOf('agent.started'), 'local');
   t.equal(streamOf('tariff.changed'), undefined);
@@ -38,9 +45,10 @@ t.test('date-time is enforced', async (t) => {
     signature: `${'A'.repeat(86)}==`,
   };
   t.same(dataFaults('license.installed', 1, { license }), []);
-  t.match(dataFaults('license.installed', 1, { license: { ...license, expires_at: 'tomorrow' } }), [
-    { pointer: '/data/license/expires_at' },
-  ]);
+  t.match(
+    dataFaults('license.installed', 1, { license: { ...license, expires_at: 'tomorrow' } }),
+    exactly([{ pointer: '/data/license/expires_at' }]),
+  );
 });
 
 t.test('every schema closes its objects, so that a misspelt field is not lost in silence', async (t) => {

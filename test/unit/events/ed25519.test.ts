@@ -95,11 +95,11 @@ t.test('keys that prove nothing are refused', async (t) => {
     ['too short', '00'.repeat(31)],
   ] as const) {
     t.notOk(isPublicKey(hex(key)), what);
-    t.throws(() => publicKeyObject(hex(key)), what);
+    t.throws(() => publicKeyObject(hex(key)), /key/, what);
     t.notOk(verifyPortable(hex(key), new Uint8Array(1), new Uint8Array(64)), what);
   }
   t.ok(isPublicKey(publicKeyOfSeed(new Uint8Array(32))));
-  t.throws(() => publicKeyOfSeed(new Uint8Array(31)));
+  t.throws(() => publicKeyOfSeed(new Uint8Array(31)), /seed/);
   t.notOk(
     verify(publicKeyObject(publicKeyOfSeed(new Uint8Array(32))), new Uint8Array(1), new Uint8Array(63)),
   );

@@ -8,6 +8,7 @@ import type { AnyEvent } from '../../../events/envelope.ts';
 import { formatHlc } from '../../../events/hlc.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { verifyLog } from '../../../events/verify.ts';
+import { exactly } from '../../patterns.ts';
 import {
   agentStarted,
   keyOf,
@@ -154,7 +155,7 @@ t.test('only whole signed transactions are stored', async (t) => {
   t.equal(log.head, 3);
   t.match(atOnce(log.receiving(origin, keyOf(1), events.slice(3, 5))), {
     kind: 'appended',
-    events: [],
+    events: exactly([]),
     ignored: 2,
   });
   t.equal(log.range(origin, 1, 2).at(-1)?.seq, 1, 'a range is cut at a signature');

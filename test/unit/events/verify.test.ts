@@ -7,6 +7,7 @@ import { LogError } from '../../../events/log/errors.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { startChecksPages, verifyLog } from '../../../events/verify.ts';
+import { exactly } from '../../patterns.ts';
 import {
   agentStarted,
   keyOf,
@@ -51,7 +52,7 @@ t.test('a sound log verifies, in constant pages', async (t) => {
     events: 60,
     transactions: 50,
     chains: { length: 3 },
-    keyConflicts: [],
+    keyConflicts: exactly([]),
   });
   t.same(progress, [60]);
 });

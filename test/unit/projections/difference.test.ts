@@ -12,6 +12,7 @@ import {
   undoings,
 } from '../../../projections/drift-history.ts';
 import { DESIRED_NAMES } from '../../../projections/projection-names.ts';
+import { exactly } from '../../patterns.ts';
 import { deriveOne, desiredDigest } from './derived.ts';
 import { foldOf, History, id, peer } from './history.ts';
 
@@ -70,7 +71,7 @@ t.test('a difference names the thing, the field and the event, in both direction
   const difference = await compareMoments(log, one, { from: { position: from }, to: undefined });
   t.match(
     difference.changes.filter(({ projection }) => projection === 'services' || projection === 'routes'),
-    [
+    exactly([
       {
         kind: 'changed',
         label: 'service other',
@@ -84,11 +85,11 @@ t.test('a difference names the thing, the field and the event, in both direction
         item: gone,
         event: { id: deleted.id, position: deleted.position, type: 'route.deleted' },
       },
-    ],
+    ]),
   );
   t.match(
     difference.changes.filter(({ projection }) => projection === 'firewall'),
-    [{ kind: 'removed', item: gone, event: { id: deleted.id } }],
+    exactly([{ kind: 'removed', item: gone, event: { id: deleted.id } }]),
   );
   t.notOk(
     difference.changes.some(({ item }) => item === route),
@@ -99,7 +100,7 @@ t.test('a difference names the thing, the field and the event, in both direction
     to: { position: from },
     projection: 'routes',
   });
-  t.match(back.changes, [{ kind: 'added', item: gone, event: { id: deleted.id } }]);
+  t.match(back.changes, exactly([{ kind: 'added', item: gone, event: { id: deleted.id } }]));
   t.same((await compareMoments(log, one, { from: undefined, to: undefined })).changes, []);
   const made = history.service(two, 2, two, one);
   const { id: creation } = history.events.at(-1) ?? {};

@@ -6,6 +6,7 @@ import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { storeSnapshot } from '../../../projections/snapshot.ts';
+import { exactly } from '../../patterns.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { History, id, peer } from './history.ts';
 import { MemoryLog } from './memory-log.ts';
@@ -83,9 +84,12 @@ t.test('the entry and the exit of one service desire their own side of it', asyn
   const { make } = setup(h.events);
   const [entry, exit, third] = [make(peer(1)), make(peer(2)), make(peer(3))];
   for (const one of [entry, exit, third]) one.start();
-  t.match(entry.desired('tproxy'), { entries: [{ service_id: service, peer_id: peer(2) }], exits: [] });
+  t.match(entry.desired('tproxy'), {
+    entries: [{ service_id: service, peer_id: peer(2) }],
+    exits: exactly([]),
+  });
   t.match(exit.desired('tproxy'), {
-    entries: [],
+    entries: exactly([]),
     exits: [{ peer_id: peer(1) }],
   });
   t.match(atOnce(exit.desiredRoutes()).exits.get(peer(1)), [
@@ -156,7 +160,7 @@ t.test('a snapshot of another fold, damaged, or of a longer log is not used', as
     next.start();
     t.equal(next.digest(), digest);
   }
-  t.match(problems, [/damaged/, /damaged/, /newer than the log/]);
+  t.match(problems, exactly([/damaged/, /damaged/, /newer than the log/]));
 });
 
 t.test('replay shows any moment, live or not, and changes nothing', async (t) => {
@@ -223,7 +227,7 @@ t.test('verify folds the log anew; rebuild puts the result in place', async (t) 
   const { log, make } = setup(h.events);
   const projections = make();
   projections.start();
-  t.match(await projections.verify(), { matches: true, differing: [], events: h.events.length });
+  t.match(await projections.verify(), { matches: true, differing: exactly([]), events: h.events.length });
   // A view that went wrong: the log now says something the fold has not heard.
   const held = log.events.find((event) => event.entity === service) as { data: { name: string } } | undefined;
   if (held) held.data.name = 'as the log says';

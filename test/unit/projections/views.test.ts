@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { ClientId, RouteKey, ServiceId } from '../../../events/brand.ts';
 import type { Fold } from '../../../projections/fold.ts';
+import { exactly } from '../../patterns.ts';
 import { deriveOne } from './derived.ts';
 import { given, type History, id, peer, serviceSettings } from './history.ts';
 
@@ -262,7 +263,7 @@ t.test('credentials', async (t) => {
         revoked: false,
         version: 2,
       });
-      t.match(fold.credentials.get(id('cli', 2) as ClientId), { revoked: true, previous: [] });
+      t.match(fold.credentials.get(id('cli', 2) as ClientId), { revoked: true, previous: exactly([]) });
       t.equal(fold.credentials.size, 2);
     });
   });

@@ -9,6 +9,7 @@ import { atOnce } from '../../../events/slices.ts';
 import { compareMoments } from '../../../projections/difference.ts';
 import { replay } from '../../../projections/replay.ts';
 import { createWaypoints } from '../../../projections/waypoints.ts';
+import { exactly } from '../../patterns.ts';
 import {
   keyOf,
   openHost,
@@ -102,7 +103,7 @@ t.test('a damaged waypoint is reported and skipped', async (t) => {
   const history = open();
   const right = await replay(log, log.origin, at(5_001));
   t.same(await replay(history, log.origin, at(5_001)), right);
-  t.match(problems.splice(0), [/waypoint 5000 is unusable/]);
+  t.match(problems.splice(0), exactly([/waypoint 5000 is unusable/]));
   history.clear();
   await history.shortcuts.upTo();
   t.same(await replay(history, log.origin, at(5_001)), right);

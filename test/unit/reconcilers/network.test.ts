@@ -8,6 +8,7 @@ import {
   type FakeKernelOptions,
 } from '../../../src/kernel/kernel.fake.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
+import { exactly } from '../../patterns.ts';
 import { serviceId } from './harness.ts';
 
 const wanted = (n: number, settings: Partial<DesiredInterface> = {}): DesiredInterface => ({
@@ -84,7 +85,7 @@ t.test('changes addresses in place, and makes a device anew that is another', as
   ]);
   t.equal((await kernel.rt.links()).find((link) => link.name === 'svc_1')?.index, before?.index);
   state.desired = [wanted(1, { mac: '02:00:00:00:00:0f' })];
-  t.match((await plan()).steps, [{ kind: 'delete' }, { kind: 'create' }]);
+  t.match((await plan()).steps, exactly([{ kind: 'delete' }, { kind: 'create' }]));
   await pass();
   t.equal((await kernel.rt.links()).find((link) => link.name === 'svc_1')?.mac, '02:00:00:00:00:0f');
   t.strictSame((await plan()).differences, []);
@@ -110,9 +111,10 @@ t.test('a device of that name which is not ours is reported, never adopted, neve
   const { kernel, pass, links } = await setup([wanted(1), wanted(2)]);
   kernel.addDevice({ name: 'svc_1', kind: 'veth' });
   const planned = await pass();
-  t.match(planned.problems, [
-    { service_id: serviceId(1), reason: /svc_1 exists and is not Arctic's \(veth\)/ },
-  ]);
+  t.match(
+    planned.problems,
+    exactly([{ service_id: serviceId(1), reason: /svc_1 exists and is not Arctic's \(veth\)/ }]),
+  );
   t.strictSame(await links(), ['eth0', 'lo', 'svc_1', 'svc_2'].sort());
   t.equal((await kernel.rt.links()).find((link) => link.name === 'svc_1')?.kind, 'veth');
 });
@@ -120,7 +122,7 @@ t.test('a device of that name which is not ours is reported, never adopted, neve
 t.test('of two services whose ids are cut to one name the older has the interface', async (t) => {
   const { pass, kernel } = await setup([wanted(1), wanted(2, { name: 'svc_1' })]);
   const planned = await pass();
-  t.match(planned.problems, [{ service_id: serviceId(2), reason: /taken by svc_/ }]);
+  t.match(planned.problems, exactly([{ service_id: serviceId(2), reason: /taken by svc_/ }]));
   t.equal((await kernel.rt.links()).find((link) => link.name === 'svc_1')?.alias, `arctic:${serviceId(1)}`);
 });
 
@@ -154,17 +156,19 @@ t.test(
 
 t.test('without a parent interface it says which is missing', async (t) => {
   const named = await setup([wanted(1)], 'eth7');
-  t.match((await named.pass()).problems, [
-    { reason: /parent interface eth7 \(PARENT_INTERFACE\) does not exist/ },
-  ]);
+  t.match(
+    (await named.pass()).problems,
+    exactly([{ reason: /parent interface eth7 \(PARENT_INTERFACE\) does not exist/ }]),
+  );
   const { kernel, parent, reconciler } = await setup([wanted(1)]);
   const byRoute = createNetworkReconciler(
     { parentInterface: undefined },
     { kernel, desired: () => [wanted(1)] },
   );
-  t.match((await byRoute.plan([wanted(1)], await byRoute.observe())).problems, [
-    { reason: /no default route/ },
-  ]);
+  t.match(
+    (await byRoute.plan([wanted(1)], await byRoute.observe())).problems,
+    exactly([{ reason: /no default route/ }]),
+  );
   await kernel.rt.addAddress(parent.index, '192.0.2.2/24');
   await kernel.rt.setLink(parent.index, { up: true });
   await kernel.rt.addRoute({
@@ -175,9 +179,10 @@ t.test('without a parent interface it says which is missing', async (t) => {
     gateway: '192.0.2.1',
     oif: parent.index,
   });
-  t.match((await byRoute.plan([wanted(1)], await byRoute.observe())).steps, [
-    { kind: 'create', parentIndex: parent.index },
-  ]);
+  t.match(
+    (await byRoute.plan([wanted(1)], await byRoute.observe())).steps,
+    exactly([{ kind: 'create', parentIndex: parent.index }]),
+  );
   t.equal(reconciler.name, 'network');
 });
 
@@ -189,12 +194,15 @@ t.test(
     await pass();
     kernel.contest('10.5.0.1', '02:00:00:00:0a:0a', true);
     const before = await pass();
-    t.match(before.problems, [
-      {
-        service_id: serviceId(1),
-        reason: /another host \(02:00:00:00:0a:0a\).* has the address 10\.5\.0\.1\/24/,
-      },
-    ]);
+    t.match(
+      before.problems,
+      exactly([
+        {
+          service_id: serviceId(1),
+          reason: /another host \(02:00:00:00:0a:0a\).* has the address 10\.5\.0\.1\/24/,
+        },
+      ]),
+    );
     t.strictSame(await cidrs(), []);
     t.strictSame((await pass()).differences, []);
     kernel.contest('10.5.0.1', undefined);
@@ -202,7 +210,7 @@ t.test(
     t.strictSame(await cidrs(), ['10.5.0.1/24'], 'back once nobody else has it');
     kernel.contest('10.5.0.1', '02:00:00:00:0a:0a', false);
     const later = await pass();
-    t.match(later.problems, [{ reason: /02:00:00:00:0a:0a/ }]);
+    t.match(later.problems, exactly([{ reason: /02:00:00:00:0a:0a/ }]));
     t.strictSame(later.differences, [], 'what was ours is defended');
     kernel.contest('10.5.0.1', '02:00:00:00:01:00', true);
     t.strictSame((await pass()).problems, [], 'an answer of another device of this host is none');
@@ -217,11 +225,12 @@ t.test('its parameters and its own answers to ARP are looked after, where the ke
   await kernel.other.sysctl.write(key, '0');
   t.strictSame((await plan()).differences, [], 'no filter at all is as good');
   await kernel.other.sysctl.write('net.ipv4.conf.all.rp_filter', '1');
-  t.match((await pass()).differences, [{ item: `sysctl ${key}`, desired: '2', observed: '0' }]);
+  t.match((await pass()).differences, exactly([{ item: `sysctl ${key}`, desired: '2', observed: '0' }]));
   await kernel.other.nft.deleteTable('arp', 'arctic');
-  t.match((await pass()).differences, [
-    { item: 'table arp arctic', desired: '10.5.0.1 on svc_1', observed: null },
-  ]);
+  t.match(
+    (await pass()).differences,
+    exactly([{ item: 'table arp arctic', desired: '10.5.0.1 on svc_1', observed: null }]),
+  );
   t.strictSame((await plan()).differences, []);
   state.desired = [];
   await pass();
@@ -236,12 +245,15 @@ t.test('its parameters and its own answers to ARP are looked after, where the ke
 t.test("an address that is the host's own is never the interface's", async (t) => {
   const { kernel, parent, pass, plan } = await setup([wanted(1, { ipv6_cidr: 'fd00::1/64' as Cidr })]);
   await kernel.rt.addAddress(parent.index, '10.5.0.1/16');
-  t.match((await pass()).problems, [
-    {
-      service_id: serviceId(1),
-      reason: "the address 10.5.0.1/24 is this host's own, on eth0: give the service another",
-    },
-  ]);
+  t.match(
+    (await pass()).problems,
+    exactly([
+      {
+        service_id: serviceId(1),
+        reason: "the address 10.5.0.1/24 is this host's own, on eth0: give the service another",
+      },
+    ]),
+  );
   t.strictSame(
     (await kernel.rt.addresses()).map(({ cidr }) => cidr),
     ['10.5.0.1/16', 'fd00::1/64'],
@@ -261,12 +273,16 @@ t.test('an address whose network cannot be asked is a problem of its service alo
   kernel.refuseClaims('EAFNOSUPPORT');
   await kernel.rt.deleteLink((await kernel.rt.links()).find(({ name }) => name === 'svc_2')?.index ?? 0);
   const planned = await pass();
-  t.match(planned.problems, [
-    {
-      service_id: serviceId(1),
-      reason: /a duplicate of the address 10\.5\.0\.1\/24 \(socket: EAFNOSUPPORT\): .* must allow AF_PACKET/,
-    },
-  ]);
+  t.match(
+    planned.problems,
+    exactly([
+      {
+        service_id: serviceId(1),
+        reason:
+          /a duplicate of the address 10\.5\.0\.1\/24 \(socket: EAFNOSUPPORT\): .* must allow AF_PACKET/,
+      },
+    ]),
+  );
   t.ok((await links()).includes('svc_2'), 'the others are looked after');
   kernel.refuseClaims(undefined);
   t.strictSame((await pass()).problems, []);

@@ -27,7 +27,7 @@ t.test('each errno at each request', async (t) => {
   const quiet = await makeHost();
   await quiet.runner.reconcilers.start();
   await quiet.runner.clock.advance(1_000);
-  t.ok(quiet.runner.reconcilers.status().every(({ state }) => state === 'applied'));
+  t.strictSame(new Set(quiet.runner.reconcilers.status().map(({ state }) => state)), new Set(['applied']));
   const started = await held(quiet.kernel);
   quiet.history.route(peer(1), 18, quiet.service, null, '10.10.0.0/16' as never, { number: 18 });
   quiet.append();
@@ -102,7 +102,7 @@ t.test('an older kernel: no owner flag, no DESTROY, no acknowledgement at the en
   await runner.reconcilers.start();
   await runner.clock.advance(1_000);
   const before = await held(kernel);
-  t.ok(runner.reconcilers.status().every(({ state }) => state === 'applied'));
+  t.strictSame(new Set(runner.reconcilers.status().map(({ state }) => state)), new Set(['applied']));
   t.not((await kernel.nft.readTable('inet', 'arctic')).table?.owned, true, 'the flag is not asked for');
   await kernel.other.nft.deleteTable('inet', 'arctic');
   await runner.clock.advance(1_000);

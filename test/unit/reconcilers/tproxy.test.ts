@@ -3,6 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { DesiredTproxy, DesiredTproxyService } from '../../../projections/desired/contract.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { createTproxyReconciler } from '../../../src/reconcilers/tproxy.ts';
+import { exactly } from '../../patterns.ts';
 import { routesOf } from '../projections/route-tables.ts';
 import { serviceId } from './harness.ts';
 
@@ -52,12 +53,18 @@ t.test('tells the engine its entries, its exits and where the peers are', async 
     entries: [service(1, { bandwidth_limit_mbps: 2.5 })],
     exits: [service(2, { transport_type: 'kcp' })],
   });
-  t.match((await pass()).differences, [
-    { item: `entry ${serviceId(1)}`, desired: /s1 with .* over tcp, mark 0x41000001, limit 2500000 bit\/s/ },
-    { item: `exit ${serviceId(2)}`, desired: /1 destinations/ },
-    { item: `peer ${peer(1)}`, desired: '10.0.0.1:61000' },
-    { item: `peer ${peer(2)}`, desired: '10.0.0.2:61000' },
-  ]);
+  t.match(
+    (await pass()).differences,
+    exactly([
+      {
+        item: `entry ${serviceId(1)}`,
+        desired: /s1 with .* over tcp, mark 0x41000001, limit 2500000 bit\/s/,
+      },
+      { item: `exit ${serviceId(2)}`, desired: /1 destinations/ },
+      { item: `peer ${peer(1)}`, desired: '10.0.0.1:61000' },
+      { item: `peer ${peer(2)}`, desired: '10.0.0.2:61000' },
+    ]),
+  );
   t.match(configured(), {
     entries: [{ serviceId: serviceId(1), limitBitsPerSecond: 2_500_000 }],
     exits: [
@@ -76,25 +83,29 @@ t.test('a peer that moves is a change of what is desired', async (t) => {
   const digest = reconciler.digest('');
   hosts.set(peer(1), '10.9.9.9');
   t.not(reconciler.digest(''), digest);
-  t.match((await pass()).differences, [
-    { item: `peer ${peer(1)}`, desired: '10.9.9.9:61000', observed: '10.0.0.1:61000' },
-  ]);
+  t.match(
+    (await pass()).differences,
+    exactly([{ item: `peer ${peer(1)}`, desired: '10.9.9.9:61000', observed: '10.0.0.1:61000' }]),
+  );
   t.equal(configured().peers[0]?.host, '10.9.9.9');
 });
 
 t.test('a service whose peer has no known address is a problem of that service', async (t) => {
   const { pass } = setup({ entries: [service(1), service(3)], exits: [] });
-  t.match((await pass()).problems, [{ service_id: serviceId(3), reason: /not known/ }]);
+  t.match((await pass()).problems, exactly([{ service_id: serviceId(3), reason: /not known/ }]));
 });
 
 t.test('services that go are told too, and a stop takes everything away', async (t) => {
   const { pass, state, configured, reconciler } = setup({ entries: [service(1), service(2)], exits: [] });
   await pass();
   state.desired = { entries: [service(2)], exits: [] };
-  t.match((await pass()).differences, [
-    { item: `entry ${serviceId(1)}`, desired: null },
-    { item: `peer ${peer(1)}`, desired: null },
-  ]);
+  t.match(
+    (await pass()).differences,
+    exactly([
+      { item: `entry ${serviceId(1)}`, desired: null },
+      { item: `peer ${peer(1)}`, desired: null },
+    ]),
+  );
   await reconciler.cleanup('shutdown');
   t.strictSame(configured(), { entries: [], exits: [], peers: [] });
 });

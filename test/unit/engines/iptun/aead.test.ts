@@ -188,8 +188,9 @@ t.test('official vectors and the reference code', async (t) => {
     bytes[bit >> 3] = (bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7));
     return ['open', aead, ...[key, nonce, aad, bytes].map((one) => hex(one.toString('hex')))].join(' ');
   });
-  t.ok(
-    ask(spoilt).every((answer) => answer === 'refused'),
+  t.strictSame(
+    ask(spoilt),
+    spoilt.map(() => 'refused'),
     'a single changed bit is refused',
   );
   const opened = ask(
