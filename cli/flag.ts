@@ -6,8 +6,8 @@ export interface Flag {
   readonly name: string;
   /** One letter. */
   readonly short?: string;
-  /** `boolean` takes no value (or `=true`/`=false`); `list` takes commas and may be repeated. */
-  readonly type: 'boolean' | 'text' | 'integer' | 'number' | 'list';
+  /** `boolean` takes no value (or `=true`/`=false`); `list` and `networks` take commas and may be repeated. */
+  readonly type: 'boolean' | 'text' | 'integer' | 'number' | 'list' | 'networks';
   /** Placeholder in help: `HOST:PORT`. */
   readonly value?: string;
   readonly summary: string;

@@ -33,6 +33,22 @@ function checkChoice(flag: Flag, value: string): string {
   return value;
 }
 
+/** An empty value names no network. A gap between commas is refused: an unset variable there would lose one. */
+function readNetworks(flag: Flag, text: string): readonly string[] {
+  const networks = text === '' ? [] : text.split(',').map((part) => part.trim());
+  if (networks.includes('')) throw usageFailure(`--${flag.name} has an empty item in '${text}'.`);
+  return networks;
+}
+
+/** One note for each repeated flag that keeps only its last value. It shows no value, which may be a secret. */
+export const repetitionNotes = (
+  flags: readonly Flag[],
+  options: Readonly<Record<string, unknown>>,
+): readonly string[] =>
+  flags
+    .filter(({ name, type }) => type !== 'list' && type !== 'networks' && Array.isArray(options[name]))
+    .map(({ name }) => `Note: --${name} is given more than once; only the last one counts.`);
+
 /**
  * Wraps what sade parsed. Every value is checked here once, so that a command reads values that hold.
  * @throws Failure (usage) naming the first flag whose value does not fit.
@@ -49,6 +65,8 @@ export function createInput(
     const raw = options[flag.name];
     if (raw === undefined) continue;
     if (flag.type === 'boolean') values.set(flag.name, last(raw) === true);
+    else if (flag.type === 'networks')
+      values.set(flag.name, [...new Set([raw].flat().flatMap((one) => readNetworks(flag, String(one))))]);
     else if (flag.type === 'list') {
       const parts = (Array.isArray(raw) ? raw : [raw]).flatMap((one) => String(one).split(','));
       values.set(

@@ -64,11 +64,11 @@ export async function localNotes(
     : notes;
 }
 
-/** The notes on a route that is stored. */
+/** The notes on routes that are stored. */
 export async function routeNotes(
   client: Client,
   serviceId: string,
-  number: number | undefined,
+  numbers: readonly number[],
 ): Promise<readonly string[]> {
   try {
     const path = `/v1/services/${encodeURIComponent(serviceId)}` as const;
@@ -76,12 +76,14 @@ export async function routeNotes(
     const entry = await client.get(`/v1/peers/${service.source_peer_id}`);
     if (entry.state !== 'active')
       return [`Note: ${entry.name} is ${entry.state}, so the route was not compared with its own networks.`];
-    const route = await client.get(`${path}/routes/${String(number)}`);
+    const routes: NotedRoute[] = [];
+    for (const number of numbers)
+      routes.push({ ...(await client.get(`${path}/routes/${String(number)}`)), exits: namedExits(service) });
     return await localNotes(
       client,
       entry,
-      [{ ...route, exits: namedExits(service) }],
-      `'arctic routes update ${number} --service ${shellWord(service.name)} --include-local'`,
+      routes,
+      `'arctic routes update ${numbers.length > 1 ? 'ROUTE' : numbers[0]} --service ${shellWord(service.name)} --include-local'`,
     );
   } catch (error) {
     if (error instanceof Failure) return [];

@@ -7,7 +7,7 @@ import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
 import type { Flag } from './flag.ts';
 import { commandHelp, groupHelp, mainHelp, overview } from './help.ts';
-import { createInput } from './input.ts';
+import { createInput, repetitionNotes } from './input.ts';
 import { createStyle } from './style.ts';
 import { GROUPS } from './table.ts';
 import { printable, processTerminal, type Terminal } from './terminal.ts';
@@ -90,6 +90,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
   const { command } = parsed;
   const { args, options } = dispatch(command, parsed.line, version);
   const input = createInput(command.name, flagsOf(command), args, options);
+  for (const note of repetitionNotes(flagsOf(command), options)) terminal.note(note);
   const [{ createContext }, run] = await Promise.all([import('./session.ts'), command.load()]);
   const context = await createContext(input, {
     env,

@@ -30,20 +30,37 @@ function routeNumber(text: string): string {
 /** What becomes of connections that are established already. */
 export const flowEffect = (input: Input) => (input.flag('reset-flows') ? { reset_flows: true } : {});
 
-/** An empty value takes a CIDR away. */
-const orNull = (text: string): string | null => (text === '' ? null : text);
-
-function ruleOf(input: Input): Record<string, unknown> {
-  const source = input.text('source-cidr');
-  const dest = input.text('dest-cidr');
+function settingsOf(input: Input): Record<string, unknown> {
   const priority = input.number('priority');
   const local = input.toggle('include-local');
   return {
     ...(local === undefined ? {} : { include_local: local }),
     ...(priority === undefined ? {} : { priority }),
-    ...(source === undefined ? {} : { source_cidr: orNull(source) }),
-    ...(dest === undefined ? {} : { dest_cidr: orNull(dest) }),
   };
+}
+
+/** Each source with each destination of its family. A network without such a partner is paired too, so that the agent refuses it. */
+function pairsOf(sources: readonly string[], dests: readonly string[]) {
+  if (sources.length === 0) return dests.map((dest_cidr) => ({ dest_cidr }));
+  if (dests.length === 0) return sources.map((source_cidr) => ({ source_cidr }));
+  const fits = (cidr: string, others: readonly string[]) =>
+    others.some((other) => other.includes(':') === cidr.includes(':'));
+  return sources.flatMap((source_cidr) =>
+    dests
+      .filter((dest) => fits(dest, [source_cidr]) || !fits(dest, sources) || !fits(source_cidr, dests))
+      .map((dest_cidr) => ({ source_cidr, dest_cidr })),
+  );
+}
+
+/** An empty value takes the CIDR away. */
+function changeOfSide(input: Input, side: 'source' | 'dest'): Record<string, unknown> {
+  const networks = input.list(`${side}-cidr`);
+  if (networks === undefined) return {};
+  if (networks.length > 1)
+    throw usageFailure(
+      `a route has one --${side}-cidr, not ${networks.length}. Add the others with 'arctic routes add'.`,
+    );
+  return { [`${side}_cidr`]: networks[0] ?? null };
 }
 
 export const list: Run = async (context, input) => {
@@ -78,23 +95,24 @@ export const list: Run = async (context, input) => {
 };
 
 export const add: Run = async (context, input) => {
-  const rule = ruleOf(input);
-  if (!rule.source_cidr && !rule.dest_cidr)
-    throw usageFailure('a route needs --source-cidr, --dest-cidr, or both.');
+  const pairs = pairsOf(input.list('source-cidr') ?? [], input.list('dest-cidr') ?? []);
+  const routes = pairs.map((pair) => ({ ...settingsOf(input), ...pair }));
+  if (routes.length === 0) throw usageFailure('a route needs --source-cidr, --dest-cidr, or both.');
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
-  const answer = await client.post(routesPath(service), { body: { routes: [rule] } });
+  const answer = await client.post(routesPath(service), { body: { routes } });
   await context.output.either(
     answer,
-    () => `Route ${show(answer, 'route_ids')} added to service ${input.requiredText('service')}.\n`,
+    () =>
+      `${routes.length > 1 ? 'Routes' : 'Route'} ${answer.route_ids.join(', ')} added to service ${input.requiredText('service')}.\n`,
   );
-  for (const note of await routeNotes(client, service, answer.route_ids[0])) context.terminal.note(note);
+  for (const note of await routeNotes(client, service, answer.route_ids)) context.terminal.note(note);
   return EXIT.success;
 };
 
 export const update: Run = async (context, input) => {
   const route = routeNumber(input.arg(0));
-  const body = ruleOf(input);
+  const body = { ...settingsOf(input), ...changeOfSide(input, 'source'), ...changeOfSide(input, 'dest') };
   if (Object.keys(body).length === 0)
     throw usageFailure('nothing to change: give --priority, --source-cidr, --dest-cidr or --include-local.');
   const client = await context.client();
@@ -102,7 +120,7 @@ export const update: Run = async (context, input) => {
   const row = await client.put(`${routesPath(service)}/${route}`, { body, query: flowEffect(input) });
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
   if ('dest_cidr' in body || 'include_local' in body)
-    for (const note of await routeNotes(client, service, row.id)) context.terminal.note(note);
+    for (const note of await routeNotes(client, service, [row.id])) context.terminal.note(note);
   return EXIT.success;
 };
 

@@ -36,11 +36,19 @@ export interface ServiceAnswer {
   /** Peer id. */
   readonly target: string;
   readonly targetName: string;
+  /** One or more networks, with commas between them. */
   readonly destination: string;
   readonly onFailure?: 'direct' | 'reject';
   /** Only the route is new. */
   readonly existed?: true;
 }
+
+/** The networks of the answer that have no route yet. */
+export const unrouted = (
+  { destination }: ServiceAnswer,
+  routes: readonly { readonly dest_cidr: string | null }[],
+): readonly string[] =>
+  destination.split(',').filter((cidr) => !routes.some(({ dest_cidr }) => dest_cidr === cidr));
 
 /** The settings of the agent that follow from the answers. */
 export function settingsOf({ parent, tls }: Answers, configDir: string): Readonly<Record<string, string>> {

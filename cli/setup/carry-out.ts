@@ -25,6 +25,7 @@ import {
   type ServiceAnswer,
   type Standing,
   settingsOf,
+  unrouted,
 } from './answers.ts';
 import { startInBackground, untilTrue } from './background.ts';
 import { selfSign, tlsFiles } from './certificate.ts';
@@ -311,7 +312,7 @@ async function serviceNamed(client: Client, name: string): Promise<Service | und
 /** Makes the service and its route, each unless it is there, and waits until the host has applied them. */
 export async function makeService(work: Work, client: Client, service: ServiceAnswer): Promise<Service> {
   const { context, did } = work;
-  const { name, target, targetName, destination } = service;
+  const { name, target, targetName } = service;
   let row = await serviceNamed(client, name);
   if (row === undefined) {
     row = await client.post('/v1/services', {
@@ -320,12 +321,12 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
     did(`made service ${name} to ${targetName}`);
   }
   const id = show(row, 'id');
-  const routes = row['routes'];
-  if (!routes.some((route) => route['dest_cidr'] === destination)) {
-    const body = { routes: [{ priority: 100, dest_cidr: destination }] };
+  const networks = unrouted(service, row['routes']);
+  if (networks.length > 0) {
+    const body = { routes: networks.map((dest_cidr) => ({ priority: 100, dest_cidr })) };
     const { route_ids } = await client.post(`/v1/services/${id}/routes`, { body });
-    did(`routed ${destination} into ${service.existed ? `the existing service ${name}` : 'it'}`);
-    for (const note of await routeNotes(client, id, route_ids[0])) context.terminal.note(note);
+    did(`routed ${networks.join(', ')} into ${service.existed ? `the existing service ${name}` : 'it'}`);
+    for (const note of await routeNotes(client, id, route_ids)) context.terminal.note(note);
   }
   context.terminal.status('waiting for the kernel ...');
   const state = async (forwarded?: string): Promise<string> => {

@@ -34,15 +34,15 @@ export function cidrFault(text: string): Fault {
 }
 
 /** Whether an address to connect to lies behind a route. */
-export function insideFault(text: string, cidr: string): Fault {
+export function insideFault(text: string, cidrs: string): Fault {
   const address = parseTyped(text);
   if (address === undefined || isIP(address.host) === 0)
     return 'An IP address and a port, such as 192.168.100.10:443.';
-  const [network, bits] = ipaddr.parseCIDR(cidr);
+  const networks = cidrs.split(',').map((cidr) => ipaddr.parseCIDR(cidr));
   const ip = ipaddr.parse(address.host);
-  return ip.kind() === network.kind() && ip.match(network, bits)
+  return networks.some(([network, bits]) => ip.kind() === network.kind() && ip.match(network, bits))
     ? undefined
-    : `${address.host} is not in ${cidr}, so it would not go through the service.`;
+    : `${address.host} is not in ${cidrs}, so it would not go through the service.`;
 }
 
 export interface CheckedLicense {

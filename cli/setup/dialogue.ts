@@ -3,7 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
 import { fold } from '../output.ts';
-import { type Answers, type PlanInput, planLines, withoutLast } from './answers.ts';
+import { type Answers, type PlanInput, planLines, unrouted, withoutLast } from './answers.ts';
 import { withWayBack } from './ask.ts';
 import { interview, type World } from './interview.ts';
 import { askProof, askService, type Surroundings } from './service-interview.ts';
@@ -48,12 +48,11 @@ export function agreeOnService(
 ): Promise<Answers> {
   const { service: earlier, prove, ...host } = saved;
   const routes = around.services.find(({ name }) => name === earlier?.name)?.routes ?? [];
-  const flagged = world.input.text('dest-cidr') !== undefined;
+  const flagged = world.input.list('dest-cidr') !== undefined;
   // The service is created right after the last question, the one about the test.
-  const gone =
-    earlier && prove !== undefined && !routes.some(({ dest_cidr }) => dest_cidr === earlier.destination);
+  const gone = earlier && prove !== undefined && unrouted(earlier, routes).length > 0;
   if (gone && !flagged) {
-    const text = `The earlier setup chose service ${earlier.name} for ${earlier.destination}. That route does not exist now, and is not recreated.`;
+    const text = `The earlier setup chose service ${earlier.name} for ${unrouted(earlier, routes).join(', ')}. That route does not exist now, and is not recreated.`;
     context.terminal.note(fold(text, context.output.width));
   }
   let known: Answers = gone || flagged ? host : saved;

@@ -38,7 +38,7 @@ async function askTarget({ input, asker }: World, others: readonly Peer[]): Prom
 
 /** Offers the networks that the target reports of itself, except those that this host is connected to as well. */
 async function askNetwork({ input, asker }: World, around: Surroundings, target: Peer): Promise<string> {
-  const given = input.text('dest-cidr');
+  const given = input.list('dest-cidr')?.join();
   if (given !== undefined || asker === undefined) return given ?? '';
   const [own, theirs] = await Promise.all([
     around.networksOf(),
@@ -89,7 +89,7 @@ export async function askService(
   proposed: boolean,
 ): Promise<ServiceAnswer | null> {
   const { input, asker } = world;
-  const flagged = input.text('dest-cidr') !== undefined;
+  const flagged = input.list('dest-cidr') !== undefined;
   const self = around.peers.find(({ is_local }) => is_local);
   const others = around.peers.filter((peer) => peer !== self);
   const own = around.services.filter(({ source_peer_id }) => source_peer_id === self?.id);
@@ -109,8 +109,11 @@ export async function askService(
   if (!wanted) return null;
 
   const target = await askTarget(world, others);
-  const network = checkNetwork(await askNetwork(world, around, target));
-  const destination = 'cidr' in network ? network.cidr : refuseFlag('dest-cidr', `${network.fault}.`);
+  const networks = (await askNetwork(world, around, target)).split(',').map((text) => {
+    const network = checkNetwork(text);
+    return 'cidr' in network ? network.cidr : refuseFlag('dest-cidr', `${network.fault}.`);
+  });
+  const destination = [...new Set(networks)].join();
   const where = { target: target.id, targetName: target.name, destination };
   let name = input.text('service-name') ?? `${self?.name ?? 'service'}-${target.name}`.slice(0, 63);
   const taken = around.services.map((service) => service.name);

@@ -11,11 +11,11 @@ const SERVICE: Flag = {
 const ROUTE: Argument = { name: 'ROUTE', required: true, summary: 'Number of the route in its service.' };
 const SOURCE: Flag = {
   name: 'source-cidr',
-  type: 'text',
+  type: 'networks',
   value: 'CIDR',
   summary: 'Where traffic comes from.',
 };
-const DEST: Flag = { name: 'dest-cidr', type: 'text', value: 'CIDR', summary: 'Where traffic goes to.' };
+const DEST: Flag = { name: 'dest-cidr', type: 'networks', value: 'CIDR', summary: 'Where traffic goes to.' };
 const PRIORITY: Flag = {
   name: 'priority',
   type: 'integer',
@@ -57,6 +57,7 @@ export const ROUTES: Group = {
       summary: 'Add a route to a service.',
       description:
         'Adds a route to a service: a source CIDR, a destination CIDR, or both, of one address family, without host bits. ' +
+        'Repeat a flag, or use commas, to add a route for each network, or for each source and destination of one family. ' +
         "The route excludes the entry's directly connected networks, unless its destination is narrower than the network, or equal to it on the link to the exit.",
       flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, INCLUDE_LOCAL],
       examples: [

@@ -77,9 +77,9 @@ export const SETUP: Group = {
         },
         {
           name: 'dest-cidr',
-          type: 'text',
+          type: 'networks',
           value: 'CIDR',
-          summary: 'Create a service for this network.',
+          summary: 'Create a service for this network; may be repeated.',
         },
         {
           name: 'target-peer',

@@ -104,9 +104,12 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
 
   const arctic = (line: string) =>
     lab.cli('entry', line.split(' '), { env: entry.env, check: false, timeout: 60_000 });
-  const unproved = await arctic('setup --no-unit --yes --dest-cidr 10.91.3.2/32 --prove 10.91.3.2:1');
-  t.match(unproved, { code: 6, stderr: 'into the existing service entry-exit' });
+  const unproved = await arctic(
+    'setup --no-unit --yes --dest-cidr 10.7.0.0/16,10.91.3.2/32 --dest-cidr fd07::/64 --prove 10.91.3.2:1',
+  );
+  t.match(unproved, { code: 6, stderr: /into the existing service\s+entry-exit/ });
   t.notMatch(unproved.stdout, 'services create');
+  t.match((await arctic('routes list')).stdout, /10\.7\.0\.0\/16.*10\.91\.3\.2\/32.*fd07::\/64/s);
   await arctic('services delete entry-exit --yes');
   const again = await lab.cli(
     'entry',
