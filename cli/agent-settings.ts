@@ -3,7 +3,9 @@ import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { ArcticError, EXIT } from '../events/errors.ts';
 import { readSettings, SETTING_NAMES, type Settings } from '../src/settings.ts';
+import { type EnvironmentFile, parseEnvironmentFile } from './environment-file.ts';
 import { errorCode, Failure, systemReason } from './failure.ts';
+import { systemdVersion } from './setup/systemd.ts';
 import { environmentFileOfUnit } from './setup/unit.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -19,18 +21,11 @@ export const environmentFile = (given: Environment, root = ''): string =>
   (given['CONFIG_DIR'] ? undefined : environmentFileOfUnit(root)) ??
   join(given['CONFIG_DIR'] || DEFAULT_CONFIG_DIR, 'arctic.env');
 
-/** `NAME=value` lines as systemd reads them (systemd.exec(5), EnvironmentFile=): comments, and quotes taken off. */
-export function parseEnvironmentFile(text: string): Record<string, string> {
-  const found: Record<string, string> = {};
-  for (const line of text.split('\n')) {
-    const match = /^\s*([A-Za-z_][A-Za-z0-9_]*)=(.*)$/.exec(line);
-    if (match === null || /^\s*[#;]/.test(line)) continue;
-    const raw = (match[2] ?? '').trim();
-    const quoted = /^"((?:[^"\\]|\\.)*)"$|^'([^']*)'$/.exec(raw);
-    found[match[1] ?? ''] = quoted === null ? raw : (quoted[1]?.replace(/\\(.)/g, '$1') ?? quoted[2] ?? '');
-  }
-  return found;
-}
+export const ignoredFile = (file: string, fault: string): string =>
+  `systemd ignores all of ${file}: ${fault}. Save the file as UTF-8.`;
+
+export const ignoredLines = (file: string, { ignored }: EnvironmentFile): readonly string[] =>
+  ignored.map((line) => `Warning: ${file}: ${line}, so systemd ignores it. Correct or delete it.`);
 
 export interface AgentSettings {
   /** What the agent on this host is, or would be, started with. */
@@ -41,6 +36,8 @@ export interface AgentSettings {
   /** Undefined when a setting is not usable; `fault` says which. */
   readonly settings: Settings | undefined;
   readonly fault: string | undefined;
+  /** One for each line of the file that has no effect. */
+  readonly warnings: readonly string[];
   readonly dataDir: string;
   readonly configDir: string;
 }
@@ -48,17 +45,18 @@ export interface AgentSettings {
 /** The settings of the agent on this host: those of the unit, over them those of this command's own environment. */
 export function readAgentSettings(env: Environment): AgentSettings {
   const file = environmentFile(env);
-  let fromFile: Record<string, string> = {};
+  let fromFile: EnvironmentFile = { values: {}, ignored: [], fault: undefined };
   let fault: string | undefined;
   let hidden = false;
   try {
-    fromFile = parseEnvironmentFile(readFileSync(file, 'utf8'));
+    fromFile = parseEnvironmentFile(readFileSync(file), systemdVersion);
+    if (fromFile.fault !== undefined) fault = ignoredFile(file, fromFile.fault);
   } catch (error) {
     hidden = errorCode(error) === 'EACCES';
     if (errorCode(error) !== 'ENOENT') fault = `${file} cannot be read: ${systemReason(error)}.`;
   }
   const own = Object.fromEntries(SETTING_NAMES.flatMap((name) => (env[name] ? [[name, env[name]]] : [])));
-  const merged: Environment = { ...fromFile, ...own };
+  const merged: Environment = { ...fromFile.values, ...own };
   let settings: Settings | undefined;
   try {
     settings = readSettings(merged);
@@ -72,6 +70,7 @@ export function readAgentSettings(env: Environment): AgentSettings {
     hidden,
     settings,
     fault,
+    warnings: ignoredLines(file, fromFile),
     dataDir: settings?.dataDir ?? (merged['DATA_DIR'] || DEFAULT_DATA_DIR),
     configDir: settings?.configDir ?? (merged['CONFIG_DIR'] || DEFAULT_CONFIG_DIR),
   };
@@ -88,9 +87,13 @@ export function urlHere(settings: Settings | undefined): string {
 }
 
 /** `readAgentSettings` for a command that cannot go on without. @throws Failure (configuration) */
-export function requireAgentSettings(env: Environment): AgentSettings & { readonly settings: Settings } {
+export function requireAgentSettings(
+  env: Environment,
+  warn: (text: string) => void,
+): AgentSettings & { readonly settings: Settings } {
   const read = readAgentSettings(env);
-  if (read.settings === undefined)
+  for (const warning of read.warnings) warn(warning);
+  if (read.settings === undefined || (read.fault !== undefined && !read.hidden))
     throw new Failure(EXIT.configuration, read.fault ?? `the settings in ${read.file} are not usable.`);
   return { ...read, settings: read.settings };
 }

@@ -13,13 +13,14 @@ import {
   installCommand,
   parseSettings,
   RESTART_NOTE,
+  settingsWarnings,
   systemctl,
   uninstallAgent,
   unitIsActive,
 } from '../setup/install.ts';
 import { LAUNCHER } from '../setup/launcher.ts';
 import { installRelease } from '../setup/release-file.ts';
-import { systemdRuns } from '../setup/systemd.ts';
+import { policyForbidsRestart, systemdRuns } from '../setup/systemd.ts';
 import { UNIT_NAME, unitIsEnabled, unitIsInstalled, unitPath } from '../setup/unit.ts';
 import { requireReadableData, switchAgent } from '../setup/upgrade.ts';
 
@@ -128,6 +129,7 @@ export const install: Run = async (context, input) => {
     settings: parseSettings(input.list('set') ?? []),
     manPage: await context.manPage(),
   });
+  for (const warning of settingsWarnings(root)) context.terminal.note(warning);
   const start = input.toggle('start') !== false;
   const outcome = await withSystemd(
     [['daemon-reload'], start ? ['enable', '--now', UNIT_NAME] : ['enable', UNIT_NAME]],
@@ -155,6 +157,7 @@ async function upgradeToFile(context: Context, file: string): Promise<Outcome> {
 }
 
 async function upgradeToThis(context: Context, root: string, restart: boolean): Promise<Outcome> {
+  for (const warning of settingsWarnings(root)) context.terminal.note(warning);
   const options = { root, settings: {}, manPage: await context.manPage() };
   const commands = [['daemon-reload'], ...(restart ? [['restart', UNIT_NAME]] : [])];
   if (root !== '') return { steps: installAgent(options), ...(await withSystemd(commands, root)) };
@@ -178,7 +181,9 @@ export const upgrade: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
   const file = input.optionalArg(0);
-  const restart = input.toggle('restart') !== false;
+  // The scripts of the package 1.5.0 run this command without asking the policy.
+  const forbidden = context.env['DPKG_MAINTSCRIPT_PACKAGE'] === 'arctic' && policyForbidsRestart(UNIT_NAME);
+  const restart = input.toggle('restart') !== false && !forbidden;
   if (file !== undefined && (root !== '' || !restart))
     throw usageFailure('FILE cannot be combined with --root or --no-restart.');
   if (root === '') {
@@ -229,6 +234,8 @@ export const uninstall: Run = async (context, input) => {
     systemd: [...stopped.systemd, ...reloaded.systemd],
     notDone: [...stopped.notDone, ...reloaded.notDone],
   });
+  for (const { what } of steps.filter(({ done }) => purge && done === 'kept'))
+    context.terminal.note(`Kept ${what}: it is a mount point or a link, or it holds other files.`);
   if (purge && root === '' && existsSync(context.configPath))
     context.terminal.note(
       `${dirname(context.configPath)} stays, with your credentials. Delete it if you no longer manage a cluster from here.`,

@@ -36,6 +36,7 @@ async function hostSide(
   gaps: string[],
 ): Promise<{ facts: Partial<Facts>; ports: PeerPorts }> {
   const read = readAgentSettings(context.env);
+  for (const warning of read.warnings) context.terminal.note(warning);
   const { settings } = read;
   const ports: PeerPorts =
     settings === undefined ? DEFAULT_PORTS : { carrier: settings.tproxyPort, tunnel: settings.tunnelPort };

@@ -42,7 +42,7 @@ async function withUnitStopped(context: Context, run: () => void): Promise<boole
  */
 export const restore: Run = async (context, input) => {
   const file = resolve(input.arg(0));
-  const { dataDir, configDir } = requireAgentSettings(context.env);
+  const { dataDir, configDir } = requireAgentSettings(context.env, context.terminal.note);
   const logPath = join(dataDir, 'arctic.db');
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const [

@@ -64,7 +64,7 @@ async function checkHost(context: Context, running: boolean): Promise<Inspection
     throw configurationFailure(`the agent runs on Linux only, and this is ${process.platform}.`);
   if (!hasNetAdmin())
     throw new Failure(EXIT.authentication, 'setup needs root (CAP_NET_ADMIN): sudo arctic setup');
-  const read = requireAgentSettings(context.env);
+  const read = requireAgentSettings(context.env, context.terminal.note);
   const { settings } = read;
   const inspected = await inspect({
     parentInterface: settings.parentInterface,

@@ -26,13 +26,15 @@ function refuse(path: string, error: unknown): never {
   });
 }
 
-export function readIfThere(path: string): string | undefined {
+export function bytesIfThere(path: string): Buffer | undefined {
   try {
-    return readFileSync(path, 'utf8');
+    return readFileSync(path);
   } catch (error) {
     return errorCode(error) === 'ENOENT' ? undefined : refuse(path, error);
   }
 }
+
+export const readIfThere = (path: string): string | undefined => bytesIfThere(path)?.toString();
 
 export function putDirectory(path: string, mode: number): Step {
   if (existsSync(path)) return { what: path, done: 'unchanged' };
@@ -47,9 +49,10 @@ export function putDirectory(path: string, mode: number): Step {
 }
 
 /** Replaces the file or link atomically. */
-export function putFile(path: string, text: string, mode: number): Step {
-  const old = readIfThere(path);
-  if (old === text && (statSync(path).mode & mode) === mode) return { what: path, done: 'unchanged' };
+export function putFile(path: string, text: string | Buffer, mode: number): Step {
+  const old = bytesIfThere(path);
+  if (old?.equals(Buffer.from(text)) && (statSync(path).mode & mode) === mode)
+    return { what: path, done: 'unchanged' };
   putDirectory(dirname(path), 0o755);
   const part = `${path}.part-${process.pid}`;
   try {

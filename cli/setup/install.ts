@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { ArcticError, EXIT } from '../../events/errors.ts';
 import { installationKind } from '../../src/installation.ts';
 import { readSettings, SETTING_NAMES } from '../../src/settings.ts';
@@ -8,13 +8,16 @@ import {
   DEFAULT_CONFIG_DIR,
   DEFAULT_DATA_DIR,
   environmentFile,
-  parseEnvironmentFile,
+  ignoredFile,
+  ignoredLines,
 } from '../agent-settings.ts';
+import { mergeEnvironment, parseEnvironmentFile } from '../environment-file.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import { fold } from '../output.ts';
-import { optional, putDirectory, putFile, readIfThere, remove, type Step } from './files.ts';
+import { bytesIfThere, optional, putDirectory, putFile, readIfThere, remove, type Step } from './files.ts';
 import { LAUNCHER, putLauncher } from './launcher.ts';
-import { runProgram, systemdRuns } from './systemd.ts';
+import { purgeDirectories } from './purge.ts';
+import { runProgram, systemdRuns, systemdVersion } from './systemd.ts';
 import {
   agentProgram,
   environmentFileOfUnit,
@@ -42,28 +45,6 @@ const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one a line. 'sys
 ${fold(`Names: ${SETTING_NAMES.join(' ')}`, 120, '# ')}
 `;
 
-/** A value as an environment file takes it; systemd would read quotes and backslashes in a bare one. */
-const environmentValue = (value: string): string =>
-  /^[\w.:/@%+,[\]-]*$/.test(value) ? value : `"${value.replaceAll(/["\\]/g, '\\$&')}"`;
-
-/** The text of arctic.env with these settings in it; everything else in it stays as it is. */
-export function mergeEnvironment(
-  text: string | undefined,
-  settings: Readonly<Record<string, string>>,
-): string {
-  const left = new Map(Object.entries(settings));
-  const lines = (text ?? ENV_HEADER).replace(/\n$/, '').split('\n');
-  const merged = lines.map((line) => {
-    const name = /^\s*([A-Z_]+)=/.exec(line)?.[1];
-    const value = name === undefined ? undefined : left.get(name);
-    if (name === undefined || value === undefined) return line;
-    left.delete(name);
-    return `${name}=${environmentValue(value)}`;
-  });
-  for (const [name, value] of left) merged.push(`${name}=${environmentValue(value)}`);
-  return `${merged.join('\n')}\n`;
-}
-
 /** `NAME=VALUE` words of a command line. @throws Failure (usage) */
 export function parseSettings(words: readonly string[]): Record<string, string> {
   return Object.fromEntries(
@@ -84,7 +65,9 @@ interface Places {
   readonly environmentFile: string;
   readonly environment: Readonly<Record<string, string>>;
   /** What the settings file is to say. */
-  readonly environmentText: string;
+  readonly environmentText: Buffer;
+  /** Why systemd ignores the whole file. */
+  readonly fault: string | undefined;
 }
 
 /**
@@ -93,24 +76,37 @@ interface Places {
  */
 function placesUnder(root: string, settings: Readonly<Record<string, string>>, from?: string): Places {
   const file = environmentFile(settings, root);
-  const before =
-    readIfThere(join(root, file)) ?? (from === undefined ? undefined : readIfThere(join(root, from)));
-  const environmentText = mergeEnvironment(before, settings);
-  const environment = parseEnvironmentFile(environmentText);
+  const source = join(root, from === undefined || existsSync(join(root, file)) ? file : from);
+  const before = bytesIfThere(source) ?? Buffer.from(ENV_HEADER);
+  const environmentText = mergeEnvironment(before, settings, systemdVersion);
+  const { values: environment, fault } = parseEnvironmentFile(environmentText ?? before, systemdVersion);
+  if (environmentText === undefined)
+    throw configurationFailure(
+      `${fault === undefined ? `cannot change ${source}: a quote is not closed on its line. Close it.` : ignoredFile(source, fault)} Nothing was changed.`,
+    );
   return {
     configDir: environment['CONFIG_DIR'] || DEFAULT_CONFIG_DIR,
     dataDir: environment['DATA_DIR'] || DEFAULT_DATA_DIR,
     environmentFile: file,
     environment,
     environmentText,
+    fault,
   };
+}
+
+/** Warnings of the lines in the installed settings file that have no effect. */
+export function settingsWarnings(root: string): readonly string[] {
+  const { environmentFile: file, environmentText } = placesUnder(root, {});
+  return ignoredLines(join(root, file), parseEnvironmentFile(environmentText, systemdVersion));
 }
 
 /**
  * Refuses settings with which the agent would end at its next start, while the one that runs may still be well. An image gets
  * its certificates later, so there they are not looked for.
  */
-function requireUsable({ environment, environmentFile: file }: Places, root: string): void {
+function requireUsable({ environment, environmentFile: file, fault }: Places, root: string): void {
+  if (fault !== undefined)
+    throw configurationFailure(`${ignoredFile(join(root, file), fault)} Nothing was changed.`);
   try {
     readSettings(environment, root === '');
   } catch (error) {
@@ -193,13 +189,15 @@ export const installAgent = (options: InstallOptions): readonly Step[] => [
 /** Removes the unit and the manual page; data and configuration only with `purge`. The program and its command stay. */
 export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
   const { configDir, dataDir, environmentFile: file } = placesUnder(root, {});
-  const own = [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), removeManual)];
   // No agent has run with a directory that is not absolute, and here it would be one of whoever asks.
-  const data = [dataDir, configDir, ...(dirname(file) === configDir ? [] : [file])]
-    .filter(isAbsolute)
-    .map((path) => join(root, path));
-  if (!purge) return [...own, ...data.filter(existsSync).map((what) => ({ what, done: 'kept' as const }))];
-  return [...own, ...data.map(remove)];
+  const place = (path: string): string => (isAbsolute(path) ? resolve(join(root, resolve(path))) : '');
+  const [data, config] = [place(dataDir), place(configDir)];
+  const apart = dirname(place(file)) === config ? [] : [place(file)];
+  // The unit goes last, because a repeated purge finds the directories by it.
+  const files = purge
+    ? [...purgeDirectories(data, config), ...apart.map(remove)]
+    : [data, config, ...apart].filter(existsSync).map((what) => ({ what, done: 'kept' as const }));
+  return [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), removeManual), ...files];
 }
 
 export const unitIsActive = async (): Promise<boolean> =>

@@ -1,8 +1,20 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
 /** sd_booted(3). */
 export const systemdRuns = (): boolean => existsSync('/run/systemd/system');
+
+/** The output of a quick program; empty if this host lacks it. */
+const outputOf = (program: string, ...argv: readonly string[]): string =>
+  spawnSync(program, argv, { encoding: 'utf8', timeout: 10_000 }).stdout ?? '';
+
+/** A host without systemd counts as having the newest. */
+export const systemdVersion = (): number =>
+  Number(/^systemd (\d+)/.exec(outputOf('systemctl', '--version'))?.[1] ?? Number.POSITIVE_INFINITY);
+
+/** Whether the administrator forbids a package's scripts to restart the unit (Debian Policy 9.3.3). */
+export const policyForbidsRestart = (unit: string): boolean =>
+  spawnSync('/usr/sbin/policy-rc.d', [unit, 'restart'], { stdio: 'ignore' }).status === 101;
 
 /** Runs a program to its end. Exit code 127 when there is no such program, as a shell says. */
 export function runProgram(

@@ -111,7 +111,10 @@ export const AGENT: Group = {
       ],
       examples: [
         { line: 'arctic agent uninstall --yes', says: 'the event log, keys and settings stay' },
-        { line: 'arctic agent uninstall --purge --yes', says: 'leave nothing' },
+        {
+          line: 'arctic agent uninstall --purge --yes',
+          says: "delete Arctic's files; other files in its directories stay",
+        },
       ],
       standalone: true,
       json: { schema: async () => (await import('../json/host.ts')).INSTALLATION },

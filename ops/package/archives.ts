@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { completionScript } from '../../cli/completion-script.ts';
 import { manPage } from '../../cli/man-page.ts';
+import { PURGE_SCRIPT } from '../../cli/setup/purge.ts';
 import { GROUPS } from '../../cli/table.ts';
 import { DEBIAN_ROOT } from '../../src/installation.ts';
 import { ARCHITECTURES } from './binaries.ts';
@@ -65,8 +66,10 @@ function stageControl(tree: Tree, stage: string): void {
     .replace('@SIZE@', String(kibibytes));
   put(join(stage, 'DEBIAN/control'), control);
   put(join(stage, 'DEBIAN/md5sums'), files.map((file) => `${md5(file)}  ${file}\n`).join(''));
-  for (const script of ['postinst', 'prerm', 'postrm'])
-    put(join(stage, 'DEBIAN', script), `${read('prelude.sh')}\n${read(`${script}.sh`)}`, 0o755);
+  for (const script of ['preinst', 'postinst', 'prerm', 'postrm']) {
+    const parts = [read('prelude.sh'), script === 'postrm' ? PURGE_SCRIPT : '', read(`${script}.sh`)];
+    put(join(stage, 'DEBIAN', script), parts.join('\n'), 0o755);
+  }
 }
 
 export function packDeb(tree: Tree, output: string, compression: Compression): string {

@@ -1,15 +1,14 @@
-# A directory that the operator chose may hold other files, which stay.
-purge_directory() {
-  [ -d "$1" ] || return 0
-  case "$1" in
-    /opt/tillered | /etc/arctic) find "$1/" -xdev -mindepth 1 -delete ;;
-    /*) (cd "$1" && rm -rf arctic.db* arctic.env peer.key* history.mark recovery.token license.json trust-roots) ;;
-  esac
-  rmdir "$1" 2>/dev/null || echo "Kept $1: it is a mount point or a link, or it holds other files."
+# unit_directory 1 prints the agent's DATA_DIR, and unit_directory 2 its CONFIG_DIR.
+unit_directory() {
+  words=$(sed -n 's/%%/%/g; s/^RequiresMountsFor=//p' "$LOCAL_UNIT" 2>/dev/null) || true
+  printf '%s\n' "${words:-/opt/tillered /etc/arctic}" | grep -oE '"([^"\]|\\.)*"|[^ ]+' |
+    sed -nE 's/^"(.*)"$/\1/; s/\\(.)/\1/g; '"$1"'{/^\//p}'
 }
 
 # dpkg deletes files that only the old version has after this script. Until then they would mask a gap in the new version.
 hide_old_files() {
+  # After an interruption, a package without preinst comes here undated.
+  [ -e "$UNPACKING" ] || return 0
   old_files=$(find /usr/lib/arctic -type f ! -name '*.dpkg-*' ! -name '* *' ! -cnewer "$UNPACKING")
   rm "$UNPACKING"
   trap 'for file in $old_files; do mv "$file.hidden" "$file"; done' EXIT
@@ -41,12 +40,12 @@ case "$1" in
       echo "Kept the agent's data: $LOCAL_UNIT runs another installation of Arctic."
       exit 0
     fi
-    if [ -s "$LOCAL_UNIT" ]; then
-      sed -n 's/%%/%/g; s/^RequiresMountsFor=//p' "$LOCAL_UNIT" | xargs printf '%s\n' |
-        while read -r directory; do purge_directory "$directory"; done
-    fi
-    purge_directory /opt/tillered
-    purge_directory /etc/arctic
+    data=$(unit_directory 1) config=$(unit_directory 2)
+    purge_agent "$data" "$config"
+    purge_agent /opt/tillered /etc/arctic
+    for directory in "$data" "$config"; do
+      if [ -e "$directory" ]; then echo "Kept $directory: it is a mount point or a link, or it holds other files."; fi
+    done
     rm -rf /var/lib/arctic-events /var/log/arctic-events.jsonl*
     rm -f "$LOCAL_UNIT" /etc/systemd/system/multi-user.target.wants/arctic.service
     reload_units

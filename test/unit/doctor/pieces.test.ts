@@ -91,6 +91,7 @@ t.test('whose a port is', async (t) => {
     env: {},
     file: '',
     hidden: false,
+    warnings: [],
     fault: undefined,
     dataDir: '/',
     configDir: '/',

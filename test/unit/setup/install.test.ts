@@ -13,8 +13,9 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { environmentFile, parseEnvironmentFile } from '../../../cli/agent-settings.ts';
-import { mergeEnvironment, parseSettings } from '../../../cli/setup/install.ts';
+import { environmentFile } from '../../../cli/agent-settings.ts';
+import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/environment-file.ts';
+import { parseSettings } from '../../../cli/setup/install.ts';
 import { renderUnit } from '../../../cli/setup/unit.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { readSettings } from '../../../src/settings.ts';
@@ -23,6 +24,10 @@ import { createHome } from '../cli/run-cli.ts';
 const UNIT = 'etc/systemd/system/arctic.service';
 const ENV = 'etc/arctic/arctic.env';
 const MAN = 'usr/local/share/man/man1/arctic.1';
+
+const valuesOf = (text: string) => parseEnvironmentFile(Buffer.from(text), () => 257).values;
+const merged = (text: string, settings: Record<string, string>) =>
+  String(mergeEnvironment(Buffer.from(text), settings, () => 257));
 
 t.test('install below a root writes everything once, and says what it left to do', async (t) => {
   const home = createHome();
@@ -49,7 +54,7 @@ t.test('install below a root writes everything once, and says what it left to do
   );
   t.match(unit, /^AmbientCapabilities=CAP_NET_ADMIN /m, 'the rest is the packaged unit');
   t.match(readFileSync(join(root, MAN), 'utf8'), /^\.TH ARCTIC 1 /);
-  t.same(parseEnvironmentFile(readFileSync(join(root, ENV), 'utf8')), {
+  t.same(valuesOf(readFileSync(join(root, ENV), 'utf8')), {
     API_PORT: '8090',
     DATA_DIR: '/srv/arctic data',
   });
@@ -148,7 +153,7 @@ t.test('settings with which the agent would not start are refused before anythin
   const good = Object.entries(every).flatMap(([name, value]) => ['--set', `${name}=${value}`]);
   const installed = await run('install', ...good);
   t.equal(installed.code, 0, installed.stderr);
-  t.same(parseEnvironmentFile(readFileSync(join(root, ENV), 'utf8')), every);
+  t.same(valuesOf(readFileSync(join(root, ENV), 'utf8')), every);
 
   // By hand, or by a version that took it.
   writeFileSync(join(root, ENV), 'API_PORT=80x90\nDATA_DIR=data\n');
@@ -253,11 +258,11 @@ t.test(
 t.test('the settings file keeps what a person wrote in it', async (t) => {
   const text = '# mine\nAPI_PORT=1\n\nOTHER=x\n';
   t.equal(
-    mergeEnvironment(text, { API_PORT: '2', LOG_LEVEL: 'debug' }),
+    merged(text, { API_PORT: '2', LOG_LEVEL: 'debug' }),
     '# mine\nAPI_PORT=2\n\nOTHER=x\nLOG_LEVEL=debug\n',
   );
   for (const value of ['plain', 'with space', 'quo"te', 'back\\slash', "it's", '', 'a=b', '[::1]:8080'])
-    t.equal(parseEnvironmentFile(mergeEnvironment('', { X: value }))['X'], value, JSON.stringify(value));
+    t.equal(valuesOf(merged('', { X: value }))['X'], value, JSON.stringify(value));
 });
 
 t.test('the unit escapes what systemd would read otherwise', async (t) => {
