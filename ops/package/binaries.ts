@@ -6,7 +6,7 @@ import { debianRoot, runInRoot } from './debian-root.ts';
 import { cached, filesOf, ROOT, run, sha256 } from './steps.ts';
 
 /** The newest LTS. After a change, take each `integrity` from `npm view node-linux-ARCH@VERSION dist.integrity`. */
-const NODE_VERSION = '26.15.1';
+export const NODE_VERSION = '26.15.1';
 
 export const ARCHITECTURES = {
   x64: {
@@ -61,27 +61,36 @@ function officialNode(architecture: Architecture): string {
     const found = `sha512-${createHash('sha512').update(readFileSync(archive)).digest('base64')}`;
     if (found !== integrity)
       throw new Error(`${name}@${NODE_VERSION} has the checksum ${found}, not ${integrity}`);
-    run(['tar', '-xzf', archive, '--strip-components=1'], { cwd });
+    run(['tar', '-xzf', archive, '--strip-components=1', '--no-same-owner'], { cwd });
     rmSync(archive);
+  });
+}
+
+/** Caches the `.node` files that `build` leaves in its directory, where `project/` holds a copy of the sources. */
+function compiled(
+  name: string,
+  project: string,
+  recipe: readonly string[],
+  build: (directory: string) => void,
+): string {
+  const sources = filesOf(project).filter((file) => /^(?!build\/).*\.([ch](pp)?|cc|gypi?|js)$/.test(file));
+  const digests = sources.map((file) => [file, sha256(readFileSync(join(project, file)))]);
+  return cached(name, [...recipe, digests], (directory) => {
+    for (const file of sources) cpSync(join(project, file), join(directory, 'project', file));
+    build(directory);
+    rmSync(join(directory, 'project'), { recursive: true });
   });
 }
 
 /** Runs node-gyp at fixed paths with a fixed compiler, so that the result does not depend on this host. */
 function compile(name: string, project: string, architecture: Architecture): string {
   const { triplet, integrity } = ARCHITECTURES[architecture];
-  const sources = filesOf(project).filter((file) => /^(?!build\/).*\.([ch](pp)?|cc|gypi?|js)$/.test(file));
   const script = `cd /build/project
     export PATH=/node/bin:$PATH CC=${triplet}-gcc CXX=${triplet}-g++ AR=${triplet}-ar
     export CFLAGS='${FLAGS}' CXXFLAGS='${FLAGS}' LDFLAGS=-Wl,-z,relro
     node /node_modules/node-gyp/bin/node-gyp.js rebuild --loglevel=warn --jobs=max --arch=${architecture} --nodedir=/target
     cp build/Release/*.node /build`;
-  const inputs = [
-    integrity,
-    script,
-    sources.map((file) => [file, sha256(readFileSync(join(project, file)))]),
-  ];
-  return cached(`${name}-${architecture}`, inputs, (directory) => {
-    for (const file of sources) cpSync(join(project, file), join(directory, 'project', file));
+  return compiled(`${name}-${architecture}`, project, [integrity, script], (directory) => {
     runInRoot(compilerRoot(), script, {
       '/build': directory,
       '/node': officialNode('x64'),
@@ -89,8 +98,32 @@ function compile(name: string, project: string, architecture: Architecture): str
       '/node_modules': join(ROOT, 'node_modules'),
       '/include': join(ROOT, 'ops/package/include'),
     });
-    rmSync(join(directory, 'project'), { recursive: true });
   });
+}
+
+/** For tests: the package's Node, with add-ons from this host's compiler. Unoptimised, SQLite compiles a minute sooner. */
+export function hostBinaries(): Binaries {
+  const architecture = process.arch === 'arm64' ? 'arm64' : 'x64';
+  const node = officialNode(architecture);
+  // Without a package.json of their own, SQLite's build scripts would count as ES modules, like ours.
+  const script = `cd project
+    echo {} >package.json
+    export CFLAGS=-O0 CXXFLAGS="-idirafter '$2/ops/package/include'"
+    node "$2/node_modules/node-gyp/bin/node-gyp.js" rebuild --loglevel=warn --jobs=max --nodedir="$1"
+    cp build/Release/*.node ..`;
+  // npm's variables would name the headers of the Node that runs the tests.
+  const env = { PATH: `${node}/bin:${process.env['PATH']}`, HOME: process.env['HOME'] };
+  const compileHere = (name: string, project: string) =>
+    compiled(`${name}-host`, join(ROOT, project), [NODE_VERSION, script], (cwd) => {
+      run(['sh', '-ec', script, 'sh', node, ROOT], { cwd, env });
+    });
+  return {
+    architecture,
+    runtime: [join(node, 'bin/node'), run(['g++', '-print-file-name=libatomic.so.1']).trim()],
+    components: [],
+    sqlite: compileHere('sqlite', 'node_modules/better-sqlite3'),
+    addons: compileHere('add-ons', 'src/native'),
+  };
 }
 
 export function releaseBinaries(architecture: Architecture): Binaries {

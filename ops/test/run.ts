@@ -1,12 +1,13 @@
 /**
- * `npm test`: the checks, then every test file, then a look at what was left behind.
+ * `npm test`: the checks, then the test files of a tier (tiers.ts), then a look at what was left behind.
  *
- *   npm test                        checks, unit, simulation, kernel and end-to-end tests
- *   npm run test:long               also fault, fuzz, the long simulations, every *.long.test.ts, and at the end the end-to-end tests
+ *   npm test                        the checks, the quick tests of every room, and the main job on real agents
+ *   npm run test:slow               the other unit, simulation, kernel and end-to-end tests
+ *   npm run test:long               both, and fault, fuzz, the long simulations, every *.long.test.ts, and at the end the end-to-end tests
  *                                   once more with the native parts under sanitizers (ops/lab/asan.ts), and the kernel suites on
  *                                   Debian's kernels in an emulator (ops/lab/kernels)
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
- *   npm test -- test/unit/events    only test files whose path begins so
+ *   npm test -- test/unit/events    the quick and slow files whose path begins so
  *
  * The last line is `N passed, N failed`, with `, N skipped` if any. The exit code is 0 only when nothing failed and
  * something ran.
@@ -22,9 +23,8 @@ import { CHECKS, ROOT } from './checks.ts';
 import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from './compile.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
+import { tierOf } from './tiers.ts';
 
-const QUICK = ['unit', 'simulation', 'kernel', 'e2e'];
-const LONG = [...QUICK, 'fault', 'fuzz'];
 /** Rooms of test/ that make network namespaces. */
 const NEED_NAMESPACES = ['kernel', 'e2e', 'fault'];
 
@@ -34,12 +34,13 @@ const SHOWN_FAILURES = 10;
 
 const options = process.argv.slice(2);
 const long = options.includes('--long');
+const slow = options.includes('--slow');
 const kernel = options.findLast((option) => option.startsWith('--kernel='))?.split('=')[1];
 const wanted = options
   .filter((option) => !option.startsWith('-'))
   .map((path) => relative(ROOT, join(ROOT, path)));
 /** Of one file. */
-const LIMIT_S = long ? 1_800 : 240;
+const LIMIT_S = long ? 1_800 : 600;
 /** Of all files on one emulated kernel. */
 const EMULATED_LIMIT_S = 7_200;
 const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0 };
@@ -65,18 +66,18 @@ function countOne(passed: boolean): void {
   total[passed ? 'passed' : 'failed'] += 1;
 }
 
+function isChosen(file: string): boolean {
+  const tier = tierOf(file);
+  if (wanted.length === 0) return long || tier === (slow ? 'slow' : 'quick');
+  return (long || tier !== 'long') && wanted.some((path) => file.startsWith(path));
+}
+
 function testFiles(): string[] {
-  const files = (long ? LONG : QUICK).flatMap((room) => {
-    try {
-      return readdirSync(join(ROOT, 'test', room), { recursive: true, encoding: 'utf8' })
-        .filter((name) => name.endsWith('.test.ts') && (long || !name.endsWith('.long.test.ts')))
-        .map((name) => join('test', room, name));
-    } catch {
-      // A room that has no tests yet.
-      return [];
-    }
-  });
-  return files.filter((file) => wanted.length === 0 || wanted.some((path) => file.startsWith(path))).sort();
+  return readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.test.ts'))
+    .map((name) => join('test', name))
+    .filter(isChosen)
+    .sort();
 }
 
 /** What tests start beside themselves (ops/lab/program.ts). */
@@ -204,6 +205,15 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
   }
 }
 
+async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
+  const at = Date.now();
+  const end = await runNode(['--import=tsx', join(ROOT, 'ops', 'test', 'other-builds.ts')], environment, say);
+  countOne(end === 0);
+  say(
+    `${end === 0 ? 'ok   ' : 'FAIL '} builds of the last release and for the package's Node (${seconds(Date.now() - at)})`,
+  );
+}
+
 /** A file that fails is one that failed; what a sanitizer found is printed with it. */
 async function runSanitized(environment: NodeJS.ProcessEnv): Promise<void> {
   const script = join(ROOT, 'ops', 'lab', 'asan.ts');
@@ -270,7 +280,7 @@ async function main(): Promise<void> {
   };
   try {
     const everything = wanted.length === 0 && kernel === undefined;
-    if (everything) await runChecks();
+    if (everything) await (slow ? buildOthers(environment) : runChecks());
     let files = testFiles();
     if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1') {
       const possible = files.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));

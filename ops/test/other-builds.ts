@@ -1,0 +1,6 @@
+/** Builds the other agents that the slow tests run. A compiler beside those tests would take their CPU. */
+import { releaseCommand } from '../lab/release.ts';
+import { hostBinaries } from '../package/binaries.ts';
+
+await releaseCommand('1.5.0');
+hostBinaries();

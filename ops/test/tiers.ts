@@ -1,0 +1,55 @@
+/** The command that runs a test file: `npm test` (quick), `npm run test:slow`, or only `npm run test:long`. */
+export type Tier = 'quick' | 'slow' | 'long';
+
+/** The main job on real agents. Every other end-to-end test is slow. */
+const QUICK_END_TO_END = ['e2e/flows', 'e2e/gateway', 'e2e/main-job', 'e2e/reject'];
+
+/** In the other rooms a test is quick unless it is listed here. These take more than about ten seconds on two busy cores. */
+const SLOW = [
+  'kernel/engines/bounds',
+  'kernel/engines/killed',
+  'kernel/engines/native-relay',
+  'kernel/iptun/changes',
+  'kernel/iptun/engine',
+  'kernel/iptun/hostile',
+  'kernel/iptun/integrity',
+  'kernel/iptun/neighbours',
+  'kernel/iptun/paths',
+  'kernel/iptun/reconciler',
+  'kernel/kcp/narrow-path',
+  'kernel/kcp/native-relay',
+  'kernel/reconcilers/drift',
+  'kernel/reconcilers/killed',
+  'kernel/reconcilers/neighbours',
+  'kernel/reconcilers/sequences',
+  'simulation/convergence',
+  'simulation/far-behind',
+  'simulation/forks',
+  'simulation/spread',
+  'unit/agent/damper',
+  'unit/api/bootstrap',
+  'unit/api/events',
+  'unit/api/fuzz',
+  'unit/api/requests',
+  'unit/engines/tproxy/decode-corpus',
+  'unit/engines/tproxy/link-corpus',
+  'unit/engines/tproxy/member-rules',
+  'unit/events/audit',
+  'unit/gossip/stolen-identity',
+  'unit/reconcilers/refusals',
+  'unit/reconcilers/refused-messages',
+  'unit/setup/install',
+  'unit/toolchain/answer-types',
+  'unit/toolchain/checks',
+];
+
+const pathOf = (name: string): string => `test/${name}.test.ts`;
+
+export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW].map(pathOf);
+
+/** `file`: a path from the root. */
+export function tierOf(file: string): Tier {
+  if (/^test\/(fault|fuzz)\/|\.long\.test\.ts$/.test(file)) return 'long';
+  if (file.startsWith('test/e2e/')) return QUICK_END_TO_END.map(pathOf).includes(file) ? 'quick' : 'slow';
+  return SLOW.map(pathOf).includes(file) ? 'slow' : 'quick';
+}

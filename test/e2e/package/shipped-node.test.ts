@@ -1,0 +1,26 @@
+/** The main job on the Node that the package ships, which is newer than the one that runs the tests. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import t from 'tap';
+import { hostBinaries, NODE_VERSION } from '../../../ops/package/binaries.ts';
+import { run } from '../../../ops/package/steps.ts';
+import { assembleTree } from '../../../ops/package/tree.ts';
+import { callerOf, eventually } from '../cluster.ts';
+import { manyRoutes } from '../large-write.ts';
+import { clusterThatCarries } from './main-job.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'arctic-shipped-'));
+t.teardown(() => rmSync(directory, { recursive: true }));
+
+t.test('two agents carry traffic and replicate a large write', { timeout: 600_000 }, async (t) => {
+  assembleTree(directory, hostBinaries());
+  const { member } = await clusterThatCarries(t, [join(directory, 'bin/arctic')]);
+  t.equal(run([`/proc/${member(0).agent.process.pid}/exe`, '--version']), `v${NODE_VERSION}\n`);
+
+  const [entry, exit] = [callerOf(member(0)), callerOf(member(1))];
+  const path = `/v1/services/${JSON.parse(await entry('GET', '/v1/services')).services[0].id}`;
+  await entry('POST', `${path}/routes`, { routes: manyRoutes(1_500, 1) });
+  const hasAll = async () => JSON.parse(await exit('GET', path)).route_count === 1_501;
+  await t.resolves(eventually('the exit has every route', hasAll, 60_000));
+});
