@@ -1,7 +1,8 @@
 /** Other releases for upgrade tests: this one under another version, sound or with a fault. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { filesOf } from '../../../ops/package/steps.ts';
+import { releaseCommand } from '../../../ops/lab/release.ts';
+import { filesOf, run } from '../../../ops/package/steps.ts';
 import type { Tree } from '../../../ops/package/tree.ts';
 
 export const SQLITE_BINARY = 'node_modules/better-sqlite3/build/Release/better_sqlite3.node';
@@ -19,6 +20,7 @@ const VARIANTS = {
   sound: () => {},
   incomplete: (directory: string) => rmSync(join(directory, SQLITE_BINARY)),
   failing: agentRuns('echo "Error: a planted fault" >&2; exit 1'),
+  failingLate: agentRuns(`echo {} >"\${CONFIG_DIR:-/etc/arctic}/guard.json"; exit 1`),
   hanging: agentRuns('exec sleep 600'),
 };
 
@@ -31,4 +33,22 @@ export function variantOf(tree: Tree, version: string, kind: keyof typeof VARIAN
     );
   VARIANTS[kind](directory);
   return { ...tree, directory, version };
+}
+
+const PACK = `
+  const { packDeb, packTarball } = await import('./ops/package/archives.ts');
+  const { assembleTree } = await import('./ops/package/tree.ts');
+  const output = process.argv[1];
+  const tree = assembleTree(output + '/released', {
+    architecture: 'x64', runtime: [process.execPath], components: [],
+    sqlite: 'node_modules/better-sqlite3/build/Release', addons: 'src/native/build/Release',
+  });
+  for (const pack of [packDeb, packTarball]) pack(tree, output, 'fast');`;
+
+/** Writes the .deb and the tarball of 1.5.0, packed by its own scripts around this host's Node. */
+export async function packLastRelease(output: string): Promise<void> {
+  const [main = ''] = await releaseCommand('1.5.0');
+  run([process.execPath, '--import=tsx', '--input-type=module', '-e', PACK, output], {
+    cwd: join(main, '../../..'),
+  });
 }

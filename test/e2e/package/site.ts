@@ -17,8 +17,11 @@ export const agentPid = (machine: Machine) => machine.sh('systemctl show -p Main
 export const agentVersion = async (machine: Machine): Promise<string> =>
   JSON.parse(await machine.sh('curl -sf http://127.0.0.1:8080/v1/cluster/identity')).version.slice(1);
 
-export async function createSite(t: Test, mounts: Readonly<Record<string, string>> = {}) {
-  const binaries = releaseBinaries('x64');
+export async function createSite(
+  t: Test,
+  mounts: Readonly<Record<string, string>> = {},
+  binaries = releaseBinaries('x64'),
+) {
   const lab = await createLab();
   const machines: Machine[] = [];
   t.teardown(async () => {
@@ -34,6 +37,8 @@ export async function createSite(t: Test, mounts: Readonly<Record<string, string
   const echo = await serveSourceEcho(lab);
   return {
     lab,
+    /** The machines see this directory as /mnt. */
+    shared,
     entry,
     exit,
     tree: assembleTree(join(lab.directory, 'tree'), binaries),
