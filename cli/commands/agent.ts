@@ -59,10 +59,10 @@ export async function inspect(
   return inspectHost(options);
 }
 
-/** The same for the host's forward rules. */
-export const inspectForwardRules: typeof import('../../src/host/inspection.ts').inspectForwardRules = async (
+/** The same for the host's firewall. */
+export const inspectFirewall: typeof import('../../src/host/inspection.ts').inspectFirewall = async (
   ...given
-) => (await import('../../src/host/inspection.ts')).inspectForwardRules(...given);
+) => (await import('../../src/host/inspection.ts')).inspectFirewall(...given);
 
 export type Inspection = Awaited<ReturnType<typeof inspect>>;
 

@@ -9,7 +9,7 @@ import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
-import { forwardFacts } from '../doctor/forward-facts.ts';
+import { firewallFacts } from '../doctor/firewall-facts.ts';
 import {
   clockSynchronised,
   databaseFacts,
@@ -17,7 +17,6 @@ import {
   portFacts,
   trustFacts,
 } from '../doctor/host-facts.ts';
-import { askLegacyFirewalls } from '../doctor/legacy-firewall.ts';
 import { type PeerPorts, tryPeers } from '../doctor/peer-facts.ts';
 import { type Report, renderReport, report } from '../doctor/report.ts';
 import { servedCertificate } from '../doctor/served-certificate.ts';
@@ -46,12 +45,7 @@ async function hostSide(
   let kernel: KernelFacts | undefined;
   if (loads && hasNetAdmin()) {
     try {
-      const inspected = await inspect({
-        parentInterface: settings?.parentInterface,
-        ports: [settings?.apiPort ?? 8080, ports.carrier, ports.tunnel],
-      });
-      const legacy = await askLegacyFirewalls(inspected.kernel.xtables);
-      kernel = { ...inspected.kernel, obstacles: [...inspected.kernel.obstacles, ...legacy] };
+      ({ kernel } = await inspect({ parentInterface: settings?.parentInterface }));
     } catch (error) {
       gaps.push(`kernel: ${toFailure(error).message}`);
     }
@@ -148,7 +142,8 @@ export async function examine(
     reported = asked.reported;
     gaps.push(...asked.gaps);
   }
-  facts = { ...facts, ...(await forwardFacts(client, facts, gaps)) };
+  const api = ports?.find(({ setting }) => setting === 'API_PORT')?.port ?? 8080;
+  facts = { ...facts, ...(await firewallFacts(client, facts, { ...peerPorts, api }, gaps)) };
   return report(facts, reported, gaps);
 }
 

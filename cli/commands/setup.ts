@@ -68,7 +68,7 @@ async function checkHost(context: Context, running: boolean): Promise<Inspection
   const { settings } = read;
   const inspected = await inspect({
     parentInterface: settings.parentInterface,
-    ports: [settings.apiPort, settings.tproxyPort, settings.tunnelPort],
+    ports: { api: settings.apiPort, carrier: settings.tproxyPort, tunnel: settings.tunnelPort },
   });
   const ports = portFacts(read, running);
   const { unit: _unit, ...install } = installFacts(read);

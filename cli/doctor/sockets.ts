@@ -5,10 +5,14 @@ export interface Listener {
   readonly port: number;
   readonly protocol: 'tcp' | 'udp';
   readonly inode: string;
+  /** No other host can reach it. */
+  readonly loopback?: true;
 }
 
 /** TCP_LISTEN of include/net/tcp_states.h. */
 const LISTEN = '0A';
+/** 127.0.0.0/8 and ::1, as little-endian words. */
+const LOOPBACK = /^(.{6}7F|0{24}01000000):/;
 
 /** Listening sockets in the text of a /proc/net/{tcp,tcp6,udp,udp6}; a UDP socket that is connected is none. */
 export function parseSockets(text: string, protocol: 'tcp' | 'udp'): readonly Listener[] {
@@ -20,7 +24,16 @@ export function parseSockets(text: string, protocol: 'tcp' | 'udp'): readonly Li
       const [, local = '', remote = '', state] = fields;
       const port = Number.parseInt(local.split(':')[1] ?? '', 16);
       const waits = protocol === 'tcp' ? state === LISTEN : /:0000$/.test(remote);
-      return waits && port > 0 ? [{ port, protocol, inode: fields[9] ?? '' }] : [];
+      return waits && port > 0
+        ? [
+            {
+              port,
+              protocol,
+              inode: fields[9] ?? '',
+              ...(LOOPBACK.test(local) && { loopback: true as const }),
+            },
+          ]
+        : [];
     });
 }
 

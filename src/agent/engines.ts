@@ -7,8 +7,7 @@ import { createTproxyEngine } from '../engines/tproxy/engine.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
 import { threadsFor } from '../engines/tproxy/relay-options.ts';
 import { usableCpus } from '../host/cpus.ts';
-import { createOwnServices } from '../host/own-services.ts';
-import { legacyTables } from '../kernel/xtables.ts';
+import { createOwnServices } from '../host/firewall/own-services.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
 
@@ -38,7 +37,7 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
       addon,
       relay,
       keys: gossip.keys,
-      ownServices: createOwnServices({ kernel, clock, legacyTables: () => legacyTables(addon, undefined) }),
+      ownServices: createOwnServices({ kernel, clock }),
       clock,
       logger: logger.child({ engine: 'tproxy' }),
     },

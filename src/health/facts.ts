@@ -12,6 +12,7 @@ export interface Facts {
   readonly host?: HostFacts;
   readonly kernel?: KernelFacts;
   readonly bypassedRules?: readonly BypassedRule[];
+  readonly ownPorts?: OwnPortFacts;
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -71,16 +72,38 @@ export interface KernelFacts {
   readonly foreignMarks: readonly { readonly table: string; readonly chain: string }[];
   /** Interface that service interfaces are made on; undefined when there is none. */
   readonly parentInterface: string | undefined;
-  /** Input chains of the host's own firewall that drop by default and name neither port. */
-  readonly closedInputs: readonly { readonly table: string; readonly chain: string }[];
+  /** Rules of the host's own firewall that keep peers from the agent's ports. */
+  readonly closedInputs: readonly PortRule[];
   /** Chains of the host's own firewall that refuse what they do not know, and know nothing of what the agent carries. */
   readonly obstacles: readonly FirewallObstacle[];
 }
 
-/** A forward rule that may refuse connections which routes carry past it. */
-export interface BypassedRule {
+interface FirewallChain {
   readonly table: string;
   readonly chain: string;
+  /** The command that shows it. */
+  readonly listing: string;
+}
+
+export interface PortRule extends FirewallChain {
+  /** Such as `rule 2 of the chain input in table inet filter`. */
+  readonly rule: string;
+  /** Such as `TCP 22`. */
+  readonly ports: readonly string[];
+}
+
+/** About the addresses of this host that routes cover. */
+export interface OwnPortFacts {
+  /** Rules that the exit cannot evaluate, so that it keeps the ports closed. */
+  readonly undecided: readonly PortRule[];
+  /** Rules that close the ports on the uplink, but not on the tunnel. */
+  readonly tunnelled: readonly PortRule[];
+  /** Addresses of which firewalld accepts every port. */
+  readonly unguarded: readonly string[];
+}
+
+/** A forward rule that may refuse connections which routes carry past it. */
+export interface BypassedRule extends FirewallChain {
   /** In its chain, from 1; null for the chain's policy. */
   readonly position: number | null;
   /** Such as `to 10.0.0.0/8`. */

@@ -1,16 +1,11 @@
 /** What `arctic doctor` and `arctic setup` learn of this host's kernel without an agent. Leaves nothing behind. */
 
-import type { BypassedRule, KernelFacts } from '../health/facts.ts';
-import type { Kernel, KernelFeatures, NftTable } from '../kernel/contract.ts';
+import { systemClock } from '../../events/clock.ts';
+import type { KernelFacts } from '../health/facts.ts';
+import type { KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
-import { listForeignTables } from '../kernel/nft/foreign.ts';
-import { networkOf } from '../kernel/rt/cidr.ts';
-import { TABLE } from '../reconcilers/firewall/ruleset.ts';
-import { routeOfKey } from '../reconcilers/firewall/select.ts';
-import { addressOf } from '../reconcilers/network/addresses.ts';
 import { defaultInterface } from './address.ts';
-import { closedInputs, foreignMarks, obstacles } from './foreign-firewalls.ts';
-import { bypassedRules, type CarriedRoute } from './forward-rules.ts';
+import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
 
 export interface Inspection {
   readonly kernel: KernelFacts;
@@ -35,58 +30,12 @@ export const kernelFactsOf = (
   ...rest,
 });
 
-async function foreignTables(kernel: Kernel): Promise<readonly NftTable[]> {
-  const tables: NftTable[] = [];
-  for (const { family, name } of await listForeignTables(kernel.nft)) {
-    try {
-      const { table } = await kernel.nft.readTable(family, name);
-      if (table !== undefined) tables.push(table);
-    } catch {
-      // A table with something in it that we do not read is not ours to judge.
-    }
-  }
-  return tables;
-}
-
-/** Checks the routes that this host captures and those of which it is the exit, `most` in all. Needs CAP_NET_ADMIN. */
-export async function inspectForwardRules(
-  exitRoutes: () => Promise<readonly CarriedRoute[]>,
-  most: number,
-): Promise<{ readonly rules: readonly BypassedRule[]; readonly complete: boolean }> {
+/** Needs CAP_NET_ADMIN. */
+export async function inspectFirewall(options: SurveyOptions): Promise<Survey> {
   const kernel = createKernel();
   await kernel.start();
   try {
-    const tables = (await foreignTables(kernel)).filter(({ chains }) =>
-      chains.some(({ base }) => base?.hook === 'forward'),
-    );
-    if (tables.length === 0) return { rules: [], complete: true };
-    const { table } = await kernel.nft.readTable(TABLE.family, TABLE.name);
-    const captured = (table?.sets ?? []).flatMap(({ name, elements }) =>
-      elements.slice(0, most).flatMap(({ key }) => routeOfKey(name, key) ?? []),
-    );
-    const all = [...captured, ...(await exitRoutes())];
-    const [links, addresses] = [await kernel.rt.links(), await kernel.rt.addresses()];
-    /** That of the prefix's first address; undefined when the prefix also covers the network of another interface. */
-    async function interfaceTo(cidr: string | null) {
-      if (cidr === null) return undefined;
-      const way = await kernel.rt.routeTo(addressOf(cidr));
-      const length = cidr.slice(cidr.indexOf('/'));
-      const split = addresses.some(
-        (one) =>
-          one.family === way?.family &&
-          one.linkIndex !== way.oif &&
-          networkOf(addressOf(one.cidr) + length) === cidr,
-      );
-      return split || way?.type === 'local' ? undefined : links.find(({ index }) => index === way?.oif);
-    }
-    const routes: CarriedRoute[] = [];
-    for (const route of all.slice(0, most))
-      routes.push({
-        ...route,
-        arrival: await interfaceTo(route.source_cidr),
-        departure: await interfaceTo(route.dest_cidr),
-      });
-    return { rules: bypassedRules(tables, routes), complete: all.length < most };
+    return await surveyFirewall(options, { kernel, clock: systemClock });
   } finally {
     await kernel.stop();
   }
@@ -95,8 +44,8 @@ export async function inspectForwardRules(
 /** Needs CAP_NET_ADMIN. */
 export async function inspectHost(options: {
   readonly parentInterface: string | undefined;
-  /** Ports the agent needs open. */
-  readonly ports: readonly number[];
+  /** Ports the agent needs open. Without them the firewall is left to `inspectFirewall`. */
+  readonly ports?: SurveyOptions['ports'];
 }): Promise<Inspection> {
   const kernel = createKernel();
   await kernel.start();
@@ -117,15 +66,19 @@ export async function inspectHost(options: {
         addresses: addresses.filter((one) => one.linkIndex === link.index).map((one) => one.cidr),
       }))
       .sort((a, b) => Number(b.name === preferred) - Number(a.name === preferred));
-    const tables = nftables ? await foreignTables(kernel) : [];
+    const { ports } = options;
+    // A firewall that cannot be read does not stop setup; doctor reports it.
+    const survey =
+      ports &&
+      (await surveyFirewall({ ports, parentInterface: wanted }, { kernel, clock: systemClock }).catch(
+        () => undefined,
+      ));
     return {
       interfaces,
       kernel: kernelFactsOf(features, {
         nftables,
         parentInterface: links.find((link) => link.name === wanted)?.name,
-        closedInputs: closedInputs(tables, options.ports),
-        obstacles: obstacles(tables),
-        foreignMarks: foreignMarks(tables),
+        ...(survey?.kernel ?? { closedInputs: [], obstacles: [], foreignMarks: [] }),
       }),
     };
   } finally {

@@ -18,8 +18,10 @@ export interface NftRule {
 
 export interface NftBaseChain {
   readonly type: 'filter' | 'route' | 'nat';
-  /** `ingress` is only ever read (another program's chain in our table). */
-  readonly hook: 'prerouting' | 'input' | 'forward' | 'output' | 'postrouting' | 'ingress';
+  /** `ingress` and `egress` are only ever read. */
+  readonly hook: 'prerouting' | 'input' | 'forward' | 'output' | 'postrouting' | 'ingress' | 'egress';
+  /** Of those two hooks. A final `*` makes a name a prefix. */
+  readonly devices?: readonly string[];
   readonly priority: number;
   readonly policy: 'accept' | 'drop';
 }
@@ -50,6 +52,8 @@ export interface NftElement {
 export interface NftSet {
   readonly name: string;
   readonly keyTypes: readonly NftSeenType[];
+  /** Bytes; only ever read, and only for a key with a type that is not ours. */
+  readonly keyLength?: number;
   /** Present for a map. */
   readonly dataType?: NftSeenType;
   /** NFT_SET_* flags besides MAP; only ever read (another program's set in our table). Writing refuses it. */
@@ -60,8 +64,10 @@ export interface NftSet {
 }
 
 export interface NftTable {
-  readonly family: 'inet' | 'ip' | 'ip6' | 'arp';
+  readonly family: 'inet' | 'ip' | 'ip6' | 'arp' | 'netdev';
   readonly name: string;
+  /** Translated from iptables-legacy. */
+  readonly legacy?: true;
   /** Claim the kernel's owner flag (others get EPERM; without `persist` the table vanishes with our socket). */
   readonly owned?: boolean;
   readonly persist?: boolean;
@@ -153,7 +159,15 @@ export interface Nft {
   ): Promise<NftCommit>;
   /** Removes the table if it exists. */
   deleteTable(family: NftTable['family'], name: string): Promise<NftCommit>;
-  listTables(): Promise<readonly { readonly family: string; readonly name: string }[]>;
+  listTables(): Promise<
+    readonly { readonly family: string; readonly name: string; readonly dormant?: true }[]
+  >;
+  /** The element that a packet with this key would find. `unknown`: it has a limit or quota of its own. */
+  findElement(
+    table: Pick<NftTable, 'family' | 'name'>,
+    set: string,
+    key: string,
+  ): Promise<NftElement | 'unknown' | undefined>;
   generation(): Promise<number>;
 }
 
@@ -174,6 +188,10 @@ export interface Link {
   readonly alias: string | undefined;
   /** IFLA_GROUP, 0 unless set. Unlike the alias it is there from the creation on. */
   readonly group: number;
+  /** ARPHRD_*. */
+  readonly hardwareType?: number;
+  /** Of its bond or bridge. */
+  readonly masterIndex?: number;
 }
 
 /** Group of the devices `createMacvlan` makes: tells one whose alias was not set any more, because its maker was killed. */
@@ -412,6 +430,11 @@ export interface Kernel {
   stop(): Promise<void>;
   /** Probes once, without lasting effect. */
   features(): Promise<KernelFeatures>;
+  /** The tables of iptables-legacy, and the packet queues that programs serve (undefined if the kernel does not tell). */
+  otherFilters(): Promise<{
+    readonly legacy: readonly NftTable[];
+    readonly queues: readonly number[] | undefined;
+  }>;
   /** Starts delivering foreign (and, for links, own) changes; returns the function that ends it. */
   watch(listener: (notice: KernelNotice) => void): () => void;
   sysctl: {

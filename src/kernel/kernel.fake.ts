@@ -208,6 +208,11 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
           ? { generation, table, deviations: [] }
           : { generation, ...modelCompare(table, expected) };
       },
+      findElement: async ({ family, name }, set, wanted) =>
+        tables
+          .get(key(family, name))
+          ?.table.sets.find((one) => one.name === set)
+          ?.elements.find((one) => one.key === wanted),
       ownsTable: async (family, name) => tables.get(key(family, name))?.owner === who,
 
       replaceTable: async (table, lock) => {
@@ -306,6 +311,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
   return {
     nft: guarded('nft', nftOf('self'), enter),
     rt: guarded('rt', ownRt, enter),
+    otherFilters: async () => ({ legacy: [], queues: [] }),
     flows: guarded('flows', { reset, forget }, enter),
     claims: guarded('claims', { hold }, enter),
     resets,

@@ -19,7 +19,7 @@ import { openRtnetlink, type RtnetlinkService } from './rt/rtnetlink.ts';
 import { createSysctl } from './sysctl.ts';
 import { watchSysctl } from './sysctl-watch.ts';
 import { startWatch, type Watch } from './watch.ts';
-import { legacyTables } from './xtables.ts';
+import { legacyTables, readLegacyRules, servedQueues } from './xtables.ts';
 
 export interface KernelOptions {
   /** Work on another network namespace (`/run/netns/x`): tests and labs. Files of /proc/sys outside `net` stay the host's. */
@@ -83,6 +83,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     changeTable: async (table, changes, lock) => running().nft.changeTable(table, changes, lock),
     deleteTable: async (family, name) => running().nft.deleteTable(family, name),
     listTables: async () => running().nft.listTables(),
+    findElement: async (table, set, key) => running().nft.findElement(table, set, key),
     generation: async () => running().nft.generation(),
     isOursSince: async (generation) => running().nft.isOursSince(generation),
   };
@@ -155,6 +156,10 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     },
     flows,
     sysctl,
+    otherFilters: async () => ({
+      legacy: readLegacyRules(addon, netnsPath),
+      queues: servedQueues(addon, netnsPath),
+    }),
 
     start: async () => {
       if (services !== undefined) return;

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import t from 'tap';
 import { dial, outcome } from '../kernel/tcp-ends.ts';
 import { callerOf, createCluster, eventually } from './cluster.ts';
+import { operator } from './operator.ts';
 import { siteOf } from './routed-site.ts';
 
 t.setTimeout(240_000);
@@ -125,8 +126,13 @@ t.test("the exit's own ports are as open as its firewall says", async (t) => {
   await callerOf(member(0))('POST', `${service}/routes`, {
     routes: [{ priority: 100, dest_cidr: `${V4.exit}/32` }],
   });
-  await eventually('unless a route names the address', async () => (await ask(V4.exit, 73)) === V4.exit);
-  t.equal(await ask(V4.exit, 72), 'ECONNREFUSED', 'which opens no port that is clearly closed');
+  await eventually('the exit has the route', async () =>
+    (await callerOf(member(1))('GET', service)).includes('/32'),
+  );
+  await callerOf(member(1))('POST', '/v1/cluster/sync', {});
+  const { stdout } = await operator({ lab, member }, 1)('doctor', '--json');
+  t.match(stdout, /cannot evaluate rule 4 of the chain in in table inet host\. [^"]* TCP 73 of this host/);
+  t.equal(await ask(V4.exit, 73), 'EHOSTUNREACH', 'also on a route for exactly that address');
   t.match(member(1).agent.process.output(), /cannot tell whether the firewall allows it/);
 });
 

@@ -3,7 +3,7 @@ import type { Lab } from '../../ops/lab/lab.ts';
 import type { TestCluster } from './cluster.ts';
 
 /** An operator on a host: the command line with the settings and credentials of that host's agent. */
-export function operator(cluster: TestCluster, index: number) {
+export function operator(cluster: Pick<TestCluster, 'lab' | 'member'>, index: number) {
   const { lab } = cluster;
   const { agent, token } = cluster.member(index);
   const env = {

@@ -1,32 +1,34 @@
 /** Rules that nft and iptables-nft wrote, as the agent and doctor understand them. */
 import t from 'tap';
-import { obstacles } from '../../src/host/foreign-firewalls.ts';
-import { bypassedRules } from '../../src/host/forward-rules.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
-import { listForeignTables } from '../../src/kernel/nft/foreign.ts';
 import { observeClamps } from '../../src/reconcilers/iptun/mss-clamps.ts';
+import { survey } from './firewalls/survey.ts';
 import { makeSpaces, mayMakeNamespaces } from './netns.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root to make network namespaces');
 
 const [host] = await makeSpaces(t, 'gateway');
+await host.exec(
+  'sh',
+  '-ec',
+  'ip link add wan0 up type veth peer name far; ip link set far up; ip address add 10.3.0.7/16 dev wan0',
+);
 const kernel = createKernel({ netnsPath: host.path });
 await kernel.start();
 t.teardown(() => kernel.stop());
 
-/** Replaces the ruleset by that of a script, and answers its tables. */
+/** Replaces the ruleset by that of a script, and answers doctor's findings. */
 async function load(script: string) {
   await host.exec('sh', '-ec', `nft flush ruleset; ${script}`);
-  const names = await listForeignTables(kernel.nft);
-  const read = await Promise.all(names.map(({ family, name }) => kernel.nft.readTable(family, name)));
-  return read.flatMap(({ table }) => table ?? []);
+  return survey(kernel, {
+    otherRoutes: async () => [{ side: 'entry', source_cidr: null, dest_cidr: '10.3.0.0/16' }],
+  });
 }
 const nft = (hook: string, rules: string, below = '') =>
   `nft 'table inet t { chain below { ${below} }; chain top { type filter hook ${hook}; ${rules}; }; }'`;
 const forward = (rules: string, below = '') => nft('forward priority 0', rules, below);
 
 t.test('forward rules that a route bypasses', async (t) => {
-  const route = { source_cidr: null, dest_cidr: '10.3.0.0/16', departure: { index: 7, name: 'wan0' } };
   for (const [script, expected] of [
     [forward('ct state invalid drop; udp dport 53 drop; ip6 daddr fd00::/8 drop'), []],
     [forward('ip daddr 10.4.0.1 drop; ip daddr 10.3.0.1 drop; ip daddr 10.0.0.0/9 drop'), ['top 2', 'top 3']],
@@ -38,7 +40,7 @@ t.test('forward rules that a route bypasses', async (t) => {
     ['iptables-nft -A FORWARD -p tcp -m multiport --dports 22,23 -j REJECT', ['FORWARD 1']],
     ['iptables-nft -A FORWARD -m conntrack --ctstate INVALID -j DROP; ip6tables-nft -P FORWARD DROP', []],
   ] as const) {
-    const found = bypassedRules(await load(script), [route]);
+    const found = (await load(script)).bypassedRules;
     t.strictSame(
       found.map(({ chain, position }) => `${chain} ${position}`),
       expected,
@@ -61,8 +63,25 @@ t.test('reverse path checks that drop tunnel traffic', async (t) => {
     ['iptables-nft -t raw -A PREROUTING -m rpfilter --loose --invert -j DROP', false],
   ] as const)
     t.equal(
-      obstacles(await load(script)).some(({ reversePath }) => reversePath),
+      (await load(script)).kernel.obstacles.some(({ reversePath }) => reversePath),
       drops,
+      script,
+    );
+});
+
+t.test("the agent's ports that peers cannot reach", async (t) => {
+  const input = (rules: string, below = '') => nft('input priority 0', rules, below);
+  const data = ['TCP 61000', 'UDP 61000', 'UDP 51840'];
+  for (const [script, closed] of [
+    [input('policy drop; tcp dport 8080 accept'), data],
+    [input('policy drop; th dport 8000-62000 accept'), []],
+    [input('policy drop; ip saddr { 10.9.0.0/16, 10.7.0.1 } accept'), []],
+    [input('jump below', 'drop;'), ['TCP 8080', ...data]],
+    [input('th dport vmap { 8080 : accept, * : drop }'), data],
+  ] as const)
+    t.strictSame(
+      (await load(script)).kernel.closedInputs.flatMap(({ ports }) => ports),
+      closed,
       script,
     );
 });

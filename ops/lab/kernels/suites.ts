@@ -11,6 +11,7 @@ export const KERNEL_SUITES: readonly string[] = [
   'test/kernel/reconcilers/firewall.test.ts',
   'test/kernel/reconcilers/network.test.ts',
   'test/kernel/iptun/paths.test.ts',
+  'test/kernel/firewalls/invented.test.ts',
   'test/kernel/tproxy.test.ts',
   'test/e2e/admission.test.ts',
   'test/e2e/gateway.test.ts',

@@ -43,11 +43,16 @@ export interface TproxyConfig {
   readonly peers: readonly TproxyPeer[];
 }
 
-/** The chain of this host's firewall that keeps a client from a port of this host; undefined if the port is open to it. */
+/** The rule of this host's firewall that keeps a client from a port of this host; undefined if the port is open to it. */
 export type OwnServices = (
   dial: Pick<FlowView, 'client' | 'destination'> & { readonly entryAddress: string | undefined },
 ) => Promise<
-  { readonly verdict: 'drop' | 'refuse' | 'prohibit' | 'unknown'; readonly chain: string } | undefined
+  | {
+      readonly verdict: 'drop' | 'refuse' | 'prohibit' | 'unknown';
+      readonly chain: string;
+      readonly rule: string;
+    }
+  | undefined
 >;
 
 /** Dials of a service that timed out, with no answer from any destination since. */

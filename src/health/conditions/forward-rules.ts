@@ -11,7 +11,7 @@ function some(items: readonly string[]): string {
 /** One for each chain: a firewall may have hundreds of rules. */
 function byChain(rules: readonly BypassedRule[]): readonly Instance[] {
   const chains = new Map(rules.map((rule) => [`${rule.table} ${rule.chain}`, rule]));
-  return [...chains].map(([subject, { table, chain }]) => {
+  return [...chains].map(([subject, { table, chain, listing }]) => {
     const own = rules.filter((rule) => rule.table === table && rule.chain === chain);
     const names = some(
       own.map(({ position }) => (position === null ? 'the drop policy' : `rule ${position}`)),
@@ -20,7 +20,7 @@ function byChain(rules: readonly BypassedRule[]): readonly Instance[] {
     return {
       subject,
       text: `TCP on ${routes} bypasses ${names} in the forward chain ${chain} of table ${table}. Ports that the chain refuses are open through Arctic.`,
-      remedy: `Read the rules with 'nft list chain ${subject}'. If they must hold, move them to a prerouting chain on the entry, or narrow the route.`,
+      remedy: `Read the rules with '${listing}'. If they must hold, move them to a prerouting chain on the entry, or narrow the route.`,
     };
   });
 }

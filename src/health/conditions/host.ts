@@ -1,6 +1,7 @@
 import type { Condition } from '../contract.ts';
 import type { Facts, KernelFacts } from '../facts.ts';
 import { FORWARD_RULES_BYPASSED } from './forward-rules.ts';
+import { OWN_PORT_CONDITIONS } from './own-ports.ts';
 
 /** Less than this and the log may not take the next change; a few thousand events and their WAL. */
 const LOW_SPACE_BYTES = 64 * 1024 * 1024;
@@ -309,10 +310,10 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
-      kernel?.closedInputs.map(({ table, chain }) => ({
+      kernel?.closedInputs.map(({ table, chain, rule, ports, listing }) => ({
         subject: `${table} ${chain}`,
-        text: `the chain ${chain} of table ${table} drops by default and names no port of Arctic.`,
-        remedy: `Allow TCP 8080, TCP and UDP 61000 and UDP 51840 (or the ports set here): 'nft list table ${table}'.`,
+        text: `${rule} keeps peers from ${ports.join(', ')}.`,
+        remedy: `Accept those ports from the peers; '${listing}' shows the chain.`,
       })),
   },
   {
@@ -330,6 +331,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       })),
   },
   FORWARD_RULES_BYPASSED,
+  ...OWN_PORT_CONDITIONS,
   {
     code: 'settings-invalid',
     severity: 'critical',

@@ -69,7 +69,15 @@ function canonicalChain(chain: NftChain): NftChain {
     name: chain.name,
     ...(base === undefined
       ? {}
-      : { base: { type: base.type, hook: base.hook, priority: base.priority, policy: base.policy } }),
+      : {
+          base: {
+            type: base.type,
+            hook: base.hook,
+            priority: base.priority,
+            policy: base.policy,
+            ...(base.devices && { devices: base.devices }),
+          },
+        }),
     rules: chain.rules.map(canonicalRule),
   };
 }
@@ -98,6 +106,7 @@ function canonicalSet(set: NftSet): NftSet {
   return {
     name: set.name,
     keyTypes: [...set.keyTypes],
+    ...(set.keyLength === undefined ? {} : { keyLength: set.keyLength }),
     ...(set.dataType === undefined ? {} : { dataType: set.dataType }),
     ...(set.flags === undefined || set.flags === 0 ? {} : { flags: set.flags }),
     ...(set.timeoutMs === undefined ? {} : { timeoutMs: set.timeoutMs }),

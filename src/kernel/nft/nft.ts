@@ -13,6 +13,7 @@ import type { Datagram } from '../netlink/datagram.ts';
 import { refusal } from '../netlink/error-text.ts';
 import { type NetlinkSocket, openNetlinkSocket } from '../netlink/socket.ts';
 import { IPPROTO_TCP, matchL4Protocol, tproxyTo } from './expressions.ts';
+import { findElement } from './find-element.ts';
 import { queueTo } from './queue.ts';
 import { NETLINK_NETFILTER, NFT_MSG } from './schema.ts';
 import {
@@ -163,6 +164,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
     isOursSince: (generation) =>
       alone(async () => (await readGeneration(socket)) === latestOfOurs(generation)),
     listTables: () => readTables(socket),
+    findElement: (table, set, key) => findElement(socket, table, set, key),
 
     replaceTable: (table, options) =>
       commit(table.family, table.name, options?.generation, async (transaction) => {

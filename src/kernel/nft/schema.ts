@@ -24,9 +24,11 @@ export const NFT_MSG = {
   deleteSetElements: 14,
   newGeneration: 15,
   getGeneration: 16,
+  getObject: 19,
   destroyTable: 26,
 } as const;
 
+export const NFT_TABLE_F_DORMANT = 1;
 export const NFT_TABLE_F_OWNER = 2;
 export const NFT_TABLE_F_PERSIST = 4;
 
@@ -57,7 +59,7 @@ export const chainSchema = {
   table: [1, 'str'],
   handle: [2, 'be64'],
   name: [3, 'str'],
-  hook: [4, 'nest', { number: [1, 'be32'], priority: [2, 'sbe32'], device: [3, 'str'] }],
+  hook: [4, 'nest', { number: [1, 'be32'], priority: [2, 'sbe32'], device: [3, 'str'], devices: [4, 'hex'] }],
   policy: [5, 'be32'],
   use: [6, 'be32'],
   type: [7, 'str'],
@@ -79,8 +81,27 @@ const extensionSchema = {
   info: [3, 'hex'],
 } as const satisfies Schema;
 
+const limitSchemas = {
+  connlimit: { count: [1, 'be32'], flags: [2, 'be32'] },
+  limit: { rate: [1, 'be64'], unit: [2, 'be64'], burst: [3, 'be32'], type: [4, 'be32'], flags: [5, 'be32'] },
+} as const satisfies Readonly<Record<string, Schema>>;
+
+/** An expression that keeps its state in an element of a set. */
+const statefulSchema = {
+  name: [1, 'str'],
+  data: [2, 'choice', 'name', limitSchemas],
+} as const satisfies Schema;
+
+export const limitObjectSchema = {
+  table: [1, 'str'],
+  name: [2, 'str'],
+  type: [3, 'be32'],
+  data: [4, 'nest', limitSchemas.limit],
+} as const satisfies Schema;
+
 /** Attributes of each expression we build or expect to meet, by the kernel's name of the expression. */
 const expressionSchemas = {
+  ...limitSchemas,
   bitwise: {
     sreg: [1, 'be32'],
     dreg: [2, 'be32'],
@@ -94,7 +115,13 @@ const expressionSchemas = {
   cmp: { sreg: [1, 'be32'], op: [2, 'be32'], data: [3, 'nest', dataSchema] },
   counter: { bytes: [1, 'be64'], packets: [2, 'be64'] },
   ct: { dreg: [1, 'be32'], key: [2, 'be32'], direction: [3, 'u8'], sreg: [4, 'be32'] },
-  dynset: { set: [1, 'str'], op: [3, 'be32'], sreg: [4, 'be32'] },
+  dynset: {
+    set: [1, 'str'],
+    op: [3, 'be32'],
+    sreg: [4, 'be32'],
+    expression: [7, 'nest', statefulSchema],
+    expressions: [10, 'list', [1, 'nest', statefulSchema]],
+  },
   exthdr: {
     dreg: [1, 'be32'],
     type: [2, 'u8'],
@@ -106,7 +133,6 @@ const expressionSchemas = {
   },
   fib: { dreg: [1, 'be32'], result: [2, 'be32'], flags: [3, 'be32'] },
   immediate: { dreg: [1, 'be32'], data: [2, 'nest', dataSchema] },
-  limit: { rate: [1, 'be64'], unit: [2, 'be64'], burst: [3, 'be32'], type: [4, 'be32'], flags: [5, 'be32'] },
   log: {
     group: [1, 'be16'],
     prefix: [2, 'str'],
@@ -128,7 +154,7 @@ const expressionSchemas = {
     flags: [7, 'be32'],
   },
   notrack: {},
-  objref: { type: [1, 'be32'] },
+  objref: { type: [1, 'be32'], name: [2, 'str'] },
   payload: {
     dreg: [1, 'be32'],
     base: [2, 'be32'],
@@ -141,6 +167,7 @@ const expressionSchemas = {
   },
   queue: { number: [1, 'be16'], total: [2, 'be16'], flags: [3, 'be16'] },
   range: { sreg: [1, 'be32'], op: [2, 'be32'], from: [3, 'nest', dataSchema], to: [4, 'nest', dataSchema] },
+  redir: { minimumPort: [1, 'be32'], maximumPort: [2, 'be32'] },
   reject: { type: [1, 'be32'], icmpCode: [2, 'u8'] },
   rt: { dreg: [1, 'be32'], key: [2, 'be32'] },
   socket: { key: [1, 'be32'], dreg: [2, 'be32'], level: [3, 'be32'] },
@@ -197,7 +224,9 @@ export const elementsSchema = {
         key: [1, 'nest', dataSchema],
         data: [2, 'nest', dataSchema],
         flags: [3, 'be32'],
+        expression: [7, 'nest', statefulSchema],
         keyEnd: [10, 'nest', dataSchema],
+        expressions: [11, 'list', [1, 'nest', statefulSchema]],
       },
     ],
   ],

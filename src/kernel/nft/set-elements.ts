@@ -36,7 +36,9 @@ export async function readAll(source: SetSource): Promise<readonly NftElement[]>
     const elements: NftElement[] = [];
     await each((element) => elements.push(element));
     const unique = canonicalElements(await inSlices(sorting(elements, (a, b) => (a.key < b.key ? -1 : 1))));
-    const complete = unique.length === elements.length && (source.count ?? unique.length) === unique.length;
+    // The kernel's count leaves out the catch-all.
+    const count = unique.length - Number(unique[0]?.key === '!');
+    const complete = unique.length === elements.length && (source.count ?? count) === count;
     return complete ? unique : undefined;
   });
 }

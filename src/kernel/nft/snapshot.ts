@@ -1,8 +1,10 @@
 /** Reads a table as the contract describes it, consistent although a read takes many dumps. */
 import type {
+  Nft,
   NftBaseChain,
   NftChain,
   NftComparison,
+  NftDataType,
   NftDeviation,
   NftElement,
   NftExpectedSet,
@@ -11,10 +13,11 @@ import type {
   NftTable,
 } from '../contract.ts';
 import { KernelError } from '../contract.ts';
-import type { Of } from '../netlink/codec.ts';
+import { attributesIn, type Of } from '../netlink/codec.ts';
 import type { NetlinkSocket } from '../netlink/socket.ts';
 import { canonicalRule, canonicalTable } from './canonical.ts';
-import { dataTypeName, isSameKind, keyTypeNames } from './data-types.ts';
+import { dataTypeName, isSameKind, keyLayout, keyTypeNames } from './data-types.ts';
+import { inlineLimits } from './named-limits.ts';
 import { decode, dump, get } from './requests.ts';
 import {
   chainSchema,
@@ -26,6 +29,7 @@ import {
   NFT_SET_CONSTANT,
   NFT_SET_DYNAMIC,
   NFT_SET_MAP,
+  NFT_TABLE_F_DORMANT,
   NFT_TABLE_F_OWNER,
   NFT_TABLE_F_PERSIST,
   ruleSchema,
@@ -62,13 +66,17 @@ export async function tableExists(
   return (await readTableHead(socket, family, name)) !== undefined;
 }
 
-export async function readTables(socket: NetlinkSocket): Promise<{ family: string; name: string }[]> {
+export async function readTables(socket: NetlinkSocket): ReturnType<Nft['listTables']> {
   for (let attempt = 1; ; attempt += 1) {
-    const tables: { family: string; name: string }[] = [];
+    const tables: { family: string; name: string; dormant?: true }[] = [];
     try {
       await dump(socket, NFT_MSG.getTable, 0, 'list tables', tableSchema, {}, (message) => {
-        const { name = '' } = decode(tableSchema, message);
-        tables.push({ family: familyName(message.bytes.readUInt8(message.start)), name });
+        const { name = '', flags = 0 } = decode(tableSchema, message);
+        tables.push({
+          family: familyName(message.bytes.readUInt8(message.start)),
+          name,
+          ...(flags & NFT_TABLE_F_DORMANT ? { dormant: true } : {}),
+        });
       });
       return tables;
     } catch (error) {
@@ -219,6 +227,7 @@ async function readOnce(
       if (rule.table === name) byName.get(rule.chain)?.rules.push(canonicalRule(ruleOf(rule)));
     },
   );
+  await inlineLimits(socket, number, name, chains);
 
   const heads: Of<typeof setSchema>[] = [];
   await dump(socket, NFT_MSG.getSet, number, `read sets ${what}`, setSchema, { table: name }, (message) => {
@@ -251,6 +260,18 @@ function ruleOf(rule: Of<typeof ruleSchema>): NftRule {
   };
 }
 
+const NFTA_DEVICE_PREFIX = 2;
+
+function devicesOf({ device, devices = '' }: NonNullable<Of<typeof chainSchema>['hook']>): readonly string[] {
+  const bytes = Buffer.from(devices, 'hex');
+  const names = Array.from(
+    attributesIn(bytes, 0, bytes.length),
+    ({ id, start, end }) =>
+      bytes.toString('utf8', start, end).replaceAll('\0', '') + (id === NFTA_DEVICE_PREFIX ? '*' : ''),
+  );
+  return names.length > 0 || device === undefined ? names : [device];
+}
+
 function chainOf(family: TableFamily, chain: Of<typeof chainSchema>, rules: readonly NftRule[]): NftChain {
   const name = chain.name ?? '';
   const { hook } = chain;
@@ -263,6 +284,7 @@ function chainOf(family: TableFamily, chain: Of<typeof chainSchema>, rules: read
     hook: hookName ?? 'ingress',
     priority: hook.priority ?? 0,
     policy: chain.policy === POLICIES.drop ? 'drop' : 'accept',
+    ...((hookName === 'ingress' || hookName === 'egress') && { devices: devicesOf(hook) }),
   };
   return { name, base, rules };
 }
@@ -270,9 +292,15 @@ function chainOf(family: TableFamily, chain: Of<typeof chainSchema>, rules: read
 function setOf(set: Of<typeof setSchema>, elements: readonly NftElement[]): NftSet {
   // The sets nft makes for `{ a, b }` inside a rule are part of that rule, but stand beside it in the kernel.
   const flags = (set.flags ?? 0) & ~NFT_SET_MAP & ~NFT_SET_ANONYMOUS & ~NFT_SET_CONSTANT;
+  const keyTypes = keyTypeNames(set.keyType ?? 0);
+  const isPlain =
+    keyTypes.length > 0 &&
+    !keyTypes.some((type) => type.startsWith('type ')) &&
+    keyLayout(keyTypes as NftDataType[]).length === set.keyLength;
   return {
     name: set.name ?? '',
-    keyTypes: keyTypeNames(set.keyType ?? 0),
+    keyTypes,
+    ...(isPlain ? {} : { keyLength: set.keyLength ?? 0 }),
     ...(set.dataType === undefined ? {} : { dataType: dataTypeName(set.dataType) }),
     ...(flags === NFT_SET_DYNAMIC && set.timeout !== undefined
       ? { timeoutMs: Number(set.timeout) }

@@ -47,7 +47,9 @@ type Hooks = Readonly<Partial<Record<NftBaseChain['hook'], number>>>;
 /** NF_INET_* and NF_ARP_* hook numbers. */
 const INET_HOOKS: Hooks = { prerouting: 0, input: 1, forward: 2, output: 3, postrouting: 4, ingress: 5 };
 const ARP_HOOKS: Hooks = { input: 0, output: 1, forward: 2 };
-export const hooksOf = (family: TableFamily): Hooks => (family === 'arp' ? ARP_HOOKS : INET_HOOKS);
+const NETDEV_HOOKS: Hooks = { ingress: 0, egress: 1 };
+export const hooksOf = (family: TableFamily): Hooks =>
+  family === 'arp' ? ARP_HOOKS : family === 'netdev' ? NETDEV_HOOKS : INET_HOOKS;
 /** Default verdicts of a base chain. */
 export const POLICIES = { drop: 0, accept: 1 } as const;
 

@@ -1,5 +1,5 @@
 /** What rtnetlink dumps say, as the contract's values. */
-import { readHost32 } from '../../native/byte-order.ts';
+import { readHost16, readHost32 } from '../../native/byte-order.ts';
 import type { Address, Link, PolicyRule, Route } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';
 import type { ReceivedMessage } from '../netlink/socket.ts';
@@ -32,6 +32,8 @@ export function readLink(value: Of<typeof linkSchema>, { bytes, start }: Receive
     up: (flags & IFF_UP) !== 0,
     alias: value.alias,
     group: value.group ?? 0,
+    hardwareType: readHost16(bytes, start + 2),
+    ...(value.master ? { masterIndex: value.master } : {}),
   };
 }
 

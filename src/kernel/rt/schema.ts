@@ -38,6 +38,7 @@ export const linkSchema = {
   mtu: [4, 'u32'],
   /** The device this one stands on: a MACVLAN's parent, a veth's peer. */
   link: [5, 's32'],
+  master: [10, 'u32'],
   info: [
     18,
     'nest',

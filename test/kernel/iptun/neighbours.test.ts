@@ -1,9 +1,9 @@
 /** The tunnel on hosts on which others route, mark and translate too. */
 import t from 'tap';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { obstacles } from '../../../src/host/foreign-firewalls.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { exactly } from '../../patterns.ts';
+import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
 import { CLIENT, desiredOf, EXIT, makeReconcilerLab, SERVER } from './reconciler-lab.ts';
 import { comesThrough, ping, serve, udpEchoes } from './traffic.ts';
@@ -70,10 +70,7 @@ t.test(
     const kernel = createKernel({ netnsPath: entry.path });
     await kernel.start();
     t.teardown(() => kernel.stop());
-    const found = async () => {
-      const { table } = await kernel.nft.readTable('ip', 'raw');
-      return obstacles(table === undefined ? [] : [table]);
-    };
+    const found = () => obstaclesOf(kernel);
     await serve(t, server);
     await lab.connect();
     t.ok(await comesThrough(client, SERVER.v4));
@@ -86,7 +83,7 @@ t.test(
     t.match(await ping(client, SERVER.v4, { count: 1 }), { received: 0 });
     const [one, ...more] = await found();
     t.match([one?.refuses, more], ['replies to carried traffic', exactly([])]);
-    await entry.exec('sh', '-c', /^'(nft "[^"]*")'/.exec(one?.remedy ?? '')?.[1] ?? 'false');
+    await entry.exec('sh', '-c', commandOf(one));
     t.match(await ping(client, SERVER.v4), { received: 3 });
     t.strictSame(await found(), []);
   },

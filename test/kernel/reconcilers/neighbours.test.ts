@@ -1,9 +1,10 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
-import { foreignMarks, obstacles } from '../../../src/host/foreign-firewalls.ts';
+import { foreignMarks } from '../../../src/host/firewall/marks.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { exactly } from '../../patterns.ts';
+import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab, serviceId } from './lab.ts';
 
@@ -275,10 +276,7 @@ t.test("what the host's own firewall refuses is found, and the rule that is name
   await lab.startEngine();
   await pass(desiredOf(ROUTES));
   const ask = (): Promise<string> => lab.ask(lab.client, '10.1.0.2', '172.16.9.9');
-  const found = async () => {
-    const { table } = await kernel.nft.readTable('inet', 'filter');
-    return obstacles(table === undefined ? [] : [table]);
-  };
+  const found = () => obstaclesOf(kernel);
   // With a policy, as ufw, and with a last rule, as firewalld.
   for (const [policy, last] of [
     ['drop', ''],
@@ -298,8 +296,7 @@ t.test("what the host's own firewall refuses is found, and the rule that is name
       ['captured connections', 'traffic of tunnels', exactly([])],
     );
     t.not(await ask(), 'service 1 of 10.1.0.2 to 172.16.9.9');
-    for (const one of [input, forward])
-      await router.exec('sh', '-c', /^'(nft "[^"]*")'/.exec(one?.remedy ?? '')?.[1] ?? 'false');
+    for (const one of [input, forward]) await router.exec('sh', '-c', commandOf(one));
     t.match(await ask(), /^service 1/, 'with the rule');
     t.strictSame(await found(), []);
     await nft('delete table inet filter');
@@ -328,30 +325,4 @@ t.test('chains that mark or redirect before packets are routed are named, others
     foreignMarks(table === undefined ? [] : [table]).map(({ chain }) => chain),
     ['marks', 'redirects'],
   );
-});
-
-t.test('firewalld is told by its own command', async (t) => {
-  const [host] = await makeSpaces(t, 'host');
-  const kernel = createKernel({ netnsPath: host.path });
-  await kernel.start();
-  t.teardown(() => kernel.stop());
-  const found = async () => {
-    const { table } = await kernel.nft.readTable('inet', 'firewalld');
-    return obstacles(table === undefined ? [] : [table]);
-  };
-  // As version 1.3 writes it, but for the names of its many chains.
-  await host.exec(
-    'nft',
-    `add table inet firewalld
-     add chain inet firewalld zone { ip6 daddr fe80::/64 udp dport 546 accept; }
-     add chain inet firewalld input { type filter hook input priority 10; jump zone; reject; }
-     add chain inet firewalld forward { type filter hook forward priority 10; jump zone; reject; }`,
-  );
-  t.match(await found(), [
-    { remedy: /^'firewall-cmd .*--add-rich-rule/ },
-    { remedy: /^'firewall-cmd .*arctun\+/ },
-  ]);
-  await host.exec('nft', 'add rule inet firewalld zone ip daddr 172.16.0.0/12 accept');
-  await host.exec('nft', 'add rule inet firewalld zone oifname arctun* accept');
-  t.strictSame(await found(), []);
 });

@@ -7,12 +7,20 @@ import { evaluate, readiness } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
 
+const RULE = {
+  table: 'inet site',
+  chain: 'guard',
+  rule: 'rule 1 of the chain guard in table inet site',
+  listing: 'nft list chain inet site guard',
+  ports: ['UDP 53'],
+};
 const NOW = Date.parse('2026-06-01T12:00:00Z');
 
 /** Everything known, and nothing the matter. */
 const WELL = {
   now: NOW,
   bypassedRules: [],
+  ownPorts: { undecided: [], tunnelled: [], unguarded: [] },
   host: {
     platform: 'linux',
     kernelRelease: '6.1.0',
@@ -173,11 +181,14 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'kernel-no-flow-reset': kernel({ flowReset: false }),
   'host-xtables': kernel({ xtables: ['ip filter', 'ip6 mangle'] }),
   'host-forward-rules-bypassed': {
-    bypassedRules: [{ table: 'inet site', chain: 'guard', position: 1, routes: ['to 10.0.0.0/8'] }],
+    bypassedRules: [{ ...RULE, position: 1, routes: ['to 10.0.0.0/8'] }],
   },
   'host-foreign-marks': kernel({ foreignMarks: [{ table: 'ip mangle', chain: 'PREROUTING' }] }),
   'parent-interface-missing': kernel({ parentInterface: undefined }),
-  'host-firewall-closed': kernel({ closedInputs: [{ table: 'inet filter', chain: 'input' }] }),
+  'host-firewall-closed': kernel({ closedInputs: [RULE] }),
+  'host-firewall-undecided': { ownPorts: { ...WELL.ownPorts, undecided: [RULE] } },
+  'host-firewall-skips-tunnel': { ownPorts: { ...WELL.ownPorts, tunnelled: [RULE] } },
+  'host-firewall-opened': { ownPorts: { ...WELL.ownPorts, unguarded: ['10.2.0.5'] } },
   'host-firewall-obstructs': kernel({
     obstacles: [
       { table: 'inet filter', chain: 'input', refuses: 'captured connections', remedy: "nft 'insert rule'" },

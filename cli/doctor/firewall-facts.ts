@@ -1,0 +1,57 @@
+import { isIP } from 'node:net';
+import type { Facts } from '../../src/health/facts.ts';
+import type { Client } from '../client.ts';
+import { inspectFirewall } from '../commands/agent.ts';
+import { toFailure } from '../failure.ts';
+import { readListeners } from './sockets.ts';
+
+type Options = Parameters<typeof inspectFirewall>[0];
+
+/** The host's firewall against its peers and routes. An entry's routes are in its kernel; only the agent knows those of an exit. */
+export async function firewallFacts(
+  client: Client,
+  { kernel, services = [], peers = [] }: Facts,
+  ports: Options['ports'],
+  gaps: string[],
+): Promise<Partial<Facts>> {
+  if (kernel?.nftables !== true) return {};
+  const addresses = new Map(
+    peers
+      .map(({ id, address }) => [id, (address ?? '').replace(/^\[|\]?:\d+$/g, '')] as const)
+      .filter(([, host]) => isIP(host) !== 0),
+  );
+  async function otherRoutes() {
+    const ids = new Set(services.filter(({ toHere, routes }) => toHere && routes > 0).map(({ id }) => id));
+    const all = ids.size === 0 ? [] : await client.list('/v1/services', 'services');
+    const exits = all
+      .filter(({ id }) => ids.has(id))
+      .flatMap(({ routes, source_peer_id }) =>
+        routes.map((route) => ({
+          ...route,
+          side: 'exit' as const,
+          entryAddress: addresses.get(source_peer_id),
+        })),
+      );
+    // The interface of a service captures every destination.
+    const interfaces = (['entry', 'exit'] as const)
+      .filter((side) =>
+        services.some((one) => one.requiresInterface && (side === 'entry' ? one.fromHere : one.toHere)),
+      )
+      .map((side) => ({ side, source_cidr: null, dest_cidr: '0.0.0.0/0' }));
+    return [...interfaces, ...exits];
+  }
+  try {
+    const { gaps: unchecked, ...found } = await inspectFirewall({
+      ports,
+      parentInterface: kernel.parentInterface,
+      peers: [...addresses.values()],
+      listening: readListeners().filter(({ loopback }) => !loopback),
+      otherRoutes,
+    });
+    gaps.push(...unchecked);
+    return { ...found, kernel: { ...kernel, ...found.kernel } };
+  } catch (error) {
+    gaps.push(`firewall: ${toFailure(error).message}`);
+    return {};
+  }
+}
