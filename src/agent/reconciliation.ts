@@ -4,6 +4,7 @@ import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { calling, pauseIfDue } from '../../events/slices.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Desired } from '../desired-state/contract.ts';
@@ -24,7 +25,7 @@ export interface ReconciliationDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: ReconcilersDeps['logger'];
-  readonly log: Pick<Log, 'meta' | 'writes'>;
+  readonly log: Pick<Log, 'meta' | 'origin' | 'writes'>;
   readonly projections: Projections;
   readonly desired: Desired;
   readonly kernel: Kernel;
@@ -115,6 +116,10 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
                 firewall: desired.part('firewall'),
                 tproxy: desired.part('tproxy'),
               }),
+              hasServices: () =>
+                views.services
+                  .list()
+                  .some((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin)),
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
               endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tunnelPort),
               memory,

@@ -370,9 +370,13 @@ export interface Flows {
   reset(filter: FlowFilter): Promise<number>;
   /**
    * Has conntrack forget the flows that are chosen: the next packet of each is the first of a new one, for which NAT decides
-   * anew. Answers how many; none where the kernel does not show what it tracks.
+   * anew. Answers how many; none where the kernel does not show what it tracks. `among` lets the kernel leave out other flows;
+   * older kernels ignore `source-nat`.
    */
-  forget(isChosen: (flow: TrackedFlow) => boolean): Promise<number>;
+  forget(
+    isChosen: (flow: TrackedFlow) => boolean,
+    among?: Pick<FlowFilter, 'mark' | 'mask'> | 'source-nat',
+  ): Promise<number>;
 }
 
 /** An IPv4 address of an interface of ours. */

@@ -117,11 +117,11 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   let conntrack: Conntrack | undefined;
   const flows: Flows = {
     reset: (filter) => withSockDiag((diag) => diag.reset(filter)),
-    async forget(isChosen) {
+    async forget(isChosen, among) {
       running();
       conntrack ??= openConntrack(addon, netnsPath);
       try {
-        return await conntrack.forget(isChosen);
+        return await conntrack.forget(isChosen, among);
       } catch (error) {
         // An unfinished dump would block the next one.
         await closeConntrack();

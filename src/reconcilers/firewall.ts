@@ -178,6 +178,7 @@ export function createFirewallReconciler(
         await applyGuard(plan.tables);
         throw error;
       }
+      if (!wanted) await restoreSysctls(kernel, memory, 'shutdown');
       if (!wanted && plan.routing) await applyRouting(kernel, plan.routing);
       await giveBackRetired(kernel, memory);
     },

@@ -38,12 +38,15 @@ import {
   planTunnelRouting,
 } from './iptun/policy-routing.ts';
 import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from './iptun/ruleset.ts';
+import { createSweeps } from './iptun/sweeps.ts';
 import { isOurs } from './network/own-links.ts';
 
 export interface IptunDeps {
-  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows'>;
+  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows' | 'otherFilters'>;
   readonly engine: Pick<TunnelEngine, 'configure' | 'configured' | 'devices' | 'stats'>;
   readonly desired: () => DesiredTunnels;
+  /** Whether a service names this host, running or not. The traffic of a stopped one is still forwarded. Default false. */
+  readonly hasServices?: () => boolean;
   /** What people call a service or a peer. */
   readonly nameOf?: (id: string) => string;
   /** Where a peer's tunnel listens; undefined while its address is not known. */
@@ -83,6 +86,7 @@ export interface IptunPlan extends Plan {
 export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnels, ObservedIptun, IptunPlan> {
   const { kernel, engine, pause } = deps;
   const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause });
+  const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf);
   let owned: boolean | undefined;
   let mss: ObservedClamps | undefined;
@@ -154,6 +158,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   }
 
   async function observe(scope: ObserveScope = 'full'): Promise<ObservedIptun> {
+    if (scope === 'full') await sweeps.repeatFailed();
     const desired = deps.desired();
     owned ??= deps.firewallOwner === true && (await kernel.features()).nftOwner;
     const { known, enabled: families } = await readIpFamilies(kernel);
@@ -196,7 +201,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   async function applyTable({ desired, tables: planned }: IptunPlan): Promise<void> {
     await tables.apply(planned);
     if (planned.steps.length > 0)
-      await forgetMisled(kernel, desired.firewall.classes, planned.ruleset.maps, restingMarks(desired));
+      sweeps.start(() =>
+        forgetMisled(kernel, desired.firewall.classes, planned.ruleset.maps, restingMarks(desired)),
+      );
   }
 
   return {
@@ -222,6 +229,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         const routing = routingFor(desired, observed, engine.devices());
         await addTunnelRouting(kernel, routing);
         await applyTable(planned);
+        // Before the routing goes: after a crash, its remains make the next pass come here again.
+        if (desired.iptun.peers.length === 0 && !deps.hasServices?.())
+          await restoreParameters(kernel, deps.memory);
         await deleteTunnelRouting(kernel, routing);
         if (meanwhile.peers.length > config.peers.length) await engine.configure(config);
       }
@@ -241,6 +251,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     async cleanup(scope) {
       tables.forget();
       applied = undefined;
+      await sweeps.finished();
       if (scope === 'shutdown') return;
       await removeTunnels(deps);
       if (engine.configured().peers.length > 0) await engine.configure({ peers: [] });
@@ -271,7 +282,7 @@ function compareHost(desired: DesiredTunnels, observed: ObservedIptun): readonly
 
 /** Takes table, policy routing and kernel parameters of the tunnels away; for a host whose agent need not run any more. */
 export async function removeTunnels(deps: {
-  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'flows'>;
+  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'flows' | 'otherFilters'>;
   readonly memory: SysctlMemory;
 }): Promise<void> {
   const { kernel, memory } = deps;

@@ -19,8 +19,11 @@ const CTA_IP = { ipv4: [1, 2], ipv6: [3, 4] } as const;
 const CTA_PROTO_NUM = 1;
 const IPPROTO_TCP = 6;
 
-/** How a message names its entry: the tuple, and what tells it from a successor with the same. */
+/** How a message names its entry: the tuple, and what tells it from a successor with the same. A zone of one direction is part of the tuple. */
 const entrySchema = { original: [1, 'hex'], id: [12, 'hex'], zone: [18, 'hex'] } as const satisfies Schema;
+
+const filterSchema = { status: [3, 'be32'], mark: [8, 'be32'], mask: [21, 'be32'] } as const satisfies Schema;
+const IPS_SRC_NAT = 16;
 
 export interface Conntrack extends Pick<Flows, 'forget'> {
   close(): Promise<void>;
@@ -29,11 +32,11 @@ export interface Conntrack extends Pick<Flows, 'forget'> {
 export function openConntrack(addon: NativeAddon, netnsPath: string | undefined): Conntrack {
   const socket = openNetlinkSocket(addon, { protocol: NETLINK_NETFILTER, netnsPath });
 
-  async function choose(isChosen: (flow: TrackedFlow) => boolean): Promise<readonly Entry[]> {
+  async function choose(...[isChosen, among]: Parameters<Flows['forget']>): Promise<readonly Entry[]> {
     const chosen: Entry[] = [];
     const datagram = new Datagram(256);
     const head = { type: GET, flags: NLM_F_DUMP, header: nfgenmsg(0), subject: 'list tracked connections' };
-    datagram.add(head, {}, {});
+    datagram.add(head, filterSchema, among === 'source-nat' ? { status: IPS_SRC_NAT } : (among ?? {}));
     // The kernel walks its whole hash table, even if it is empty.
     datagram.isSlow = true;
     try {
@@ -52,9 +55,9 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
   }
 
   return {
-    async forget(isChosen) {
+    async forget(isChosen, among) {
       let count = 0;
-      for (const { family, value } of await choose(isChosen)) {
+      for (const { family, value } of await choose(isChosen, among)) {
         const datagram = new Datagram(256);
         const head = {
           type: DELETE,

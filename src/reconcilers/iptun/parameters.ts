@@ -1,6 +1,7 @@
 import type { IpFamily, Kernel } from '../../kernel/contract.ts';
 import type { Difference } from '../contract.ts';
 import type { SysctlMemory } from '../firewall/sysctls.ts';
+import { othersForward } from './forwarding-users.ts';
 
 export interface Parameter {
   readonly key: string;
@@ -135,15 +136,14 @@ async function forget(memory: SysctlMemory): Promise<void> {
   await memory.set(KEPT, '');
 }
 
-/**
- * Puts back what stood before us, where nobody has set something else since. Docker, libvirt and others that came later found
- * forwarding switched on, and set nothing: where there is a bridge it stays on.
- */
+/** Restores the earlier values, unless another program has changed them since. Forwarding stays on while others may rely on it. */
 export async function restoreParameters(
-  kernel: Pick<Kernel, 'sysctl' | 'rt'>,
+  kernel: Pick<Kernel, 'sysctl' | 'rt' | 'nft' | 'otherFilters'>,
   memory: SysctlMemory,
 ): Promise<void> {
-  const isNeeded = (await kernel.rt.links()).some((link) => link.kind === 'bridge');
+  if (keptKeys(memory).length === 0) return;
+  await forgetOtherBoot(kernel, memory);
+  const isNeeded = await othersForward(kernel);
   for (const key of keptKeys(memory).reverse()) {
     const before = memory.get(memoryKey(key)) ?? '';
     const isTcp = key === RTT_MEMORY.key;

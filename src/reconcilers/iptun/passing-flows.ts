@@ -19,14 +19,19 @@ export async function forgetMisled(
 ): Promise<void> {
   const passedBy = new Set(resting.map(hostWord));
   const tunnelOf = routeLookup(classes, maps);
-  await kernel.flows.forget((flow) => {
-    const { source, destination, answeredBy, answeredTo, mark } = flow;
-    const isMasqueraded = answeredTo !== source && answeredBy === destination;
-    const hasEntered = (mark & MARK.kindMask) >>> 0 === MARK.entered;
-    if (!isMasqueraded && !hasEntered) return false;
+  const isTunnelled = (flow: TrackedFlow): boolean => {
     const tunnel = tunnelOf(flow);
-    return tunnel !== undefined && !passedBy.has(tunnel) ? isMasqueraded : hasEntered;
-  });
+    return tunnel !== undefined && !passedBy.has(tunnel);
+  };
+  await kernel.flows.forget(
+    (flow) => (flow.mark & MARK.kindMask) >>> 0 === MARK.entered && !isTunnelled(flow),
+    { mark: MARK.entered, mask: MARK.kindMask },
+  );
+  if (classes.length > 0)
+    await kernel.flows.forget(
+      (flow) => flow.answeredTo !== flow.source && flow.answeredBy === flow.destination && isTunnelled(flow),
+      'source-nat',
+    );
 }
 
 /** Finds the mark of a flow's tunnel, as the kernel's chains do. */

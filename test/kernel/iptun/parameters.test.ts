@@ -1,6 +1,7 @@
 /** A host that an agent leaves believes, forwards and learns what it did before. */
 import t from 'tap';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { othersForward } from '../../../src/reconcilers/iptun/forwarding-users.ts';
 import {
   neededParameters,
   restoreParameters,
@@ -66,4 +67,19 @@ t.test('what the kernel sets along with forwarding is put back too', async (t) =
   await set();
   await restoreParameters(kernel, memory);
   t.equal(await kernel.sysctl.read(FORWARDING), '1', 'a host that started as a router stays one');
+});
+
+t.test('signs that another program relies on forwarding', async (t) => {
+  const [host] = await makeSpaces(t, 'router');
+  const kernel = createKernel({ netnsPath: host.path });
+  await kernel.start();
+  t.teardown(() => kernel.stop());
+  const etc = t.testdir({
+    'sysctl.conf': `#${FORWARDING}=1`,
+    router: { 'sysctl.d': { '9.conf': `${FORWARDING} = 1` } },
+  });
+  t.equal(await othersForward(kernel, etc), false);
+  t.equal(await othersForward(kernel, `${etc}/router`), true);
+  await host.exec('ip', 'tuntap', 'add', 'vpn0', 'mode', 'tun');
+  t.equal(await othersForward(kernel, etc), true);
 });
