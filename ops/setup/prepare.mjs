@@ -12,6 +12,7 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -177,11 +178,11 @@ const TAP_STAMP = join(MODULES, '.arctic-tap-built');
 const NATIVE_STAMP = join(NATIVE, 'build', '.arctic-sources');
 const DIST_STAMP = join(DIST, '.arctic-sources');
 
-function nodeGyp(directory) {
+function nodeGyp(directory, variables = {}) {
   const own = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
   // A package that npm installed has no development dependencies, and uses npm's copy.
   const program = existsSync(own) ? own : process.env.npm_config_node_gyp;
-  const env = gypEnvironment({ ...process.env, PATH: systemPath() });
+  const env = gypEnvironment({ ...process.env, ...variables, PATH: systemPath() });
   if (env.npm_config_nodedir === undefined)
     say(`this host has no headers for Node ${process.version} (Debian: libnode-dev); downloading them`);
   run(process.execPath, [program, 'rebuild', '--release', '--jobs=max', '-C', directory], { env });
@@ -199,6 +200,12 @@ function sqliteLoads() {
   const script = "new (require('better-sqlite3'))(':memory:').close()";
   return spawnSync(process.execPath, ['-e', script], { cwd: ROOT, stdio: 'ignore' }).status === 0;
 }
+
+/** True for a binary that was compiled without plain-object-wrap.h, for example by npm, and needs it. */
+const sqliteMayAbort = () =>
+  readFileSync(join(sqliteDirectory(), 'build', 'Release', 'better_sqlite3.node')).includes(
+    'RemoveEnvironmentCleanupHook',
+  );
 
 const lacksSqlite = (mode) => WHOLE_BUILD.includes(mode) && sqliteDirectory() === undefined;
 
@@ -221,11 +228,16 @@ const STEPS = [
   {
     doing: 'compiling SQLite, about two minutes',
     modes: [...WHOLE_BUILD, 'binaries'],
-    needed: () => !sqliteLoads(),
+    needed: () => !sqliteLoads() || sqliteMayAbort(),
     act() {
       const directory = sqliteDirectory();
       if (directory === undefined) throw new Error('npm could not install better-sqlite3');
-      nodeGyp(directory);
+      // Relative to make's directory, so that spaces in the path of the clone need no quoting.
+      const header = relative(
+        join(realpathSync(directory), 'build'),
+        join(ROOT, 'ops', 'setup', 'plain-object-wrap.h'),
+      );
+      nodeGyp(directory, { CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -include ${header}` });
       if (!sqliteLoads())
         throw new Error('better-sqlite3 was built but does not load; remove node_modules and run again');
     },
