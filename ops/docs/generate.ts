@@ -120,8 +120,8 @@ function api(): string {
     ),
     '## Concurrent requests',
     `Expensive requests run in lanes (*new*). When all slots of a lane are taken, up to ${MOST_WAITING} requests wait in order. A request that finds no\n` +
-      'room, or waits too long, gets 503 with `Retry-After`. While requests wait, the agent disconnects a client in that lane that has read\n' +
-      `nothing for ${STALLED_SECONDS} s. A request with \`at\` counts as one for a past state.`,
+      'room, or waits too long, gets 503 with `Retry-After`. While requests wait, the agent disconnects a client in that lane that has stopped\n' +
+      `sending its body or reading its answer for ${STALLED_SECONDS} s. A request with \`at\` counts as one for a past state.`,
     table(
       ['Lane', 'Slots', 'Longest wait'],
       Object.values(LANES).map(({ of, slots, waitSeconds }) => [of, String(slots), `${waitSeconds} s`]),

@@ -8,6 +8,7 @@ import { isMember } from '../commands/peers.ts';
 import { hostFacts } from '../health/host.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
+import { acknowledgedBytes } from '../native/acknowledged-bytes.ts';
 import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
 import type { Decisions } from './decisions.ts';
@@ -52,6 +53,7 @@ export function wireApi(
       consoleDirectory: settings.console ? installedPath('dist/console') : undefined,
     },
     {
+      acknowledgedBytes,
       clock,
       random,
       ids,

@@ -1,30 +1,27 @@
 /** Admission of expensive requests. Each kind has a lane with a few slots, so that a flood of one kind delays no other. */
 import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
-import type { Logger } from 'pino';
-import type { Clock } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { nextSlice } from '../../events/slices.ts';
 import { clientGone } from './http/client-gone.ts';
 import { wantsEventStream } from './http/negotiation.ts';
 import { HttpRefusal } from './http/refusal.ts';
 import { createPacing } from './pacing.ts';
+import type { ApiDeps } from './ports.ts';
 import { LANES, type LaneName, MOST_WAITING, STALLED_SECONDS } from './schemas/lanes.ts';
 import type { Operation } from './schemas/operation.ts';
 
-interface Deps {
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+type Deps = Pick<ApiDeps, 'clock' | 'logger' | 'acknowledgedBytes'>;
 
 /** The hold of one request on a lane. It ends when the answer has ended and the handler has returned. */
 interface Slot {
   readonly reply: FastifyReply;
   holds: number;
-  written: number;
+  /** Bytes of the connection in the awaited direction, at the last look. */
+  moved: number;
   stalledSeconds: number;
 }
 
-function createLane(name: LaneName, { clock, logger }: Deps) {
+function createLane(name: LaneName, { clock, logger, acknowledgedBytes }: Deps) {
   const { slots, waitSeconds, of } = LANES[name];
   const taken = new Map<FastifyReply, Slot>();
   /** Oldest first. Each function gives its request a slot. */
@@ -41,20 +38,22 @@ function createLane(name: LaneName, { clock, logger }: Deps) {
       { headers: { 'retry-after': String(STALLED_SECONDS) } },
     );
 
-  /** Runs every second while requests wait, and disconnects one stalled reader for each of them. */
+  /** Runs every second while requests wait, and disconnects one stalled client for each of them. */
   function watch(): void {
     stopWatching = clock.after(1_000, watch);
     let wanted = waiting.size;
     for (const slot of taken.values()) {
-      const { socket, id } = slot.reply.request;
-      const isStalled = socket.writableLength > 0 && socket.bytesWritten === slot.written;
+      const { socket, id, raw } = slot.reply.request;
+      const isAnswering = socket.writableLength > 0;
+      const moved = isAnswering ? acknowledgedBytes(socket) : socket.bytesRead;
+      const isStalled = (isAnswering || raw.complete === false) && moved === slot.moved;
       slot.stalledSeconds = isStalled ? slot.stalledSeconds + 1 : 0;
-      slot.written = socket.bytesWritten;
+      slot.moved = moved;
       if (slot.stalledSeconds < STALLED_SECONDS || wanted === 0) continue;
       wanted -= 1;
       logger.warn(
         { request_id: id, address: socket.remoteAddress, lane: name },
-        'a client that stopped reading was disconnected, because other requests wait',
+        `a client that stopped ${isAnswering ? 'reading' : 'sending'} was disconnected, because other requests wait`,
       );
       socket.destroy();
     }
@@ -69,7 +68,7 @@ function createLane(name: LaneName, { clock, logger }: Deps) {
   }
 
   function take(reply: FastifyReply): void {
-    const slot = { reply, holds: 1, written: -1, stalledSeconds: 0 };
+    const slot = { reply, holds: 1, moved: -1, stalledSeconds: 0 };
     taken.set(reply, slot);
     clientGone(reply).addEventListener('abort', () => release(slot));
   }

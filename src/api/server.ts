@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer as createHttpServer, type Server } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify, { type FastifyError, type RouteOptions } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
@@ -238,15 +238,7 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
       limitConnections(server, { clock, warn: (fields, text) => logger.warn(fields, text) });
       return server;
     },
-    clientErrorHandler: (error, socket) => {
-      if (error.code === 'ECONNRESET' || !socket.writable) return;
-      const body = JSON.stringify(
-        errorBody(new ArcticError('INVALID_REQUEST', `the HTTP request is malformed (${error.code}).`)),
-      );
-      socket.end(
-        `HTTP/1.1 400 Bad Request\r\nContent-Type: application/json; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
-      );
-    },
+    clientErrorHandler: refuseConnection,
     frameworkErrors: (error, request, reply) => answerError(logger, error, request, reply),
   }).withTypeProvider<TypeBoxTypeProvider>();
 
@@ -266,6 +258,19 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
     else done(new ArcticError('INVALID_REQUEST', `the request body ${excess}, so nothing was changed.`));
   });
   return app;
+}
+
+/** Node leaves the socket to this listener. A half-close would let the client keep its connection, and its slot in a lane. */
+function refuseConnection({ code }: { readonly code: string }, socket: Socket): void {
+  const fault = code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'did not arrive in time' : 'is malformed';
+  const body = JSON.stringify(
+    errorBody(new ArcticError('INVALID_REQUEST', `the HTTP request ${fault} (${code}).`)),
+  );
+  if (socket.writable)
+    socket.write(
+      `HTTP/1.1 400 Bad Request\r\nContent-Type: application/json; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
+    );
+  socket.destroy();
 }
 
 function listenRefusal(options: ApiOptions, error: unknown): unknown {

@@ -1,4 +1,4 @@
-/** A client that has read nothing for so long loses its slot to a waiting request. */
+/** A client that has stopped sending or reading for so long loses its slot to a waiting request. */
 export const STALLED_SECONDS = 5;
 /** In each lane. Half of the connections that one network may hold, so that a queue leaves room for other requests. */
 export const MOST_WAITING = 256;

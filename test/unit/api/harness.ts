@@ -34,6 +34,7 @@ import {
 } from '../../../src/identity/license.ts';
 import { createRecoveryToken } from '../../../src/identity/recovery-token.ts';
 import { installedPath } from '../../../src/installation.ts';
+import { acknowledgedBytes } from '../../../src/native/acknowledged-bytes.ts';
 import { newIdentity, openLocalPeer, random, START, type TestClock } from '../local-peer.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 
@@ -235,6 +236,7 @@ export function createHarness(
       trustRoots: () => [{ name: 'test', publicKey: root.publicKey }],
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
       peerSide,
+      acknowledgedBytes,
       reconcilers,
       networks: () => networks,
       coveringRoutes() {

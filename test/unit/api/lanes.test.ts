@@ -12,6 +12,7 @@ import { lazyList, serialise } from '../../../src/api/http/json.ts';
 import { createLanes } from '../../../src/api/lanes.ts';
 import { createPacing } from '../../../src/api/pacing.ts';
 import { LANES, MOST_WAITING } from '../../../src/api/schemas/lanes.ts';
+import { acknowledgedBytes } from '../../../src/native/acknowledged-bytes.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
 const { slots, waitSeconds } = LANES.list;
@@ -25,22 +26,22 @@ async function serve(t: Test, answer: (reply: FastifyReply) => unknown) {
   const app = Fastify({ forceCloseConnections: true });
   const logger = pino({ enabled: false });
   app.setErrorHandler<FastifyError>((error, request, reply) => answerError(logger, error, request, reply));
-  const putInLane = createLanes({ clock, logger });
+  const putInLane = createLanes({ clock, logger, acknowledgedBytes });
   const arrived: FastifyReply[] = [];
   app.addHook('onRequest', async (_request, reply) => void arrived.push(reply));
   app.addHook('preSerialization', serialise);
   app.addHook('onRoute', (route) =>
     putInLane(route, { id: '', summary: '', scope: 'any', answers: {}, lane: 'list' }),
   );
-  app.get('/', (_request, reply) => answer(reply));
+  app.all('/', (_request, reply) => answer(reply));
   await app.listen({ host: '127.0.0.1', port: 0 });
   t.teardown(() => app.close());
   /** Clients that ask and never read. */
-  async function ask(count: number, path = '/') {
+  async function ask(count: number, path = '/', method = 'GET', rest = '\r\n') {
     const expected = arrived.length + count;
     const sockets = Array.from({ length: count }, () => {
       const socket = connect((app.server.address() as AddressInfo).port, '127.0.0.1').on('error', () => {});
-      socket.write(`GET ${path} HTTP/1.1\r\nhost: agent\r\n\r\n`);
+      socket.write(`${method} ${path} HTTP/1.1\r\nhost: agent\r\n${rest}`);
       t.teardown(() => socket.destroy());
       return socket;
     });
@@ -103,6 +104,43 @@ t.test('a stalled reader loses its slot, but only to a waiting request', async (
   await clock.advance(6_000);
   await until(() => started > slots);
   t.equal(ended(), 1);
+});
+
+t.test('a slow reader keeps its slot', async (t) => {
+  const chunk = Buffer.alloc(32 * 1_048_576);
+  const { clock, arrived, ask, ended } = await serve(t, (reply) => reply.send(Readable.from([chunk, chunk])));
+  const readers = await ask(slots);
+  await until(() => arrived.every(({ raw }) => raw.writableNeedDrain));
+  await ask(1);
+  for (let second = 1; second < waitSeconds && ended() === 0; second += 1) {
+    for (const reader of readers) await until(() => reader.read(100_000) !== null);
+    await sleep(50);
+    await clock.advance(1_000);
+  }
+  t.equal(ended(), 0);
+});
+
+t.test('a stalled upload loses its slot to a waiting request, and a slow one does not', async (t) => {
+  const { clock, arrived, ask } = await serve(t, () => ({}));
+  const [slow] = await ask(
+    slots,
+    '/',
+    'POST',
+    'content-type: application/json\r\ncontent-length: 99\r\n\r\n{',
+  );
+  const sockets = arrived.map(({ request }) => request.socket);
+  const ofSlow = sockets.find(({ remotePort }) => remotePort === slow?.localPort);
+  await ask(slots);
+  for (let second = 0; second < 6; second += 1) {
+    const before = ofSlow?.bytesRead;
+    slow?.write(' ');
+    await until(() => ofSlow?.bytesRead !== before);
+    await clock.advance(1_000);
+  }
+  t.same(
+    sockets.map(({ destroyed }) => destroyed),
+    sockets.map((socket) => socket !== ofSlow),
+  );
 });
 
 t.test('a burst begins eight requests a turn, in order', async (t) => {

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { Agent, request } from 'undici';
 import { ArcticError } from '../../../events/errors.ts';
 import { createHarness } from './harness.ts';
@@ -152,19 +152,39 @@ t.test('over TLS, when the operator gives a certificate', async (t) => {
   );
 });
 
-t.test('a request that drips in is cut off, a stop does not wait for it', async (t) => {
-  const { api } = createHarness(t);
-  const { host, port } = await api.start();
-  const socket = connect(port, host);
-  await once(socket, 'connect');
-  socket.on('error', () => {});
+/** A client that sends a byte of its body now and then, and never closes its side. */
+async function drip(t: Test, { api, admin }: ReturnType<typeof createHarness>) {
+  const token = await admin();
+  const { address: host, port } = api.app.server.address() as AddressInfo;
+  const socket = connect({ host, port, allowHalfOpen: true }).on('error', () => {});
+  const received: Buffer[] = [];
+  socket.on('data', (chunk: Buffer) => received.push(chunk));
   socket.write(
-    'POST /v1/bootstrap HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{',
+    `POST /v1/services HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${token}\r\nContent-Type: application/json\r\nContent-Length: 99999\r\n\r\n{`,
   );
-  const closed = once(socket, 'close');
-  await api.stop();
-  socket.destroy();
-  await closed;
-  t.equal(api.app.server.requestTimeout, 30_000);
-  t.equal(api.app.server.headersTimeout, 15_000);
+  const timer = setInterval(() => socket.write(' '), 100);
+  t.teardown(() => {
+    clearInterval(timer);
+    socket.destroy();
+  });
+  await once(api.app.server, 'request');
+  /** Resolves only after the agent has closed both directions. */
+  const answer = new Promise<string>((resolve) => socket.once('close', () => resolve(received.join(''))));
+  return { answer };
+}
+
+t.test('a request that drips in is cut off', { timeout: 30_000 }, async (t) => {
+  const harness = createHarness(t);
+  const { answer } = await drip(t, harness);
+  const { server } = harness.api.app;
+  t.same([server.headersTimeout, server.requestTimeout], [15_000, 30_000]);
+  Object.assign(server, { headersTimeout: 100, requestTimeout: 200 });
+  t.match(await answer, /^HTTP\/1.1 400.*did not arrive in time/s);
+});
+
+t.test('a stop does not wait for a request that drips in', { timeout: 25_000 }, async (t) => {
+  const harness = createHarness(t);
+  const { answer } = await drip(t, harness);
+  await harness.api.stop();
+  t.equal(await answer, '');
 });
