@@ -4,3 +4,6 @@ export type Scheme = 'http' | 'https';
 /** Of a peer, by the first of its endpoints. */
 export const schemeOf = (endpoints: readonly string[]): Scheme =>
   endpoints[0]?.startsWith('https:') === true ? 'https' : 'http';
+
+/** The `host:port` of an endpoint. */
+export const authorityOf = (endpoint: string): string => endpoint.replace(/^https?:\/\//, '');

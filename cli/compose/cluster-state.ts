@@ -20,6 +20,8 @@ export interface MemberState {
   readonly is_local: boolean;
   /** The agent that was asked has no contact with it. */
   readonly unreachable: boolean;
+  /** A member hears it, or some member could not be asked. */
+  readonly mayBeAlive?: boolean;
 }
 
 /**
@@ -34,6 +36,12 @@ export function membersByAddress(members: readonly MemberState[]): ReadonlyMap<s
     if (other === undefined || other.unreachable || !member.unreachable) found.set(key, member);
   }
   return found;
+}
+
+/** The members that belong in a file: all but the former identities of reinstalled hosts. */
+export function currentMembers(members: readonly MemberState[]): readonly MemberState[] {
+  const holders = new Set(membersByAddress(members).values());
+  return members.filter((member) => holders.has(member) || member.mayBeAlive);
 }
 
 export interface ServiceState extends ServiceSettings {
@@ -58,7 +66,8 @@ const PRESENT = new Set(['active', 'pending', 'unreachable']);
 const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
-export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable'> | 'state'>;
+export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive'> | 'state'> &
+  Partial<Pick<Peer, 'heard_by'>>;
 
 /** Rows of `GET /v1/peers` and `GET /v1/services`, which hold their routes. */
 export function readState(peers: readonly PeerRow[], services: readonly ServiceRow[]): ClusterState {
@@ -73,6 +82,7 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
         api_access: row.api_access,
         is_local: row.is_local,
         unreachable: row.state === 'unreachable',
+        mayBeAlive: row.heard_by === null || (row.heard_by?.length ?? 0) > 0,
       }),
     );
   const names = new Map(members.map(({ id, name }) => [id, name]));

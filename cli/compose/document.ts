@@ -20,6 +20,7 @@ export interface ParsedPeer {
   readonly name: Placed<string>;
   readonly address: Placed<string>;
   readonly api_access: ApiAccess;
+  readonly shared_address: boolean;
 }
 
 /** A setting that the file omits has its default, placed at the service. Addresses are not checked yet. */
@@ -40,7 +41,7 @@ export interface ParsedRoute {
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
-const PEER_KEYS = ['name', 'address', 'api_access'] as const;
+const PEER_KEYS = ['name', 'address', 'api_access', 'shared_address'] as const;
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
 const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', 'include_local'] as const;
 
@@ -147,6 +148,7 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
     name: name ?? unread,
     address: address ?? unread,
     api_access: access?.value ?? 'open',
+    shared_address: reader.boolean(mapping, 'shared_address', what)?.value ?? false,
   };
 }
 

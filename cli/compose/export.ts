@@ -3,7 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
 import { PORTABLE } from '../yaml-writer.ts';
-import { type ClusterState, membersByAddress } from './cluster-state.ts';
+import { type ClusterState, currentMembers, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
 import { nestFields, SERVICE_FIELDS } from './spec.ts';
@@ -22,7 +22,7 @@ export interface Exported {
  */
 export function specOf(state: ClusterState): Exported {
   const current = membersByAddress(state.members);
-  const members = [...current.values()];
+  const members = currentMembers(state.members);
   requireUnique('peer', members);
   requireUnique('service', state.services);
   const ids = new Set(members.map(({ id }) => id));
@@ -82,9 +82,13 @@ export const fileData = (spec: ClusterSpec) => ({
   services: spec.services.map(serviceData),
 });
 
-const peerData = (peer: PeerSpec) => ({
+const peerData = (peer: PeerSpec, _index: number, all: readonly PeerSpec[]) => ({
   name: literal(peer.name),
   address: peer.address,
+  ...(peer.shared_address ||
+  all.some((other) => other !== peer && other.address.toLowerCase() === peer.address.toLowerCase())
+    ? { shared_address: true }
+    : {}),
   ...(peer.api_access === 'internal' ? { api_access: peer.api_access } : {}),
 });
 

@@ -167,13 +167,18 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
   const holders = new Map<string, string>();
   for (const peer of request.peers) {
     const contact = request.contacts.get(peer.name);
-    const answering = contact?.kind === 'bootstrapped' ? contact.peerId : undefined;
+    const answering = contact?.kind === 'bootstrapped' && !peer.shared_address ? contact.peerId : undefined;
     const named = members.filter(({ name }) => name === peer.name);
     if (named.length > 1)
       throw new Failure(
         EXIT.general,
         `${named.length} peers of the cluster have the name '${peer.name}' (${named.map(({ id }) => id).join(', ')}); ` +
           'rename one with: arctic peers update ID --name NAME',
+      );
+    if (peer.shared_address && named.length === 0)
+      throw new Failure(
+        EXIT.configuration,
+        `peer '${peer.name}' has a shared address, and no member has that name; join it from its own host first: arctic setup --join`,
       );
     const member =
       members.find(({ id }) => id === (peer.id ?? answering)) ??
@@ -337,7 +342,8 @@ function replacedWarnings(
   members: ReadonlyMap<string, MemberState>,
   { peers, contacts }: PlanRequest,
 ): readonly string[] {
-  return peers.flatMap(({ name, address }) => {
+  return peers.flatMap(({ name, address, shared_address }) => {
+    if (shared_address) return [];
     const member = members.get(name);
     const contact = contacts.get(name);
     if (member === undefined || contact === undefined || contact.kind === 'unreachable') return [];

@@ -47,7 +47,7 @@ function refuseTwice(
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {
   const names = new Map<string, string>();
   const addresses = new Map<string, string>();
-  return peers.map(({ name, address, api_access }, index) => {
+  return peers.map(({ name, address, api_access, shared_address }, index) => {
     refuseTwice(
       names,
       name.value,
@@ -56,6 +56,8 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       (first) => `the name '${name.value}' is that of ${first} already; names are unique`,
       refuse,
     );
+    const peer = { name: name.value, address: address.value, api_access };
+    if (shared_address) return { ...peer, shared_address };
     refuseTwice(
       addresses,
       address.value.toLowerCase(),
@@ -64,7 +66,7 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       (first) => `${address.value} is the address of peer '${first}' already`,
       refuse,
     );
-    return { name: name.value, address: address.value, api_access };
+    return peer;
   });
 }
 

@@ -72,6 +72,12 @@ const Peer = Type.Object(
         'internal: its API answers only its own recovery token. Default open.',
       ),
     ),
+    shared_address: Type.Optional(
+      orVariable(
+        Type.Boolean(),
+        'Another site uses the same private address, so only the name identifies this member. Default false.',
+      ),
+    ),
   },
   strict,
 );

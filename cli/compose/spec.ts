@@ -21,6 +21,8 @@ export interface PeerSpec {
   /** `host:port`. */
   readonly address: string;
   readonly api_access: ApiAccess;
+  /** Another site uses the same private address, so only the name identifies the peer. */
+  readonly shared_address?: boolean;
 }
 
 export type ApiAccess = 'open' | 'internal';

@@ -91,6 +91,7 @@ export async function askAgent(
       ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
       closedPorts: row.closed_ports ?? [],
       lag: row.lag,
+      heardBy: row.heard_by ?? null,
       clockSkewMs:
         tried[at]?.clockSkewMs ?? (typeof row.clock_skew_ms === 'number' ? row.clock_skew_ms : null),
       ...(typeof row.changes_held_until === 'string' ? { changesHeldUntil: row.changes_held_until } : {}),

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { PeerRow, ServiceRow } from '../compose/cluster-state.ts';
-import { membersByAddress, readState } from '../compose/cluster-state.ts';
+import { currentMembers, readState } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
 import { shellWord } from '../shell-word.ts';
 import { type TlsAnswer, tlsFiles } from './certificate.ts';
@@ -186,5 +186,5 @@ export function clusterYaml(
 ): string {
   const { members, services } = readState(peers, all);
   const carrying = services.filter((one) => one.interface_enabled || one.routes.length > 0);
-  return renderFile({ license, peers: [...membersByAddress(members).values()], services: carrying });
+  return renderFile({ license, peers: currentMembers(members), services: carrying });
 }

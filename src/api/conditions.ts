@@ -123,6 +123,7 @@ export function factsOf(context: ApiContext): Facts {
       .filter((peer) => isMember(peer) && peer.id !== identity.peerId)
       .map((peer) => {
         const status = peerStatus(context, peer);
+        const { unwritable, stalled } = context.peerSide.observed(peer.id);
         const rewrote = rewrites.get(peer.id);
         return {
           id: peer.id,
@@ -138,7 +139,9 @@ export function factsOf(context: ApiContext): Facts {
           ...(status.changes_held_until === null ? {} : { changesHeldUntil: status.changes_held_until }),
           kcpSilent: silent.get(peer.id) ?? null,
           rewrote: rewrote || null,
-          unwritable: context.peerSide.observed(peer.id).unwritable === true,
+          unwritable: unwritable === true,
+          stalled: stalled ?? null,
+          heardBy: status.heard_by,
         };
       }),
     services: views.services.list().map((service) => {

@@ -34,6 +34,7 @@ export function createGatekeeper(context: ApiContext) {
       throw new Error(`no row in schemas/operations.ts for ${request.routeOptions.url}`);
     const bootstrapped = views.cluster().cluster_id !== undefined;
     if (!bootstrapped && access.bare === undefined) throw notBootstrapped();
+    if (hop !== undefined) refuseMisdirected(request);
     const address =
       hop === undefined
         ? direct
@@ -45,7 +46,7 @@ export function createGatekeeper(context: ApiContext) {
     request.caller = anonymous(address);
     if (access.scope === 'peer') return undefined;
 
-    const target = otherMember(request, hop !== undefined);
+    const target = otherMember(request);
     const recovery = single(request, 'x-arctic-recovery');
     if (target === undefined && recovery !== undefined) {
       request.caller = await recover(request, recovery, address);
@@ -81,19 +82,24 @@ export function createGatekeeper(context: ApiContext) {
     return undefined;
   };
 
+  /** A forwarded request is never sent on. Its signature is for another member, so checking it here would blame the wrong cause. */
+  function refuseMisdirected(request: FastifyRequest): void {
+    const id = parsePeerId(single(request, 'x-arctic-peer'));
+    if (id === undefined || id === localPeer) return;
+    throw new ArcticError(
+      'UNAVAILABLE',
+      `the request did not reach peer ${id}: from the forwarding member, its address leads to another agent. ` +
+        `Run the command on that peer's host, or set an address that members reach: arctic peers update ${id} --address HOST:PORT`,
+    );
+  }
+
   /** The member the request names, when it is not this one. */
-  function otherMember(request: FastifyRequest, forwarded: boolean) {
+  function otherMember(request: FastifyRequest) {
     const named = single(request, 'x-arctic-peer');
     if (named === undefined || named === localPeer) return undefined;
     const id = parsePeerId(named);
     if (id === undefined) {
       throw badHeader('X-Arctic-Peer', 'must be a peer id');
-    }
-    if (forwarded) {
-      throw new ArcticError(
-        'INVALID_REQUEST',
-        `this request was forwarded to ${localPeer} already and names ${id}.`,
-      );
     }
     const peer = views.peers.get(id);
     if (peer === undefined || !isMember(peer)) {

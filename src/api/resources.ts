@@ -34,6 +34,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     last_seen_at: isLocal ? isoTime(context.clock.now()) : observed.last_seen_at,
     created_at: peer.created_at,
     version: peer.version,
+    heard_by: isLocal ? [peer.id] : (observed.heard_by ?? null),
   };
 }
 

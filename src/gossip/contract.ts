@@ -57,6 +57,15 @@ export interface PeerObservation {
   readonly certificate: string | null;
   /** The peer reports that it cannot store the events it receives. */
   readonly unwritable?: boolean;
+  /** This host if it hears the peer, else the members that do. Null or absent: unknown. */
+  readonly heard_by?: readonly PeerId[] | null;
+  readonly stalled?: Stall;
+}
+
+/** Heartbeats pass between two hosts, but an event has not for so long. */
+export interface Stall {
+  readonly behind: 'peer' | 'local';
+  readonly ms: number;
 }
 
 /** A port that the traffic between two hosts needs and that is closed in one direction. */

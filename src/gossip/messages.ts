@@ -101,6 +101,10 @@ const State = Type.Object({
   projection: Type.Union([Hash, Type.Null()]),
   /** The sender could not store the last events that it received. */
   unwritable: Type.Optional(Type.Boolean()),
+  /** Peers that the sender cannot reach. */
+  misses: Type.Optional(Type.Array(PeerIdField, { maxItems: 1_000 })),
+  /** For the peers that the receiver misses: whether the sender hears them. */
+  hears: Type.Optional(Type.Array(Type.Tuple([PeerIdField, Type.Boolean()]), { maxItems: 1_000 })),
 });
 export type State = Static<typeof State>;
 

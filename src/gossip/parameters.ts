@@ -118,6 +118,20 @@ export function suspicionTimeout(heartbeat: number, members: number, confirmatio
 /** How long a member's word for a silent peer counts, ms: three of our own failing probes. */
 export const vouchLifetime = (heartbeat: number): number => 3 * (heartbeat + requestTimeout(heartbeat));
 
+/** Between two pings of one peer on a healthy host, ms. */
+const pingInterval = (heartbeat: number, peers: number): number =>
+  heartbeat * Math.max(1, Math.ceil(peers / PUSH_ALL_LIMIT));
+
+/** How long a peer has to dial this host after an offer before it is sent the events, ms: three of its pings. */
+export const offerPatience = (heartbeat: number, peers: number): number => 3 * pingInterval(heartbeat, peers);
+
+/** How long a peer counts as heard, and how long an event may take to reach it, ms: above the longest pause between its pings. */
+export const contactLifetime = (heartbeat: number, peers: number): number =>
+  (MAX_HEALTH_SCORE + 4) * pingInterval(heartbeat, peers);
+
+/** Unreachable peers that one heartbeat asks about, 34 bytes each. */
+export const MOST_MISSED = 64;
+
 /** An unreachable peer is tried again this often, ms: a healed partition gives no other sign. */
 export const retryUnreachable = (heartbeat: number): number => 6 * heartbeat;
 

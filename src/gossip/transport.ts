@@ -1,4 +1,5 @@
 import { Agent, type buildConnector, errors, request } from 'undici';
+import { authorityOf } from '../../events/endpoint.ts';
 import type { TransportFault } from './failures.ts';
 import type { PostOutcome, Transport } from './machine/core.ts';
 import { MAX_BODY } from './parameters.ts';
@@ -48,8 +49,6 @@ function faultOf(error: unknown): TransportFault {
   return error.cause === undefined ? 'reset' : faultOf(error.cause);
 }
 
-const authority = (endpoint: string): string => endpoint.replace(/^https?:\/\//, '');
-
 /** Requests to other agents over pooled HTTP connections. */
 export function createHttpTransport(
   options: {
@@ -91,10 +90,10 @@ export function createHttpTransport(
     const dead = new Set<string>();
     let first: PostOutcome | undefined;
     for (const endpoint of options.endpoints) {
-      if (dead.has(authority(endpoint))) continue;
+      if (dead.has(authorityOf(endpoint))) continue;
       const outcome = await postOnce(endpoint, options);
       if (outcome.kind === 'answer' || pool.destroyed) return outcome;
-      if (BELOW_HTTP.has(outcome.fault)) dead.add(authority(endpoint));
+      if (BELOW_HTTP.has(outcome.fault)) dead.add(authorityOf(endpoint));
       first ??= outcome;
     }
     return first ?? { kind: 'fault', fault: 'no_route' };

@@ -1,6 +1,6 @@
 import type { Scheme } from '../../events/endpoint.ts';
 import type { DialTimeouts } from '../engines/tproxy/contract.ts';
-import type { CloneReport, ClosedPort } from '../gossip/contract.ts';
+import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 
 /**
  * What the conditions are judged by. Every group may be absent: the agent does not look at an operator's files, and a
@@ -218,6 +218,10 @@ export interface PeerFacts {
   readonly rewrote?: { readonly size: number; readonly event: string } | null;
   /** It cannot store the events that it receives. Only the agent can tell. */
   readonly unwritable?: boolean;
+  /** Null: events pass. Only the agent can tell. */
+  readonly stalled?: Stall | null;
+  /** Ids of the members that hear it. Null or absent: unknown. */
+  readonly heardBy?: readonly string[] | null;
   /** What this host found when it tried by itself. */
   readonly tried?: {
     /** Undefined when it answers; else why not. */

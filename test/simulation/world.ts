@@ -28,6 +28,8 @@ export class World {
   groups: ((node: Node) => number) | undefined;
   /** Directed pairs that cannot talk. */
   readonly blocked = new Set<string>();
+  /** Directed pairs where the first cannot open connections but answers those of the second, as towards a NAT. */
+  readonly undialable = new Set<string>();
   requests = 0;
   bytes = 0;
   /** What became of every request; each is counted under exactly one heading. */
@@ -145,6 +147,10 @@ export class World {
     if (to === undefined) {
       this.fates.nobody += 1;
       refuse();
+      return;
+    }
+    if (this.undialable.has(`${from.index}>${to.index}`)) {
+      this.fates.blocked += 1;
       return;
     }
     if (cut(from, to)) return;

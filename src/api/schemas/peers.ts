@@ -53,6 +53,10 @@ export const Peer = Type.Object(
     last_seen_at: Nullable(Time),
     created_at: Time,
     version: Version,
+    heard_by: Nullable(Type.Array(PeerIdField), {
+      description:
+        'The queried agent if it hears the peer, else the members that do. Null: some member has not answered.',
+    }),
   },
   strict,
 );

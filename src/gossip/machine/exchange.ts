@@ -2,10 +2,11 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import type { Batch, Reply, Request } from '../messages.ts';
+import type { Batch, Reply, Request, State, Vector } from '../messages.ts';
 import {
   CLAIM_FOR,
   FAN_OUT,
+  offerPatience,
   PULL_ORIGINS,
   PUSH_EVENTS,
   RELAY_FAN_OUT,
@@ -14,6 +15,8 @@ import {
 } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import { type MachineDeps, once } from './core.ts';
+import { followGap } from './gap.ts';
+import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, lagOf, tipsOf } from './history.ts';
 import { type Link, partners, sample } from './links.ts';
 import type { Tip } from './tips.ts';
@@ -26,6 +29,8 @@ export interface ExchangeDeps extends TransferDeps {
   /** Runs a job that may write to the log, unless the machine has stopped by then. */
   readonly write: (job: Work) => void;
   readonly pushAllLimit: number;
+  readonly heartbeat: number;
+  readonly hearsay: Pick<Hearsay, 'stateFor'>;
   /** How long a member must hold on to events of a removed peer before they are taken in, ms. */
   readonly beyondPatience: number;
   /** An origin's events come from a clock this far ahead, ms. */
@@ -74,12 +79,24 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     return projection.digest;
   };
   let unwritable = false;
-  const state = () => ({
+  const state = (link: Link): State => ({
     digest: history.digest(),
     head: log.head,
     projection: projectionDigest(),
     ...(unwritable ? { unwritable } : {}),
+    ...deps.hearsay.stateFor(link),
   });
+
+  const noteState = (link: Link, remote: State): void => {
+    const now = deps.machine.clock.monotonic();
+    link.remote = remote;
+    link.differsSince = remote.digest === history.digest() ? undefined : (link.differsSince ?? now);
+    // Most differences end within a heartbeat, and need no search through every origin.
+    link.gap =
+      now - (link.differsSince ?? now) < deps.heartbeat
+        ? undefined
+        : followGap(link.gap, { ours: history.tips(), theirs: link.known, limitOf: history.limitOf }, now);
+  };
 
   /**
    * A member that goes on holding more of a removed peer than we let stand cannot learn of the removal: its author was removed
@@ -252,13 +269,13 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   };
 
   /**
-   * A peer that has never opened a connection to this host (a NAT without forwarding, a firewall) could not pull what it is
-   * offered, so it is given all it lacks, one answer at a time.
+   * Gives a peer that cannot pull (a NAT without forwarding, a firewall) all that it lacks, one answer at a time. An origin that it
+   * has `refused` waits for the next comparison: the events behind it may bring that origin's key.
    */
-  const deliver = (link: Link, done: () => void): void => {
+  const deliver = (link: Link, done: () => void, refused = new Set<string>()): void => {
     const lacking = [...history.tips()].flatMap(([origin, tip]): [PeerId, number][] => {
       const theirs = link.known.get(origin)?.seq ?? 0;
-      return theirs < tip.seq ? [[origin, theirs]] : [];
+      return theirs < tip.seq && !refused.has(origin) ? [[origin, theirs]] : [];
     });
     const parcel = transfer.pack(link, lacking);
     if (parcel.batches.length === 0) {
@@ -267,7 +284,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     }
     transfer.send(link, parcel, (result, batches) => {
       if (!result.ok || result.reply.kind !== 'ack') return done();
-      let progress = false;
+      for (const { origin } of parcel.batches) refused.add(origin);
       for (const [origin, seq] of result.reply.have) {
         const before = link.known.get(origin as PeerId)?.seq ?? 0;
         const sent = batches
@@ -275,16 +292,27 @@ export function createExchange(deps: ExchangeDeps): Exchange {
           ?.events.findLast((event) => event.seq <= seq);
         if (sent === undefined || sent.seq <= before) continue;
         raise(link, origin as PeerId, sent.seq, sent.hash);
-        progress = true;
+        refused.delete(origin);
       }
-      if (progress) deps.machine.clock.after(0, () => deliver(link, done));
-      else done();
+      deps.machine.clock.after(0, () => deliver(link, done, refused));
     });
+  };
+
+  /** Lets the peer pull at its own pace, unless it has never dialled this host, or not since an earlier offer. */
+  const supply = (link: Link, vector: Vector, done: () => void): void => {
+    const now = deps.machine.clock.monotonic();
+    const ignoresOffers = now - (link.offeredAt ?? now) >= offerPatience(deps.heartbeat, links.size);
+    if (link.inboundAt === undefined || ignoresOffers) deliver(link, done);
+    else
+      deps.call(link, { kind: 'offer', vector }, ({ ok }) => {
+        if (ok && (link.inboundAt ?? 0) < now) link.offeredAt ??= now;
+        done();
+      });
   };
 
   const ping: Exchange['ping'] = (link, done) => {
     const recent = history.recent();
-    deps.call(link, { kind: 'ping', state: state(), ...(recent.length > 0 ? { recent } : {}) }, done);
+    deps.call(link, { kind: 'ping', state: state(link), ...(recent.length > 0 ? { recent } : {}) }, done);
   };
 
   const compare: Exchange['compare'] = (link, finished) => {
@@ -294,7 +322,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       if (!result.ok) return done('failed', result);
       const { reply } = result;
       if (reply.kind !== 'pong') return done('failed', { ok: false, fault: 'invalid' });
-      link.remote = reply.state;
+      noteState(link, reply.state);
       if (reply.state.digest === history.digest()) {
         link.known.agree(history.tips());
         return done('same', result);
@@ -308,17 +336,14 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         // The peer is where we were a moment ago: it lacks exactly what came since.
         const added = history.addedSince(reply.state.digest);
         if (added === undefined || added.length === 0) return done('differs', result);
-        return link.inboundAt === undefined
-          ? deliver(link, () => done('differs', result))
-          : deps.call(link, { kind: 'offer', vector: added }, () => done('differs', result));
+        return supply(link, added, () => done('differs', result));
       }
       const theirs = tipsOf(reply.vector);
       link.known.reset(history.tips(), theirs);
       noteBeyond(link, theirs);
       pull(link, () => {
         if (lagOf(history.tips(), link.known) === 0) return done('differs', result);
-        if (link.inboundAt === undefined) return deliver(link, () => done('differs', result));
-        deps.call(link, { kind: 'offer', vector: history.vector() }, () => done('differs', result));
+        supply(link, history.vector(), () => done('differs', result));
       });
     });
   };
@@ -379,8 +404,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     *answering(link, request) {
       switch (request.kind) {
         case 'ping': {
-          link.remote = request.state;
-          const own = state();
+          noteState(link, request.state);
+          const own = state(link);
           const same = own.digest === request.state.digest;
           if (same) {
             link.known.agree(history.tips());
@@ -412,6 +437,9 @@ export function createExchange(deps: ExchangeDeps): Exchange {
           return { kind: 'ok' };
         }
         case 'pull':
+          // A peer that only dials shows its progress in no other way while changes keep coming.
+          for (const [origin, after] of request.wants)
+            if (after < history.held(origin as PeerId)) raise(link, origin as PeerId, after, '');
           return {
             kind: 'events',
             ...transfer.pack(

@@ -1,4 +1,5 @@
 import type { CustomerId, LicenseId, PeerId } from '../../../events/brand.ts';
+import { authorityOf } from '../../../events/endpoint.ts';
 import { supports } from '../../../events/features.ts';
 import { mayBeKeyOf } from '../../../events/peer-id.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
@@ -195,7 +196,13 @@ export function initiate(
   done: (result: InitiateResult) => void,
 ): void {
   const from = localParty(deps);
-  const fail = (failure: HandshakeFailure, peer?: PeerId): void => done({ ok: false, failure, peer });
+  /** Endpoints of a member that are still to try: another agent may answer at its private address. */
+  let untried: readonly string[] = [];
+  const fail = (failure: HandshakeFailure, peer?: PeerId): void => {
+    const failed = { ok: false, failure, peer } as const;
+    if (failure.retry || untried.length === 0) done(failed);
+    else initiate({ ...options, endpoints: untried }, deps, (result) => done(result.ok ? result : failed));
+  };
   if (from === undefined) {
     fail(FAILURES.unavailable);
     return;
@@ -227,6 +234,10 @@ export function initiate(
       },
       (outcome) => {
         if (outcome.kind === 'fault') return fail(transportFailure(outcome.fault), options.expected);
+        if (options.expected !== undefined)
+          untried = endpoints
+            .slice(endpoints.indexOf(outcome.endpoint) + 1)
+            .filter((other) => authorityOf(other) !== authorityOf(outcome.endpoint));
         const body = parseJson(outcome.body);
         if (outcome.status !== 200) return fail(remoteFailure(outcome.status, body), options.expected);
         next(body, outcome.endpoint);

@@ -3,6 +3,7 @@ import type { PeerView } from '../../../projections/views.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { State } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
+import type { Gap } from './gap.ts';
 import { Known } from './known.ts';
 import type { Parts } from './parts.ts';
 
@@ -17,6 +18,8 @@ export interface Link {
   heardAt: number | undefined;
   /** Monotonic time of the last request that the peer itself opened: proof that it can reach this host. */
   inboundAt: number | undefined;
+  /** Monotonic time of the first offer that the peer has taken since then. */
+  offeredAt: number | undefined;
   /** The join found that the peer cannot open connections to this host. */
   oneWay: boolean;
   /** Ports of the data planes that were found closed. */
@@ -56,6 +59,9 @@ export interface Link {
   /** What the peer held by its last word. */
   readonly known: Known;
   remote: State | undefined;
+  gap: Gap | undefined;
+  /** Monotonic time since which every heartbeat has shown another history than this host's. */
+  differsSince: number | undefined;
   /** Removed origins of which the peer holds more than the removal lets stand, and since when that is seen (monotonic ms). */
   beyond: ReadonlyMap<PeerId, number>;
   /** The beginning of a transaction that the peer is pushing. */
@@ -80,6 +86,7 @@ export const createLink = (peer: PeerId): Link => ({
   lastSeenAt: undefined,
   heardAt: undefined,
   inboundAt: undefined,
+  offeredAt: undefined,
   oneWay: false,
   closed: [],
   suspectSince: undefined,
@@ -103,6 +110,8 @@ export const createLink = (peer: PeerId): Link => ({
   endpointsKey: '',
   known: new Known(),
   remote: undefined,
+  gap: undefined,
+  differsSince: undefined,
   beyond: NONE,
   pushed: undefined,
   pulled: undefined,

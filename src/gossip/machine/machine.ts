@@ -9,6 +9,7 @@ import type { DataPort, PeerObservation, PeerRequest, PeerResponse } from '../co
 import type { Request } from '../messages.ts';
 import {
   beyondPatience,
+  contactLifetime,
   forkSearch,
   HANDSHAKE_TIMEOUT,
   PUSH_ALL_LIMIT,
@@ -21,6 +22,7 @@ import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
 import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
+import { createHearsay } from './hearsay.ts';
 import { createHistory, lagOf } from './history.ts';
 import { join } from './join.ts';
 import { endpointsOf, type Link } from './links.ts';
@@ -152,6 +154,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     if (running) yield* job;
   }
 
+  const hearsay = createHearsay(deps, links, heartbeat);
   const exchange = createExchange({
     machine: deps,
     history,
@@ -159,6 +162,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     call,
     write: (job) => (deps.write ?? atOnce)(whileRunning(job)),
     takesParts: (peer) => supports(sessions.forSending(peer)?.version, 'transactionParts'),
+    heartbeat,
+    hearsay,
     pushAllLimit,
     beyondPatience: beyondPatience(heartbeat),
     onAhead(origin, ms) {
@@ -255,6 +260,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     membership.late(clock.monotonic() - dueAt);
     reception.sweep();
     membership.tick();
+    hearsay.tick();
     ownHistory.review();
     removals.review();
     forks.review();
@@ -356,6 +362,8 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     observed(peer) {
       const link = links.get(peer);
       if (link === undefined) return NEVER_SEEN;
+      const { gap } = link;
+      const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
       return {
         state: link.state === 'suspect' ? 'active' : link.state,
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
@@ -368,6 +376,11 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         changes_held_until: heldUntil(peer),
         certificate: link.certificate ?? null,
         unwritable: link.remote?.unwritable === true,
+        heard_by: hearsay.heardBy(link),
+        ...(gap &&
+          lasted >= contactLifetime(heartbeat, links.size) && {
+            stalled: { behind: gap.behind, ms: lasted },
+          }),
       };
     },
     farewell(done) {

@@ -94,6 +94,7 @@ export function createMembership(
     link.nextTryAt = clock.monotonic() + jitter(pause);
     link.suspectSince = undefined;
     link.reason = reason;
+    link.gap = undefined;
     if (link.state === 'unreachable') return;
     link.state = 'unreachable';
     const address = viewOf(link)?.address ?? null;
@@ -162,6 +163,8 @@ export function createMembership(
       detection.answered();
       return heard(link, result.skew);
     }
+    // Another program, or this agent itself, may answer at the peer's address. A handshake names it and tries the other endpoints.
+    if (result.fault === 'invalid' && link.state !== 'active') link.renew = true;
     if (result.fault !== 'no_session') return;
     if (result.session !== undefined) link.stale = result.session.id;
     link.nextTryAt = Math.min(link.nextTryAt, clock.monotonic());
@@ -271,6 +274,7 @@ export function createMembership(
       link.nextTryAt = now + jitter(pause);
     } else if (live(link) !== undefined) {
       // A renewal that failed; the session in use still works, and the pings judge the peer.
+      if (link.state === 'unreachable' && !failure.retry) link.reason = failure.text;
       link.nextTryAt = now + jitter(Math.min(retryUnreachable(heartbeat), RENEW_GRACE));
     } else if (failure.retry && link.tries < HANDSHAKE_TRIES) {
       link.nextTryAt = now + jitter(HANDSHAKE_PAUSES[link.tries - 1] ?? 0);
@@ -335,6 +339,7 @@ export function createMembership(
       link.nextPingAt = clock.monotonic() + random.fraction() * detection.pause(link);
     },
     stopped(link) {
+      link.heardAt = undefined;
       setUnreachable(link, 'the peer announced that it stops');
       // Its sessions go with its process. Without one, connections to it wait for the next instead of being sent where nobody
       // takes them any more. Not before the answer to this has been sealed.

@@ -250,6 +250,7 @@ export function createReception(deps: ReceptionDeps): Reception {
     membership.confirmed(link, opened.session);
     membership.heard(link, opened.skew);
     link.inboundAt = clock.monotonic();
+    link.offeredAt = undefined;
     if (link.oneWay) {
       link.oneWay = false;
       link.reason = null;

@@ -16,7 +16,7 @@ const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | undefined
 
 /** The same for what only an agent can tell: who asks it from outside leaves that to its own report. */
 const ofPeersWith =
-  (field: 'kcpSilent' | 'rewrote' | 'unwritable', select: Parameters<typeof ofPeers>[0]) =>
+  (field: 'kcpSilent' | 'rewrote' | 'unwritable' | 'stalled', select: Parameters<typeof ofPeers>[0]) =>
   (facts: Facts): readonly Instance[] | undefined =>
     facts.peers?.every((peer) => peer[field] !== undefined) === true ? ofPeers(select)(facts) : undefined;
 
@@ -31,13 +31,31 @@ function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts): strin
     ?.name;
 }
 
+/** The advice while another agent answers at the address of a peer that may be alive: two sites can use one private address. */
+function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): string | undefined {
+  if (heardBy == null ? peers.length === 1 : heardBy.length === 0) return undefined;
+  const names = heardBy
+    ?.slice(0, 3)
+    .map((member) => peers.find((one) => one.id === member)?.name ?? 'this host');
+  const evidence =
+    names === undefined
+      ? "Other members may still hear the peer: check 'arctic peers list' on each."
+      : `Keep the peer: it was recently heard by ${names.join(', ')}.`;
+  return (
+    `${evidence} From this host its address leads to another agent. ` +
+    `If the two need a direct path, run 'arctic peers update ${id} --address HOST:PORT'.`
+  );
+}
+
 /** To try by hand whether it answers; for that its certificate does not matter. */
 const curlOf = ({ scheme, address }: Pick<PeerFacts, 'address' | 'scheme'>): string =>
   `curl ${scheme === 'https' ? '-k ' : ''}${scheme}://${address}/livez`;
 
 /** The fix for each sentence of the troubleshooting page's handshake failures. */
-function handshakeRemedy(reason: string, peer: Pick<PeerFacts, 'id' | 'address' | 'scheme'>): string {
+function handshakeRemedy(reason: string, peer: PeerFacts, facts: Facts): string {
   const { id, address, scheme } = peer;
+  const alive = (isOtherKey(reason) || reason.includes('is not bootstrapped')) && mayBeAlive(peer, facts);
+  if (alive) return alive;
   if (reason.includes('license mismatch'))
     return `Compare 'arctic license status' here and with --url ${scheme}://${address}; re-bootstrap one of the two with the right license.`;
   // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
@@ -171,7 +189,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const { id, name, address, state, reason, tried } = peer;
       if (state !== 'unreachable') return undefined;
       const why = reason ?? tried?.api ?? 'it does not answer';
-      const successor = isOtherKey(why) ? successorOf(peer, facts) : undefined;
+      const successor = isOtherKey(why) && !mayBeAlive(peer, facts) ? successorOf(peer, facts) : undefined;
       if (successor !== undefined)
         return {
           text: `peer ${name} (${address}) is gone: ${successor} answers there now.`,
@@ -179,7 +197,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         };
       return {
         text: `peer ${name} (${address}) is unreachable: ${why}.`,
-        remedy: handshakeRemedy(why, peer),
+        remedy: handshakeRemedy(why, peer, facts),
       };
     }),
   },
@@ -190,12 +208,12 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'A peer has not completed a handshake yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
     dependsOn: ['host-is-clone', 'peer-name-unresolved', 'left-cluster'],
-    detect: ofPeers((peer) => {
+    detect: ofPeers((peer, facts) => {
       const { name, address, state, reason } = peer;
       if (state !== 'pending') return undefined;
       return {
         text: `peer ${name} (${address}) has not completed a handshake with this host yet${reason === null ? '' : `: ${reason}`}.`,
-        remedy: `Wait for the next heartbeat, or run 'arctic cluster sync'. If that does not help: ${handshakeRemedy(reason ?? '', peer)}`,
+        remedy: `Wait for the next heartbeat, or run 'arctic cluster sync'. If that does not help: ${handshakeRemedy(reason ?? '', peer, facts)}`,
       };
     }),
   },
@@ -279,12 +297,12 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: "A peer's API does not answer this host.",
     symptoms: ['Peers cannot communicate'],
     dependsOn: ['peer-name-unresolved', 'peer-unreachable'],
-    detect: ofPeers((peer) => {
+    detect: ofPeers((peer, facts) => {
       const { name, address, scheme, tried } = peer;
       if (tried?.api === undefined || !tried.resolves) return undefined;
       return {
         text: `${scheme}://${address}/livez of ${name} does not answer this host: ${tried.api}.`,
-        remedy: handshakeRemedy(tried.api, peer),
+        remedy: handshakeRemedy(tried.api, peer, facts),
       };
     }),
   },
@@ -351,6 +369,25 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           }
         : undefined,
     ),
+  },
+  {
+    code: 'replication-stalled',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'A peer answers, but changes do not pass between it and this host.',
+    symptoms: ['Applied state does not match the database'],
+    dependsOn: ['peer-unreachable', 'peer-unwritable', 'peer-clock-skew', 'peer-changes-held'],
+    detect: ofPeersWith('stalled', ({ name, stalled }) => {
+      if (stalled == null) return undefined;
+      const [behind, ahead] =
+        stalled.behind === 'peer' ? [`peer ${name}`, 'this host'] : ['this host', `peer ${name}`];
+      return {
+        text: `${behind} has lacked changes that ${ahead} holds for ${Math.round(stalled.ms / 1000)} s, although heartbeats pass.`,
+        remedy:
+          `Run 'arctic doctor' on ${name}, and look for refused events in the agent's log on ${behind}. ` +
+          'Check that large packets pass in both directions. Upgrade an agent older than v1.6.0.',
+      };
+    }),
   },
   {
     code: 'peer-lagging',

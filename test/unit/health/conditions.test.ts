@@ -96,6 +96,7 @@ const WELL = {
       kcpSilent: null,
       rewrote: null,
       unwritable: false,
+      stalled: null,
       tried: {
         api: undefined,
         carrier: undefined,
@@ -264,6 +265,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'cluster-open': { admission: { closed: false, tooOld: [] } },
   'peer-ignores-invitations': { admission: { closed: true, tooOld: ['New York'] } },
   'peer-unwritable': peer({ unwritable: true }),
+  'replication-stalled': peer({ stalled: { behind: 'peer', ms: 90_000 } }),
   'peer-lagging': peer({ lag: 50_000 }),
   'peer-clock-skew': peer({ clockSkewMs: 61_000 }),
   'peer-changes-held': peer({ changesHeldUntil: '2026-06-02T12:00:00.000Z' }),
@@ -389,6 +391,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
     id: 'peer_old',
     name: 'old',
     state: 'unreachable',
+    heardBy: [],
     reason: 'handshake failed: invalid signature',
   };
   const remedyOf = (peers: NonNullable<Facts['peers']>) =>
@@ -409,6 +412,15 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
   t.match(remedyOf([{ ...old, reason: bare }]), {
     remedy: /'arctic restore FILE'.*'arctic peers delete peer_old'.*bootstrap.*'arctic peers add/,
   });
+  for (const state of ['unreachable', 'pending'])
+    for (const reason of [old.reason, bare])
+      for (const heardBy of [[PEER.id], null]) {
+        const said = JSON.stringify(
+          evaluate({ ...WELL, peers: [{ ...old, state, reason, heardBy }, PEER] }).findings,
+        );
+        t.match(said, heardBy ? /heard by New York/ : /may still hear/);
+        t.notMatch(said, /peers delete|is gone/);
+      }
 });
 
 t.test('the table is sound', async (t) => {
