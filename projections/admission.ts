@@ -1,4 +1,4 @@
-import type { EventId, PeerId } from '../events/brand.ts';
+import type { ClientId, EventId, PeerId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { AdmissionView, InvitationView } from './views.ts';
 
@@ -28,7 +28,13 @@ export class Admission {
     else if (event.type === 'admission.opened')
       for (const closure of event.data.undoes) this.#undone.add(closure);
     else if (event.type === 'invitation.created')
-      this.#created.push({ id, issuer: event.origin, created_hlc: event.hlc, ...event.data });
+      this.#created.push({
+        id,
+        issuer: event.origin,
+        credential: event.actor.kind === 'client' ? (event.actor.id as ClientId) : null,
+        created_hlc: event.hlc,
+        ...event.data,
+      });
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }

@@ -130,6 +130,8 @@ export interface InvitationView {
   readonly id: string;
   /** The only member that accepts it. */
   readonly issuer: PeerId;
+  /** The credential that created it; null for the recovery token. */
+  readonly credential: ClientId | null;
   readonly secret_hash: string;
   readonly expires_at_ms: number;
   readonly created_hlc: Hlc;

@@ -2,7 +2,7 @@ import { EXIT } from '../../events/errors.ts';
 import { durationOf } from '../../events/moment.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { showTime } from '../fields.ts';
+import { show, showTime } from '../fields.ts';
 import { fold } from '../output.ts';
 import { shellWord } from '../shell-word.ts';
 
@@ -42,8 +42,13 @@ export const list: Run = async (context) => {
     [
       { title: 'ID', value: ({ id }) => id },
       { title: 'STATE', value: ({ state }) => state },
-      { title: 'EXPIRES', value: (row) => showTime(row, 'expires_at') },
+      { title: 'EXPIRES', value: (row) => showTime(row, 'expires_at'), shrinkTo: 17 },
       { title: 'USED BY', value: ({ used_by }) => names.get(used_by ?? '') ?? '-', shrinkTo: 7 },
+      {
+        title: 'AUTHOR',
+        value: (row) => row.client_name ?? (row.client_id === null ? 'recovery' : show(row, 'client_id')),
+        shrinkTo: 10,
+      },
     ],
     'No invitations.',
   );

@@ -9,6 +9,7 @@ import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
 import { rememberPeers } from '../known-peers.ts';
+import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
 import type { Column } from '../output.ts';
 import { peerId } from '../resolve.ts';
 import type { Style } from '../style.ts';
@@ -87,7 +88,15 @@ export const add: Run = async (context, input) => {
   const address = join?.address ?? readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();
-  const row = await client.post('/v1/peers', { body: { address, name, invitation_secret: join?.secret } });
+  const body = { address, name, invitation_secret: join?.secret };
+  const preview = await client.post('/v1/peers/preview', { body }).catch(unknownIfOlder);
+  const notice = mergeNotice(address, preview);
+  const asks = context.terminal.canAsk && !input.flag('yes');
+  if (notice !== undefined) context.terminal.note(notice);
+  if (notice !== undefined && asks) await context.confirm('Merge the two clusters?');
+  // A script approves nothing, and may add several hosts at once.
+  const approved = (asks && preview.digest) || undefined;
+  const row = await client.post('/v1/peers', { body: { ...body, approved } });
   try {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   } catch {

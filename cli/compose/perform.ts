@@ -4,6 +4,7 @@ import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
+import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
@@ -107,7 +108,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   async function join(peer: PeerSpec): Promise<void> {
     const known = new Set(peerIds.values());
     try {
-      const row = await send('POST', '/v1/peers', { address: peer.address, name: peer.name });
+      const body = { address: peer.address, name: peer.name };
+      const preview = await send('POST', '/v1/peers/preview', body).catch(unknownIfOlder);
+      const notice = mergeNotice(peer.address, preview);
+      if (notice !== undefined) deps.note(notice);
+      const row = await send('POST', '/v1/peers', body);
       peerIds.set(peer.name, show(row, 'id'));
     } catch (error) {
       if (!(error instanceof Refusal) || error.code !== 'ALREADY_EXISTS') throw error;

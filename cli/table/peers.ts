@@ -38,7 +38,8 @@ export const PEERS: Group = {
         'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
         'with licenses of one customer. TCP 8080, TCP 61000 and UDP 51840 must be open in both directions. ' +
         "The data ports are probed: a closed port and its direction appear under Reason, here and in 'cluster " +
-        "status', until it is open.",
+        "status', until it is open. If the other agent brings more than itself, the command lists its peers, credentials, " +
+        'services and invitations first, and asks at a terminal.',
       args: [
         { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
       ],

@@ -1,12 +1,13 @@
 import { Type } from 'typebox';
 import { ArcticError } from '../../events/errors.ts';
 import { isoTime, timeText } from '../../events/hlc.ts';
+import { namesIn } from '../../projections/names.ts';
 import type { InvitationView } from '../../projections/views.ts';
+import { invitationState } from '../commands/invitation-state.ts';
 import {
   decideAdmission,
   decideCreateInvitation,
   decideRevokeInvitation,
-  invitationState,
   isClosed,
   requireInvitation,
 } from '../commands/invitations.ts';
@@ -26,8 +27,10 @@ export function invitationEndpoints(
 ): void {
   const resource = (invitation: InvitationView) => ({
     id: invitation.id,
-    state: invitationState(invitation, clock.now()),
+    state: invitationState(views, invitation, clock.now()),
     issued_by: invitation.issuer,
+    client_id: invitation.credential,
+    client_name: (invitation.credential && namesIn(views)(invitation.credential)) ?? null,
     used_by: invitation.used_by ?? null,
     created_at: timeText(invitation.created_hlc),
     expires_at: isoTime(invitation.expires_at_ms),

@@ -10,7 +10,7 @@ import {
 import { type ApiContext, type App, actorOf, commandOf, etag } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { peerResource } from './resources.ts';
-import { AddPeerBody, PeerParams, UpdatePeerBody } from './schemas/peers.ts';
+import { AddPeerBody, PeerParams, PreviewPeerBody, UpdatePeerBody } from './schemas/peers.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
@@ -26,13 +26,20 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   });
 
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
-    const { address, name, invitation_secret } = request.body;
+    const { address, name, invitation_secret, approved } = request.body;
     const command = commandOf(request);
     executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
     const by = { actor: actorOf(request.caller), correlationId: command.correlationId };
-    const id = await peerSide.addPeer(address, name, by, invitation_secret);
+    const id = await peerSide.addPeer(address, name, by, invitation_secret, approved);
     const peer = requirePeer(views, id);
     return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
+  });
+
+  app.post('/v1/peers/preview', { schema: { body: PreviewPeerBody } }, (request) => {
+    const { address, name, invitation_secret } = request.body;
+    const command = commandOf(request);
+    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
+    return peerSide.previewPeer(address, command, invitation_secret);
   });
 
   app.get('/v1/peers/:id', { schema: { params: PeerParams } }, (request, reply) => {

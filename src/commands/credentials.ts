@@ -6,6 +6,7 @@ import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireLicense, requireWritable } from './gate.ts';
+import { revokeInvitations } from './invitation-state.ts';
 import { covers, type Scope } from './scopes.ts';
 
 /** How long the secret before a rotation is still taken (SPEC section 5). */
@@ -110,7 +111,7 @@ export function requireCredential(views: Views, clientId: ClientId): CredentialV
   throw new ArcticError('NOT_FOUND', `there is no credential ${clientId}; see: arctic credentials list`);
 }
 
-/** Revokes a client for good; the tokens it has die with it. */
+/** Revokes a client for good; its tokens and invitations end with it. */
 export function decideRevokeCredential(
   views: Views,
   clientId: ClientId,
@@ -126,7 +127,11 @@ export function decideRevokeCredential(
       `${clientId} is the credential of this request; revoke it with another one, or with the recovery token.`,
     );
   }
-  return { events: [{ type: 'credential.revoked', entity: clientId, data: {} }], result: null };
+  const invitations = revokeInvitations(views, context.now, (one) => one.credential === clientId);
+  return {
+    events: [{ type: 'credential.revoked', entity: clientId, data: {} }, ...invitations],
+    result: null,
+  };
 }
 
 /** Gives the shared credential a new secret; the old one is taken for another 24 hours. */
@@ -173,7 +178,7 @@ export interface Withdrawal {
  * has been given a new one elsewhere goes on with that.
  */
 export function decideWithdrawSecrets(
-  views: Pick<Views, 'credentials'>,
+  views: Pick<Views, 'admission' | 'credentials'>,
   peer: PeerId,
   context: DecisionContext,
 ): Decision<Withdrawal> {
@@ -193,7 +198,12 @@ export function decideWithdrawSecrets(
       events.push({ type: 'credential.rotated', entity: client_id, data });
     }
   }
-  return { events, result: { kept } };
+  const invitations = revokeInvitations(
+    views,
+    context.now,
+    ({ issuer, credential }) => issuer === peer || events.some(({ entity }) => entity === credential),
+  );
+  return { events: [...events, ...invitations], result: { kept } };
 }
 
 /**

@@ -64,7 +64,7 @@ function requireUnlocked(views: Views, context: DecisionContext): void {
 }
 
 /** Whoever is out of the cluster may sign what it likes: no member takes it. Better said now than lost. */
-function requireBelonging(views: Views, context: DecisionContext): void {
+export function requireBelonging(views: Views, context: DecisionContext): void {
   const departure = departureOf(views, context.localPeer);
   if (departure === undefined) return;
   throw new ArcticError(

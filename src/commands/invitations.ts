@@ -3,20 +3,22 @@ import { ArcticError } from '../../events/errors.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
-import { requireChangeable } from './gate.ts';
+import { requireBelonging, requireChangeable, requireWritable } from './gate.ts';
+import { invitationState } from './invitation-state.ts';
 import { isMember } from './peers.ts';
 
 /** A closed cluster admits a host only with an invitation, or when an operator adds it on a member. */
 export const isClosed = (views: Pick<Views, 'admission'>): boolean => views.admission().closures.length > 0;
 
-export function invitationState({ used_by, revoked, expires_at_ms }: InvitationView, now: number) {
-  if (used_by !== undefined) return 'used';
-  if (revoked) return 'revoked';
-  return now < expires_at_ms ? 'valid' : 'expired';
+/** The cluster lock must not delay a change that only takes access away. */
+function requireRevocable(views: Views, context: DecisionContext): void {
+  requireWritable(views, context);
+  requireBelonging(views, context);
 }
 
 export function decideAdmission(views: Views, closed: boolean, context: DecisionContext): Decision<null> {
-  requireChangeable(views, context);
+  if (closed) requireRevocable(views, context);
+  else requireChangeable(views, context);
   const entity = String(views.cluster().cluster_id);
   if (closed === isClosed(views)) return { events: [], result: null };
   if (!closed) {
@@ -44,7 +46,7 @@ export function decideCreateInvitation(
 }
 
 export function decideRevokeInvitation(views: Views, id: string, context: DecisionContext): Decision<null> {
-  requireChangeable(views, context);
+  requireRevocable(views, context);
   const { used_by, revoked } = requireInvitation(views, id);
   if (used_by !== undefined)
     throw new ArcticError(
@@ -61,9 +63,13 @@ export function decideUseInvitation(
   views: Views,
   {
     peer,
-    members,
+    knownPeers,
     secretHash,
-  }: { readonly peer: PeerId; readonly members: readonly PeerId[]; readonly secretHash: string | undefined },
+  }: {
+    readonly peer: PeerId;
+    readonly knownPeers: readonly PeerId[];
+    readonly secretHash: string | undefined;
+  },
   context: DecisionContext,
 ): Decision<boolean> {
   if (secretHash === undefined) {
@@ -74,14 +80,15 @@ export function decideUseInvitation(
     .admission()
     .invitations.find((one) => one.issuer === context.localPeer && one.secret_hash === secretHash);
   if (invitation === undefined) throw notInvited('the invitation is unknown');
-  const state = invitationState(invitation, context.now);
+  const state = invitationState(views, invitation, context.now);
   if (state !== 'valid') throw notInvited(`invitation ${invitation.id} ${UNUSABLE[state]}`);
   // A join merges two clusters, and the new host's own was open to every host with the license.
-  const uninvited = members.find((id) => id !== peer && views.peers.get(id) === undefined);
+  // A stranger that has gone may have left credentials, also in the new host's name, so the whole history is refused.
+  const uninvited = knownPeers.find((id) => id !== peer && id !== context.localPeer);
   if (uninvited !== undefined && isClosed(views))
     throw new ArcticError(
       'HANDSHAKE_FAILED',
-      `handshake failed: an invitation admits one host, but ${uninvited} would join too; if you trust it, run ` +
+      `handshake failed: an invitation admits one host, but ${uninvited} is or was in its cluster; if you trust that peer, run ` +
         "'arctic peers add HOST:PORT' on a member, otherwise delete the new host's database and bootstrap it again",
     );
   return {

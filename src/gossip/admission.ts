@@ -84,7 +84,7 @@ export function createAdmission(
         ? { events: [], result: true }
         : decideUseInvitation(
             deps.views,
-            { peer: candidate.peer_id, members: candidate.members, secretHash },
+            { peer: candidate.peer_id, knownPeers: candidate.knownPeers, secretHash },
             at,
           );
       const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);

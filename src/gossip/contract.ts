@@ -1,5 +1,6 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
+import type { InventoryItem } from '../../events/inventory.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
@@ -14,7 +15,14 @@ export interface Gossip {
     name: string | undefined,
     context: { readonly actor: Actor; readonly correlationId: string },
     invitation?: string,
+    approved?: string,
   ): Promise<PeerId>;
+  /** The same handshake and the same failures, but neither side admits the other. */
+  previewPeer(
+    address: string,
+    context: { readonly actor: Actor; readonly correlationId: string },
+    invitation?: string,
+  ): Promise<MergePreview>;
   /**
    * Lets a restored host accept changes without hearing from a member. False: it was not waiting.
    * @throws ArcticError while a member holds newer events of this host, or has not been tried yet
@@ -31,6 +39,13 @@ export interface Gossip {
   handle(request: PeerRequest): Promise<PeerResponse>;
   /** Tells the peers we go, before `stop`. */
   leave(): Promise<void>;
+}
+
+/** Both fields are null when the other agent is too old to list its cluster. */
+export interface MergePreview {
+  readonly brings: readonly InventoryItem[] | null;
+  /** Given to `addPeer` as `approved`, it fails the join if that cluster has changed. */
+  readonly digest: string | null;
 }
 
 /** Other agents that run with this peer's key. */

@@ -64,6 +64,20 @@ export const FAILURES = {
     'HANDSHAKE_FAILED',
     'the agent at this address did not issue the invitation; use the address of the member that did',
   ),
+  noInventory: failed('HANDSHAKE_FAILED', 'the remote agent is too old to list its cluster; upgrade it'),
+  inventoryChanged: failed(
+    'CONFLICT',
+    "the remote cluster has changed since it was listed; run 'arctic peers add' again",
+  ),
+  historyTooLong: failed(
+    'HANDSHAKE_FAILED',
+    "the history of this older agent is too long to check; add it with 'arctic peers add HOST:PORT' on a member",
+  ),
+  joinUnfinished: failed(
+    'UNAVAILABLE',
+    "the remote agent is joining another cluster and admits nobody meanwhile; repeat that join, or run 'arctic peers add' there",
+    true,
+  ),
   protocol: failed('HANDSHAKE_FAILED', 'no common protocol version; upgrade the older agent'),
   unknownPeer: {
     ...failed('HANDSHAKE_FAILED', 'the remote agent does not know this peer yet', true),

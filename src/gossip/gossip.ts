@@ -3,6 +3,7 @@ import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { createIds } from '../../events/ids.ts';
+import type { InventoryItem } from '../../events/inventory.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { clockBetweenWrites } from '../../events/log/write-queue.ts';
 import type { Witness } from '../../events/witness.ts';
@@ -13,7 +14,8 @@ import { verifyRaw } from '../identity/handshake-keys.ts';
 import { createAdmission } from './admission.ts';
 import { allowanceOf } from './allowance.ts';
 import type { DataPlane, DataPort, Gossip } from './contract.ts';
-import type { GossipLog, HistoryMark, Profile, Report } from './machine/core.ts';
+import { inventoryDigest, newItems } from './inventory.ts';
+import type { GossipLog, HistoryMark, JoinCommand, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
 import { createMachine } from './machine/machine.ts';
 import type { Sessions } from './sessions.ts';
@@ -143,6 +145,12 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     if (reason !== undefined) throw cannotChange(reason);
   };
 
+  const join = (command: JoinCommand): Promise<PeerId> =>
+    new Promise((resolve, reject) => {
+      refuseFor(cloneReason());
+      machine.join(command, (result) => (result instanceof ArcticError ? reject(result) : resolve(result)));
+    });
+
   return {
     async start() {
       writes.finishCurrent();
@@ -153,13 +161,18 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       machine.stop();
       await transport.close();
     },
-    addPeer: (address, name, context, invitation) =>
-      new Promise((resolve, reject) => {
-        refuseFor(cloneReason());
-        machine.join({ address, name, context, invitation }, (result) =>
-          result instanceof ArcticError ? reject(result) : resolve(result),
-        );
-      }),
+    addPeer: (address, name, context, invitation, approved) =>
+      join({ address, name, context, invitation, approved }),
+    async previewPeer(address, context, invitation) {
+      let items: readonly InventoryItem[] | undefined;
+      const preview = (listed: typeof items): void => {
+        items = listed;
+      };
+      await join({ address, name: undefined, context, invitation, preview });
+      return items
+        ? { brings: newItems(views, items), digest: inventoryDigest(items) }
+        : { brings: null, digest: null };
+    },
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
     async findOriginal(limitMs) {

@@ -11,6 +11,7 @@ import {
   PublicKeyField,
 } from '../../events/catalogue/fields.ts';
 import { LicenseDocument } from '../../events/catalogue/license.ts';
+import { InventoryItem } from '../../events/inventory.ts';
 import { exceededJsonLimit } from '../../events/json-limits.ts';
 
 /**
@@ -27,7 +28,7 @@ const Seq = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const Hash = Type.String({ pattern: '^[0-9a-f]{64}$' });
 /** SHA-256, as `openssl x509 -fingerprint -sha256` prints it. */
 const Fingerprint = Type.String({ pattern: '^([0-9A-F]{2}:){31}[0-9A-F]{2}$' });
-const Sealed = Type.String({ minLength: 24, maxLength: 262_144, pattern: '^[A-Za-z0-9+/]+={0,2}$' });
+const Sealed = Type.String({ minLength: 24, pattern: '^[A-Za-z0-9+/]+={0,2}$' });
 
 const Party = Type.Object({
   peer_id: PeerIdField,
@@ -86,6 +87,15 @@ export const Credentials = Type.Object({
   certificate: Type.Optional(Fingerprint),
   /** Initiator only: the secret of an invitation that the responder issued. */
   invitation: Type.Optional(Type.String({ maxLength: 100 })),
+  /** With an invitation: every peer in the initiator's history, departed ones included. */
+  known_peers: Type.Optional(Type.Array(PeerIdField, { maxItems: 100_000 })),
+  /** In a join: the initiator's cluster requires invitations. */
+  closed: Type.Optional(Type.Boolean()),
+  /** The initiator asks only for the responder's `inventory`; nobody is admitted. */
+  preview: Type.Optional(Type.Boolean()),
+  inventory: Type.Optional(Type.Array(InventoryItem)),
+  /** Digest of the inventory that the initiator's operator approved. */
+  approved: Type.Optional(Hash),
 });
 export type Credentials = Static<typeof Credentials>;
 

@@ -77,7 +77,7 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
 
     await page('systemctl stop arctic', remote);
     const refused = await fails(add, 'Error: handshake failed: connection refused');
-    t.match(refused, /^debug: POST http:\/\/localhost:8080\/v1\/peers 422 \d+ ms$/m);
+    t.match(refused, /^debug: POST http:\/\/localhost:8080\/v1\/peers\/preview 422 \d+ ms$/m);
     await page('systemctl start arctic', remote);
     await listens(remote);
 

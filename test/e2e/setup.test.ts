@@ -94,7 +94,7 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   for (const line of second.screen().split('\n')) t.ok(line.length <= COLUMNS);
 
   const invitations = await lab.cli('entry', ['peers', 'invitations'], { env: entry.env });
-  t.match(invitations.stdout, /^inv_\w+ +used .* entry$/m);
+  t.match(invitations.stdout, /^inv_\w+ +used .* entry +exit-admin$/m);
   t.equal(invitations.stderr, '', 'no note says that the cluster is open');
 
   const services = await lab.cli('entry', ['services', 'list', '--json', '--url', 'https://10.91.2.2:8080'], {

@@ -2,7 +2,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Random } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { atOnce } from '../../events/slices.ts';
-import type { PostOptions, PostOutcome } from '../../src/gossip/machine/core.ts';
+import type { JoinCommand, PostOptions, PostOutcome } from '../../src/gossip/machine/core.ts';
 import { Post } from './light.ts';
 import { Node, type NodeOptions, SYSTEM_CONTEXT } from './node.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';
@@ -100,11 +100,19 @@ export class World {
     return result;
   }
 
-  tryJoin(from: Node, address: string, invitation?: string): PeerId | ArcticError {
+  tryJoin(
+    from: Node,
+    address: string,
+    invitation?: string,
+    more: Partial<JoinCommand> = {},
+  ): PeerId | ArcticError {
     let result: PeerId | ArcticError | undefined;
-    from.running.join({ address, name: undefined, context: SYSTEM_CONTEXT, invitation }, (outcome) => {
-      result = outcome;
-    });
+    from.running.join(
+      { address, name: undefined, context: SYSTEM_CONTEXT, invitation, ...more },
+      (outcome) => {
+        result = outcome;
+      },
+    );
     this.time.advance(120_000, () => result !== undefined);
     return result ?? new ArcticError('UNAVAILABLE', 'the join never ended');
   }

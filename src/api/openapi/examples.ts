@@ -8,6 +8,7 @@ const routes = [{ priority: 100, dest_cidr: '192.168.100.0/24' }];
 /** Typical request bodies. Tools compose the other examples from those of the fields. */
 export const EXAMPLES: Readonly<Record<string, object>> = {
   createToken: { grant_type: 'client_credentials', scope: 'services.read' },
+  previewPeer: { address: '198.51.100.7:8080' },
   addPeer: { address: '198.51.100.7:8080', name: 'london' },
   updatePeer: { api_access: 'internal' },
   createService: service,

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { InvitationIdField, PeerIdField } from '../../../events/catalogue/fields.ts';
+import { ClientIdField, InvitationIdField, PeerIdField } from '../../../events/catalogue/fields.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 export const Admission = Type.Object(
@@ -16,6 +16,10 @@ export const Invitation = Type.Object(
       Type.Literal('expired'),
     ]),
     issued_by: PeerIdField,
+    client_id: Nullable(ClientIdField, {
+      description: 'The credential that created it; null for the recovery token.',
+    }),
+    client_name: Nullable(Type.String()),
     used_by: Nullable(PeerIdField),
     created_at: Time,
     expires_at: Time,

@@ -10,7 +10,7 @@ import { Admission, Invitation, NewInvitation } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
 import { KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
-import { Peer, RemovedPeer } from './peers.ts';
+import { MergePreview, Peer, RemovedPeer } from './peers.ts';
 import { Activity, Found, History, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
@@ -130,6 +130,12 @@ export const OPERATIONS = {
     answers: { 200: listOf('peers', Peer) },
   },
   'POST /v1/peers': { id: 'addPeer', summary: 'Add a peer', scope: 'peers.write', answers: { 201: Peer } },
+  'POST /v1/peers/preview': {
+    id: 'previewPeer',
+    summary: 'List the contents that adding a peer would merge',
+    scope: 'peers.write',
+    answers: { 200: MergePreview },
+  },
   'GET /v1/peers/:id': { id: 'getPeer', summary: 'Show a peer', scope: 'peers.read', answers: { 200: Peer } },
   'PUT /v1/peers/:id': {
     id: 'updatePeer',

@@ -6,6 +6,7 @@ import {
   NameField,
   PeerIdField,
 } from '../../../events/catalogue/fields.ts';
+import { InventoryItem } from '../../../events/inventory.ts';
 import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
 
 export const ApiAccess = Type.Union([Type.Literal('open'), Type.Literal('internal')]);
@@ -76,8 +77,29 @@ export const RemovedPeer = Type.Object(
   },
   strict,
 );
-export const AddPeerBody = Type.Object(
+export const PreviewPeerBody = Type.Object(
   { address: AddressField, name: Type.Optional(NameField), invitation_secret: Type.Optional(SecretText) },
+  strict,
+);
+export const AddPeerBody = Type.Object(
+  {
+    ...PreviewPeerBody.properties,
+    approved: Type.Optional(
+      Type.String({
+        pattern: '^[0-9a-f]{64}$',
+        description: 'The `digest` of a preview. The request fails if the other cluster has changed since.',
+      }),
+    ),
+  },
+  strict,
+);
+export const MergePreview = Type.Object(
+  {
+    brings: Nullable(Type.Array(Type.Object(InventoryItem.properties, strict)), {
+      description: 'Null: the other agent is older than v1.6.0 and cannot list its cluster.',
+    }),
+    digest: Nullable(Type.String()),
+  },
   strict,
 );
 export const UpdatePeerBody = Type.Object(

@@ -2,6 +2,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { Clock, Random } from '../../../events/clock.ts';
 import type { Actor, AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import type { InventoryItem } from '../../../events/inventory.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { Witness } from '../../../events/witness.ts';
@@ -23,7 +24,7 @@ export interface MachineDeps {
   readonly identity: Identity;
   readonly verify: Verify;
   readonly log: GossipLog;
-  readonly views: Pick<Views, 'admission' | 'cluster' | 'license' | 'peers'>;
+  readonly views: Views;
   readonly transport: Transport;
   /** Runs a job that stores events; by default at once. No timer, answer or request may reach the machine during a job. */
   readonly write?: (job: Work) => void;
@@ -102,6 +103,8 @@ export interface AdmissionCandidate {
   readonly license: LicenseDocumentView;
   /** Members of the cluster it comes from, itself among them: the cap counts the union. */
   readonly members: readonly PeerId[];
+  /** The peers known to be in its history, departed ones included. */
+  readonly knownPeers: readonly PeerId[];
   /** An operator of this host asked for it; false: it came by itself. */
   readonly invited: boolean;
   /** The secret of the invitation that it presents. */
@@ -121,6 +124,10 @@ export interface JoinCommand {
   readonly context: JoinContext;
   /** The secret of an invitation that the agent at `address` issued. */
   readonly invitation?: string | undefined;
+  /** Ends the join before any admission, and takes the other cluster's inventory; undefined from an older agent. */
+  readonly preview?: (items: readonly InventoryItem[] | undefined) => void;
+  /** Digest of the inventory that the operator approved. */
+  readonly approved?: string | undefined;
 }
 
 export interface PostOptions {

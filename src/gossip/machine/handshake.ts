@@ -176,6 +176,10 @@ export interface InitiateOptions {
   /** Whom we expect there; undefined when an operator gave only an address. */
   readonly expected: PeerId | undefined;
   readonly invitation?: string | undefined;
+  readonly preview?: boolean;
+  readonly approved?: string | undefined;
+  /** Runs before the other side can admit this host. A failure ends the handshake. */
+  readonly beforeConfirm?: (peer: PeerId) => HandshakeFailure | undefined;
   /** Limit of each of the two requests, ms. */
   readonly timeoutMs: number;
 }
@@ -255,11 +259,15 @@ export function initiate(
     const { keys, transcript } = checked;
     const credentials = localCredentials(deps, peer, signTranscript(deps.identity, 'initiator', transcript));
     if (credentials === undefined) return fail(FAILURES.unavailable, peer);
-    if (options.invitation !== undefined) credentials.invitation = options.invitation;
+    const prevented = options.beforeConfirm?.(peer);
+    if (prevented !== undefined) return fail(prevented, peer);
     const confirm: Confirm = {
       kind: 'confirm',
       session: keys.sessionId,
-      sealed: sealCredentials(keys, 'initiator', deps.clock.now(), credentials),
+      sealed: sealCredentials(keys, 'initiator', deps.clock.now(), {
+        ...credentials,
+        ...joinTerms(options, deps),
+      }),
     };
     post([endpoint], confirm, (reply) => {
       const accepted = readAccepted(reply);
@@ -277,6 +285,21 @@ export function initiate(
       });
     });
   });
+}
+
+function joinTerms(
+  { intent, invitation, preview, approved }: InitiateOptions,
+  { views, log }: MachineDeps,
+): Partial<Credentials> {
+  if (intent !== 'join') return {};
+  // A reported fork can hide a peer from the views, but not from the log.
+  const known = new Set([...views.peers.list().map(({ id }) => id), ...Object.keys(log.versionVector())]);
+  return {
+    ...(invitation !== undefined && { invitation, known_peers: [...known] }),
+    ...(isClosed(views) && { closed: true }),
+    ...(preview && { preview }),
+    ...(approved !== undefined && { approved }),
+  };
 }
 
 function checkAnswer(
@@ -309,7 +332,7 @@ function checkAnswer(
 
 /** Ends a `peers add` before the other agent sees a secret or admits this host. */
 function refuseJoin(
-  { invitation }: InitiateOptions,
+  { invitation, preview, approved }: InitiateOptions,
   { views }: MachineDeps,
   party: HandshakeParty,
 ): HandshakeFailure | undefined {
@@ -317,6 +340,9 @@ function refuseJoin(
   if (invitation !== undefined && !isIssuedBy(invitation, unbase64(party.public_key)))
     return FAILURES.otherIssuer;
   if (isClosed(views) && !supports(party.version, 'invitations')) return ignoresInvitations(party);
+  // An older agent would ignore both fields and admit this host.
+  if ((preview || approved !== undefined) && !supports(party.version, 'inventories'))
+    return FAILURES.noInventory;
   return undefined;
 }
 

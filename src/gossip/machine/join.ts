@@ -14,6 +14,7 @@ import {
 } from './core.ts';
 import type { Exchange } from './exchange.ts';
 import { type Agreement, initiate, licenseOf, localParty } from './handshake.ts';
+import type { JoinHold } from './join-hold.ts';
 import { addressEndpoints, type Link } from './links.ts';
 import type { Membership } from './membership.ts';
 import type { Reach } from './reach.ts';
@@ -23,6 +24,7 @@ export interface JoinDeps {
   readonly exchange: Exchange;
   readonly membership: Membership;
   readonly joining: Set<PeerId>;
+  readonly joinHold: JoinHold;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly running: () => boolean;
   /** Tells when the agent stops, from when on no answer of a peer arrives any more; the result ends that. */
@@ -58,6 +60,7 @@ export function candidateOf(
     endpoints: [...new Set([...(endpoint === undefined ? [] : [endpoint]), ...party.endpoints])].slice(0, 16),
     license: licenseOf(credentials),
     members: credentials.members as PeerId[],
+    knownPeers: (credentials.known_peers ?? credentials.members) as PeerId[],
     invited,
     invitation: credentials.invitation,
   };
@@ -124,7 +127,8 @@ export function join(
   finished: (result: PeerId | ArcticError) => void,
 ): void {
   const { clock, report } = deps.machine;
-  const { address, context } = command;
+  const { address, context, invitation, preview, approved } = command;
+  const heldBefore = deps.joinHold.through();
   let admitted: PeerId | undefined;
   const done = once((result: PeerId | ArcticError) => {
     unfollow();
@@ -177,20 +181,33 @@ export function join(
         endpoints: addressEndpoints(address),
         intent: 'join',
         expected: undefined,
-        invitation: command.invitation,
+        invitation,
+        approved,
+        preview: preview !== undefined,
+        ...(invitation !== undefined && preview === undefined && { beforeConfirm: deps.joinHold.set }),
         timeoutMs: deps.handshakeTimeout,
       },
       deps.machine,
       (result) => {
         if (!deps.running()) return;
-        if (result.ok) {
+        if (preview && result.ok) {
+          result.agreement.keys.erase();
+          preview(result.agreement.credentials.inventory);
+          done(result.agreement.party.peer_id);
+        } else if (result.ok) {
           complete(result.agreement);
+        } else if (preview && result.failure === FAILURES.noInventory && result.peer !== undefined) {
+          preview(undefined);
+          done(result.peer);
         } else if (result.failure === FAILURES.alreadyMember && result.peer !== undefined) {
           knownAlready(result.peer);
         } else if (result.failure.retry && number < HANDSHAKE_TRIES && clock.monotonic() < lastTry) {
           report('info', result.failure.text, { address, try: number });
           clock.after(HANDSHAKE_PAUSES[number - 1] ?? 0, () => attempt(number + 1));
         } else {
+          // After a lost answer the other side may have admitted this host, so only a plain refusal ends the hold.
+          if (invitation !== undefined && !preview && number === 1 && !result.failure.retry)
+            deps.joinHold.set(heldBefore);
           refuse(result.failure, result.peer);
         }
       },
@@ -210,6 +227,7 @@ export function join(
           : admissionFailure(new ArcticError('UNAVAILABLE', hold));
       if (failure === undefined) {
         admitted = peer;
+        if (heldBefore !== undefined) deps.joinHold.set(peer);
         return settle(link);
       }
       deps.joining.delete(peer);

@@ -25,11 +25,13 @@ import { createForks } from './forks.ts';
 import { createHearsay } from './hearsay.ts';
 import { createHistory, lagOf } from './history.ts';
 import { join } from './join.ts';
+import { createJoinHold } from './join-hold.ts';
 import { endpointsOf, type Link } from './links.ts';
 import { createMembership } from './membership.ts';
 import { createOrphans } from './orphans.ts';
 import { clockHoldReason } from './own-clock.ts';
 import { createOwnHistory, type OwnHistory } from './own-history.ts';
+import { createProbation } from './probation.ts';
 import { createReach } from './reach.ts';
 import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
@@ -218,7 +220,10 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     { heartbeat },
   );
   const reach = createReach({ machine: deps, links, call }, { heartbeat });
+  const joinHold = createJoinHold(deps, links);
   const reception = createReception({
+    joinHold,
+    probation: createProbation(deps, sessions),
     machine: deps,
     ids,
     channel,
@@ -261,6 +266,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     reception.sweep();
     membership.tick();
     hearsay.tick();
+    joinHold.review();
     ownHistory.review();
     removals.review();
     forks.review();
@@ -331,6 +337,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
           exchange,
           membership,
           joining,
+          joinHold,
           record,
           running: () => running,
           onStop,

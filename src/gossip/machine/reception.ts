@@ -1,9 +1,4 @@
-import { isIP } from 'node:net';
-import { formatAddress, splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
-import { schemeOf } from '../../../events/endpoint.ts';
-import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { type Ids, newCorrelationId } from '../../../events/ids.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { PeerRequest, PeerResponse } from '../contract.ts';
 import { FAILURES, type HandshakeFailure, statusOf } from '../failures.ts';
@@ -19,29 +14,19 @@ import {
   readConfirm,
   readHello,
 } from '../messages.ts';
-import { JOIN_LIMIT, MAX_BODY, REFUSALS_A_MINUTE } from '../parameters.ts';
+import { JOIN_LIMIT, MAX_BODY } from '../parameters.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { Clones } from './clones.ts';
-import type { MachineDeps, Profile } from './core.ts';
 import type { Exchange } from './exchange.ts';
-import {
-  answerHello,
-  localCredentials,
-  localParty,
-  type PendingHandshake,
-  sealCredentials,
-  verifyConfirm,
-} from './handshake.ts';
-import { admit, candidateOf } from './join.ts';
-import { isPartner, type Link } from './links.ts';
+import { answerHello, localCredentials, localParty, sealCredentials, verifyConfirm } from './handshake.ts';
+import { createInboundJoin, type InboundJoinDeps } from './inbound-join.ts';
+import type { Link } from './links.ts';
 import type { Membership } from './membership.ts';
 import { createPendingHandshakes } from './pending.ts';
 import type { Reach } from './reach.ts';
 import type { Witnessing } from './witness.ts';
 
-export interface ReceptionDeps {
-  readonly machine: MachineDeps;
-  readonly ids: Ids;
+export interface ReceptionDeps extends InboundJoinDeps {
   readonly channel: Channel;
   readonly clones: Clones;
   readonly exchange: Exchange;
@@ -51,9 +36,6 @@ export interface ReceptionDeps {
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly joining: Set<PeerId>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
-  readonly record: (events: readonly AnyNewEvent[]) => void;
-  readonly holdReason: () => string | undefined;
-  readonly clockReason: () => string | undefined;
 }
 
 /** What other agents ask of this one. Bad input gets a status, never a throw. */
@@ -72,27 +54,16 @@ const respond = (status: number, value: unknown): PeerResponse => ({
   headers: JSON_HEADERS,
   body: Buffer.from(JSON.stringify(value)),
 });
+const noSession = (): PeerResponse =>
+  respond(401, { error: 'There is no such session here; shake hands first.', code: 'UNAUTHORIZED' });
 const refusal = (failure: HandshakeFailure): PeerResponse =>
   respond(statusOf(failure), { error: failure.text, code: failure.code });
 
-/**
- * Where a peer behind a NAT may be reached: the address its packets come from, at the port it says it has. Undefined when that
- * is the address it gave anyhow.
- */
-function observedEndpoint(
-  remoteAddress: string,
-  { address, endpoints }: Pick<Profile, 'address' | 'endpoints'>,
-): string | undefined {
-  const plain = remoteAddress.replace(/^::ffff:/i, '');
-  if (isIP(plain) === 0) return undefined;
-  const observed = formatAddress({ ...splitAddress(address), host: plain });
-  return observed === address ? undefined : `${schemeOf(endpoints)}://${observed}`;
-}
-
 export function createReception(deps: ReceptionDeps): Reception {
   const { machine, membership, exchange, channel, links, joining } = deps;
-  const { clock, report, views } = machine;
+  const { clock, report } = machine;
   const pending = createPendingHandshakes();
+  const judge = createInboundJoin(deps);
 
   const onHello = (hello: Hello, remoteAddress: string): PeerResponse => {
     if (!pending.admits(remoteAddress)) return refusal(FAILURES.busy);
@@ -107,44 +78,6 @@ export function createReception(deps: ReceptionDeps): Reception {
     return respond(200, result.answer);
   };
 
-  let recentRefusals = 0;
-  const recordRefusal = ({ party, remoteAddress }: PendingHandshake, failure: HandshakeFailure): void => {
-    if (recentRefusals >= REFUSALS_A_MINUTE) return;
-    recentRefusals += 1;
-    clock.after(60_000, () => {
-      recentRefusals -= 1;
-    });
-    const { peer_id, address, name } = party;
-    const reason = `${failure.text} (${name} asked to join from ${remoteAddress})`;
-    deps.record([{ type: 'handshake.failed', entity: peer_id, data: { peer_id, address, reason } }]);
-  };
-
-  /** Admission on this side of a join; undefined when the peer is a member now. */
-  const admitInbound = (waiting: PendingHandshake, agreement: Parameters<typeof candidateOf>[0]) => {
-    const { party } = waiting;
-    if (views.peers.get(party.peer_id)?.membership === 'member') return undefined;
-    if (waiting.intent !== 'join')
-      return isPartner(views.peers.get(party.peer_id)) ? undefined : FAILURES.unknownPeer;
-    if (deps.holdReason() !== undefined) return FAILURES.catchingUp;
-    if (deps.clockReason() !== undefined) return FAILURES.clockAhead;
-    const candidate = candidateOf(agreement, party.address, party.name, false);
-    const observed = observedEndpoint(waiting.remoteAddress, party);
-    const endpoints =
-      observed === undefined
-        ? candidate.endpoints
-        : [...new Set([...candidate.endpoints, observed])].slice(0, 16);
-    const failure = admit(
-      machine,
-      { ...candidate, endpoints },
-      {
-        actor: { kind: 'peer', id: party.peer_id, address: waiting.remoteAddress },
-        correlationId: newCorrelationId(deps.ids),
-      },
-    );
-    if (failure !== undefined) recordRefusal(waiting, failure);
-    return failure;
-  };
-
   const onConfirm = (confirm: Confirm, remoteAddress: string): PeerResponse => {
     // Taken out before anything is checked: a confirmation counts once.
     const waiting = pending.take(confirm.session);
@@ -152,18 +85,24 @@ export function createReception(deps: ReceptionDeps): Reception {
     const { party } = waiting;
     const result = verifyConfirm(confirm, waiting, machine);
     const own = localCredentials(machine, party.peer_id);
-    const failure =
-      'failure' in result
-        ? result.failure
-        : own === undefined
-          ? FAILURES.remoteNotBootstrapped
-          : admitInbound(waiting, result.agreement);
-    if (failure !== undefined || 'failure' in result || own === undefined) {
+    const refuse = (failure: HandshakeFailure): PeerResponse => {
       waiting.keys.erase();
-      report('warn', (failure ?? FAILURES.unavailable).text, { peer: party.peer_id, address: remoteAddress });
-      return refusal(failure ?? FAILURES.unavailable);
-    }
+      report('warn', failure.text, { peer: party.peer_id, address: remoteAddress });
+      return refusal(failure);
+    };
+    if ('failure' in result) return refuse(result.failure);
+    if (own === undefined) return refuse(FAILURES.remoteNotBootstrapped);
     const { agreement } = result;
+    const outcome = judge(waiting, agreement);
+    if ('failure' in outcome) return refuse(outcome.failure);
+    if (outcome.kind === 'preview') own.inventory = outcome.inventory;
+    const accepted: Accepted = {
+      kind: 'accepted',
+      session: agreement.keys.sessionId,
+      sealed: sealCredentials(agreement.keys, 'responder', clock.now(), own),
+    };
+    if (outcome.kind === 'preview') agreement.keys.erase();
+    if (outcome.kind !== 'member') return respond(200, accepted);
     if (waiting.intent === 'join') {
       // A host that was removed holds on to whoever takes it in again until the log says that it is back.
       joining.add(party.peer_id);
@@ -174,11 +113,6 @@ export function createReception(deps: ReceptionDeps): Reception {
     }
     membership.establish(agreement);
     exchange.remembers(membership.linkOf(party.peer_id), agreement.credentials.holds);
-    const accepted: Accepted = {
-      kind: 'accepted',
-      session: agreement.keys.sessionId,
-      sealed: sealCredentials(agreement.keys, 'responder', clock.now(), own),
-    };
     return respond(200, accepted);
   };
 
@@ -240,12 +174,15 @@ export function createReception(deps: ReceptionDeps): Reception {
         error: 'The message does not verify, or it was received before.',
         code: 'FORBIDDEN',
       });
-    const link = opened === 'unknown' ? undefined : links.get(opened.session.peerId);
-    if (opened === 'unknown' || link === undefined)
-      return respond(401, {
-        error: 'There is no such session here; shake hands first.',
-        code: 'UNAUTHORIZED',
-      });
+    if (opened === 'unknown') return noSession();
+    if (deps.probation.covers(opened.session)) {
+      const reply = deps.probation.answer(opened.session, opened.request);
+      return reply === undefined
+        ? noSession()
+        : { status: 200, headers: SEALED_HEADERS, body: opened.answer(reply) };
+    }
+    const link = links.get(opened.session.peerId);
+    if (link === undefined) return noSession();
     const fresh = !opened.session.confirmed;
     membership.confirmed(link, opened.session);
     membership.heard(link, opened.skew);

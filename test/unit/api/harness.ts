@@ -144,6 +144,7 @@ export function createHarness(
   const peerSide: PeerSide = {
     resume: () => false,
     clones: () => ({ original: undefined, clone: undefined }),
+    previewPeer: async () => ({ brings: null, digest: null }),
     addPeer: async (address, name) => {
       if (handshakeFailure !== undefined) throw handshakeFailure;
       return admit(name ?? address.split(':')[0] ?? 'peer');

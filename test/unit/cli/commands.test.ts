@@ -131,7 +131,10 @@ t.test('services get shows a line for each reconciler', async (t) => {
 
 t.test('a refusal is one line on stderr with the exit code of its code', async (t) => {
   let refusal = { status: 422, body: { error: '', code: '' } };
-  const [home, api] = await scene(t, { 'POST /v1/peers': () => refusal });
+  const [home, api] = await scene(t, {
+    'POST /v1/peers/preview': () => ({ status: 200, body: { brings: [], digest: null } }),
+    'POST /v1/peers': () => refusal,
+  });
   const add = async (status: number, code: string, error: string, how: 'run' | 'spawn' = 'run') => {
     refusal = { status, body: { error, code } };
     return home[how](['peers', 'add', '10.0.0.2:8080', '--token', 'x', '--url', api.url]);

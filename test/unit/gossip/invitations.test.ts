@@ -9,6 +9,9 @@ import {
   decideRevokeInvitation,
   isClosed,
 } from '../../../src/commands/invitations.ts';
+import { decideLeave, decideRemovePeer } from '../../../src/commands/peers.ts';
+import { inventoryDigest } from '../../../src/gossip/inventory.ts';
+import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';
@@ -33,7 +36,7 @@ function closedCluster() {
     world.time.advance(1_000);
     return result;
   };
-  const host = (version = 'v1.5.0'): Node => {
+  const host = (version = 'v1.6.0'): Node => {
     const node = world.add({ version });
     node.bootstrap();
     node.start();
@@ -107,9 +110,105 @@ t.test('an invitation does not admit a stranger that joined the new host first',
   const [invited, stranger] = [host(), host()];
   world.join(stranger, invited);
   t.match(world.tryJoin(invited, a.address, invite().secret), {
-    message: new RegExp(`${stranger.peerId} would join too.*bootstrap it again$`),
+    message: new RegExp(`${stranger.peerId} is or was in its cluster.*bootstrap it again$`),
   });
   t.equal(a.views.peers.size, 2);
+});
+
+for (const version of ['v1.5.0', 'v1.6.0'])
+  for (const past of ['left', 'was removed', 'is a removed member'] as const)
+    t.test(`an invitation does not admit a host of ${version} with a stranger that ${past}`, async (t) => {
+      const { world, a, host, run, invite } = closedCluster();
+      const [invited, stranger, clean] = [host(version), host(), host(version)];
+      if (past === 'is a removed member') {
+        const bootstrapped = stranger.log.head;
+        world.join(a, stranger);
+        run(a, (views, at) => decideRemovePeer(views, stranger.peerId, 99, at));
+        stranger.restore(bootstrapped);
+        stranger.marked = undefined;
+        stranger.start();
+      }
+      world.join(stranger, invited);
+      if (past === 'left') run(stranger, decideLeave);
+      if (past === 'was removed')
+        run(invited, (views, at) => decideRemovePeer(views, stranger.peerId, 99, at));
+      const { secret } = invite();
+      const before = a.config().length;
+      world.tryJoin(invited, a.address, secret);
+      t.match(a.local('handshake.failed').find(({ entity }) => entity === invited.peerId)?.data, {
+        reason: stranger.peerId,
+      });
+      t.equal(a.config().length, before, 'the cluster took no event');
+      t.notOk(invited.log.versionVector()[a.peerId], 'and gave none');
+      world.tryJoin(clean, a.address, secret);
+      t.equal(clean.digest(), a.digest(), 'the invitation still admits a clean host');
+    });
+
+for (const way of ['a token', 'a token whose answer is lost', 'an operator'] as const)
+  t.test(`a host admitted by ${way} admits nobody before it has the history`, async (t) => {
+    const { world, a, host, invite } = closedCluster();
+    const [invited, stranger] = [host(), host()];
+    const { secret } = invite();
+    const cut = () => {
+      world.groups = (node) => Number(node === invited || node === stranger);
+    };
+    world.tap = ({ path, body }, from, to) => {
+      if (way === 'a token whose answer is lost' && Buffer.from(body).includes('"confirm"')) cut();
+      return path === GOSSIP_PATH && [from, to].includes(invited) ? new Uint8Array() : body;
+    };
+    if (way === 'an operator') world.tryJoin(a, invited.address);
+    else world.tryJoin(invited, a.address, secret);
+    t.same([a.views.peers.get(invited.peerId)?.membership, isClosed(invited.views)], ['member', false]);
+    cut();
+    world.tap = undefined;
+    invited.kill();
+    invited.start();
+    world.time.advance(30_000);
+    t.match(world.tryJoin(stranger, invited.address), { message: /is joining another cluster/ });
+    world.groups = undefined;
+    t.ok(
+      world.until(() => isClosed(invited.views), 120_000),
+      'the join completes by itself',
+    );
+    t.equal(a.views.peers.get(stranger.peerId), undefined);
+  });
+
+t.test('neither a refused token nor one of an open cluster keeps a host from admitting', async (t) => {
+  const { world, a, b, host, invite, setClosed } = closedCluster();
+  const [refused, invited] = [host(), host()];
+  world.tryJoin(refused, a.address, createInvitationSecret(a.signer.publicKey, world.random));
+  t.equal(world.join(b, refused), refused.peerId);
+  setClosed(a, false);
+  world.tryJoin(invited, a.address, invite().secret);
+  t.equal(world.join(host(), invited), invited.peerId);
+});
+
+t.test('a preview admits nobody, and its approval covers only the listed cluster', async (t) => {
+  const { world, a, host } = closedCluster();
+  const [added, stranger, older] = [host(), host(), host('v1.5.0')];
+  const digestOf = (from: Node, to: Node): string | undefined => {
+    let digest: string | undefined;
+    world.tryJoin(from, to.address, undefined, {
+      preview(items) {
+        digest = items && inventoryDigest(items);
+      },
+    });
+    return digest;
+  };
+  t.equal(digestOf(stranger, a), undefined, 'a closed cluster lists nothing for the license alone');
+  t.equal(digestOf(a, older), undefined);
+  const approved = digestOf(a, added);
+  t.same(
+    [a, added, older].map(({ views }) => views.peers.size),
+    [2, 1, 1],
+  );
+  world.join(stranger, added);
+  t.match(world.tryJoin(a, added.address, undefined, { approved }), { code: 'CONFLICT' });
+  t.same(
+    [a, added].map(({ views }) => views.peers.size),
+    [2, 2],
+  );
+  t.equal(world.tryJoin(a, added.address, undefined, { approved: digestOf(a, added) }), added.peerId);
 });
 
 t.test('neither the history nor the version of a new host opens the cluster', async (t) => {
