@@ -132,7 +132,7 @@ const RULES_FILES = ['/etc/nftables.conf', '/etc/sysconfig/nftables.conf'];
 
 export function holdsOurTables(path: string): boolean {
   try {
-    return /^\s*table \w+ arctic/m.test(readFileSync(path, 'utf8'));
+    return /^\s*table \w+ arctic(_iptun|_guard)?(?![\w./-])/m.test(readFileSync(path, 'utf8'));
   } catch {
     return false;
   }

@@ -9,6 +9,7 @@ const SLOW = [
   'kernel/engines/bounds',
   'kernel/engines/killed',
   'kernel/engines/native-relay',
+  'kernel/firewalls/invented',
   'kernel/iptun/changes',
   'kernel/iptun/engine',
   'kernel/iptun/hostile',

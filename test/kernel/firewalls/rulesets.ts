@@ -75,7 +75,8 @@ export function inventFirewall(seed: number, withIptables: boolean): Scripts {
     const tests = hook === 'output' ? NFT_TESTS : [...NFT_TESTS, ...NFT_ARRIVAL_TESTS];
     function rule(actions: readonly string[]): string {
       const text = fill(`<|tcp dport { #, #, # }> ${pick(tests)} ${pick(actions)}`);
-      return /(ip6|ipv6).* ip /.test(text) ? rule(actions) : text;
+      // nft refuses rules with conflicting protocols.
+      return /(ip6|ipv6|iiftype).* ip /.test(text) ? rule(actions) : text;
     }
     const actions = [...NFT_ACTIONS, ...(hook === 'input' ? ['reject'] : [])];
     const head = `type filter hook ${hook} priority <-300|-150|0|0|10>; policy <accept|accept|accept|drop>`;

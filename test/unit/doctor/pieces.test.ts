@@ -73,7 +73,7 @@ t.test('whose a port is', async (t) => {
 t.test("the agent's tables are noticed in a file of rules", async (t) => {
   const dir = t.testdir({
     all: 'table ip nat {\n}\ntable inet arctic_guard {\n}\n',
-    own: '# not table inet arctic\ntable inet filter {\n}\n',
+    own: '# not table inet arctic\ntable inet arctic_host {\n}\n',
   });
   t.equal(holdsOurTables(`${dir}/all`), true);
   t.equal(holdsOurTables(`${dir}/own`), false);
