@@ -9,11 +9,13 @@ import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import type { Input } from '../input.ts';
 import type { Step } from '../setup/files.ts';
 import {
+  dropStaleBootGuard,
   installAgent,
   installCommand,
   parseSettings,
   RESTART_NOTE,
   settingsWarnings,
+  stopBootGuard,
   systemctl,
   uninstallAgent,
   unitIsActive,
@@ -152,6 +154,7 @@ export const install: Run = async (context, input) => {
 
 async function upgradeToFile(context: Context, file: string): Promise<Outcome> {
   const steps = [await installRelease(context, resolve(file))];
+  await dropStaleBootGuard();
   const notDone = systemdRuns() ? [] : [`systemctl restart ${UNIT_NAME} (systemd does not run here)`];
   return { steps, systemd: [], notDone };
 }
@@ -163,6 +166,7 @@ async function upgradeToThis(context: Context, root: string, restart: boolean): 
   if (root !== '') return { steps: installAgent(options), ...(await withSystemd(commands, root)) };
   await requireSoundInstallation();
   const events = await requireReadableData(context.version);
+  await dropStaleBootGuard();
   const previous = unitPath(root);
   const outcome =
     restart && systemdRuns()
@@ -227,6 +231,7 @@ export const uninstall: Run = async (context, input) => {
     root,
   );
   const kernel = root === '' ? await cleanUp(context) : [];
+  if (root === '') await stopBootGuard();
   const steps = uninstallAgent(root, purge);
   const reloaded = await withSystemd([['daemon-reload']], root);
   await show(context, {

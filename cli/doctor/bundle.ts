@@ -23,7 +23,10 @@ interface Program {
 
 /** The commands of the troubleshooting page, as it has them. */
 const PROGRAMS: readonly Program[] = [
-  { name: 'systemctl-status', argv: ['systemctl', 'status', 'arctic', '--no-pager', '--full'] },
+  {
+    name: 'systemctl-status',
+    argv: ['systemctl', 'status', 'arctic', 'arctic-guard', '--no-pager', '--full'],
+  },
   { name: 'ip-addr', argv: ['ip', 'addr', 'show'] },
   { name: 'ip-link', argv: ['ip', '-details', 'link', 'show'] },
   { name: 'ip-route', argv: ['ip', 'route', 'show'] },

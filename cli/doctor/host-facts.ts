@@ -113,7 +113,7 @@ const REMNANTS: readonly { readonly directory: string; readonly pattern: RegExp;
   { directory: '/etc/arctic', pattern: /\.nft$/, what: 'a rules file' },
   {
     directory: '/etc/systemd/system',
-    pattern: /^(arctic-.+|tillered.*)\.service$/,
+    pattern: /^(arctic-(?!guard\.).+|tillered.*)\.service$/,
     what: 'a unit of its own',
   },
   { directory: '/etc/wireguard', pattern: /^arctic.*\.conf$/, what: 'a kernel tunnel' },

@@ -14,6 +14,7 @@ import {
 import { mergeEnvironment, parseEnvironmentFile } from '../environment-file.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import { fold } from '../output.ts';
+import { mayNeedNetwork } from './boot-order.ts';
 import { bytesIfThere, optional, putDirectory, putFile, readIfThere, remove, type Step } from './files.ts';
 import { LAUNCHER, putLauncher } from './launcher.ts';
 import { purgeDirectories } from './purge.ts';
@@ -21,10 +22,15 @@ import { runProgram, systemdRuns, systemdVersion } from './systemd.ts';
 import {
   agentProgram,
   environmentFileOfUnit,
-  PACKAGED_UNIT_PATH,
+  GUARD_UNIT_NAME,
+  GUARD_UNIT_PATH,
+  LOCAL_UNITS,
+  PACKAGED_UNITS,
+  renderGuardUnit,
   renderUnit,
   UNIT_NAME,
   UNIT_PATH,
+  unitPredatesGuard,
 } from './unit.ts';
 
 const MAN_PATH = '/usr/local/share/man/man1/arctic.1';
@@ -146,15 +152,15 @@ export function installFiles(
 }
 
 /** The package's own unit serves unless this host needs other directories. */
-function putUnit(root: string, unit: string): Step {
-  const [local, packaged] = [join(root, UNIT_PATH), join(root, PACKAGED_UNIT_PATH)];
+function putUnit(root: string, name: string, unit: string): Step {
+  const [local, packaged] = [join(root, LOCAL_UNITS, name), join(root, PACKAGED_UNITS, name)];
   // systemd reads an empty unit, or a link to /dev/null, as masked.
   if (readIfThere(local) === '') return { what: local, done: 'kept' };
   if (readIfThere(packaged) !== unit) return putFile(local, unit, 0o644);
   return existsSync(local) ? remove(local) : { what: packaged, done: 'unchanged' };
 }
 
-/** Writes the directories, the settings and the unit. */
+/** Writes the directories, the settings and the units. */
 export function installUnit(options: Pick<InstallOptions, 'root' | 'settings'>): readonly Step[] {
   const { root, settings } = options;
   // A unit that is given another CONFIG_DIR keeps its other settings: without its DATA_DIR it would be another peer.
@@ -162,7 +168,31 @@ export function installUnit(options: Pick<InstallOptions, 'root' | 'settings'>):
   const program = agentProgram();
   if (root === '') requireReadable(program);
   const unit = renderUnit({ program, ...places });
-  return [...installFiles(options, places), putUnit(root, unit)];
+  // The directories come first, because only a path that exists has a file system.
+  const files = installFiles(options, places);
+  const guard = renderGuardUnit({ program, ...places }, (name) => root === '' && mayNeedNetwork(name));
+  return [...files, putUnit(root, GUARD_UNIT_NAME, guard), putUnit(root, UNIT_NAME, unit)];
+}
+
+/** Removes the boot guard's unit and its saved rules. The table in the kernel stays. */
+function removeBootGuard(root: string): readonly Step[] {
+  const saved = join(placesUnder(root, {}).configDir, 'guard.json');
+  return [GUARD_UNIT_PATH, saved, `${saved}.new`]
+    .filter(isAbsolute)
+    .map((path) => remove(join(root, path)))
+    .filter(({ done }) => done === 'removed');
+}
+
+/** Makes systemd forget the unit, which stays active after it has run. An older installation has none. */
+export async function stopBootGuard(): Promise<void> {
+  for (const verb of ['stop', 'reset-failed']) await runProgram('systemctl', [verb, GUARD_UNIT_NAME]);
+}
+
+/** An agent before 1.6.0 does not keep the saved rules current, so they must never be loaded again. */
+export async function dropStaleBootGuard(): Promise<void> {
+  if (!unitPredatesGuard()) return;
+  await stopBootGuard();
+  if (removeBootGuard('').length > 0) await runProgram('systemctl', ['daemon-reload']);
 }
 
 function removeManual(path: string): Step {
@@ -186,18 +216,19 @@ export const installAgent = (options: InstallOptions): readonly Step[] => [
   ...installCommand(options),
 ];
 
-/** Removes the unit and the manual page; data and configuration only with `purge`. The program and its command stay. */
+/** Removes the units and the manual page; data and configuration only with `purge`. The program and its command stay. */
 export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
   const { configDir, dataDir, environmentFile: file } = placesUnder(root, {});
   // No agent has run with a directory that is not absolute, and here it would be one of whoever asks.
   const place = (path: string): string => (isAbsolute(path) ? resolve(join(root, resolve(path))) : '');
   const [data, config] = [place(dataDir), place(configDir)];
   const apart = dirname(place(file)) === config ? [] : [place(file)];
+  const guard = removeBootGuard(root);
   // The unit goes last, because a repeated purge finds the directories by it.
   const files = purge
     ? [...purgeDirectories(data, config), ...apart.map(remove)]
     : [data, config, ...apart].filter(existsSync).map((what) => ({ what, done: 'kept' as const }));
-  return [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), removeManual), ...files];
+  return [remove(join(root, UNIT_PATH)), optional(join(root, MAN_PATH), removeManual), ...guard, ...files];
 }
 
 export const unitIsActive = async (): Promise<boolean> =>

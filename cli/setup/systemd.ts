@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 export const systemdRuns = (): boolean => existsSync('/run/systemd/system');
 
 /** The output of a quick program; empty if this host lacks it. */
-const outputOf = (program: string, ...argv: readonly string[]): string =>
+export const outputOf = (program: string, ...argv: readonly string[]): string =>
   spawnSync(program, argv, { encoding: 'utf8', timeout: 10_000 }).stdout ?? '';
 
 /** A host without systemd counts as having the newest. */

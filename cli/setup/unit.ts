@@ -1,12 +1,16 @@
 import { existsSync, lstatSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { brokenInstallation, installationKind, installedPath } from '../../src/installation.ts';
 import { configurationFailure } from '../failure.ts';
 
 export const UNIT_NAME = 'arctic.service';
-export const UNIT_PATH = `/etc/systemd/system/${UNIT_NAME}`;
-/** The unit of the Debian package. A file at UNIT_PATH hides it. */
-export const PACKAGED_UNIT_PATH = `/usr/lib/systemd/system/${UNIT_NAME}`;
+export const GUARD_UNIT_NAME = 'arctic-guard.service';
+export const LOCAL_UNITS = '/etc/systemd/system';
+/** The units of the Debian package. A file in LOCAL_UNITS hides one. */
+export const PACKAGED_UNITS = '/usr/lib/systemd/system';
+export const UNIT_PATH = `${LOCAL_UNITS}/${UNIT_NAME}`;
+export const GUARD_UNIT_PATH = `${LOCAL_UNITS}/${GUARD_UNIT_NAME}`;
+export const PACKAGED_UNIT_PATH = `${PACKAGED_UNITS}/${UNIT_NAME}`;
 const WANTED_BY = `/etc/systemd/system/multi-user.target.wants/${UNIT_NAME}`;
 
 /** Arguments of node that this process was started with and another one needs too (a loader of the sources). */
@@ -26,8 +30,8 @@ export function arcticProgram(): readonly string[] {
 export const agentProgram = (): readonly string[] => [...arcticProgram(), 'agent'];
 
 /** The unit as the package carries it. */
-function unitTemplate(): string {
-  const path = installedPath('ops/systemd/arctic.service');
+function unitTemplate(name: string): string {
+  const path = installedPath(`ops/systemd/${name}`);
   if (!existsSync(path)) throw configurationFailure(brokenInstallation(`${path} is missing`));
   return readFileSync(path, 'utf8');
 }
@@ -57,11 +61,11 @@ export interface UnitOptions {
 const FILES = ['API_TLS_CERT', 'API_TLS_KEY'] as const;
 
 /** The unit of this host: the packaged one with its program, its settings and the directories it may write. */
-export function renderUnit(options: UnitOptions, template: string = unitTemplate()): string {
+export function renderUnit(options: UnitOptions, template: string = unitTemplate(UNIT_NAME)): string {
   const { program, environmentFile, dataDir, configDir, environment } = options;
   const directories = [dataDir, configDir].map(quoteWord).join(' ');
   const lines = template
-    .replace(/^ExecStart=.*$/m, () => `ExecStart=${program.map(quoteArgument).join(' ')}`)
+    .replace(/(?<=^Exec\w+=)\S+ agent/gm, () => program.map(quoteArgument).join(' '))
     // One path to the end of the line: quotes would be part of it, and systemd would leave the file out.
     .replace(/^EnvironmentFile=.*$/m, () => `EnvironmentFile=-${escapeSpecifiers(environmentFile)}`)
     .replace(/^(RequiresMountsFor|ReadWritePaths)=.*$/gm, (_, name) => `${name}=${directories}`);
@@ -69,6 +73,20 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
   const needed = [...program, dataDir, configDir, ...FILES.map((name) => environment[name] ?? '')];
   const inHome = needed.some((path) => /^\/(home|root)\//.test(path));
   return inHome ? lines.replace(/^ProtectHome=yes$/m, 'ProtectHome=read-only') : lines;
+}
+
+/** The boot guard's unit. It waits for its program, its settings and the firewalls, except for those that are `late`. */
+export function renderGuardUnit(options: UnitOptions, late: (pathOrUnit: string) => boolean): string {
+  const early = (names: readonly string[]) =>
+    names
+      .filter((name) => !late(name))
+      .map(quoteWord)
+      .join(' ');
+  return renderUnit(options, unitTemplate(GUARD_UNIT_NAME))
+    .replace(/(?<=^RequiresMountsFor=).*/m, () =>
+      early([...options.program.filter(isAbsolute), options.configDir]),
+    )
+    .replace(/(?<=^After=).*/m, (units) => early(units.split(' ')));
 }
 
 /** The unit file that systemd uses below `root`. */
@@ -85,6 +103,10 @@ function installedUnit(root: string): string {
 }
 
 export const unitIsInstalled = (root: string): boolean => installedUnit(root) !== '';
+
+/** Whether this host's unit was written by a version before 1.6.0. */
+export const unitPredatesGuard = (): boolean =>
+  unitIsInstalled('') && !installedUnit('').includes(GUARD_UNIT_NAME);
 
 /** What the unit on this host starts; undefined without a unit. */
 export const programOfUnit = (): string | undefined =>

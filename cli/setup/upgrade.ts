@@ -9,9 +9,16 @@ import { readAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, toFailure } from '../failure.ts';
 import { putFile, readIfThere, remove, type Step } from './files.ts';
-import { installUnit, lastRefusal, systemctl, unitIsActive, unitProperty } from './install.ts';
+import {
+  dropStaleBootGuard,
+  installUnit,
+  lastRefusal,
+  systemctl,
+  unitIsActive,
+  unitProperty,
+} from './install.ts';
 import { runProgram } from './systemd.ts';
-import { programOfUnit, UNIT_NAME, UNIT_PATH } from './unit.ts';
+import { GUARD_UNIT_PATH, programOfUnit, UNIT_NAME, UNIT_PATH } from './unit.ts';
 
 /** A restart takes one to four seconds. */
 const START_LIMIT_MS = 20_000;
@@ -91,7 +98,7 @@ async function killAgent(): Promise<void> {
 export async function switchAgent(context: Context, events: number): Promise<readonly Step[]> {
   const limitMs = Math.ceil(START_LIMIT_MS + events * MS_PER_EVENT);
   const before = {
-    unit: readIfThere(UNIT_PATH),
+    units: [UNIT_PATH, GUARD_UNIT_PATH].map((path) => ({ path, text: readIfThere(path) })),
     program: programOfUnit(),
     active: await unitIsActive(),
     health: await askHealth(context),
@@ -112,8 +119,11 @@ export async function switchAgent(context: Context, events: number): Promise<rea
       'The unit already named this installation, so there is no previous program to restore.',
     );
   await killAgent();
-  if (before.unit === undefined) remove(UNIT_PATH);
-  else putFile(UNIT_PATH, before.unit, 0o644);
+  for (const { path, text } of before.units) {
+    if (text === undefined) remove(path);
+    else putFile(path, text, 0o644);
+  }
+  await dropStaleBootGuard();
   await systemctl('daemon-reload');
   if (inPlace) throw failure(EXIT.general, 'dpkg now restores the previous version.');
   if (!before.active) throw failure(EXIT.general, 'The unit is as before, and no agent is running.');

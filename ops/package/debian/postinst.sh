@@ -19,6 +19,8 @@ case "$1" in
     elif ! is_set_up; then
       echo "Arctic is installed. Next step, as root: arctic setup"
     elif ! agent_runs; then
+      # A removal keeps the agent's own unit, but not that of its boot guard.
+      if [ -s "$LOCAL_UNIT" ]; then upgrade_agent >/dev/null || true; fi
       echo "Arctic is installed. To start the agent with its existing data: arctic agent install"
     fi
     if agent_runs && ! may restart arctic.service; then

@@ -5,6 +5,18 @@ unit_directory() {
     sed -nE 's/^"(.*)"$/\1/; s/\\(.)/\1/g; '"$1"'{/^\//p}'
 }
 
+# The table in the kernel is not touched here.
+remove_boot_guard() {
+  if systemd_runs; then
+    for verb in stop reset-failed; do systemctl $verb arctic-guard.service 2>/dev/null || true; done
+  fi
+  rm -f /etc/systemd/system/arctic-guard.service
+  purge_in "$(unit_directory 2)" purge_files guard.json guard.json.new
+}
+
+# Such an agent manages the table itself, but does not keep the saved rules current.
+predates_boot_guard() { dpkg --compare-versions "$1" lt 1.6.0~; }
+
 # dpkg deletes files that only the old version has after this script. Until then they would mask a gap in the new version.
 hide_old_files() {
   # After an interruption, a package without preinst comes here undated.
@@ -26,12 +38,17 @@ case "$1" in
     hide_old_files
     upgrade_agent
     rm -f "$WAS_RUNNING"
+    if predates_boot_guard "$2"; then remove_boot_guard || true; fi
+    ;;
+  abort-upgrade)
+    if predates_boot_guard "$2" && ! unit_is_foreign; then remove_boot_guard || true; fi
     ;;
   failed-upgrade)
     # Success here would make dpkg ignore the failure above.
     exit 1
     ;;
   remove)
+    if ! unit_is_foreign; then remove_boot_guard; fi
     reload_units
     if is_set_up; then echo "The event log, keys and settings stay until the package is purged."; fi
     ;;

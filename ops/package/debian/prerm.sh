@@ -8,5 +8,8 @@ if is_set_up && ! unit_is_foreign; then
   systemctl disable arctic.service || true
   invoke stop arctic.service || true
   # A broken installation must stay removable.
-  arctic agent --cleanup || echo "Arctic's interfaces and rules stay in the kernel until the next reboot." >&2
+  arctic agent --cleanup || {
+    agent_runs || nft delete table inet arctic_guard 2>/dev/null || true
+    echo "Some of Arctic's interfaces and rules stay in the kernel until the next reboot." >&2
+  }
 fi
