@@ -18,7 +18,7 @@ const COMMITS: Readonly<Record<Release, string>> = {
  * scripts compile SQLite again if the ABI differs, and the add-ons if their stamp names other sources.
  */
 const BUILD = `
-  commit=$1 release=$2 node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
+  commit=$1 release=$(realpath "$2") node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
   test -e "$release/dist/cli/main.js" && exit
   git cat-file -e "$commit" || { echo "this clone lacks commit $commit; run 'git fetch --unshallow'" >&2; exit 1; }
   git archive "$commit" | tar -x -C "$release"
