@@ -142,6 +142,8 @@ export interface Nft {
     name: string,
     expected: ReadonlyMap<string, NftExpectedSet>,
   ): Promise<NftComparison>;
+  /** The elements that rules have put into a set with `timeoutMs`; none if the kernel has no such set. */
+  timedKeys(table: Pick<NftTable, 'family' | 'name'>, set: NftSet): Promise<readonly NftElement[]>;
   /** Whether the table is there and ours alone by the owner flag: then nobody else can have changed it. */
   ownsTable(family: NftTable['family'], name: string): Promise<boolean>;
   /** Whether nobody but this process has committed anything since that generation. */
@@ -329,6 +331,9 @@ export interface KernelFeatures {
   readonly nftQueue: NftQueueKind | undefined;
   /** Tables of the family `arp` (CONFIG_NF_TABLES_ARP). */
   readonly nftArp: boolean;
+  /** CONFIG_NF_CONNTRACK_LABELS and CONFIG_NF_CONNTRACK_ZONES. */
+  readonly ctLabels: boolean;
+  readonly ctZones: boolean;
   readonly macvlan: boolean;
   readonly tun: boolean;
   /** In the kernel, and not switched off on loopback (net.ipv6.conf.lo.disable_ipv6). */

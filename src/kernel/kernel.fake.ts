@@ -82,6 +82,8 @@ const FEATURES: KernelFeatures = {
   nftBatchEndAck: true,
   nftOwner: true,
   nftPersist: true,
+  ctLabels: true,
+  ctZones: true,
   tproxy: true,
   nftQueue: 'nftables',
   nftArp: true,
@@ -198,6 +200,9 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
         list(name);
         return { generation, table: tables.get(key(family, name))?.table };
       },
+
+      timedKeys: async ({ family, name }, set) =>
+        tables.get(key(family, name))?.table.sets.find((one) => one.name === set.name)?.elements ?? [],
 
       compareTable: async (family, name, expected) => {
         const table = tables.get(key(family, name))?.table;

@@ -78,6 +78,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   const nft: Nft = {
     readTable: async (family, name, options) => running().nft.readTable(family, name, options),
     compareTable: async (family, name, expected) => running().nft.compareTable(family, name, expected),
+    timedKeys: async (table, set) => running().nft.timedKeys(table, set),
     ownsTable: async (family, name) => running().nft.ownsTable(family, name),
     replaceTable: async (table, lock) => running().nft.replaceTable(table, lock),
     changeTable: async (table, changes, lock) => running().nft.changeTable(table, changes, lock),
@@ -191,6 +192,8 @@ export function createKernel(options: KernelOptions = {}): Kernel {
         nftBatchEndAck: probed.batchEndAck,
         nftOwner: probed.owner,
         nftPersist: probed.persist,
+        ctLabels: probed.labels,
+        ctZones: probed.zones,
         tproxy: probed.tproxy,
         nftQueue: probed.queue,
         nftArp: probed.arp,

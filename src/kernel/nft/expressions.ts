@@ -92,7 +92,7 @@ export function storeMeta(key: 'mark' | 'priority', slot = 0): NftExpression {
   return expression('meta', { key: META_KEYS[key], sreg: register(slot) });
 }
 
-const CT_KEYS = { state: 0, direction: 1, status: 2, mark: 3 } as const;
+const CT_KEYS = { state: 0, direction: 1, status: 2, mark: 3, labels: 13, zone: 17 } as const;
 
 export function loadCt(key: keyof typeof CT_KEYS, slot = 0): NftExpression {
   return expression('ct', { dreg: register(slot), key: CT_KEYS[key] });
@@ -100,6 +100,11 @@ export function loadCt(key: keyof typeof CT_KEYS, slot = 0): NftExpression {
 
 export function storeCtMark(slot = 0): NftExpression {
   return expression('ct', { key: CT_KEYS.mark, sreg: register(slot) });
+}
+
+/** `ct original zone set`, before conntrack has seen the packet. */
+export function storeOriginalZone(): NftExpression {
+  return expression('ct', { key: CT_KEYS.zone, direction: 0, sreg: register(0) });
 }
 
 const SOCKET_KEYS = { transparent: 0, mark: 1, wildcard: 2 } as const;
@@ -173,6 +178,11 @@ export function lookupMap(map: string): NftExpression {
 /** Adds the key in the first register to a set that has `timeoutMs`. The kernel keeps 65,535 keys at most. */
 export function addToSet(set: string): NftExpression {
   return expression('dynset', { set, op: 0, sreg: register(0) });
+}
+
+/** Like `addToSet`, and a key that is there starts its time again. The rule ends here when the set is full. */
+export function renewInSet(set: string): NftExpression {
+  return expression('dynset', { set, op: 1, sreg: register(0) });
 }
 
 // Deciding.
@@ -316,6 +326,19 @@ export function matchCtStatus(
     if (isSet === true) value |= bit;
   }
   return [loadCt('status'), maskRegister(hostWord(mask)), compare('==', hostWord(value))];
+}
+
+const labelBytes = (bit: number): string =>
+  [0, 1, 2, 3].map((word) => hostWord(word === bit >> 5 ? 2 ** (bit & 31) : 0)).join('');
+
+/** `ct label 7` */
+export function matchCtLabel(bit: number): NftExpression[] {
+  return [loadCt('labels'), maskRegister(labelBytes(bit)), compare('!=', '00'.repeat(16))];
+}
+
+/** `ct label set 7`; the other labels stay. */
+export function setCtLabel(bit: number): NftExpression[] {
+  return [loadImmediate(labelBytes(bit)), expression('ct', { key: CT_KEYS.labels, sreg: register(0) })];
 }
 
 /** `tproxy to :port` */

@@ -12,7 +12,14 @@ import {
 import type { Datagram } from '../netlink/datagram.ts';
 import { refusal } from '../netlink/error-text.ts';
 import { type NetlinkSocket, openNetlinkSocket } from '../netlink/socket.ts';
-import { IPPROTO_TCP, matchL4Protocol, tproxyTo } from './expressions.ts';
+import {
+  IPPROTO_TCP,
+  loadImmediate,
+  matchL4Protocol,
+  setCtLabel,
+  storeOriginalZone,
+  tproxyTo,
+} from './expressions.ts';
 import { findElement } from './find-element.ts';
 import { queueTo } from './queue.ts';
 import { NETLINK_NETFILTER, NFT_MSG } from './schema.ts';
@@ -25,6 +32,7 @@ import {
   tableExists,
 } from './snapshot.ts';
 import { addChanges } from './steps.ts';
+import { readTimedKeys } from './timed-keys.ts';
 import { messageType, type TableFamily, Transaction } from './transaction.ts';
 
 /** Commits without a generation of the caller's are repeated when another program was faster. */
@@ -57,6 +65,8 @@ export interface NftService extends Nft {
     tproxy: boolean;
     queue: NftQueueKind | undefined;
     arp: boolean;
+    labels: boolean;
+    zones: boolean;
   }>;
   close(): Promise<void>;
 }
@@ -159,6 +169,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
     portId: socket.portId,
     readTable: (family, name, options) => readSnapshot({ socket, alone }, family, name, options?.elements),
     compareTable: (family, name, expected) => compareSnapshot({ socket, alone }, family, name, expected),
+    timedKeys: (table, set) => alone(() => readTimedKeys(socket, table, set)),
     ownsTable: (family, name) => ownsTable(socket, family, name),
     generation: () => readGeneration(socket),
     isOursSince: (generation) =>
@@ -192,6 +203,8 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
       persist: await rehearse(socket, (transaction) => transaction.addTable({ owned: true, persist: true })),
       tproxy: await takesRule(socket, [...matchL4Protocol(IPPROTO_TCP), ...tproxyTo(1)]),
       queue: await probeQueue(socket),
+      labels: await takesRule(socket, setCtLabel(0)),
+      zones: await takesRule(socket, [loadImmediate('0000'), storeOriginalZone()]),
       arp: await rehearse(
         socket,
         (transaction) => {
