@@ -36,6 +36,13 @@ const PACKAGES = {
   nft: { apt: 'nftables', dnf: 'nftables', pacman: 'nftables', zypper: 'nftables', apk: 'nftables' },
   chromium: { apt: 'chromium', dnf: 'chromium', pacman: 'chromium', zypper: 'chromium', apk: 'chromium' },
   openssl: { apt: 'openssl', dnf: 'openssl', pacman: 'openssl', zypper: 'openssl', apk: 'openssl' },
+  conntrack: {
+    apt: 'conntrack',
+    dnf: 'conntrack-tools',
+    pacman: 'conntrack-tools',
+    zypper: 'conntrack-tools',
+    apk: 'conntrack-tools',
+  },
   ethtool: { apt: 'ethtool', dnf: 'ethtool', pacman: 'ethtool', zypper: 'ethtool', apk: 'ethtool' },
   'iptables-legacy': {
     apt: 'iptables',
@@ -77,7 +84,16 @@ export const PROGRAMS_OF_MODE = {
   bundle: [],
   binaries: [],
   build: COMPILER,
-  test: [...COMPILER, ...LAB, 'ethtool', 'iptables-legacy', 'iptables-nft', 'openssl', 'chromium'],
+  test: [
+    ...COMPILER,
+    ...LAB,
+    'conntrack',
+    'ethtool',
+    'iptables-legacy',
+    'iptables-nft',
+    'openssl',
+    'chromium',
+  ],
   demo: [...COMPILER, ...LAB],
 };
 

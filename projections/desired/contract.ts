@@ -121,6 +121,16 @@ export interface DesiredFirewall {
   readonly transparent_exit: boolean;
   /** This host is an exit of a service with `reject`, so the guard holds back the answers of its servers. */
   readonly guarded_exit?: true;
+  /** The peers at the other end of the services with `reject`. Absent if there are none. */
+  readonly guarded_peers?: readonly {
+    readonly peer_id: PeerId;
+    /** Of its tunnel. */
+    readonly mark: number;
+    /** It is the entry of such a service. */
+    readonly is_entry: boolean;
+    /** The marks of such services that lead from this host to it. */
+    readonly exit_of: readonly number[];
+  }[];
   /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */
   readonly guard_only?: true;
 }
@@ -186,7 +196,7 @@ export const MARK = {
   refused: 0x41a0_0000,
   /** Traffic for a peer's tunnel. */
   tunnel: 0x4120_0000,
-  /** Of a connection, never of a packet: it went directly, past a service that rested. */
+  /** Of a connection, never of a packet: it goes directly, past a service. */
   passed: 0x4180_0000,
   /** Of a connection, never of a packet: a transparent exit dialed it with a client's address. */
   dialed: 0x4190_0000,

@@ -18,11 +18,12 @@ export { DESIRED_NAMES };
 export function deriveServices(views: Views, local: PeerId): DesiredServices {
   const relevant = relevantServices(views, local);
   const marks = serviceMarks(relevant);
+  const iptun = deriveIptun(views, relevant);
   return {
     interfaces: deriveInterfaces(relevant, marks),
-    firewall: firewallServices(relevant, marks),
+    firewall: firewallServices(relevant, marks, iptun),
     tproxy: tproxyServices(views, relevant, marks),
-    iptun: deriveIptun(views, relevant),
+    iptun,
   };
 }
 

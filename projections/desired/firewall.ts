@@ -1,6 +1,6 @@
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView } from '../views.ts';
-import type { ClassHead, ClassRoute, DesiredServices, ListedState } from './contract.ts';
+import type { ClassHead, ClassRoute, DesiredIptun, DesiredServices, ListedState } from './contract.ts';
 import { interfaceName } from './interfaces.ts';
 import type { ServiceMarks } from './marks.ts';
 import { compareClasses, compareEqualPrefixes, matchesTraffic, prefixLength } from './precedence.ts';
@@ -11,7 +11,28 @@ interface OpenClass extends ClassHead {
   readonly winners: Map<string, RouteView>;
 }
 
-export function firewallServices(relevant: Relevant, marks: ServiceMarks): DesiredServices['firewall'] {
+function guardedPeers({ entries, exits }: Relevant, marks: ServiceMarks, { peers }: DesiredIptun) {
+  const withReject = (services: Relevant['entries']) =>
+    new Set(services.filter((service) => service.on_failure === 'reject').map(({ id }) => id));
+  const [entering, leaving] = [withReject(entries), withReject(exits)];
+  return peers
+    .map(({ peer_id, mark, services }) => ({
+      peer_id,
+      mark,
+      is_entry: services.some(({ service_id }) => leaving.has(service_id)),
+      exit_of: services.flatMap(({ service_id }) =>
+        entering.has(service_id) ? [marks.get(service_id) ?? 0] : [],
+      ),
+    }))
+    .filter(({ is_entry, exit_of }) => is_entry || exit_of.length > 0);
+}
+
+export function firewallServices(
+  relevant: Relevant,
+  marks: ServiceMarks,
+  iptun: DesiredIptun,
+): DesiredServices['firewall'] {
+  const guarded_peers = guardedPeers(relevant, marks, iptun);
   const refusing = new Set(relevant.refusing);
   const named = new Set<string>();
   return {
@@ -30,6 +51,7 @@ export function firewallServices(relevant: Relevant, marks: ServiceMarks): Desir
     }),
     transparent_exit: relevant.exits.some((service) => service.fully_transparent),
     ...(relevant.exits.some((service) => service.on_failure === 'reject') ? { guarded_exit: true } : {}),
+    ...(guarded_peers.length > 0 ? { guarded_peers } : {}),
   };
 }
 

@@ -7,6 +7,7 @@ import type { ObserveScope, Plan, Reconciler } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
 import { elementNames } from './firewall/element-names.ts';
 import { GUARD_TABLE } from './firewall/guard.ts';
+import { ONLY_KNOWN_CLIENTS } from './firewall/known-clients.ts';
 import {
   applyRouting,
   type ObservedRouting,
@@ -46,6 +47,8 @@ export interface FirewallDeps {
   /** What people call a service. */
   readonly serviceName: (id: string) => string;
   readonly memory: SysctlMemory;
+  /** True while the guard in the kernel may be newer than the log. */
+  readonly keepsGuard?: () => boolean;
   /** Waits that many milliseconds; not at all by default. */
   readonly pause?: (ms: number) => Promise<void>;
 }
@@ -66,7 +69,7 @@ export interface FirewallPlan extends Plan {
 const TABLES = [TABLE, GUARD_TABLE] as const;
 /** The guard alone needs no policy routing and no kernel parameters. */
 const captures = (frames: readonly TableFrame[]): boolean => frames.some(({ name }) => name === TABLE.name);
-type Features = Pick<RulesetOptions, 'owned' | 'persists' | 'queue'>;
+type Features = Pick<RulesetOptions, 'owned' | 'persists' | 'queue' | 'labels'>;
 
 /** Our nftables tables, the policy routing that delivers what they mark, and the kernel parameters both need. */
 export function createFirewallReconciler(
@@ -74,7 +77,11 @@ export function createFirewallReconciler(
   deps: FirewallDeps,
 ): Reconciler<DesiredFirewall, ObservedFirewall, FirewallPlan> {
   const { kernel, memory, pause = async () => undefined } = deps;
-  const tables = createTables(TABLES, SECOND_LOOK, { nft: kernel.nft, pause });
+  const tables = createTables(TABLES, SECOND_LOOK, {
+    nft: kernel.nft,
+    pause,
+    beforeSwap: ONLY_KNOWN_CLIENTS,
+  });
   /** The kernel features that the tables use; asked for once. */
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
@@ -98,13 +105,18 @@ export function createFirewallReconciler(
       compiled = { key, services, frames: compileRuleset(desired, rulesetOptions).map(canonicalFrame) };
     const { values, names } = marksOf(services);
     maps = routeMaps(classes, values, maps);
-    return { frames: compiled.frames, maps, names };
+    return { frames: compiled.frames, maps, names, kept: deps.keepsGuard?.() ? GUARD_TABLE.name : undefined };
   }
 
   async function askFeatures(): Promise<Features> {
-    const { nftOwner, nftPersist, nftQueue } = await kernel.features();
+    const { nftOwner, nftPersist, nftQueue, ctLabels } = await kernel.features();
     const queue = options.holdsSyns === false ? undefined : nftQueue;
-    return { owned: options.firewallOwner === true && nftOwner, persists: nftPersist, queue };
+    return {
+      owned: options.firewallOwner === true && nftOwner,
+      persists: nftPersist,
+      queue,
+      labels: ctLabels,
+    };
   }
 
   async function look(): Promise<IpFamilies> {

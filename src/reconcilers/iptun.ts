@@ -71,7 +71,7 @@ export interface ObservedIptun {
 
 export interface IptunPlan extends Plan {
   readonly config: TunnelConfig;
-  /** With the peers that are about to go: their devices outlast the rules that lead to them. */
+  /** While the rules change: peers that come or go have a device, but no exit here. */
   readonly meanwhile: TunnelConfig;
   readonly desired: DesiredTunnels;
   readonly tables: TablesPlan;
@@ -89,6 +89,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf);
   let owned: boolean | undefined;
+  let hasZones: boolean | undefined;
   let mss: ObservedClamps | undefined;
   let maps: RouteMaps | undefined;
   let compiled:
@@ -123,9 +124,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   function compile(desired: DesiredTunnels): Ruleset {
     const { services, classes } = desired.firewall;
     const { values, names } = marksOf(desired.iptun, services);
-    const key = JSON.stringify([owned, mss?.clamps, shapeOf(classes)]);
+    const key = JSON.stringify([owned, hasZones, mss?.clamps, shapeOf(classes)]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps);
+      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, hasZones);
       compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };
     }
     maps = routeMaps(classes, values, maps);
@@ -161,6 +162,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     if (scope === 'full') await sweeps.repeatFailed();
     const desired = deps.desired();
     owned ??= deps.firewallOwner === true && (await kernel.features()).nftOwner;
+    hasZones ??= (await kernel.features()).ctZones;
     const { known, enabled: families } = await readIpFamilies(kernel);
     // Not at each notice: some programs change a large ruleset every second.
     if (desired.iptun.peers.length === 0) mss = undefined;
@@ -233,8 +235,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         if (desired.iptun.peers.length === 0 && !deps.hasServices?.())
           await restoreParameters(kernel, deps.memory);
         await deleteTunnelRouting(kernel, routing);
-        if (meanwhile.peers.length > config.peers.length) await engine.configure(config);
       }
+      if (meanwhile !== config) await engine.configure(config);
       applied = desired;
     },
 

@@ -29,12 +29,11 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { queueTo } from '../../kernel/nft/queue.ts';
 import { BEHIND_FILTERS, base, PRIORITY } from './hooks.ts';
-import { matchLoopback, onlySyn, onlyTcp } from './packets.ts';
-import { ADDRESSES } from './select.ts';
+import { matchCtKind, matchLoopback, matchSyn, onlySyn, onlyTcp } from './packets.ts';
+import { ADDRESSES, FAMILIES } from './select.ts';
 
 /** A server that has come back is still refused for at most this long. */
 const REFUSAL_MS = 10_000;
-const FAMILIES = ['ipv4', 'ipv6'] as const;
 type Family = (typeof FAMILIES)[number];
 
 /** Matches the mark of an accepted socket. The agent's other sockets have no service number. */
@@ -133,6 +132,15 @@ export const cookieRule: NftRule = {
     storeMeta('mark'),
   ],
 };
+
+/** That ACK gives the socket its mark, so it gets the mark of its SYN back behind the host's input filters. */
+export const restoreServiceRules: readonly NftRule[] = Object.entries({
+  'a client': matchAccepted(loadCt('mark')),
+  'this host': matchCtKind(MARK.service | MARK.sent),
+}).map(([sender, noted]) => ({
+  comment: `the service of a SYN cookie from ${sender}`,
+  expressions: [...captured, ...matchSyn('!='), ...noted, loadCt('mark'), storeMeta('mark')],
+}));
 
 /** A SYN may reuse the conntrack entry of a captured connection, and go directly. */
 export const forgetCaptureRule: NftRule = {

@@ -7,8 +7,11 @@
  *   prerouting       does the same for a SYN, which may have come by loopback or to a host that does not forward.
  *   check            accepts a packet that may leave unencrypted, and returns for all others. It uses the same maps as the
  *                    capture, so a narrower route of a `direct` service keeps its precedence.
+ *
+ * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
+ * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts and known-clients.ts.
  */
-import { MARK } from '../../../projections/desired/contract.ts';
+import { type DesiredFirewall, MARK } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftRule } from '../../kernel/contract.ts';
 import {
   compare,
@@ -16,9 +19,8 @@ import {
   hostWord,
   IPPROTO_TCP,
   jumpTo,
-  loadCt,
-  loadImmediate,
   loadMeta,
+  loadPayload,
   lookupSet,
   matchCtState,
   matchCtStatus,
@@ -30,44 +32,64 @@ import {
   notInSet,
   rejectAsProhibited,
   rejectWithReset,
-  storeCtMark,
-  storeMeta,
+  renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
+import { labelSender, releaseSender, toLabelledEnd, toMarkedEnd } from './carried-ends.ts';
 import { BEHIND_FILTERS, base } from './hooks.ts';
+import {
+  checkClients,
+  knownClientChains,
+  knownClientSets,
+  noteDial,
+  noteUntracked,
+} from './known-clients.ts';
 import {
   accept,
   arrivals,
   cameDirectly,
   ifSigned,
+  interfacesMap,
   isReply,
-  matchCtKind,
+  marksSet,
   matchKind,
+  matchLoopback,
   matchSyn,
   notToSelf,
   onlySyn,
   onlyTcp,
+  pairsSet,
+  sentByThisHost,
   staysOnLink,
   unmark,
 } from './packets.ts';
-import { byFamily, type ClassHead, describeClass, matchClass, selectChains } from './select.ts';
+import { type ClassHead, classify, classifyChains, describeClass, peekClass, type View } from './select.ts';
+import type { TableFrame } from './table-frame.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: 'arctic_guard' } as const;
 
 /** The set of the marks of services with `reject`. */
-export const REFUSED = 'refused';
+const REFUSED = 'refused';
+/** Each of those marks with the tunnels to its exits. */
+const EXITS = 'exits';
+/** The TCP ports of this host that clients use directly and without conntrack. */
+const UNTRACKED = 'untracked_ports';
+/** nf_conntrack_tcp_timeout_established */
+const IDLE_CONNECTION_MS = 5 * 86_400_000;
 /** Behind the capture chains and their second look. */
 const BEHIND_CAPTURE = BEHIND_FILTERS + 2;
 /** NF_IP_PRI_RAW: before other tables change the mark or the source address. */
 const BEFORE_MANGLE = -300;
-/** The first register behind a key of two IPv6 addresses. */
-const BEHIND_KEY = 8;
+/** One step behind NF_IP_PRI_CONNTRACK. A packet still has the mark of its socket there. */
+const BEHIND_CONNTRACK = -199;
 
 const forbid = verdict('return');
 const drop = verdict('drop');
 const tcp = matchL4Protocol(IPPROTO_TCP);
-const sentByThisHost = [loadMeta('iif'), compare('==', hostWord(0))];
+const fromTunnel = matchInputInterface(DEVICES);
+const fromAgent = [...matchMark(MARK.arrived, MARK.ownMask), ...sentByThisHost];
+const ownConnection = [...sentByThisHost, ...tcp, ...matchSyn('!=')];
 
 const check: NftRule = { comment: 'may it leave unencrypted', expressions: [jumpTo('check')] };
 const refuseUnclaimed: readonly NftRule[] = [
@@ -75,26 +97,16 @@ const refuseUnclaimed: readonly NftRule[] = [
   check,
   // A reset for a stray segment could end a connection that is allowed.
   { comment: 'invalid', expressions: [...matchCtState('invalid'), drop] },
+  // It may be the operator's SSH session, which continues with the client's next packet.
+  {
+    comment: 'unknown connection of this host',
+    expressions: [...ownConnection, ...matchCtState('new', 'untracked'), drop],
+  },
   // Their sockets ignore a reset without a signature.
   ...ifSigned(rejectAsProhibited()),
   { comment: 'refuse TCP', expressions: [...tcp, rejectWithReset()] },
   { comment: 'refuse other protocols', expressions: [rejectAsProhibited()] },
 ];
-
-/** The server of a transparent service answers to the client's address, also after the exit's agent has died. */
-const noteTransparentDial: NftRule = {
-  comment: 'dialed with the address of a client',
-  expressions: [
-    ...matchKind(MARK.own),
-    ...tcp,
-    ...matchSyn('=='),
-    ...matchLocalSource('!='),
-    loadCt('mark'),
-    compare('==', hostWord(0)),
-    loadImmediate(hostWord(MARK.dialed)),
-    storeCtMark(),
-  ],
-};
 
 /** Conntrack holds the agent's mark for a captured connection (admission.ts), and other firewalls copy it to the client's packets. */
 const dropRestoredMark: NftRule = {
@@ -102,56 +114,57 @@ const dropRestoredMark: NftRule = {
   expressions: [...matchMark(MARK.arrived, MARK.ownMask), ...unmark],
 };
 
-/** Classifying overwrites the mark, which another program may still need to masquerade a packet that goes directly. */
-const keepForeignMark = (one: ClassHead): readonly NftRule[] => [
+const routeExceptions = (one: ClassHead, view: View): readonly NftRule[] => [
   {
+    // Classifying overwrites the mark, which another program may still need to masquerade a packet that goes directly.
     comment: `marked and direct, ${describeClass(one)}`,
     expressions: [
       loadMeta('mark'),
       compare('!=', hostWord(0)),
-      loadMeta('mark', BEHIND_KEY),
-      ...matchClass(one),
-      ...notToSelf,
-      // The map's value passes through the mark, because `nft list` crashes on a direct lookup of it.
-      storeMeta('mark'),
-      loadMeta('mark'),
+      ...peekClass(one, view),
       notInSet(REFUSED),
-      storeMeta('mark', BEHIND_KEY),
       accept,
     ],
   },
+  {
+    // Two sites may have wide routes to each other.
+    comment: `the route leads back, ${describeClass(one)}`,
+    expressions: [...fromTunnel, ...peekClass(one, view), loadMeta('iifname', 1), lookupSet(EXITS), accept],
+  },
 ];
 
-const checkRules = (hasInterfaces: boolean): readonly NftRule[] => [
-  { comment: 'sockets of the agent', expressions: [...matchMark(MARK.arrived, MARK.ownMask), accept] },
-  { comment: 'answers', expressions: [...isReply, goTo('answers')] },
-  { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), accept] },
-  { comment: 'sent elsewhere by this host', expressions: [...matchCtStatus({ dnat: true }), accept] },
-  {
-    comment: 'open connections of this host',
-    expressions: [...sentByThisHost, ...tcp, ...matchSyn('!='), jumpTo('own')],
-  },
+interface Shape {
+  readonly hasInterfaces: boolean;
+  readonly hasLabels: boolean;
+  readonly isExit: boolean;
+}
+
+const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRule[] => [
+  // First, because a firewall that restores marks from conntrack can give any packet the agent's mark.
+  ...(hasLabels ? toLabelledEnd(forbid) : []),
+  ...toMarkedEnd(forbid),
+  { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
+  { comment: 'answers to a direct connection', expressions: [...isReply, accept] },
   { comment: 'other protocols', expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('on_link')] },
-  ...(hasInterfaces ? [arrivals(goTo('decide'))] : []),
-  ...byFamily,
-  { comment: 'by service', expressions: [goTo('decide')] },
-];
-
-/** At an exit, the answers of a carried connection return through the agent only. */
-const answerRules: readonly NftRule[] = [
-  { comment: 'to a tunnel', expressions: [...matchCtKind(MARK.tunnel), forbid] },
-  { comment: 'to a transparent dial', expressions: [...matchCtKind(MARK.dialed), forbid] },
   {
-    comment: 'to a transparent dial of this host',
-    expressions: [...matchCtKind(MARK.divert | MARK.sent), forbid],
+    comment: 'direct connections of this host',
+    expressions: [...ownConnection, ...matchCtState('established'), accept],
   },
-  { comment: 'to a connection that came directly', expressions: [accept] },
-];
-
-/** Conntrack guesses the direction of a connection older than itself, and that may be the operator's SSH session. */
-const ownRules: readonly NftRule[] = [
-  { comment: 'captured', expressions: [...matchCtKind(MARK.service | MARK.sent), verdict('return')] },
-  { comment: 'never captured', expressions: [accept] },
+  ...(isExit ? [checkClients] : []),
+  {
+    comment: 'untracked servers of this host',
+    expressions: [
+      ...ownConnection,
+      ...matchCtState('untracked'),
+      loadPayload('transport', 0, 2),
+      lookupSet(UNTRACKED),
+      accept,
+    ],
+  },
+  { comment: 'sent elsewhere by this host', expressions: [...matchCtStatus({ dnat: true }), accept] },
+  ...(hasInterfaces ? [arrivals(goTo('decide'))] : []),
+  classify,
+  { comment: 'by service', expressions: [goTo('decide')] },
 ];
 
 const decideRules: readonly NftRule[] = [
@@ -160,13 +173,52 @@ const decideRules: readonly NftRule[] = [
   { comment: 'no route', expressions: [accept] },
 ];
 
-export const guardChains = (classes: readonly ClassHead[], hasInterfaces: boolean): readonly NftChain[] => [
+/** These chains note how each end of a connection speaks. */
+const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
+  {
+    name: 'received',
+    base: base('filter', 'prerouting', BEHIND_CONNTRACK),
+    rules: [{ comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] }],
+  },
+  {
+    name: 'sent',
+    base: base('filter', 'output', BEHIND_CONNTRACK),
+    rules: [
+      {
+        comment: 'the TCP engine speaks for another host',
+        expressions: [...tcp, ...fromAgent, ...matchLocalSource('!='), goTo('from_engine')],
+      },
+    ],
+  },
+  {
+    name: 'input',
+    base: base('filter', 'input', BEHIND_CAPTURE),
+    rules: [
+      {
+        comment: 'a client of an untracked server',
+        expressions: [
+          ...matchCtState('untracked'),
+          ...tcp,
+          ...matchLoopback('!='),
+          loadPayload('transport', 2, 2),
+          renewInSet(UNTRACKED),
+        ],
+      },
+    ],
+  },
+  { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },
+  { name: 'from_engine', rules: [...(hasLabels ? labelSender : []), ...(isExit ? noteDial : [])] },
+  { name: 'from_outside', rules: [cameDirectly, ...(hasLabels ? releaseSender : [])] },
+  ...(isExit ? knownClientChains : []),
+];
+
+const verdictChains = (shape: Shape): readonly NftChain[] => [
   {
     name: 'prerouting',
     base: base('filter', 'prerouting', BEHIND_CAPTURE),
     rules: [
-      { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), accept] },
-      cameDirectly,
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, accept] },
+      { comment: 'came directly', expressions: [...matchLoopback('!='), jumpTo('from_outside')] },
       onlyTcp,
       onlySyn,
       ...refuseUnclaimed,
@@ -177,11 +229,7 @@ export const guardChains = (classes: readonly ClassHead[], hasInterfaces: boolea
     base: base('filter', 'forward', BEHIND_CAPTURE),
     rules: [dropRestoredMark, ...refuseUnclaimed],
   },
-  {
-    name: 'output',
-    base: base('filter', 'output', BEHIND_CAPTURE),
-    rules: [noteTransparentDial, ...refuseUnclaimed],
-  },
+  { name: 'output', base: base('filter', 'output', BEHIND_CAPTURE), rules: refuseUnclaimed },
   {
     name: 'postrouting',
     base: base('filter', 'postrouting', BEFORE_MANGLE),
@@ -192,10 +240,41 @@ export const guardChains = (classes: readonly ClassHead[], hasInterfaces: boolea
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],
   },
-  { name: 'check', rules: checkRules(hasInterfaces) },
-  { name: 'answers', rules: answerRules },
-  { name: 'own', rules: ownRules },
+  { name: 'check', rules: checkRules(shape) },
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
-  ...selectChains(classes, notToSelf, keepForeignMark),
 ];
+
+/** Undefined if no service of this host has `reject`. `hasLabels`: the kernel has conntrack labels. */
+export function compileGuard(
+  desired: Omit<DesiredFirewall, 'classes'> & { readonly classes: readonly ClassHead[] },
+  hasLabels: boolean,
+): TableFrame | undefined {
+  const { services, classes, guarded_peers: peers = [] } = desired;
+  const refused = services.filter((service) => service.on_failure === 'reject');
+  const isExit = desired.guarded_exit === true;
+  if (refused.length === 0 && !isExit) return undefined;
+  const interfaces = services.filter((service) => service.interface_name !== null);
+  const shape = { hasInterfaces: interfaces.length > 0, hasLabels, isExit };
+  return {
+    ...GUARD_TABLE,
+    sets: [
+      marksSet(
+        REFUSED,
+        refused.map(({ mark }) => mark),
+      ),
+      pairsSet(
+        EXITS,
+        peers.flatMap(({ mark, exit_of }) => exit_of.map((service) => [service, mark] as const)),
+      ),
+      { name: UNTRACKED, keyTypes: ['inet_service'], timeoutMs: IDLE_CONNECTION_MS, elements: [] },
+      ...(shape.hasInterfaces ? [interfacesMap(interfaces, ({ mark }) => mark)] : []),
+      ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
+    ],
+    chains: [
+      ...evidenceChains(shape),
+      ...verdictChains(shape),
+      ...classifyChains(classes, notToSelf, routeExceptions),
+    ],
+  };
+}

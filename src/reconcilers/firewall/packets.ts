@@ -23,6 +23,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { matchTcpOption } from '../../kernel/nft/tcp-options.ts';
+import { deviceName } from '../iptun/desired.ts';
 import { byFamily } from './select.ts';
 
 export const INTERFACES = 'interfaces';
@@ -45,6 +46,25 @@ export const marksSet = (name: string, marks: readonly number[]): NftSet => ({
   name,
   keyTypes: ['mark'],
   elements: marks.map((mark) => ({ key: hostWord(mark) })),
+});
+
+const deviceBytes = (tunnel: number): string => interfaceNameBytes(deviceName(tunnel));
+
+/** The devices of the tunnels with these marks. */
+export const devicesSet = (name: string, tunnels: readonly number[]): NftSet => ({
+  name,
+  keyTypes: ['ifname'],
+  elements: tunnels.map((tunnel) => ({ key: deviceBytes(tunnel) })),
+});
+
+/** Pairs of a mark and a tunnel's device. */
+export const pairsSet = (
+  name: string,
+  pairs: readonly (readonly [mark: number, tunnel: number])[],
+): NftSet => ({
+  name,
+  keyTypes: ['mark', 'ifname'],
+  elements: pairs.map(([mark, tunnel]) => ({ key: hostWord(mark) + deviceBytes(tunnel) })),
 });
 
 /** Offset of the flags byte in a TCP header, and FIN, SYN, RST and ACK in it (RFC 9293 section 3.1). */
@@ -131,12 +151,23 @@ export const taken: NftRule = { comment: 'taken by the engine', expressions: [..
 export const isOriginal: readonly NftExpression[] = [loadCt('direction'), compare('==', '00')];
 export const isReply: readonly NftExpression[] = [loadCt('direction'), compare('==', '01')];
 
+/** Conntrack gives an ICMP error the entry of the flow that it quotes, so an error must not change that entry. */
+export const notAnError = matchCtState('new', 'established');
+export const sentByThisHost: readonly NftExpression[] = [loadMeta('iif'), compare('==', hostWord(0))];
+
+/**
+ * A mark of this kind whose number is looked up again behind other programs' filters, which may have set bits in it (Suricata sets
+ * bit 0). The lookup would clear bits 14 to 19, so a packet with one of those keeps its mark.
+ */
+export const mayRenumber = (kind: number): NftExpression[] => matchMark(kind, ~MARK.numberMask >>> 0);
+
 /** For a packet that did not come out of a tunnel: its entry bypasses the tunnel now, so the answers must do the same. */
 export const cameDirectly: NftRule = {
   comment: 'a connection leaves its tunnel',
   expressions: [
     ...matchCtKind(MARK.tunnel),
     ...isOriginal,
+    ...notAnError,
     ...matchLoopback('!='),
     loadImmediate(hostWord(0)),
     storeCtMark(),

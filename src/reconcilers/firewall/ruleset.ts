@@ -26,8 +26,8 @@ import {
   tproxyTo,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { compileAdmission, cookieRule, forgetCaptureRule } from './admission.ts';
-import { GUARD_TABLE, guardChains, REFUSED } from './guard.ts';
+import { compileAdmission, cookieRule, forgetCaptureRule, restoreServiceRules } from './admission.ts';
+import { compileGuard } from './guard.ts';
 import { BEHIND_FILTERS, BEHIND_NAT, base, FIRST, PRIORITY } from './hooks.ts';
 import {
   accept,
@@ -36,13 +36,13 @@ import {
   ifSigned,
   interfacesMap,
   markSent,
-  marksSet,
   matchClaimed,
   matchCtKind,
   matchKind,
   matchLoopback,
   matchResting,
   matchSyn,
+  mayRenumber,
   newByFamily,
   notToSelf,
   onlySyn,
@@ -89,6 +89,8 @@ export interface RulesetOptions {
   readonly owned: boolean;
   /** The kernel lets an owned table outlive its owner, which the guard has to. Without it the guard has no owner. Default false. */
   readonly persists?: boolean;
+  /** The kernel has conntrack labels. Default true. */
+  readonly labels?: boolean;
   /** IPv6 is switched off on loopback, by which captured connections are delivered. Default false. */
   readonly ipv4Only?: boolean;
   /** Bridged packets pass the hooks of IP here. Default false. */
@@ -104,7 +106,6 @@ export function compileRuleset(
 ): readonly TableFrame[] {
   const { classes } = desired;
   const interfaces = desired.services.filter((service) => service.interface_name !== null);
-  const refused = desired.services.filter((service) => service.on_failure === 'reject');
   const resting = desired.services.filter((service) => service.rests === true);
   const arrivalMaps = interfaces.length === 0 ? [] : [interfacesMap(interfaces, ({ mark }) => mark)];
   const admission = compileAdmission(options.queue, options.listenPort);
@@ -121,6 +122,7 @@ export function compileRuleset(
       { name: 'input', base: base('filter', 'input'), rules: [INPUT_RULE] },
       outputChain(options, desired.transparent_exit, resting.length > 0),
       ...admission.chains,
+      ...renumberChains(interfaces.length > 0),
       translatedChain,
       ...selectChains(classes, notToSelf),
       applyChain(options.listenPort, resting.length > 0),
@@ -130,15 +132,10 @@ export function compileRuleset(
       ...(interfaces.length > 0 ? [arrivedChain] : []),
     ],
   };
-  const guard: TableFrame = {
-    ...GUARD_TABLE,
-    ...(options.owned && options.persists === true ? { owned: true, persist: true } : {}),
-    sets: [...arrivalMaps, marksSet(REFUSED, marksOf(refused))],
-    chains: guardChains(classes, interfaces.length > 0),
-  };
+  const guard = compileGuard(desired, options.labels ?? true);
+  const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
   const captures = desired.guard_only !== true && (desired.services.length > 0 || desired.transparent_exit);
-  const guards = refused.length > 0 || desired.guarded_exit === true;
-  return [...(captures ? [main] : []), ...(guards ? [guard] : [])];
+  return [...(captures ? [main] : []), ...(guard ? [{ ...guard, ...ownership }] : [])];
 }
 
 const marksOf = (services: DesiredFirewall['services']): readonly number[] =>
@@ -314,6 +311,10 @@ function applyChain(listenPort: number, hasResting: boolean): NftChain {
       ...(hasResting
         ? [
             {
+              comment: 'the number of the service',
+              expressions: [...mayRenumber(MARK.service), jumpTo('renumber')],
+            },
+            {
               comment: 'so that what follows goes directly, too',
               expressions: [
                 ...matchLoopback('!='),
@@ -407,3 +408,22 @@ const arrivedChain: NftChain = {
     },
   ],
 };
+
+/** The engine finds the service by the number in the mark, in which the host's input filters may have set bits. */
+const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
+  {
+    name: 'filtered',
+    base: base('filter', 'input', BEHIND_FILTERS),
+    rules: [
+      onlyTcp,
+      ...restoreServiceRules,
+      {
+        comment: 'captured',
+        expressions: [...matchMark(MARK.arrived, MARK.ownMask), ...matchSyn('=='), jumpTo('renumber')],
+      },
+      INPUT_RULE,
+      ...(hasInterfaces ? arrivedChain.rules : []),
+    ],
+  },
+  { name: 'renumber', rules: [...(hasInterfaces ? [arrivals(verdict('return'))] : []), ...byFamily] },
+];

@@ -1,6 +1,6 @@
 /** Observes, plans and commits the nftables tables of one reconciler. They share their maps of routes. */
 import { inSlices, type Work } from '../../../events/slices.ts';
-import { KernelError, type Nft } from '../../kernel/contract.ts';
+import { KernelError, type Nft, type NftChain, type NftSet, type NftTable } from '../../kernel/contract.ts';
 import type { Difference, ObserveScope } from '../contract.ts';
 import {
   compareTables,
@@ -20,6 +20,8 @@ export interface Ruleset {
   readonly frames: readonly TableFrame[];
   readonly maps: RouteMaps;
   readonly names: ElementNames;
+  /** The name of a table that stays as it is, if the kernel has it. */
+  readonly kept?: string | undefined;
 }
 
 export interface ObservedTables {
@@ -38,6 +40,8 @@ export interface TablesPlan {
 
 export interface TablesDeps {
   readonly nft: Nft;
+  /** Takes the place of the chain with its name just before that chain's table is replaced. */
+  readonly beforeSwap?: NftChain;
   /** Waits that many milliseconds. */
   readonly pause: (ms: number) => Promise<void>;
 }
@@ -45,12 +49,26 @@ export interface TablesDeps {
 const areOwned = ({ held }: ObservedTables): boolean =>
   held.length > 0 && held.every(({ frame }) => frame.owned === true);
 
-const inPlace = ({ frames, maps }: Ruleset, generation: number): ObservedTables => ({
-  generation,
-  held: frames.map((frame) => ({ frame, maps, deviations: [] })),
-});
+const inPlace = ({ frames, maps, kept }: Ruleset, generation: number): ObservedTables | undefined =>
+  kept === undefined
+    ? { generation, held: frames.map((frame) => ({ frame, maps, deviations: [] })) }
+    : undefined;
 
-export function createTables(ids: readonly TableId[], secondLook: SecondLook, { nft, pause }: TablesDeps) {
+/** The table with the elements that rules have put into its sets in the kernel, or into those of `only`. */
+export async function withTimedKeys(nft: Nft, table: NftTable, only?: readonly string[]): Promise<NftTable> {
+  const sets: NftSet[] = [];
+  for (const set of table.sets) {
+    const isRead = set.timeoutMs !== undefined && (only?.includes(set.name) ?? true);
+    sets.push(isRead ? { ...set, elements: await nft.timedKeys(table, set) } : set);
+  }
+  return { ...table, sets };
+}
+
+export function createTables(
+  ids: readonly TableId[],
+  secondLook: SecondLook,
+  { nft, pause, beforeSwap }: TablesDeps,
+) {
   let applied: ObservedTables | undefined;
 
   async function isUntouched(tables: ObservedTables): Promise<boolean> {
@@ -77,9 +95,13 @@ export function createTables(ids: readonly TableId[], secondLook: SecondLook, { 
       }
     }
     const table = await inSlices(wholeTable(step.table, maps));
-    return step.kind === 'create'
-      ? nft.replaceTable(table, lock)
-      : swapTable(nft, table, secondLook, pause, lock);
+    if (step.kind === 'create') return nft.replaceTable(table, lock);
+    if (beforeSwap && table.chains.some(({ name }) => name === beforeSwap.name)) {
+      const change = { kind: 'replace-rules', chain: beforeSwap.name, rules: beforeSwap.rules } as const;
+      // The old table may lack that chain.
+      await nft.changeTable(table, [change], lock).catch(() => undefined);
+    }
+    return swapTable(nft, await withTimedKeys(nft, table), secondLook, pause, lock);
   }
 
   return {
@@ -111,6 +133,7 @@ export function createTables(ids: readonly TableId[], secondLook: SecondLook, { 
       for (const id of ids) {
         const wanted = ruleset.frames.find(({ name }) => name === id.name);
         const held = observed.held.find(({ frame }) => frame.name === id.name);
+        if (held !== undefined && id.name === ruleset.kept) continue;
         const comparison = yield* compareTables(wanted, held, ruleset.maps, ruleset.names);
         if (comparison === undefined) continue;
         steps.push(comparison.step);

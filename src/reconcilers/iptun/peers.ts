@@ -29,6 +29,7 @@ const withoutExit = (peer: TunnelPeer): TunnelPeer => ({
 /** A policy that did not change stays the engine's own object, so the engine does not encode it again. */
 export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
   const leaving = new Map(observed.peers.map((peer) => [peer.peerId, peer]));
+  const known = new Set(leaving.keys());
   const peers = desired.peers.map((peer) => {
     const policy = leaving.get(peer.peerId)?.policy;
     leaving.delete(peer.peerId);
@@ -45,10 +46,14 @@ export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
     describePeer,
     (a, b) => a.policy === b.policy && isDeepStrictEqual(a, b),
   );
+  const config = { peers };
+  if (leaving.size === 0 && peers.length === known.size) return { differences, config, meanwhile: config };
+  // A flow that arrives before the rules of its tunnel would never be masqueraded.
+  const coming = peers.map((peer) => (known.has(peer.peerId) ? peer : withoutExit(peer)));
   return {
     differences,
-    config: { peers },
-    meanwhile: { peers: [...peers, ...Array.from(leaving.values(), withoutExit)] },
+    config,
+    meanwhile: { peers: [...coming, ...Array.from(leaving.values(), withoutExit)] },
   };
 }
 

@@ -6,6 +6,7 @@ import {
   hostWord,
   IPPROTO_TCP,
   interfaceNameBytes,
+  jumpTo,
   loadCt,
   loadImmediate,
   loadMeta,
@@ -22,6 +23,7 @@ import {
   sourceNat,
   storeCtMark,
   storeMeta,
+  verdict,
 } from '../../kernel/nft/expressions.ts';
 import { BEHIND_FILTERS, BEHIND_NAT, base, PRIORITY } from '../firewall/hooks.ts';
 import {
@@ -34,16 +36,19 @@ import {
   markSent,
   matchCtKind,
   matchKind,
+  mayRenumber,
+  notAnError,
   restingGoesDirectly,
   restingSet,
   staysOnLink,
   unmark,
 } from '../firewall/packets.ts';
-import { byFamily, loadSource, selectChains } from '../firewall/select.ts';
+import { classify, classifyChains, loadAddress } from '../firewall/select.ts';
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
 import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
+import { compileTwins, keepTwinsApart, TUNNELS } from './twins.ts';
 
 /**
  * Compiles what is desired into `table inet arctic_iptun`. Pure.
@@ -65,8 +70,6 @@ export const TUNNEL_TABLE = { family: 'inet', name: 'arctic_iptun' } as const;
 /** One step before NF_IP_PRI_NAT_SRC: the first to translate a connection is the only one. */
 const NAT_SOURCE = 99;
 
-const TUNNELS = 'tunnels';
-
 /**
  * The table without its maps of routes, or undefined when this host has no tunnel. `owned` claims the owner flag, so that a
  * foreign `flush ruleset` passes it by; then it goes with the agent, as the devices do.
@@ -75,6 +78,7 @@ export function compileTunnelRuleset(
   desired: DesiredTunnels,
   owned: boolean,
   clamps: MssClamps = {},
+  hasZones = true,
 ): TableFrame | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
@@ -98,20 +102,27 @@ export function compileTunnelRuleset(
   if (interfaces.length > 0)
     sets.push(interfacesMap(interfaces, ({ service_id }) => marks.get(service_id) ?? 0));
   if (resting.length > 0) sets.push(restingSet(resting));
+  const tunnels = desired.iptun.peers.map(({ mark }) => mark);
+  const twins =
+    tunnels.length > 1 && desired.tproxy.exits.length > 0
+      ? compileTwins(tunnels, interfaces.length > 0 ? [] : classes, hasZones)
+      : undefined;
   return {
     ...TUNNEL_TABLE,
     ...(owned ? { owned: true } : {}),
-    sets,
+    sets: [...sets, ...(twins?.sets ?? [])],
     chains: [
       preroutingChain(interfaces.length > 0, resting.length > 0),
-      arrivedChain,
+      { name: 'arrived', rules: [...(twins ? keepTwinsApart : []), ...arrivedRules] },
+      ...(twins?.chains ?? []),
+      ...renumberChains(interfaces.length > 0),
       onwardChain,
       outputChain(resting.length > 0),
       { name: 'translated', base: base('route', 'output', BEHIND_NAT), rules: [translated] },
       postroutingChain,
       ...clampChains(clamps),
       ...secondLook,
-      ...selectChains(classes),
+      ...classifyChains(classes),
     ],
   };
 }
@@ -138,6 +149,11 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
 const pastResting = (hasResting: boolean): readonly NftRule[] =>
   hasResting ? [{ comment: 'the peer is out of reach: directly', expressions: restingGoesDirectly }] : [];
 
+const byInterface: NftRule = {
+  comment: 'arrival on the interface of a service',
+  expressions: [loadMeta('iifname'), lookupMap(INTERFACES), storeMeta('mark'), accept],
+};
+
 const preroutingChain = (hasInterfaces: boolean, hasResting: boolean): NftChain => ({
   name: 'prerouting',
   base: base('filter', 'prerouting'),
@@ -149,20 +165,14 @@ const preroutingChain = (hasInterfaces: boolean, hasResting: boolean): NftChain 
     ...answers(),
     cameDirectly,
     ...staysOnLink,
-    ...(hasInterfaces
-      ? [
-          {
-            comment: 'arrival on the interface of a service',
-            expressions: [loadMeta('iifname'), lookupMap(INTERFACES), storeMeta('mark'), accept],
-          },
-        ]
-      : []),
-    ...byFamily,
+    ...(hasInterfaces ? [byInterface] : []),
+    classify,
     ...pastResting(hasResting),
     {
       comment: 'a connection remembers that a route led it into a tunnel',
       expressions: [
         ...matchKind(MARK.tunnel),
+        ...notAnError,
         ...matchCtStatus({ confirmed: true, dnat: false }),
         loadImmediate(hostWord(MARK.entered)),
         storeCtMark(),
@@ -171,31 +181,34 @@ const preroutingChain = (hasInterfaces: boolean, hasResting: boolean): NftChain 
   ],
 });
 
-const arrivedChain: NftChain = {
-  name: 'arrived',
-  rules: [
-    {
-      // Not only a new one: the number of a peer may change under it.
-      comment: 'a connection remembers its tunnel',
-      expressions: [...isOriginal, loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()],
-    },
-    {
-      comment: 'not back into it, by a mark that others took from conntrack',
-      expressions: [...matchIntoTunnel, ...setMark(0)],
-    },
-    {
-      // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
-      comment: 'firewalls that check sources find the way back',
-      expressions: [
-        ...matchMark(0),
-        loadMeta('iifname'),
-        lookupMap(TUNNELS),
-        bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
-        storeMeta('mark'),
-      ],
-    },
-  ],
-};
+const rememberTunnel = [loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()];
+
+const arrivedRules: readonly NftRule[] = [
+  {
+    // Not only a new one: the number of a peer may change under it.
+    comment: 'a connection remembers its tunnel',
+    expressions: [...isOriginal, ...notAnError, ...rememberTunnel],
+  },
+  {
+    comment: 'so does one that a helper expected',
+    expressions: [...matchCtStatus({ confirmed: false }), ...rememberTunnel],
+  },
+  {
+    comment: 'not back into it, by a mark that others took from conntrack',
+    expressions: [...matchIntoTunnel, ...setMark(0)],
+  },
+  {
+    // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
+    comment: 'firewalls that check sources find the way back',
+    expressions: [
+      ...matchMark(0),
+      loadMeta('iifname'),
+      lookupMap(TUNNELS),
+      bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
+      storeMeta('mark'),
+    ],
+  },
+];
 
 /** Only known once destination NAT has had its turn. What this host answers keeps the mark of its connection. */
 const translated: NftRule = {
@@ -213,8 +226,36 @@ const onwardChain: NftChain = {
       expressions: [...matchInputInterface(DEVICES), ...matchIntoTunnel, ...setMark(0), accept],
     },
     translated,
+    { comment: 'the number of the tunnel', expressions: [...mayRenumber(MARK.tunnel), goTo('renumber')] },
   ],
 };
+
+const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
+  {
+    name: 'filtered',
+    base: base('route', 'output', BEHIND_FILTERS),
+    rules: [
+      {
+        comment: 'the number of the tunnel',
+        expressions: [...mayRenumber(MARK.tunnel | MARK.sent), jumpTo('renumber')],
+      },
+      { comment: 'sent by this host', expressions: [...matchKind(MARK.tunnel), ...markSent] },
+    ],
+  },
+  {
+    name: 'renumber',
+    rules: [
+      notTcp,
+      {
+        comment: 'answers to a tunnel',
+        expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark')],
+      },
+      { comment: 'answers', expressions: [...isReply, verdict('return')] },
+      ...(hasInterfaces ? [byInterface] : []),
+      classify,
+    ],
+  },
+];
 
 const outputChain = (hasResting: boolean): NftChain => ({
   name: 'output',
@@ -226,7 +267,7 @@ const outputChain = (hasResting: boolean): NftChain => ({
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
     ...answers(markSent),
     ...staysOnLink,
-    ...byFamily,
+    classify,
     ...pastResting(hasResting),
     { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent] },
   ],
@@ -272,14 +313,17 @@ const postroutingChain: NftChain = {
   name: 'postrouting',
   base: base('nat', 'postrouting', NAT_SOURCE),
   rules: [
-    { comment: 'out of a tunnel and on as this host', expressions: [...cameByTunnel, masquerade()] },
+    {
+      comment: 'out of a tunnel and on as this host',
+      expressions: [...matchInputInterface(DEVICES), masquerade()],
+    },
     // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
     ...(['ipv4', 'ipv6'] as const).map((family) => ({
       comment: `into a tunnel as who it is, ${family}`,
       expressions: [
         ...matchOutputInterface(DEVICES),
         ...matchFamily(family),
-        loadSource(family),
+        loadAddress(family, 'source'),
         sourceNat(family),
       ],
     })),

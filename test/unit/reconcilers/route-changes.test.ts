@@ -179,7 +179,7 @@ t.test('one route among many costs the work of one', async (t) => {
   for (let n = 0; n < 24; n += 2) history.add(peer(1), 'service.deleted', id('svc', n), {});
   const [firewall = []] = await follow(history.events.slice(-12));
   t.equal(firewall.length, 2 * 1_001, 'two tables name 1,000 differences each');
-  t.equal(countOf(firewall), 2 * 1_200 + 12, 'and count the others');
+  t.equal(countOf(firewall), 2 * 1_200 + 2 * 12, 'and count the others');
 });
 
 for (const operation of ['sysctl.write', 'rt.addRule', 'nft.replaceTable'] as const)

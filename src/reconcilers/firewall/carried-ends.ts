@@ -1,0 +1,80 @@
+/**
+ * The guard's record of the ends of a connection that speak through Arctic: out of a tunnel, or through a socket of the TCP engine.
+ * A packet to such an end must return the same way. Pure.
+ *
+ * The record is a conntrack label, because no rule can clear one. It does not matter which end conntrack takes for the opener.
+ */
+import { MARK } from '../../../projections/desired/contract.ts';
+import type { NftExpression, NftRule } from '../../kernel/contract.ts';
+import {
+  compare,
+  hostWord,
+  IPPROTO_TCP,
+  loadCt,
+  loadImmediate,
+  maskRegister,
+  matchCtLabel,
+  matchCtState,
+  matchL4Protocol,
+  setCtLabel,
+  storeCtMark,
+} from '../../kernel/nft/expressions.ts';
+import { isOriginal, isReply, matchCtKind, matchSyn, notAnError } from './packets.ts';
+
+/** Operators number their labels from 0. */
+const [OPENER, ANSWERER] = [126, 127];
+
+const tcp = matchL4Protocol(IPPROTO_TCP);
+const notBypassed = [
+  loadCt('mark'),
+  maskRegister(hostWord(MARK.kindMask)),
+  compare('!=', hostWord(MARK.passed)),
+];
+const noteBypass = [loadImmediate(hostWord(MARK.passed)), storeCtMark()];
+
+/** For a packet that came through Arctic. */
+export const labelSender: readonly NftRule[] = [
+  { comment: 'the opener is carried', expressions: [...isOriginal, ...notAnError, ...setCtLabel(OPENER)] },
+  { comment: 'the answerer is carried', expressions: [...isReply, ...notAnError, ...setCtLabel(ANSWERER)] },
+];
+
+/** For a packet that came directly. Its service is bypassed or has lost the route. Losing this mark blocks the flow. */
+export const releaseSender: readonly NftRule[] = [
+  {
+    comment: 'the opener has left Arctic',
+    expressions: [...matchCtLabel(OPENER), ...isOriginal, ...notAnError, ...noteBypass],
+  },
+  {
+    comment: 'the answerer has left Arctic',
+    expressions: [...tcp, ...matchCtLabel(ANSWERER), ...isReply, ...noteBypass],
+  },
+];
+
+const toAnswerer = [...matchCtLabel(ANSWERER), ...isOriginal, ...notBypassed];
+
+/** The routes alone decide on a SYN and on a client's datagram, since both may bypass a service. */
+export const toLabelledEnd = (then: NftExpression): readonly NftRule[] => [
+  {
+    comment: 'to a carried opener',
+    expressions: [...matchCtLabel(OPENER), ...isReply, ...notBypassed, then],
+  },
+  { comment: 'to a carried answerer', expressions: [...tcp, ...toAnswerer, ...matchSyn('!='), then] },
+  {
+    comment: 'an error for a carried answerer',
+    expressions: [...matchCtState('related'), ...toAnswerer, then],
+  },
+];
+
+/** A conntrack entry that is older than the guard has no room for labels, so the marks of the capture count too. */
+export const toMarkedEnd = (then: NftExpression): readonly NftRule[] => [
+  { comment: 'to a tunnel', expressions: [...matchCtKind(MARK.tunnel), ...isReply, then] },
+  {
+    comment: 'to a transparent dial of this host',
+    expressions: [...matchCtKind(MARK.divert | MARK.sent), ...isReply, then],
+  },
+  { comment: 'to a transparent dial', expressions: [...matchCtKind(MARK.dialed), ...isReply, then] },
+  {
+    comment: 'a captured connection of this host',
+    expressions: [...matchCtKind(MARK.service | MARK.sent), ...isOriginal, ...tcp, ...matchSyn('!='), then],
+  },
+];

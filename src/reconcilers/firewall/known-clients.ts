@@ -1,0 +1,216 @@
+/**
+ * The guard's record of the clients whose address a server behind this exit has seen. Pure.
+ *
+ * Most servers see the exit's address, so their answers end here when conntrack forgets the flow. A program on the exit and the server
+ * of a transparent service answer to the client itself. The routes cannot tell those answers from the site's other traffic, because
+ * most routes name no source. So the guard keeps these clients in sets of its own.
+ */
+import { MARK } from '../../../projections/desired/contract.ts';
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  compare,
+  goTo,
+  hostWord,
+  IPPROTO_TCP,
+  jumpTo,
+  loadCt,
+  loadImmediate,
+  loadMeta,
+  loadPayload,
+  loadSocket,
+  lookupSet,
+  matchCtState,
+  matchFamily,
+  matchL4Protocol,
+  matchLocalSource,
+  matchMark,
+  renewInSet,
+  storeCtMark,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { BEHIND_FILTERS, base } from './hooks.ts';
+import { accept, devicesSet, isOriginal, isReply, matchSyn, sentByThisHost } from './packets.ts';
+import { ADDRESSES, FAMILIES, ICMP, ifIcmpError, loadAddress } from './select.ts';
+
+const DAY_MS = 86_400_000;
+/** By set: the key behind the client's address, and its life after the last packet. The ports are those of UDP. */
+const RECORDS = {
+  clients: { types: [], timeoutMs: DAY_MS },
+  protocols: { types: ['inet_proto'], timeoutMs: DAY_MS },
+  server_ports: { types: ['inet_service'], timeoutMs: DAY_MS },
+  // For servers that answer from another port (TFTP). Short, because a resolver asks from a new port each time.
+  client_ports: { types: ['inet_service'], timeoutMs: 30_000 },
+} as const;
+type RecordName = keyof typeof RECORDS;
+type Sender = 'client' | 'server';
+
+const setName = (record: RecordName, family: IpFamily): string => `${record}_${family}`;
+export const LASTING_SETS = FAMILIES.flatMap((family) =>
+  (['clients', 'protocols', 'server_ports'] as const).map((record) => setName(record, family)),
+);
+
+/** The tunnels to the entries of services with `reject`. */
+const ENTRIES = 'entries';
+const fromEntry = [loadMeta('iifname'), lookupSet(ENTRIES)];
+const udp = matchL4Protocol(17);
+const notUdp = [loadMeta('l4proto'), compare('!=', '11')];
+const tcp = matchL4Protocol(IPPROTO_TCP);
+const back = verdict('return');
+
+function loadKey(record: RecordName, family: IpFamily, sender: Sender): readonly NftExpression[] {
+  const words = ADDRESSES[family].length / 4;
+  const address = [...matchFamily(family), loadAddress(family, sender === 'client' ? 'source' : 'dest')];
+  if (record === 'clients') return address;
+  if (record === 'protocols') return [...notUdp, ...address, loadMeta('l4proto', words)];
+  return [...udp, ...address, loadPayload('transport', record === `${sender}_ports` ? 0 : 2, 2, words)];
+}
+
+const forEachSet = (
+  records: readonly RecordName[],
+  sender: Sender,
+  act: (set: string, key: readonly NftExpression[]) => readonly NftExpression[],
+): readonly NftRule[] =>
+  records.flatMap((record) =>
+    FAMILIES.map((family) => ({
+      comment: `${record}, ${family}`,
+      expressions: act(setName(record, family), loadKey(record, family, sender)),
+    })),
+  );
+
+const noteChain = (name: string, sender: Sender): NftChain => ({
+  name,
+  rules: [
+    ...forEachSet(['clients', 'client_ports'], sender, (set, key) => [...key, renewInSet(set)]),
+    ...forEachSet(['server_ports', 'protocols'], sender, (set, key) => [...key, renewInSet(set), back]),
+    { comment: 'no room: the answer could not be held back', expressions: [verdict('drop')] },
+  ],
+});
+/** While the sets are copied into a new table, a further key would be lost. */
+export const ONLY_KNOWN_CLIENTS: NftChain = {
+  name: 'note_client',
+  rules: [
+    ...forEachSet(['client_ports', 'protocols'], 'client', (set, key) => [...key, lookupSet(set), back]),
+    { comment: 'the table is being replaced', expressions: [verdict('drop')] },
+  ],
+};
+const note = jumpTo('note_client');
+
+/** Prerouting. Nothing masquerades such a packet. */
+export const noteUntracked: NftRule = {
+  comment: 'a client without conntrack',
+  expressions: [...matchCtState('invalid', 'untracked'), ...fromEntry, note],
+};
+
+/** For TCP that the agent sends from another's address. Only a dial has no service in its mark. */
+export const noteDial: readonly NftRule[] = [
+  { comment: 'a transparent dial', expressions: [...matchMark(MARK.own), note] },
+  {
+    comment: 'dialed with the address of a client',
+    expressions: [
+      ...matchMark(MARK.own),
+      ...isOriginal,
+      loadCt('mark'),
+      compare('==', hostWord(0)),
+      loadImmediate(hostWord(MARK.dialed)),
+      storeCtMark(),
+    ],
+  },
+];
+
+/** For a packet that answers nothing, as far as conntrack knows. It is dropped if it may answer a known client. */
+export const checkClients: NftRule = { comment: 'to a known client', expressions: [jumpTo('to_client')] };
+
+const toClient: NftChain = {
+  name: 'to_client',
+  rules: [
+    { comment: 'a direct connection', expressions: [...tcp, ...matchCtState('established'), back] },
+    { comment: 'a new connection', expressions: [...tcp, ...matchSyn('=='), back] },
+    ...FAMILIES.flatMap((family) => [
+      {
+        comment: `a ping, ${family}`,
+        expressions: [
+          ...matchL4Protocol(ICMP[family].protocol),
+          loadPayload('transport', 0, 1),
+          compare('==', ICMP[family].echoRequest),
+          back,
+        ],
+      },
+      ...ifIcmpError(family, [goTo('error_to_client')]),
+    ]),
+    ...forEachSet(['server_ports', 'client_ports', 'protocols'], 'server', (set, key) => [
+      ...key,
+      lookupSet(set),
+      ...key,
+      renewInSet(set),
+      verdict('drop'),
+    ]),
+  ],
+};
+
+export const knownClientChains: readonly NftChain[] = [
+  {
+    name: 'own_servers',
+    base: base('filter', 'input', BEHIND_FILTERS + 2),
+    rules: [
+      { comment: 'other protocols', expressions: [...fromEntry, ...isOriginal, ...notUdp, note] },
+      {
+        comment: 'UDP with a socket: a port scan fills no set',
+        expressions: [
+          ...fromEntry,
+          ...isOriginal,
+          ...udp,
+          loadSocket('transparent'),
+          compare('<=', '01'),
+          note,
+        ],
+      },
+    ],
+  },
+  {
+    name: 'behind_nat',
+    base: base('filter', 'postrouting', BEHIND_FILTERS),
+    rules: [
+      { comment: 'TCP', expressions: [...tcp, accept] },
+      { comment: 'errors', expressions: [...matchCtState('related'), accept] },
+      {
+        comment: 'not masqueraded',
+        expressions: [...fromEntry, ...isOriginal, ...matchLocalSource('!='), note],
+      },
+      {
+        comment: 'a stream from this host',
+        expressions: [
+          ...sentByThisHost,
+          loadMeta('oifname'),
+          lookupSet(ENTRIES),
+          ...isReply,
+          jumpTo('note_answer'),
+        ],
+      },
+    ],
+  },
+  noteChain('note_client', 'client'),
+  noteChain('note_answer', 'server'),
+  toClient,
+  {
+    name: 'error_to_client',
+    rules: [
+      { comment: 'about a direct flow', expressions: [...matchCtState('related'), back] },
+      ...forEachSet(['clients'], 'server', (set, key) => [...key, lookupSet(set), verdict('drop')]),
+    ],
+  },
+];
+
+/** `tunnels`: the marks of the entries. */
+export const knownClientSets = (tunnels: readonly number[]): readonly NftSet[] => [
+  devicesSet(ENTRIES, tunnels),
+  ...(Object.keys(RECORDS) as RecordName[]).flatMap((record) =>
+    FAMILIES.map(
+      (family): NftSet => ({
+        name: setName(record, family),
+        keyTypes: [`${family}_addr`, ...RECORDS[record].types],
+        timeoutMs: RECORDS[record].timeoutMs,
+        elements: [],
+      }),
+    ),
+  ),
+];
