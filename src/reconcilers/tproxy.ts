@@ -7,6 +7,7 @@ import type {
   TproxyConfig,
   TproxyEngine,
   TproxyExit,
+  TproxyHub,
   TproxyPeer,
   TproxyService,
 } from '../engines/tproxy/contract.ts';
@@ -17,6 +18,7 @@ import type { PlanWithProblems } from './pass.ts';
 export interface TproxyDeps {
   readonly engine: Pick<TproxyEngine, 'configure' | 'configured'>;
   readonly desired: () => DesiredTproxy;
+  readonly hub?: () => TproxyHub | undefined;
   /** Where a peer's carriers listen; undefined while its address is not known. */
   readonly endpointOf: (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
 }
@@ -66,11 +68,21 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
     observe: async () => deps.engine.configured(),
     plan(desired, observed) {
       const { entries } = servicesOf(desired.entries, desired.exits);
-      const config = { entries, exits: exitsOf(desired), peers: peersOf(desired) };
+      const hub = deps.hub?.();
+      const config = { entries, exits: exitsOf(desired), peers: peersOf(desired), ...(hub && { hub }) };
       const known = new Set(config.peers.map(({ peerId }) => peerId));
       return {
         config,
         differences: [
+          ...(hub?.digest === observed.hub?.digest
+            ? []
+            : [
+                {
+                  item: 'own routes of this exit',
+                  desired: hub?.digest ?? null,
+                  observed: observed.hub?.digest ?? null,
+                },
+              ]),
           ...compareItems(config.entries, observed.entries, named('entry'), describeService),
           ...compareItems(config.exits, observed.exits, named('exit'), describeExit, isSameExit),
           ...compareItems(
@@ -88,7 +100,12 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
           })),
       };
     },
-    digest: (ofDesired) => hash('sha256', JSON.stringify([ofDesired, peersOf(deps.desired())]), 'hex'),
+    digest: (ofDesired) =>
+      hash(
+        'sha256',
+        JSON.stringify([ofDesired + (deps.hub?.()?.digest ?? ''), peersOf(deps.desired())]),
+        'hex',
+      ),
     apply: async (plan) => deps.engine.configure(plan.config),
     cleanup: async () => deps.engine.configure({ entries: [], exits: [], peers: [] }),
   };

@@ -37,7 +37,17 @@ export interface TproxyPeer {
   readonly port: number;
 }
 
+/** The services with `reject` that enter at a host that is also an exit. */
+export interface TproxyHub {
+  readonly digest: string;
+  /** Only a dial that matches one of these may be refused. */
+  readonly routes: EngineRoutes;
+  /** The id of the service that forbids this dial. The addresses are in hex. */
+  refusedBy(peerId: string, client: string, destination: string): string | undefined;
+}
+
 export interface TproxyConfig {
+  readonly hub?: TproxyHub;
   readonly entries: readonly TproxyService[];
   readonly exits: readonly TproxyExit[];
   readonly peers: readonly TproxyPeer[];

@@ -17,6 +17,7 @@ import { oncePerTick } from '../once-per-tick.ts';
 import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
 import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
 import type { CarrierKeys, OwnServices, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
+import { hubVerdict } from './hub-verdict.ts';
 import {
   type ChosenService,
   encodeConfigure,
@@ -33,6 +34,7 @@ import {
   encodeSetRules,
   encodeSetSession,
   encodeStopAccepting,
+  type RulesOfExit,
 } from './native-commands.ts';
 import { createEventLog } from './native-events.ts';
 import { createFlowViews } from './native-flows.ts';
@@ -86,7 +88,7 @@ export function createTproxyEngine(
   const logEvent = createEventLog(logger, warnSeldom);
   let config: TproxyConfig = EMPTY;
   /** The exits whose rules the relay has. */
-  let ruled = config.exits;
+  let ruled: readonly RulesOfExit[] = config.exits;
   let entries = new Map<string, TproxyConfig['entries'][number]>();
   let slot: number | undefined;
   let poll = -1;
@@ -171,6 +173,7 @@ export function createTproxyEngine(
       else if (kind === 'flows') views.ready(Number(subject));
       else if (kind === 'path') pathKinds.review();
       else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
+      else if (kind === 'hub') command(encodeOwnVerdict(subject, hubVerdict(subject, config, warnSeldom)));
       else if (kind !== '') {
         logEvent(kind, subject, rest);
         if (kind === 'full') turnedAway.set(rest[0] ?? '', { limit: subject, at: clock.monotonic() });
@@ -200,9 +203,10 @@ export function createTproxyEngine(
       chosen: selection.of(service.peerId)?.transport ?? 'tcp',
     }));
 
-  function sendRules({ exits }: TproxyConfig): void {
-    command(encodeSetRules(ruled, exits));
-    ruled = exits;
+  function sendRules({ exits, hub }: TproxyConfig): void {
+    const wanted = hub ? [...exits, { serviceId: '', allowed: hub.routes }] : exits;
+    command(encodeSetRules(ruled, wanted));
+    ruled = wanted;
   }
 
   function sendConfig(wanted: TproxyConfig): void {

@@ -209,8 +209,10 @@ function keysOf(block: readonly EngineRoute[]): string {
   return keys;
 }
 
+export type RulesOfExit = Pick<TproxyExit, 'serviceId' | 'allowed'>;
+
 /** Sets the rules of the exits whose routes are not those of `before`. An exit that is gone gets none. */
-export function encodeSetRules(before: readonly TproxyExit[], exits: readonly TproxyExit[]): Buffer {
+export function encodeSetRules(before: readonly RulesOfExit[], exits: readonly RulesOfExit[]): Buffer {
   const changed = new Map(
     exits.filter((exit, at) => exit !== before[at]).map(({ serviceId, allowed }) => [serviceId, allowed]),
   );

@@ -80,10 +80,10 @@ void Exit::Set(const SetRules& change) {
   ServeEarly();
 }
 
-// False while it has to wait: for a route that allows it, or for the verdict on a destination on this host.
+// False while it has to wait: for a route that allows it, or for the verdict of this host.
 bool Exit::ServeOpen(Link* link, Open* given) {
   if (!Allowed(link, *given)) return false;
-  const std::optional<int> verdict = own_host_.Verdict(*given, thread_.now());
+  const std::optional<int> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
   if (!verdict) return false;
   link->timer.Cancel();
   Open open = std::move(*given);

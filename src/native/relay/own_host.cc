@@ -32,21 +32,22 @@ bool OwnHost::Has(const Address& address) const {
   return message.head.nlmsg_type == RTM_NEWROUTE && (message.route.rtm_type == RTN_LOCAL || message.route.rtm_type == RTN_ANYCAST);
 }
 
-std::optional<int> OwnHost::Verdict(const Open& open, int64_t now_us) {
+std::optional<int> OwnHost::Verdict(const Open& open, bool matches_own_route, int64_t now_us) {
   // Loopback itself is allowed only by a route that names it.
   if (SpecialPrefix(open.destination) >= 0) return 0;
   std::string destination = KeyOf(open.destination);
-  if ((now_us == foreign_at_ && destination == foreign_) || !Has(open.destination)) {
+  const bool foreign = (now_us == foreign_at_ && destination == foreign_) || !Has(open.destination);
+  if (foreign) {
     foreign_ = std::move(destination);
     foreign_at_ = now_us;
-    return 0;
+    if (!matches_own_route) return 0;
   }
   const std::string question = open.service + ' ' + AddressText(open.source) + ' ' + AddressText(open.destination) + ' ' +
                                std::to_string(open.destination_port);
   Answer& answer = answers_[question];
   if (now_us >= answer.until) {
     answer = {std::nullopt, now_us + kHoldsUs};
-    events_.Emit("own\t" + question + '\t' + std::to_string(open.source_port));
+    events_.Emit((foreign ? "hub\t" : "own\t") + question + '\t' + std::to_string(open.source_port));
   }
   return answer.error;
 }

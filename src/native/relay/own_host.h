@@ -1,5 +1,6 @@
 // Guards the exit's own services. A dial to this host goes over loopback, which firewalls trust. So the relay first asks
 // TypeScript how the firewall would treat the client itself (src/host/own-services.ts).
+// A hub also asks about a dial that matches one of its own routes (src/desired-state/hub.ts).
 #pragma once
 
 #include <optional>
@@ -18,7 +19,7 @@ class OwnHost {
   // Whether the kernel routes the address to this host. True if it cannot be asked.
   bool Has(const Address& address) const;
   // 0 if the destination may be dialed, else the errno for the client. Nothing until `Note` has the answer.
-  std::optional<int> Verdict(const Open& open, int64_t now_us);
+  std::optional<int> Verdict(const Open& open, bool matches_own_route, int64_t now_us);
   void Note(const OwnVerdict& verdict, int64_t now_us);
 
  private:

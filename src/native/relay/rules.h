@@ -90,8 +90,13 @@ class RuleBook {
     }
   }
 
-  bool Allows(const Open& open) const {
-    const auto found = services_.find(open.service);
+  bool Allows(const Open& open) const { return Matches(open.service, open); }
+  // A hub's own routes have the empty id, which no service has.
+  bool MatchesOwnRoute(const Open& open) const { return Matches("", open); }
+
+ private:
+  bool Matches(const std::string& id, const Open& open) const {
+    const auto found = services_.find(id);
     if (found == services_.end()) return false;
     for (const RuleClass& one : *found->second) {
       if (one.Allows(open)) return true;
@@ -99,7 +104,6 @@ class RuleBook {
     return false;
   }
 
- private:
   std::unordered_map<std::string, std::shared_ptr<const Rules>> services_;
 };
 
