@@ -39,11 +39,41 @@ async function cleanUp(context: Context): Promise<readonly Step[]> {
   return cleanUpKernel(readAgentSettings(context.env));
 }
 
+const inWords = (steps: readonly Step[]): string[] => steps.map((step) => `${step.done} ${step.what}`);
+
+/** By flag: the jobs that run instead of the agent. */
+const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly string[]>>> = {
+  cleanup: async (context) => inWords(await cleanUp(context)),
+  async 'load-guard'(context) {
+    const { loadGuard } = await import('../../src/host/cleanup.ts');
+    const settings = readAgentSettings(context.env);
+    if (settings.settings?.observeOnly === true) return ['loaded no guard: OBSERVE_ONLY is set'];
+    const outcomes = {
+      loaded: 'loaded table inet arctic_guard',
+      present: 'kept table inet arctic_guard',
+      none: `found no saved guard in ${settings.configDir}`,
+    };
+    return [outcomes[await loadGuard(settings)]];
+  },
+  async 'lift-guard'(context) {
+    const { liftGuard } = await import('../../src/host/cleanup.ts');
+    const steps = await liftGuard(readAgentSettings(context.env));
+    if (steps.length === 0) return ['found no guard'];
+    context.terminal.note(
+      'Services with on_failure reject now send directly and unencrypted, until the agent starts.',
+    );
+    return inWords(steps);
+  },
+};
+
 /** Runs the agent in this process. The only file of the CLI that brings in the agent, and with it the add-on. */
 export const agent: Run = async (context, input) => {
   requireLinux();
-  if (input.flag('cleanup')) {
-    const done = (await cleanUp(context)).map((step) => `${step.done} ${step.what}`);
+  const [job, other] = Object.entries(JOBS).filter(([flag]) => input.flag(flag));
+  if (job !== undefined) {
+    const [flag, run] = job;
+    if (other !== undefined) throw usageFailure(`--${flag} cannot be combined with --${other[0]}.`);
+    const done = await run(context);
     await context.output.either({ done }, () => done.map((one) => `${one}\n`).join(''));
     return EXIT.success;
   }

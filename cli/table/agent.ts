@@ -26,6 +26,16 @@ export const AGENT: Group = {
           summary: "Remove Arctic's kernel state and exit. Stop the agent first.",
         },
         {
+          name: 'load-guard',
+          type: 'boolean',
+          summary: 'Load the last guard of services with on_failure reject and exit, as the boot does.',
+        },
+        {
+          name: 'lift-guard',
+          type: 'boolean',
+          summary: 'Remove that guard until the agent starts, and exit. Stop the agent first.',
+        },
+        {
           name: 'observe-only',
           type: 'boolean',
           summary: 'Report differences from the desired state and change nothing (OBSERVE_ONLY=1).',

@@ -1,6 +1,7 @@
 /** The composition root: makes the parts, starts them in order and stops them in reverse. It decides nothing. */
 import { release } from 'node:os';
 import type { Logger } from 'pino';
+import { loadGuard } from '../host/cleanup.ts';
 import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
 import type { Settings } from '../settings.ts';
 import { wireApi } from './api.ts';
@@ -29,6 +30,11 @@ export async function startAgent(
   options: StartOptions = {},
 ): Promise<RunningAgent> {
   requireNetAdmin();
+  // First, because every later step may fail.
+  if (!settings.observeOnly)
+    await loadGuard(settings).catch((error: unknown) =>
+      logger.warn({ err: error }, 'could not load the saved guard'),
+    );
   prepareDirectories(settings);
   const undo = new Unwinding(logger);
   try {

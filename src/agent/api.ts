@@ -21,7 +21,7 @@ export function wireApi(
   core: Core,
   { gossip, advertise, announceCertificate, sockets }: Peering,
   { engine, tunnel }: Engines,
-  { reconcilers, serviceState, networks, coveringRoutes }: Enforcement,
+  { reconcilers, serviceState, networks, coveringRoutes, guardFacts }: Enforcement,
   { executor }: Decisions,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
@@ -70,6 +70,7 @@ export function wireApi(
       serviceState,
       networks,
       coveringRoutes,
+      guardFacts,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),

@@ -12,6 +12,7 @@ import { observed } from '../desired-state/observed.ts';
 import { serviceState } from '../desired-state/service-state.ts';
 import { createTunnelWatch } from '../desired-state/tunnel-watch.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
+import { createGuardKeeper } from '../host/guard-keeper.ts';
 import { createNetworkWatch } from '../host/networks.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
 import { createBacklog } from './backlog.ts';
@@ -64,7 +65,17 @@ export function wireEnforcement(
     logger,
   });
   const desired = createDesired({ networks, isClone, clock, log, projections, detours });
+  const guard = createGuardKeeper(settings.configDir, {
+    clock,
+    kernel,
+    log,
+    desired,
+    logger,
+    bootstrapped: () => views.cluster().cluster_id !== undefined,
+    onReleased: (): void => void reconcilers.applied('firewall'),
+  });
   const reconcilers = createReconciliation(settings, {
+    keepsGuard: () => guard.facts().kept,
     clock,
     random,
     logger,
@@ -104,6 +115,7 @@ export function wireEnforcement(
   return {
     reconcilers,
     failover,
+    guardFacts: guard.facts,
     serviceState: (service: ServiceView) =>
       serviceState({ isClone, clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
     networks: networks.current,
@@ -114,6 +126,7 @@ export function wireEnforcement(
         if (name === 'peers') networkWatch.refresh();
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
       });
+      if (!settings.observeOnly) await undo.start('guard', guard);
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

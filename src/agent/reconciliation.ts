@@ -4,10 +4,13 @@ import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { calling, pauseIfDue } from '../../events/slices.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { sha256 } from '../../projections/digest.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Desired } from '../desired-state/contract.ts';
+import { hubOf } from '../desired-state/hub.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Kernel } from '../kernel/contract.ts';
@@ -28,6 +31,7 @@ export interface ReconciliationDeps {
   readonly log: Pick<Log, 'meta' | 'origin' | 'writes'>;
   readonly projections: Projections;
   readonly desired: Desired;
+  readonly keepsGuard: () => boolean;
   readonly kernel: Kernel;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
@@ -48,7 +52,9 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     await pauseIfDue();
     await desired.catchUp();
   };
+  const hub = memoLast(hubOf);
   const tproxy = createTproxyReconciler({
+    hub: () => hub(desired.part('firewall'), desired.part('tproxy').exits, desired.digest('firewall')),
     engine,
     desired: () => desired.part('tproxy'),
     endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tproxyPort),
@@ -80,7 +86,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
         {
           passable: passable(tproxy, catchUp),
           digest: () => tproxy.digest(desired.digest('tproxy')),
-          wakesOn: ['tproxy', 'peers'],
+          wakesOn: ['tproxy', 'firewall', 'peers'],
           watches: [],
         },
         {
@@ -94,6 +100,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               {
                 kernel,
                 desired: () => desired.part('firewall'),
+                keepsGuard: deps.keepsGuard,
                 serviceName: (id) => nameOfService(views, id),
                 memory,
                 pause,
@@ -101,7 +108,8 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
             ),
             catchUp,
           ),
-          digest: () => desired.digest('firewall'),
+          // The changes that follow the release of a kept guard are no drift.
+          digest: () => (deps.keepsGuard() ? sha256(desired.digest('firewall')) : desired.digest('firewall')),
           wakesOn: ['firewall'],
           watches: ['nftables', 'rule', 'route', 'bridge', 'sysctl'],
         },

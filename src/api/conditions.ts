@@ -94,6 +94,7 @@ export function factsOf(context: ApiContext): Facts {
       lock === undefined
         ? null
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
+    guard: context.guardFacts(),
     clones: context.peerSide.clones(),
     admission: {
       closed: isClosed(views),

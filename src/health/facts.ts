@@ -24,6 +24,7 @@ export interface Facts {
   readonly membership?: MembershipFacts;
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
+  readonly guard?: GuardFacts;
   readonly clones?: CloneReport;
   readonly peers?: readonly PeerFacts[];
   readonly reconcilers?: readonly ReconcilerFacts[];
@@ -330,4 +331,13 @@ export interface InstallFacts {
   readonly savedTables: readonly string[];
   /** Private files that others can read. */
   readonly exposed: readonly { readonly path: string; readonly mode: string }[];
+}
+
+export interface GuardFacts {
+  /** The guard does not follow the log, which is older. */
+  readonly kept: boolean;
+  /** The reason why the guard's file could not be written. */
+  readonly unsaved: string | undefined;
+  /** A set of known clients is nearly full. */
+  readonly full: boolean;
 }

@@ -1,4 +1,4 @@
-/** What `arctic agent --cleanup` does: takes everything of ours out of the kernel while no agent runs. */
+/** The jobs of `arctic agent` that change the kernel while no agent runs: `--cleanup`, `--load-guard` and `--lift-guard`. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../events/clock.ts';
@@ -6,13 +6,16 @@ import { ArcticError } from '../../events/errors.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLog } from '../../events/log/log.ts';
 import { readPeerKey } from '../identity/peer-key.ts';
+import type { Kernel } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
+import { GUARD_TABLE } from '../reconcilers/firewall/guard.ts';
 import type { SysctlMemory } from '../reconcilers/firewall/sysctls.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { removeTunnels } from '../reconcilers/iptun.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
 import type { Settings } from '../settings.ts';
 import { requireNetAdmin } from './requirements.ts';
+import { guardPath, hasGuard, loadSavedGuard, saveGuard } from './saved-guard.ts';
 
 const NOTHING = () => {
   throw new Error('nothing is desired while cleaning up');
@@ -59,13 +62,48 @@ function openMemory(dataDir: Settings['dataDir']): HeldMemory {
   }
 }
 
-/** Removes the tables, policy routing and interfaces of ours, and puts kernel parameters back. Gives what it did. */
-export async function cleanUpKernel({ dataDir }: Pick<Settings, 'dataDir'>): Promise<readonly Cleaned[]> {
+async function withKernel<Result>(work: (kernel: Kernel) => Promise<Result>): Promise<Result> {
   requireNetAdmin();
-  const { memory, lacking, release } = openMemory(dataDir);
   const kernel = createKernel();
   try {
     await kernel.start();
+    return await work(kernel);
+  } finally {
+    await kernel.stop();
+  }
+}
+
+type Directories = Pick<Settings, 'dataDir' | 'configDir'>;
+
+/** Throws while an agent runs. */
+const withoutAgent = <Result>(dataDir: string, work: (kernel: Kernel, held: HeldMemory) => Promise<Result>) =>
+  withKernel((kernel) => {
+    const held = openMemory(dataDir);
+    return work(kernel, held).finally(held.release);
+  });
+
+async function removeSavedGuard(configDir: string): Promise<readonly Cleaned[]> {
+  if (!existsSync(guardPath(configDir))) return [];
+  await saveGuard(configDir, undefined);
+  return [{ what: guardPath(configDir), done: 'removed' }];
+}
+
+export const loadGuard = ({ configDir }: Pick<Settings, 'configDir'>) =>
+  withKernel(({ nft }) => loadSavedGuard(nft, configDir));
+
+export const liftGuard = ({ dataDir, configDir }: Directories): Promise<readonly Cleaned[]> =>
+  withoutAgent(dataDir, async ({ nft }) => {
+    const { family, name } = GUARD_TABLE;
+    const table: Cleaned[] = (await hasGuard(nft))
+      ? [{ what: `table ${family} ${name}`, done: 'removed' }]
+      : [];
+    await nft.deleteTable(family, name);
+    return [...table, ...(await removeSavedGuard(configDir))];
+  });
+
+/** Removes the tables, policy routing and interfaces of ours, and puts kernel parameters back. Gives what it did. */
+export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<readonly Cleaned[]> {
+  return withoutAgent(dataDir, async (kernel, { memory, lacking }) => {
     const reconcilers = [
       createFirewallReconciler(
         { listenPort: () => 0 },
@@ -77,12 +115,10 @@ export async function cleanUpKernel({ dataDir }: Pick<Settings, 'dataDir'>): Pro
     for (const reconciler of reconcilers) await reconciler.cleanup('all');
     return [
       { what: 'the tables, policy routing and service interfaces of Arctic in the kernel', done: 'removed' },
+      ...(await removeSavedGuard(configDir)),
       ...(lacking === undefined
         ? []
         : [{ what: `kernel parameters as they are: ${lacking}`, done: 'kept' as const }]),
     ];
-  } finally {
-    await kernel.stop();
-    release();
-  }
+  });
 }

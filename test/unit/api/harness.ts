@@ -240,6 +240,7 @@ export function createHarness(
       acknowledgedBytes,
       reconcilers,
       networks: () => networks,
+      guardFacts: () => ({ kept: false, unsaved: undefined, full: false }),
       coveringRoutes() {
         const desired = desiredIn(projections, observed(networks));
         desired.part('firewall');

@@ -81,6 +81,7 @@ const WELL = {
   trust: { directory: '/etc/arctic/trust-roots', roots: 1, fault: undefined },
   membership: { local: 'member', setAside: [] },
   admission: { closed: true, tooOld: [] },
+  guard: { kept: false, unsaved: undefined, full: false },
   clones: { original: undefined, clone: undefined },
   peers: [
     {
@@ -260,6 +261,11 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'peer-kcp-silent': peer({ kcpSilent: 61_000 }),
   'peer-carrier-closed': peer({ tried: { ...PEER.tried, carrier: 'connection refused' } }),
   'peer-tunnel-closed': peer({ tried: { ...PEER.tried, tunnel: 'connection refused' } }),
+  'guard-kept': { guard: { kept: true, unsaved: undefined, full: false } },
+  'guard-unsaved': {
+    guard: { kept: false, unsaved: 'cannot write guard.json: the disk is full.', full: false },
+  },
+  'guard-full': { guard: { kept: false, unsaved: undefined, full: true } },
   'host-is-clone': { clones: { original: '10.0.0.1:8080', clone: undefined } },
   'host-has-clone': { clones: { original: undefined, clone: '10.0.0.9' } },
   'cluster-open': { admission: { closed: false, tooOld: [] } },

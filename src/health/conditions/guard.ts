@@ -1,0 +1,44 @@
+import type { Condition } from '../contract.ts';
+import type { GuardFacts } from '../facts.ts';
+
+const condition = (
+  code: string,
+  summary: string,
+  textOf: (guard: GuardFacts) => string | false,
+  remedy: string,
+): Condition => ({
+  code,
+  severity: 'warning',
+  area: 'services',
+  summary,
+  symptoms: [],
+  dependsOn: [],
+  detect({ guard }) {
+    const text = guard && textOf(guard);
+    return guard && (text ? [{ text, remedy }] : []);
+  },
+});
+
+export const GUARD_CONDITIONS: readonly Condition[] = [
+  condition(
+    'guard-kept',
+    'The guard of `reject` is newer than the event log.',
+    ({ kept }) =>
+      kept && "the event log is older than this host's guard, so the guard follows no change of a service.",
+    "Let the host catch up with a member. If the events are lost, run 'arctic cluster resume' and change a service or route on this host.",
+  ),
+  condition(
+    'guard-unsaved',
+    'The guard for the next boot is out of date.',
+    ({ unsaved }) => unsaved !== undefined && `the guard for the next boot is out of date: ${unsaved}`,
+    'Remove the cause. The agent tries again every 10 s.',
+  ),
+  condition(
+    'guard-full',
+    'The guard has little room for further clients.',
+    ({ full }) =>
+      full &&
+      "the guard knows nearly 65,535 clients of this exit's own programs and transparent services, and drops further ones.",
+    "Look for forged addresses in 'nft list table inet arctic_guard', and give the routes a source network.",
+  ),
+];

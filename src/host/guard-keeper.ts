@@ -1,0 +1,153 @@
+/**
+ * Keeps the saved guard equal to the desired one. A log that is older than the guard may lack a service with `reject`, so guard and
+ * file then stay as they are. That ends when the log has caught up, or when an operator makes a change on this host.
+ */
+import type { PeerId } from '../../events/brand.ts';
+import type { Clock } from '../../events/clock.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { timeOf } from '../../events/hlc.ts';
+import type { Log, VersionVector } from '../../events/log/contract.ts';
+import { outlineOf } from '../../events/outline.ts';
+import { inSlices } from '../../events/slices.ts';
+import type { Desired } from '../desired-state/contract.ts';
+import type { GuardFacts } from '../health/facts.ts';
+import type { Kernel } from '../kernel/contract.ts';
+import { hostWord } from '../kernel/nft/expressions.ts';
+import { wholeTable } from '../reconcilers/firewall/difference.ts';
+import { compileGuard } from '../reconcilers/firewall/guard.ts';
+import { LASTING_SETS } from '../reconcilers/firewall/known-clients.ts';
+import { routeMaps } from '../reconcilers/firewall/route-maps.ts';
+import { withTimedKeys } from '../reconcilers/firewall/tables.ts';
+import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
+
+export interface GuardKeeperDeps {
+  readonly clock: Clock;
+  readonly kernel: Pick<Kernel, 'nft' | 'features'>;
+  readonly log: Pick<Log, 'origin' | 'versionVector' | 'read' | 'subscribe'>;
+  readonly desired: Desired;
+  readonly bootstrapped: () => boolean;
+  /** The guard follows the log again. */
+  readonly onReleased: () => void;
+  readonly logger: { warn(fields: object, text: string): void };
+}
+
+/** Between two looks at the clients that an exit has come to know, and between two tries of a failed write. */
+const REVIEW_MS = 10_000;
+/** A change reaches the kernel first. */
+const AFTER_CHANGE_MS = 50;
+/** A review waits this many times as long as the last one took, up to REVIEW_MS. */
+const REST_FACTOR = 20;
+/** The kernel's limit is 65,535, and it counts expired keys that a read leaves out. */
+const NEARLY_FULL = 60_000;
+
+export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
+  const { clock, kernel, log, desired, logger } = deps;
+  const startedAt = clock.now();
+  /** Undefined unless the guard is kept. */
+  let awaited: VersionVector | undefined;
+  let isRestoring = false;
+  let hasLabels = true;
+  let saved: string | undefined;
+  let facts: Omit<GuardFacts, 'kept'> = { unsaved: undefined, full: false };
+  let timer: { readonly due: number; readonly cancel: () => void } | undefined;
+  let restUntil = 0;
+  let turn = Promise.resolve();
+  let subscriptions: (() => void)[] = [];
+
+  function isBehind(vector: VersionVector): boolean {
+    const held = log.versionVector();
+    return isRestoring || Object.entries(vector).some(([peer, seq]) => (held[peer as PeerId] ?? 0) < seq);
+  }
+
+  /** The host's own earlier changes also arrive while it catches up. */
+  const isOperatorsWord = (event: AnyEvent): boolean =>
+    event.origin === log.origin &&
+    (event.type === 'cluster.created' ||
+      (event.actor.kind !== 'system' && /^(service\.|route\.|log\.resumed)/.test(event.type))) &&
+    timeOf(event.hlc) >= startedAt;
+
+  function follow(events: readonly AnyEvent[]): void {
+    if (awaited === undefined) return;
+    const outline = outlineOf(events);
+    if (outline.some(({ type }) => type === 'log.resumed')) isRestoring = false;
+    if (isBehind(awaited) && !outline.some(isOperatorsWord)) return;
+    awaited = undefined;
+    deps.onReleased();
+    reviewAfter(AFTER_CHANGE_MS);
+  }
+
+  async function save(): Promise<void> {
+    await desired.catchUp();
+    const [firewall, digest, vector] = [
+      desired.part('firewall'),
+      desired.digest('firewall'),
+      log.versionVector(),
+    ];
+    const compiled = compileGuard(firewall, hasLabels);
+    const frame = compiled && (await withTimedKeys(kernel.nft, compiled, LASTING_SETS));
+    const clients = frame?.sets.filter(({ name }) => LASTING_SETS.includes(name)) ?? [];
+    facts = { ...facts, full: clients.some(({ elements }) => elements.length >= NEARLY_FULL) };
+    if (clients.length > 0) reviewAfter(REVIEW_MS);
+    const content = frame
+      ? [digest, ...clients.map(({ elements }) => elements.map(({ key }) => key))].join()
+      : '';
+    if (content === saved) return;
+    const marks = new Map(firewall.services.map(({ service_id, mark }) => [service_id, hostWord(mark)]));
+    const table = frame && (await inSlices(wholeTable(frame, routeMaps(firewall.classes, marks))));
+    await saveGuard(configDir, table && { vector, table });
+    saved = content;
+  }
+
+  async function review(): Promise<void> {
+    const begun = clock.monotonic();
+    try {
+      if (awaited !== undefined) await loadSavedGuard(kernel.nft, configDir);
+      else if (deps.bootstrapped()) await save();
+      facts = { ...facts, unsaved: undefined };
+    } catch (error) {
+      const unsaved = error instanceof Error ? error.message : String(error);
+      if (unsaved !== facts.unsaved)
+        logger.warn({ reason: unsaved }, 'the guard for the next boot is out of date');
+      facts = { ...facts, unsaved };
+    }
+    restUntil = begun + Math.min(REVIEW_MS, REST_FACTOR * (clock.monotonic() - begun));
+    if (awaited !== undefined || facts.unsaved !== undefined) reviewAfter(REVIEW_MS);
+  }
+
+  function reviewAfter(ms: number): void {
+    const due = Math.max(clock.monotonic() + ms, restUntil);
+    if (subscriptions.length === 0 || (timer !== undefined && timer.due <= due)) return;
+    timer?.cancel();
+    const cancel = clock.after(due - clock.monotonic(), () => {
+      timer = undefined;
+      turn = turn.then(review);
+    });
+    timer = { due, cancel };
+  }
+
+  return {
+    facts: (): GuardFacts => ({ ...facts, kept: awaited !== undefined }),
+
+    async start(): Promise<void> {
+      hasLabels = (await kernel.features()).ctLabels;
+      // A guard that an older agent left has no file.
+      const vector = (await readSavedGuard(configDir).catch(() => undefined))?.vector ?? {};
+      const isThere = await hasGuard(kernel.nft);
+      isRestoring = log.read({ types: ['log.restored', 'log.resumed'] }).at(-1)?.type === 'log.restored';
+      if (isThere && isBehind(vector)) awaited = vector;
+      subscriptions = [
+        log.subscribe(follow),
+        desired.onChanged((name) => {
+          if (name === 'firewall' || name === 'cluster') reviewAfter(AFTER_CHANGE_MS);
+        }),
+      ];
+      reviewAfter(AFTER_CHANGE_MS);
+    },
+
+    stop(): Promise<void> {
+      for (const end of subscriptions.splice(0)) end();
+      timer?.cancel();
+      return turn.then(review);
+    },
+  };
+}

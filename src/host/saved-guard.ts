@@ -1,0 +1,100 @@
+/**
+ * The last guard, kept in a file so that it can be loaded without the event log. The file holds the compiled table. It is in the
+ * configuration directory, because the data directory may be mounted after the network.
+ */
+import { open, readFile, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ArcticError } from '../../events/errors.ts';
+import type { VersionVector } from '../../events/log/contract.ts';
+import { fileRefusal } from '../identity/private-file.ts';
+import type { Nft, NftTable } from '../kernel/contract.ts';
+import { GUARD_TABLE } from '../reconcilers/firewall/guard.ts';
+
+export interface SavedGuard {
+  /** The changes that the log held. */
+  readonly vector: VersionVector;
+  readonly table: NftTable;
+}
+
+const FORMAT = 1;
+/** Serialising so many elements takes about a millisecond. */
+const ELEMENTS_PER_WRITE = 2_000;
+
+export const guardPath = (configDir: string): string => join(configDir, 'guard.json');
+
+const unusable = (configDir: string, error: unknown): ArcticError =>
+  new ArcticError(
+    'UNAVAILABLE',
+    `cannot load the guard from ${guardPath(configDir)}: ${error instanceof Error ? error.message : error}. Start the agent, which writes the file again.`,
+  );
+
+/** Undefined if there is no file. */
+export async function readSavedGuard(configDir: string): Promise<SavedGuard | undefined> {
+  try {
+    const { format, vector, chains, sets } = JSON.parse(await readFile(guardPath(configDir), 'utf8'));
+    if (format !== FORMAT || !Array.isArray(chains) || !Array.isArray(sets))
+      throw new Error('unknown format');
+    return { vector: { ...vector }, table: { ...GUARD_TABLE, chains, sets } };
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+    throw unusable(configDir, error);
+  }
+}
+
+export const hasGuard = async (nft: Nft): Promise<boolean> =>
+  (await nft.listTables()).some(
+    ({ family, name }) => family === GUARD_TABLE.family && name === GUARD_TABLE.name,
+  );
+
+/** A guard that is in the kernel stays: it is at least as new as the file. */
+export async function loadSavedGuard(nft: Nft, configDir: string): Promise<'loaded' | 'present' | 'none'> {
+  if (await hasGuard(nft)) return 'present';
+  const saved = await readSavedGuard(configDir);
+  if (saved === undefined) return 'none';
+  await nft.replaceTable(saved.table).catch((error: unknown) => {
+    throw unusable(configDir, error);
+  });
+  return 'loaded';
+}
+
+function* jsonParts({ vector, table: { chains, sets } }: SavedGuard): Generator<string> {
+  const opened = (head: object, list: string): string => `${JSON.stringify(head).slice(0, -1)},"${list}":[`;
+  yield opened({ format: FORMAT, vector, chains }, 'sets');
+  for (const [index, { elements, ...head }] of sets.entries()) {
+    yield `${index > 0 ? ',' : ''}${opened(head, 'elements')}`;
+    for (let at = 0; at < elements.length; at += ELEMENTS_PER_WRITE) {
+      const part = elements.slice(at, at + ELEMENTS_PER_WRITE).map(({ key, data }) => ({ key, data }));
+      yield `${at > 0 ? ',' : ''}${JSON.stringify(part).slice(1, -1)}`;
+    }
+    yield ']}';
+  }
+  yield ']}\n';
+}
+
+async function writeDurably(path: string, flags: 'w' | 'r', parts: Iterable<string>): Promise<void> {
+  const file = await open(path, flags, 0o600);
+  try {
+    for (const part of parts) await file.writeFile(part);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Replaces the file whole or not at all. Undefined removes it. */
+export async function saveGuard(configDir: string, guard: SavedGuard | undefined): Promise<void> {
+  const path = guardPath(configDir);
+  const temporary = `${path}.new`;
+  try {
+    if (guard === undefined) await rm(path, { force: true });
+    else {
+      await writeDurably(temporary, 'w', jsonParts(guard));
+      await rename(temporary, path);
+    }
+    await writeDurably(configDir, 'r', []);
+  } catch (error) {
+    throw fileRefusal('write', path, error);
+  } finally {
+    await rm(temporary, { force: true }).catch(() => undefined);
+  }
+}
