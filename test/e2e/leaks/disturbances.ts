@@ -1,0 +1,177 @@
+/** The troubles of a gateway. Each returns the step that ends it; the caller starts the agents again. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { eventually } from '../cluster.ts';
+import { type Gateway, type Host, ROUTES, SENDERS, SERVERS, type Site } from './site.ts';
+
+type Undo = () => unknown;
+type Disturbance = (site: Site, host: Gateway) => Promise<Undo | undefined>;
+
+const NEIGHBOURS = { entry: ['10.91.1.2', 'fd91:1::2'], exit: ['10.91.3.2', 'fd91:3::2'] };
+let tables = 0;
+
+const shell =
+  (script: (verb: 'add' | 'del', host: Gateway) => string) =>
+  async (site: Site, host: Gateway): Promise<Undo> => {
+    await site.sh(host, script('add', host));
+    return () => site.sh(host, script('del', host));
+  };
+
+/** Each chain as `TYPE hook HOOK priority N; RULES`. */
+const firewall =
+  (...chains: string[]) =>
+  async ({ lab }: Site, host: Gateway): Promise<Undo> => {
+    const table = `table inet foreign${++tables}`;
+    await lab.exec(host, [
+      'nft',
+      `${table} { ${chains.map((one, at) => `chain c${at} { type ${one}; };`).join(' ')} }`,
+    ]);
+    return () => lab.exec(host, ['nft', `delete ${table}`]);
+  };
+
+function pause(site: Site, hosts: readonly Host[]): Undo {
+  for (const host of hosts) site.traffic[host].kill('SIGSTOP');
+  return () => {
+    for (const host of hosts) site.traffic[host].kill('SIGCONT');
+  };
+}
+
+async function kill({ agents }: Site, host: Gateway): Promise<undefined> {
+  agents[host].kill();
+  await agents[host].process.ended;
+}
+
+const flush = async (site: Site, host: Gateway) => void (await site.sh(host, 'conntrack -F'));
+
+/** The other side sends first after the flush, so conntrack takes it for the opener. */
+const flushWithout =
+  (silent: readonly Host[]): Disturbance =>
+  async (site, host) => {
+    const resume = pause(site, silent);
+    await sleep(100);
+    await flush(site, host);
+    await sleep(300);
+    resume();
+    return undefined;
+  };
+
+/** The host sends no last packet, and loses its programs, tables and conntrack. `argv` runs before its network is back. */
+const powerCut =
+  (...argv: string[]): Disturbance =>
+  async (site, host) => {
+    const file = join(site.agents[host].configDir, 'guard.json');
+    // An exit saves a new client within 10 s: here fd91:1::2 with port 7001, and with TCP. A release saves nothing.
+    const keys = host === 'entry' ? [] : ['1b59', ...(site.shape.transparent ? ['06'] : [])];
+    const isSaved = (key: string) => readFileSync(file, 'utf8').includes(`fd910001${'0'.repeat(23)}2${key}`);
+    await eventually('saved', async () => !existsSync(file) || keys.every(isSaved)).catch(() => undefined);
+    const reconnect = await firewall(
+      'filter hook prerouting priority -500; drop',
+      'filter hook output priority -500; drop',
+    )(site, host);
+    await site.traffic[host].stop(0);
+    // The guard does not save the clients' ports, which it knows for 30 s only.
+    if (host === 'exit') site.traffic.server.kill('SIGUSR1');
+    await kill(site, host);
+    await site.sh(
+      host,
+      'ss -Kt state connected; nft list tables | grep arctic | while read table; do nft delete $table; done',
+    );
+    await flush(site, host);
+    await site.sh(host, `cd ${site.agents[host].dataDir}; mv peer.key key.aside; echo damaged >peer.key`);
+    await site.arctic(host, ...argv);
+    await site.sh(host, `cd ${site.agents[host].dataDir}; mv key.aside peer.key`);
+    await reconnect();
+    site.startTraffic(host);
+    return undefined;
+  };
+
+const routes = (route: (address: string) => string) =>
+  shell((verb, host) => NEIGHBOURS[host].map((one) => `ip route ${verb} ${route(one)}`).join(';'));
+
+export const DISTURBANCES = {
+  flush,
+  'flush, servers first': flushWithout(SENDERS),
+  'flush, clients first': flushWithout(SERVERS),
+  async expiry(site, host) {
+    const timeouts = (seconds: number) =>
+      site.sh(
+        host,
+        `cd /proc/sys/net/netfilter; for one in udp_timeout udp_timeout_stream generic_timeout tcp_timeout_established; do echo ${seconds} >nf_conntrack_$one; done`,
+      );
+    await timeouts(1);
+    await sleep(200);
+    const [resumeSenders, resumeServers] = [pause(site, SENDERS), pause(site, SERVERS)];
+    await sleep(1_400);
+    await timeouts(120);
+    resumeServers();
+    return resumeSenders;
+  },
+
+  'host off': routes((address) => `unreachable ${address} metric 1`),
+  'narrow network': routes((address) => `${address} dev lan0 mtu lock 1280 metric 2`),
+  'errors that quote': firewall(
+    'filter hook forward priority 0; oifname lan0 reject',
+    'filter hook input priority 0; iifname "arctun*" reject',
+  ),
+
+  'marks saved': firewall(
+    'route hook output priority -150; ct mark set meta mark',
+    'filter hook prerouting priority -150; ct mark set meta mark',
+  ),
+  'marks restored': firewall(
+    'route hook output priority -150; meta mark 0 meta mark set ct mark',
+    'filter hook prerouting priority -150; meta mark set ct mark',
+    'filter hook postrouting priority 0; meta mark != 0 ct mark set meta mark',
+  ),
+  'connection marks replaced': firewall(
+    'filter hook postrouting priority 0; ct mark set 7',
+    'filter hook input priority 0; ct mark set 7',
+  ),
+  'packet marks replaced': firewall(
+    'route hook output priority 0; meta mark set 7',
+    'filter hook prerouting priority 0; meta mark set 7',
+  ),
+  'mark bits set': firewall(
+    ...['route hook output', 'filter hook prerouting', 'filter hook input'].map(
+      (hook) => `${hook} priority 0; meta mark set meta mark | 0x3fff`,
+    ),
+  ),
+  untracked: firewall(
+    'filter hook prerouting priority -300; notrack',
+    'filter hook output priority -300; notrack',
+  ),
+  'routing rule first': shell(
+    (verb) => `for family in -4 -6; do ip $family rule ${verb} priority 1 lookup main; done`,
+  ),
+
+  kill,
+  stop: async (site, host) => void (await site.agents[host].stop()),
+  async 'restart, clients silent'(site, host) {
+    const resume = pause(site, SENDERS);
+    await flush(site, host);
+    await kill(site, host);
+    await site.startAgent(host);
+    return resume;
+  },
+  reboot: powerCut('agent', '--load-guard'),
+  'failed start': powerCut('agent'),
+  async restore(site, host) {
+    await site.agents[host].stop();
+    const { code, stderr } = await site.arctic(host, 'restore', site.backupOf(host), '--yes');
+    if (code !== 0) throw new Error(stderr);
+    const reconnect = await firewall(
+      'filter hook input priority 0; iifname wan0 tcp dport 8080 drop; iifname wan0 tcp sport 8080 drop',
+    )(site, host);
+    await site.startAgent(host);
+    return reconnect;
+  },
+} satisfies Record<string, Disturbance>;
+
+/** Leads the traffic to the hub, whose own service matches it. */
+export async function throughHub(site: Site): Promise<Undo> {
+  const path = await site.addService(0, 2, ROUTES[site.shape.routes], {}, 2);
+  await site.sh('client', 'ss -Kt');
+  await sleep(1_500);
+  return () => site.call(0, 'DELETE', path);
+}

@@ -1,0 +1,78 @@
+/**
+ * Invents a site and its troubles from a seed, and searches the line for plaintext.
+ * `LEAK_SEEDS=7,8` runs other seeds, and `LEAK_RELEASE=1.5.0` runs them on that release.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Test } from 'tap';
+import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+import { eventually } from '../cluster.ts';
+import { DISTURBANCES, throughHub } from './disturbances.ts';
+import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
+
+const GATEWAYS = ['entry', 'exit'] as const;
+type Step = readonly [keyof typeof DISTURBANCES, Gateway];
+
+/** Every disturbance occurs once, in rounds of up to three at a time. */
+function invent(seed: number) {
+  const random = seededRandom(seed);
+  const below = (limit: number) => Math.floor(random.fraction() * limit);
+  const pick = <T>(list: readonly T[]) => list[below(list.length)] as T;
+  const shape: Shape = {
+    routes: Object.keys(ROUTES)[seed % 4] as Shape['routes'],
+    transparent: pick([false, true]),
+    owner: pick([true, true, false]),
+    back: pick([undefined, undefined, 'direct', 'reject'] as const),
+    hub: seed % 3 === 1,
+  };
+  const left = Object.keys(DISTURBANCES) as Step[0][];
+  const rounds: Step[][] = [];
+  while (left.length > 0) {
+    const usual = pick(GATEWAYS);
+    const names = Array.from({ length: 1 + below(3) }, () => left.splice(below(left.length), 1)).flat();
+    rounds.push(names.map((name) => [name, pick([usual, usual, ...GATEWAYS])]));
+  }
+  return { shape, rounds };
+}
+
+/** Gives the readable packets of each round that had any. Throws if traffic does not flow again after a round. */
+export async function findLeaks(t: Test, seed: number, release?: Release) {
+  const { shape, rounds } = invent(seed);
+  const site = await createSite(t, shape, release && (await releaseCommand(release)));
+  const found: Record<string, string[]> = {};
+  async function recover(name: string, undos: readonly ((() => unknown) | undefined)[]) {
+    await sleep(600);
+    for (const undo of undos) await undo?.();
+    for (const host of GATEWAYS) await site.startAgent(host);
+    await site.flows().catch((error) => {
+      throw new Error(`${JSON.stringify({ shape, found })}, after ${name}: ${error.message}`);
+    });
+    const leaks = site.leaks();
+    if (leaks.length > 0) found[name] = leaks;
+  }
+  await recover('the start', []);
+  for (const round of rounds) {
+    const undos = [];
+    for (const [name, host] of round) {
+      undos.unshift(await DISTURBANCES[name](site, host));
+      await sleep(200);
+    }
+    await recover(round.map((step) => step.join(' on the ')).join('; '), undos);
+  }
+  if (shape.hub) await recover('through the hub', [await throughHub(site)]);
+
+  await site.call(0, 'DELETE', site.service);
+  await eventually(
+    'the capture sees the traffic once the service is gone',
+    async () => site.leaks().length > 0,
+  );
+  return found;
+}
+
+export function testSeeds(t: Test, seeds: readonly number[]): void {
+  const { LEAK_SEEDS, LEAK_RELEASE } = process.env;
+  for (const seed of LEAK_SEEDS?.split(',').map(Number) ?? seeds)
+    t.test(`seed ${seed}: ${JSON.stringify(invent(seed).shape)}`, { timeout: 400_000 }, async (t) => {
+      t.strictSame(await findLeaks(t, seed, LEAK_RELEASE as Release | undefined), {});
+    });
+}

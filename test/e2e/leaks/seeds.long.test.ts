@@ -1,0 +1,11 @@
+import t from 'tap';
+import { findLeaks, testSeeds } from './invented.ts';
+
+t.jobs = 3;
+t.test('the search finds the leaks of 1.5.0', { timeout: 900_000 }, async (t) => {
+  t.not(Object.keys(await findLeaks(t, 5, '1.5.0')).length, 0);
+});
+testSeeds(
+  t,
+  Array.from({ length: 24 }, (_, at) => 3 + at),
+);

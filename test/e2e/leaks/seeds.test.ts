@@ -1,0 +1,5 @@
+import t from 'tap';
+import { testSeeds } from './invented.ts';
+
+t.jobs = 2;
+testSeeds(t, [1, 2]);

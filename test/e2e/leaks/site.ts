@@ -1,0 +1,165 @@
+/** Two sites with a `reject` service between them, steady traffic, and a capture of the line. */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Test } from 'tap';
+import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { CLIENT_NETWORK, type LabProcess, ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
+import { callerOf, createCluster, eventually } from '../cluster.ts';
+
+const FAMILIES = ['ipv4', 'ipv6'] as const;
+export const ROUTES = {
+  destination: FAMILIES.map((family) => ({ dest_cidr: SERVER_NETWORK[family] })),
+  pair: FAMILIES.map((family) => ({
+    source_cidr: CLIENT_NETWORK[family],
+    dest_cidr: SERVER_NETWORK[family],
+  })),
+  default: [{ dest_cidr: '0.0.0.0/0' }, { dest_cidr: '::/0' }],
+  source: FAMILIES.map((family) => ({ source_cidr: CLIENT_NETWORK[family] })),
+};
+const ADDRESSES = {
+  client: ['10.91.1.2', 'fd91:1::2'],
+  entry: ['10.91.1.1', 'fd91:1::1'],
+  exit: ['10.91.3.1', 'fd91:3::1'],
+  server: ['10.91.3.2', 'fd91:3::2'],
+};
+export type Host = keyof typeof ADDRESSES;
+export type Gateway = 'entry' | 'exit';
+export const SENDERS = ['client', 'entry'] as const;
+export const SERVERS = ['server', 'exit'] as const;
+const DESTINATIONS = SERVERS.flatMap((host) => ADDRESSES[host]);
+
+export interface Shape {
+  readonly routes: keyof typeof ROUTES;
+  readonly transparent: boolean;
+  readonly owner: boolean;
+  /** `on_failure` of a service in the other direction. */
+  readonly back: 'direct' | 'reject' | undefined;
+  /** A third agent has a `reject` service for the same routes. */
+  readonly hub: boolean;
+}
+
+/** With NAT of its own, a gateway keeps translating after its agent has died. */
+const GATEWAY =
+  'table inet gateway { chain out { type nat hook postrouting priority 100; oifname ppp0 masquerade; }; }';
+
+export type Site = Awaited<ReturnType<typeof createSite>>;
+
+export async function createSite(t: Test, shape: Shape, program: readonly string[] = arcticCommand()) {
+  const env = { FIREWALL_OWNER: shape.owner ? '1' : '0' };
+  const names = ['entry', 'exit', ...(shape.hub ? ['hub'] : [])];
+  const { lab, member, members } = await createCluster({
+    agents: names,
+    env,
+    programOf: async () => program,
+  });
+  t.teardown(() => lab.destroy());
+  const agents = { entry: member(0).agent, exit: member(1).agent };
+  const sh = (host: string, script: string) => lab.exec(host, ['sh', '-ec', script]);
+  const arctic = (host: Gateway, ...argv: string[]) =>
+    lab.exec(host, [...program, ...argv], {
+      env: {
+        ...operatorEnvironment(lab.host(host)),
+        DATA_DIR: agents[host].dataDir,
+        CONFIG_DIR: agents[host].configDir,
+      },
+      check: false,
+    });
+  const backupOf = (host: Gateway) => join(lab.directory, `${host}.tgz`);
+  for (const host of ['entry', 'exit'] as const) {
+    await lab.exec(host, ['nft', GATEWAY]);
+    const { code, stderr } = await arctic(host, 'backup', backupOf(host));
+    if (code !== 0) throw new Error(stderr);
+  }
+
+  /** A host that has just started refuses changes for a moment. */
+  const call = (host: number, ...request: Parameters<ReturnType<typeof callerOf>>) =>
+    eventually(request.join(' '), () => callerOf(member(host))(...request), 60_000);
+  async function addService(
+    from: number,
+    to: number,
+    routes: readonly object[],
+    settings = {},
+    priority = 1,
+  ) {
+    const service = { target_peer_id: member(to).identity.peer_id, on_failure: 'reject', ...settings };
+    const path = `/v1/services/${JSON.parse(await call(from, 'POST', '/v1/services', service)).id}`;
+    await call(from, 'POST', `${path}/routes`, { routes: routes.map((one) => ({ priority, ...one })) });
+    for (const host of [from, to]) await call(host, 'POST', '/v1/cluster/sync', {});
+    return path;
+  }
+  const service = await addService(0, 1, ROUTES[shape.routes], {
+    fully_transparent: shape.transparent,
+    requires_interface: shape.transparent,
+  });
+  if (shape.back) {
+    // A service with `direct` may expose its own traffic, so it gets only the pairs of addresses that the first one protects.
+    const isWide = shape.back === 'reject';
+    const routes = FAMILIES.map((family) => ({
+      dest_cidr: family === 'ipv4' ? '10.0.0.0/8' : 'fd00::/8',
+      ...(isWide ? { include_local: true } : { source_cidr: SERVER_NETWORK[family] }),
+    }));
+    await addService(1, 0, routes, { on_failure: shape.back });
+  }
+  if (shape.hub) await addService(2, 1, ROUTES[shape.routes]);
+
+  const spawn = (host: string, ...argv: string[]) =>
+    lab.spawn(host, ['python3', '-S', join(ROOT, 'test/e2e/leaks/traffic.py'), ...argv]);
+  const capture = shape.hub
+    ? spawn('core', 'capture', 'wan0', 'wan1', 'wan2')
+    : spawn('entry', 'capture', 'wan0');
+  let read = await eventually(
+    'the capture runs',
+    async () => capture.output() === 'ready\n' && 'ready\n'.length,
+  );
+
+  const traffic = {} as Record<Host, LabProcess>;
+  function startTraffic(host: Host): void {
+    const isBound = host === 'client' || shape.routes === 'pair' || shape.routes === 'source';
+    const sources = isBound ? ADDRESSES[host] : ['0.0.0.0', '::'];
+    traffic[host] =
+      host === 'server' || host === 'exit'
+        ? spawn(host, 'serve', ...ADDRESSES[host])
+        : spawn(host, 'ask', ...DESTINATIONS.map((one, at) => `${sources[at % 2]},${one}`));
+  }
+  for (const host of [...SERVERS, ...SENDERS]) startTraffic(host);
+
+  return {
+    lab,
+    members,
+    agents,
+    service,
+    traffic,
+    shape,
+    sh,
+    arctic,
+    call,
+    addService,
+    backupOf,
+    startTraffic,
+    async startAgent(host: Gateway) {
+      if (!agents[host].process.running) agents[host] = await lab.startAgent(host, { env, program });
+    },
+    /** The first readable flows on the line since the last call. */
+    leaks(): string[] {
+      if (!capture.running) throw new Error(`the capture ended: ${capture.output()}`);
+      const text = capture.output().slice(read);
+      read += text.length;
+      return [...new Set(text.split('\n').filter(Boolean))].slice(0, 6);
+    },
+    /** Waits until both senders get answers from both servers, in TCP, UDP and ICMP of both families. */
+    async flows(): Promise<void> {
+      const from = SENDERS.map((host) => traffic[host].output().length);
+      const wanted = DESTINATIONS.flatMap((one) => ['tcp', 'udp', 'ping'].map((name) => `${name}>${one} `));
+      const probe = async () => {
+        await sleep(200);
+        const silent = SENDERS.flatMap((host, at) => {
+          const answered = traffic[host].output().slice(from[at]);
+          return wanted.filter((one) => !answered.includes(one)).map((one) => `${host} ${one}`);
+        });
+        if (silent.length > 0) throw new Error(silent.join());
+        return true;
+      };
+      await eventually('traffic flows', probe, 60_000);
+    },
+  };
+}

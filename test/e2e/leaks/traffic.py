@@ -1,0 +1,103 @@
+"""Traffic whose every payload holds a marker, and a capture that looks for it.
+
+serve ADDRESS...           streams to every client, asked or not; SIGUSR1 ends the streams from another port
+ask SOURCE,DESTINATION...  keeps a flow of each protocol alive, and prints the flows that were answered
+capture DEVICE...          prints each packet that holds the marker
+"""
+import os, signal, socket, struct, sys, time
+
+MARKER = b'<plaintext>'
+TICK = 0.05
+STREAM, ANY_ADDRESS, OTHER_PORT = 7001, 7002, 7003
+EXPERIMENT = 253  # RFC 3692: a protocol without ports
+
+
+def make(address, kind, protocol=0, port=0):
+    family = socket.AF_INET6 if ':' in address else socket.AF_INET
+    s = socket.socket(family, kind | socket.SOCK_NONBLOCK, protocol)
+    if port: s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    s.bind((address, port))
+    return s
+
+
+def attempt(call, *args):
+    try: return call(*args)
+    except OSError: return None
+
+
+def drain(call, *args):
+    results = []
+    while (result := attempt(call, *args)) and result[0]: results.append(result)
+    return results
+
+
+def serve(addresses):
+    listeners = [make(one, socket.SOCK_STREAM, port=STREAM) for one in addresses]
+    for s in listeners: s.listen()
+    asked = [make('::', socket.SOCK_DGRAM, port=ANY_ADDRESS)]
+    for one in addresses: asked += [make(one, socket.SOCK_DGRAM, port=STREAM), make(one, socket.SOCK_RAW, EXPERIMENT)]
+    pairs = [(s, s) for s in asked]
+    pairs += [(make(one, socket.SOCK_DGRAM, port=OTHER_PORT), make(one, socket.SOCK_DGRAM)) for one in addresses]
+    connections, peers, signals = [], {}, []
+    signal.signal(signal.SIGUSR1, lambda *_: signals.append(1))
+    for tick in range(10**9):
+        for s in listeners: connections += [c for c, _ in drain(s.accept)]
+        del connections[:-40]
+        for c in connections:
+            attempt(c.recv, 1 << 16, socket.MSG_DONTWAIT)
+            attempt(c.send, MARKER * 4, socket.MSG_DONTWAIT)
+        for s, answering in pairs:
+            for _, peer in drain(s.recvfrom, 9000): peers[answering, peer] = tick
+        peers = {key: heard for key, heard in peers.items() if tick - heard < 100}
+        if signals and signals.pop(): peers = {key: heard for key, heard in peers.items() if key[0] in asked}
+        for s, peer in peers: attempt(s.sendto, MARKER * (4, 120, 270)[tick % 3], peer)
+        time.sleep(TICK)
+
+
+def echo_request(six):
+    body = struct.pack('!BBH', 128 if six else 8, 0, 0) + os.urandom(4) + MARKER * 4
+    return body[:2] + struct.pack('!H', -int.from_bytes(body, 'big') % 0xffff) + body[4:]
+
+
+def flow(source, destination, name):
+    """Yields whether an answer came. A silent socket is replaced, and keeps sending for a while."""
+    six = ':' in destination
+    kind, protocol, port = {
+        'tcp': (socket.SOCK_STREAM, 0, STREAM), 'udp': (socket.SOCK_DGRAM, 0, STREAM),
+        'ping': (socket.SOCK_RAW, 58 if six else 1, 0), 'portless': (socket.SOCK_RAW, EXPERIMENT, 0),
+        'any-address': (socket.SOCK_DGRAM, 0, ANY_ADDRESS), 'other-port': (socket.SOCK_DGRAM, 0, OTHER_PORT),
+    }[name]
+    sockets, silent = [], 0
+    for tick in range(10**9):
+        if not sockets or silent > 20:
+            sockets, silent = sockets[-1:] + [make(source, kind, protocol)], 0
+            sockets[-1].connect_ex((destination, port))
+        for s in sockets: attempt(s.send, echo_request(six) if name == 'ping' else MARKER * (4, 120, 270)[tick % 3])
+        answered = any(MARKER in data for data, _ in drain(sockets[-1].recvfrom, 1 << 16))
+        silent = 0 if answered else silent + 1
+        yield answered
+
+
+def ask(pairs):
+    names = 'tcp', 'udp', 'ping', 'portless', 'any-address', 'other-port'
+    flows = {f'{name}>{pair.split(",")[1]}': flow(*pair.split(','), name) for pair in pairs for name in names}
+    while True:
+        print(*[name for name, one in flows.items() if next(one)], '', flush=True)
+        time.sleep(TICK)
+
+
+def capture(devices):
+    s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(3))
+    s.setsockopt(socket.SOL_SOCKET, 33, 1 << 26)  # SO_RCVBUFFORCE
+    if len(devices) == 1: s.bind((devices[0], 3))
+    print('ready', flush=True)
+    while True:
+        packet, (device, *_) = s.recvfrom(1 << 16)
+        if device not in devices or MARKER not in packet: continue
+        family, protocol, at, size = (socket.AF_INET6, 6, 8, 16) if packet[0] >> 4 == 6 else (socket.AF_INET, 9, 12, 4)
+        source, destination = (socket.inet_ntop(family, packet[start:start + size]) for start in (at, at + size))
+        ports = struct.unpack_from('!HH', packet, at + 2 * size) if packet[protocol] in (6, 17) else packet[at + 2 * size:][:2]
+        print(source, '>', destination, 'protocol', packet[protocol], *ports, flush=True)
+
+
+{'serve': serve, 'ask': ask, 'capture': capture}[sys.argv[1]](sys.argv[2:])
