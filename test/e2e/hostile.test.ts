@@ -99,6 +99,10 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
     }>();
     return { log_head, projection_digest, peers: peers.map(({ state, reason }) => ({ state, reason })) };
   };
+  await eventually(
+    'the exit has every change',
+    async () => (await stateOf(entry)).projection_digest === (await stateOf(exit)).projection_digest,
+  );
   // The passes for the last service must be in the log first.
   for (const member of [entry, exit]) await call(member, 'POST', '/v1/cluster/sync');
   const before = [await stateOf(entry), await stateOf(exit)];
