@@ -62,7 +62,7 @@ export async function compile(root: string, sources: readonly string[], director
     platform: 'node',
     target: `node${process.versions.node}`,
     // These hold binaries of their own, which they find beside themselves.
-    external: ['better-sqlite3', 'esbuild', 'playwright-core'],
+    external: ['@swc/core', 'better-sqlite3', 'esbuild', 'playwright-core'],
     // CommonJS packages in the bundle ask for Node's own modules by require().
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url); var MODULE_URL = import.meta.url, MODULE_DIRECTORY = import.meta.dirname;",

@@ -1,10 +1,10 @@
 /** The exit's reading of its firewall, compared with the kernel's own verdict on a real client. */
 import t from 'tap';
-import { systemClock } from '../../events/clock.ts';
-import { createOwnServices } from '../../src/host/firewall/own-services.ts';
-import { createKernel } from '../../src/kernel/kernel.ts';
-import { joinByVeth, makeNetns } from './netns.ts';
-import { dial, outcome, serve } from './tcp-ends.ts';
+import { systemClock } from '../../../events/clock.ts';
+import { createOwnServices } from '../../../src/host/firewall/own-services.ts';
+import { createKernel } from '../../../src/kernel/kernel.ts';
+import { joinByVeth, makeNetns } from '../netns.ts';
+import { dial, outcome, serve } from '../tcp-ends.ts';
 
 t.setTimeout(120_000);
 const [client, host] = [await makeNetns('client'), await makeNetns('host')];
