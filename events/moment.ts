@@ -1,5 +1,5 @@
-import type { Hlc, Position } from './brand.ts';
-import { endOfMs, isoTime } from './hlc.ts';
+import type { Position } from './brand.ts';
+import { isoTime } from './hlc.ts';
 
 /** A stretch of time in ms since the epoch; its first and last belong to it. */
 export interface Span {
@@ -88,7 +88,3 @@ export const utcText = (time: number | string): string =>
 /** A moment in the one form that needs no reading: a position, or the first or last millisecond in RFC 3339. */
 export const momentText = (moment: Moment, edge: keyof Span): string =>
   'position' in moment ? String(moment.position) : isoTime(moment[edge]);
-
-/** Up to and with the moment, by what the events of a log carry: their positions, or the cluster clock. */
-export const upTo = (moment: Moment): { readonly position: Position } | { readonly hlc: Hlc } =>
-  'position' in moment ? moment : { hlc: endOfMs(moment.last) };

@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import type { Directory } from '../../projections/directory.ts';
 import type { ProjectionName } from '../../projections/projection-names.ts';
 import type { verifyFolds } from '../../projections/verify-log.ts';
 import type { Answer, Replayed, StateCompared } from '../answers.ts';
@@ -9,6 +10,7 @@ import { usageFailure } from '../failure.ts';
 import { type Row, show, showTime } from '../fields.ts';
 import { type Find, findOn } from '../filters.ts';
 import type { Input } from '../input.ts';
+import { explainOlderAgent, noteLate, readEffective } from '../late-note.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import { withProgress } from '../progress.ts';
 import type { Style } from '../style.ts';
@@ -24,6 +26,7 @@ interface Question {
   readonly until: string | undefined;
   readonly diffWith: string | undefined;
   readonly projection: ProjectionName | undefined;
+  readonly effective: true | undefined;
 }
 
 /** Where the answers come from: a running agent, or a database file. Both answer alike. */
@@ -37,14 +40,14 @@ interface Source {
 
 async function agentSource(context: Context, timeoutMs?: number): Promise<Source> {
   const client = await context.hostClient(timeoutMs);
+  const ask = ({ until, projection, diffWith, effective }: Question) =>
+    client
+      .get('/v1/replay', { query: { until, projection, diff_with: diffWith, effective } })
+      .catch(explainOlderAgent);
   return {
     find: findOn(client),
-    state: async ({ until, projection }) =>
-      (await client.get('/v1/replay', { query: { until, projection } })) as Replayed,
-    compare: async ({ until, projection, diffWith }) =>
-      (await client.get('/v1/replay', {
-        query: { until, projection, diff_with: diffWith },
-      })) as StateCompared,
+    state: async (question) => (await ask(question)) as Replayed,
+    compare: async (question) => (await ask(question)) as StateCompared,
     verify: async () => await client.get('/v1/replay/verify'),
     close: () => {},
   };
@@ -53,28 +56,25 @@ async function agentSource(context: Context, timeoutMs?: number): Promise<Source
 async function fileSource(context: Context, path: string): Promise<Source> {
   const now = context.clock.now();
   const shown = <Result>(work: Promise<Result>) => withProgress(context, `replaying ${path}`, () => work);
-  const [{ openLogReader }, { momentOf, upTo }, { replay: fold }, { compareMoments }, { verifyFolds }] =
+  const [{ openLogReader }, { momentOf }, { differenceAt, stateAt }, { directoryOf }, { verifyFolds }] =
     await Promise.all([
       import('../../events/log/log.ts'),
       import('../../events/moment.ts'),
-      import('../../projections/replay.ts'),
-      import('../../projections/difference.ts'),
+      import('../../projections/replay-question.ts'),
+      import('../../projections/directory.ts'),
       import('../../projections/verify-log.ts'),
     ]);
   const log = openLogReader({ path });
-  const at = (text: string | undefined) => {
-    const moment = text === undefined ? undefined : momentOf(text, now);
-    return moment === undefined ? undefined : upTo(moment);
-  };
+  let directory: Directory | undefined;
+  const names = (): Directory => (directory ??= directoryOf(log));
+  const source = { log, history: log, nameOf: (id: string) => names().nameOf(id) };
+  const at = (text: string | undefined) => (text === undefined ? undefined : momentOf(text, now));
+  const asked = ({ until, projection, effective }: Question) =>
+    ({ until: at(until), projection, basis: effective ? 'effect' : 'made' }) as const;
   return {
-    find: async (name, as) =>
-      (await import('../../projections/directory.ts')).directoryOf(log).find(name, as),
-    state: async ({ until, projection }) => ({
-      ...(await shown(fold(log, log.origin, at(until), projection))),
-    }),
-    compare: async ({ until, diffWith, projection }) => ({
-      ...(await shown(compareMoments(log, log.origin, { from: at(diffWith), to: at(until), projection }))),
-    }),
+    find: (name, as) => names().find(name, as),
+    state: (question) => shown(stateAt(source, asked(question))),
+    compare: (question) => shown(differenceAt(source, at(question.diffWith), asked(question))),
     verify: async () => ({ ...(await shown(verifyFolds(log))) }),
     close: () => log.close(),
   };
@@ -89,6 +89,7 @@ function readQuestion(context: Context, input: Input): Question {
     until: moment('until'),
     diffWith: moment('diff-with'),
     projection: input.text('projection') as ProjectionName | undefined,
+    effective: readEffective(input),
   };
 }
 
@@ -128,6 +129,7 @@ export const replay: Run = async (context, input) => {
       const marks = result.changes.flatMap((change) => [change, ...change.fields].map(({ event }) => event));
       const names = await actorNames(marks, source);
       await context.output.either(result, () => differences(result, names, context.output.style));
+      noteLate(context, result.late, question.effective);
       return EXIT.success;
     }
     const state = await source.state(question);
@@ -135,8 +137,10 @@ export const replay: Run = async (context, input) => {
     // A state is a tree; YAML is the readable form of one.
     const { largeToYaml } = await import('../yaml-writer.ts');
     const last = state.last_change;
-    const shown = { ...state, last_change: last ? markText(last, await actorNames([last], source)) : null };
+    const { late, ...rest } = state;
+    const shown = { ...rest, last_change: last ? markText(last, await actorNames([last], source)) : null };
     await context.output.either(state, () => largeToYaml(shown));
+    noteLate(context, late, question.effective);
     return EXIT.success;
   } finally {
     source.close();

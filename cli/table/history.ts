@@ -25,6 +25,11 @@ export const UNTIL: Flag = {
   value: 'WHEN',
   summary: 'Only up to this position or time.',
 };
+export const EFFECTIVE: Flag = {
+  name: 'effective',
+  type: 'boolean',
+  summary: 'Select changes by when they took effect on the asked host, not by when they were made.',
+};
 export const RECENT: Flag = { ...SINCE, summary: 'Look back to this position or time (default 1h).' };
 const ACTOR: Flag = {
   name: 'actor',
@@ -158,8 +163,9 @@ export const REPLAY: Group = {
       name: 'replay',
       summary: 'Show the desired state as it was at a position or time.',
       description:
-        'Asks a running agent, or with --db reads a copy of its database, which needs no agent. Times refer to the ' +
-        `cluster clock, and positions to the log that is read. ${TIMES}`,
+        'Asks a running agent, or with --db reads a copy of its database, which needs no agent. A time selects the ' +
+        'changes that were made by then, and a note names those that took effect later. Positions refer to the log ' +
+        `that is read. ${TIMES}`,
       flags: [
         {
           name: 'until',
@@ -180,6 +186,7 @@ export const REPLAY: Group = {
           value: 'WHEN',
           summary: 'Show the changes between this moment and --until, each with its event.',
         },
+        EFFECTIVE,
         DB,
         {
           name: 'verify',
@@ -198,6 +205,7 @@ export const REPLAY: Group = {
           says: 'the routes back then',
         },
         { line: 'arctic replay --diff-with 10m', says: 'the changes of the last ten minutes' },
+        { line: 'arctic replay --until 08:30 --effective', says: 'the state that this host had then' },
         {
           line: 'arctic replay --db arctic.db --verify',
           says: 'check a copy of a database, without an agent',

@@ -133,6 +133,8 @@ export interface LogReader {
    * larger transaction comes whole, or only its beginning with `inParts`.
    */
   range(origin: PeerId, fromSeq: number, maxEvents: number, inParts?: boolean): readonly AnyEvent[];
+  /** Up to `limit` events of one chain from a sequence number on, whatever their transactions. */
+  chain(origin: PeerId, stream: Stream, fromSeq: number, limit: number): readonly AnyEvent[];
   get(id: EventId): AnyEvent | undefined;
   /** In order of position; all that fit the filter unless it has a limit. */
   read(filter: ReadFilter): readonly AnyEvent[];

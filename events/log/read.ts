@@ -120,6 +120,10 @@ export function createReads(queries: RowQueries, path: string): Reads {
       const [row] = lookUp(queries, { terms: [['id', '= ?', id]], limit: 1 });
       return row && decode(row, false);
     },
+    chain: (origin, stream, fromSeq, limit) =>
+      lookUp(queries, { terms: chainTerms(origin, stream, '>= ?', fromSeq), order: 'seq', limit }).map(
+        (row) => decode(row, false),
+      ),
     range(origin, fromSeq, maxEvents, inParts) {
       const events: AnyEvent[] = [];
       let from = fromSeq;

@@ -11,6 +11,12 @@ export const Moment = Type.String({
   description: `Either ${MOMENT_SHAPE}. A time without a zone is UTC. A day, minute or second is included whole.`,
 });
 
+/** A query parameter that chooses between the two times of a change. */
+export const Effective = Type.Boolean({
+  description:
+    'True: a time selects the changes by when they took effect on this host, not by when they were made.',
+});
+
 /** Throws INVALID_REQUEST naming the parameter. */
 export function momentIn(text: string, parameter: string, now: number): HistoryMoment {
   const moment = momentOf(text, now);

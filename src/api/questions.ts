@@ -4,8 +4,9 @@ import type { Cidr } from '../../events/brand.ts';
 import { checkNetwork, familyOf } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
-import { momentText, upTo } from '../../events/moment.ts';
+import { momentText } from '../../events/moment.ts';
 import { inSlices } from '../../events/slices.ts';
+import { upTo } from '../../events/two-times.ts';
 import { createRecentChanges, tellChange } from '../../projections/activity.ts';
 import { lifeOf, pathThrough } from '../../projections/life.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
@@ -14,7 +15,7 @@ import { recentRepairs } from '../../projections/repairs.ts';
 import type { Views } from '../../projections/views.ts';
 import type { ApiContext, App } from './context.ts';
 import { clientGone } from './http/client-gone.ts';
-import { Moment, momentIn, rangeIn, recentIn } from './moment.ts';
+import { Moment, momentIn, recentIn } from './moment.ts';
 import { serviceResource } from './resources.ts';
 import { strict } from './schemas/fields.ts';
 
@@ -118,7 +119,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
         lookUpRoute(state, identity.peerId, { destination, source }, context.networks()),
         clientGone(reply),
       );
-    const past = at && (await lookUpIn((await pastAt(projections.history, upTo(at))).fold));
+    const past = at && (await lookUpIn((await pastAt(projections.history, upTo(log, at, 'effect'))).fold));
     const { head } = log;
     const found = await lookUpIn(views);
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
@@ -127,7 +128,10 @@ export function questionEndpoints(app: App, context: ApiContext): void {
       address: query.address,
       from: query.from ?? null,
       at: until ?? null,
-      past: past ? routing(past, rangeIn({ until }, clock.now())) : null,
+      past:
+        at && past
+          ? routing(past, { until: 'position' in at ? at.position : log.positionAt(at.last) })
+          : null,
       now: routing(found, { until: head }),
       service: found.winner ? brief(serviceResource(context, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,

@@ -1,42 +1,43 @@
 import { Type } from 'typebox';
-import { upTo } from '../../events/moment.ts';
 import { PROJECTION_NAMES } from '../../projections/replay.ts';
+import { differenceAt, stateAt } from '../../projections/replay-question.ts';
 import { type ApiContext, type App, emptyBody } from './context.ts';
 import { clientGone } from './http/client-gone.ts';
-import { Moment, momentIn } from './moment.ts';
+import { Effective, Moment, momentIn } from './moment.ts';
 
 const ReplayQuery = Type.Object(
   {
     until: Type.Optional(Moment),
     projection: Type.Optional(Type.Union(PROJECTION_NAMES.map((name) => Type.Literal(name)))),
     diff_with: Type.Optional(Moment),
+    effective: Type.Optional(Effective),
   },
   { additionalProperties: false },
 );
 
 /** Past states of this peer, folded anew from its log beside the live ones. */
-export function replayEndpoints(app: App, { projections, clock }: ApiContext): void {
+export function replayEndpoints(app: App, { log, directory, projections, clock }: ApiContext): void {
   app.get(
     '/v1/replay',
     {
       schema: { querystring: ReplayQuery },
     },
     async (request, reply) => {
-      const { until, projection, diff_with } = request.query;
-      const to = until === undefined ? undefined : upTo(momentIn(until, 'until', clock.now()));
-      if (diff_with !== undefined)
-        return projections.compare(
-          {
-            from: upTo(momentIn(diff_with, 'diff_with', clock.now())),
-            to,
-            projection,
-          },
-          clientGone(reply),
-        );
-      return projections.replay({
-        ...(to === undefined ? {} : { until: to }),
-        ...(projection === undefined ? {} : { projection }),
-      });
+      const { until, projection, diff_with, effective } = request.query;
+      const question = {
+        until: until === undefined ? undefined : momentIn(until, 'until', clock.now()),
+        projection,
+        basis: effective ? 'effect' : 'made',
+      } as const;
+      const source = {
+        log,
+        history: { ...projections.history, signal: clientGone(reply) },
+        nameOf: directory.nameOf,
+      };
+      await log.indexed();
+      return diff_with === undefined
+        ? stateAt(source, question)
+        : differenceAt(source, momentIn(diff_with, 'diff_with', clock.now()), question);
     },
   );
 

@@ -72,4 +72,39 @@ export const ListedEvent = Type.Object(
   },
   strict,
 );
-export const EventList = listOf('events', ListedEvent);
+
+export const LateChanges = Type.Object(
+  {
+    host: Type.String({ description: 'Name of the peer that answers.' }),
+    changes: Type.Array(
+      Type.Object(
+        {
+          ...Type.Pick(Summary, ['id', 'position', 'type', 'text', 'actor_name']).properties,
+          origin: EventEnvelope.properties.origin,
+          origin_name: OriginName,
+          made_at: Time,
+          effective_at: Time,
+        },
+        strict,
+      ),
+      { description: 'The newest ten, oldest first. `effective_at` is the time on the host that answers.' },
+    ),
+    count: Type.Integer({ minimum: 0 }),
+    unexamined: Type.Integer({
+      minimum: 0,
+      description: 'Further late events that were too many to read. They may concern the question too.',
+    }),
+    joined_at: Nullable(Time, {
+      description:
+        'Set if the host joined after an asked time. The changes that it received then are not named.',
+    }),
+  },
+  {
+    ...strict,
+    description: 'Changes that were made on one side of an asked time and took effect here on the other.',
+  },
+);
+export const EventList = Type.Object(
+  { ...listOf('events', ListedEvent).properties, late: Type.Optional(LateChanges) },
+  strict,
+);

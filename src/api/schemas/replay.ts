@@ -1,6 +1,7 @@
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { EventEnvelope } from '../../../events/schema-check.ts';
+import { LateChanges } from './events.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 const Mark = Type.Object(
@@ -33,6 +34,7 @@ export const Replayed = Type.Object(
     events: Type.Integer({ minimum: 0 }),
     digest: Type.String(),
     state: Type.Record(Type.String(), Type.Unknown()),
+    late: Type.Optional(LateChanges),
   },
   strict,
 );
@@ -42,6 +44,7 @@ export const StateCompared = Type.Object(
   {
     from: MomentSummary,
     to: MomentSummary,
+    late: Type.Optional(LateChanges),
     changes: Type.Array(
       Type.Object(
         {

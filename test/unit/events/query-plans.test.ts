@@ -124,6 +124,7 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   recalling: () => atOnce(log.recalling('key')),
   recallsPrefix: () => log.recallsPrefix('k'),
   range: () => log.range(origin, 2_200, 10),
+  chain: () => log.chain(origin, 'config', 2_200, 10),
   get: () => log.get(id),
   countTypes: () => log.countTypes(first, last),
   chains: log.chains,
