@@ -1,5 +1,6 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
 import { utcText } from '../events/moment.ts';
+import { lengthText } from '../events/period.ts';
 import type { Answer, BriefService, ItemOf } from './answers.ts';
 import { fold } from './output.ts';
 import { readStatus } from './service-status.ts';
@@ -8,6 +9,7 @@ import { printable } from './terminal.ts';
 type History = Answer<'GET /v1/history'>;
 type LifeEvent = ItemOf<History['events']>;
 type Path = Omit<ItemOf<History['access']>, 'opened' | 'closed'>;
+type Period = ItemOf<History['periods']>;
 type Repair = ItemOf<Answer<'GET /v1/activity'>['repaired']>;
 
 /** One entry of a list, safe for a terminal and folded under itself. Nothing is folded in a pipe. */
@@ -22,6 +24,12 @@ export const authorText = ({ actor, actor_name, origin_name }: LifeEvent): strin
 
 export const lifeLine = (event: LifeEvent): string =>
   `${utcText(event.time)}  ${event.text} (by ${authorText(event)})`;
+
+/** `2026-03-01 12:00:07 UTC for 36 s`. */
+export const periodSpan = ({ from, until }: Period, now: number): string =>
+  until === null
+    ? `${utcText(from)} and ongoing, ${lengthText(now - Date.parse(from))}`
+    : `${utcText(from)} for ${lengthText(Date.parse(until) - Date.parse(from))}`;
 
 /** `london or rome`. */
 export const exitsText = ({ target_peer, fallback_peers = [] }: Path): string =>

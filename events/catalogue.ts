@@ -22,16 +22,19 @@ import {
 } from './catalogue/invitation.ts';
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
 import {
+  AgentCrashed,
   AgentStarted,
   AgentStopped,
   CheckpointInconsistent,
   ClockSkewDetected,
   DriftFound,
   DriftRepaired,
+  GuardLifted,
   HandshakeFailed,
   HandshakeSucceeded,
   LogRestored,
   LogResumed,
+  LogStalled,
   OriginQuarantined,
   PeerReachable,
   PeerUnreachable,
@@ -154,6 +157,14 @@ export const CATALOGUE = {
   ),
   'agent.started': row('local', 1, AgentStarted, 'The agent started.'),
   'agent.stopped': row('local', 1, AgentStopped, 'The agent stopped in order.'),
+  'agent.crashed': row(
+    'local',
+    1,
+    AgentCrashed,
+    'The previous run of the agent ended without a recorded stop.',
+  ),
+  'guard.lifted': row('local', 1, GuardLifted, 'The guard was removed while no agent ran.'),
+  'log.stalled': row('local', 1, LogStalled, 'The log is writable again after a time in which it was not.'),
   'log.restored': row('local', 1, LogRestored, 'The event log was replaced with a backup.'),
   'log.resumed': row('local', 1, LogResumed, 'A restored host accepts changes again.'),
   'handshake.succeeded': row('local', 1, HandshakeSucceeded, 'A handshake gave a new session.'),
@@ -167,6 +178,13 @@ export const CATALOGUE = {
     'This host cannot carry new connections of a service to its target.',
   ),
   'service.reachable': row('local', 1, ServiceReachable, 'Connections of a service are carried again.'),
+  'service.tunnel_down': row(
+    'local',
+    1,
+    ServiceUnreachable,
+    'No tunnel of a service answers, while its TCP is carried.',
+  ),
+  'service.tunnel_up': row('local', 1, ServiceReachable, 'Non-TCP traffic of a service is carried again.'),
   'service.exit_changed': row(
     'local',
     1,

@@ -108,6 +108,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'license.state_changed': (d) => `license ${d.license_id} went from ${d.from ?? 'none'} to ${d.to}`,
   'agent.started': (d) => `agent ${d.version} started on Linux ${d.kernel}, Node ${d.node}`,
   'agent.stopped': (d) => `agent stopped: ${d.reason}`,
+  'agent.crashed': (d) =>
+    `the previous run of the agent ended uncleanly; last known alive at ${d.last_alive_at}`,
+  'guard.lifted': () => 'guard lifted: services with on_failure reject go directly until the agent starts',
+  'log.stalled': (d) => `the log could not be written since ${d.since}; the events that waited follow`,
   'log.restored': (d) =>
     `log restored to position ${d.position}, from the backup of ${time(Date.parse(d.backup_created_at))}`,
   'log.resumed': ({ caught_up_with: member }, _, name) =>
@@ -120,6 +124,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'peer.reachable': (d, _, name) => `peer ${name(d.peer_id)} reachable again`,
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,
   'service.reachable': (_, entity, name) => `target of service ${name(entity)} reachable again`,
+  'service.tunnel_down': (d, entity, name) => `tunnel of service ${name(entity)} down: ${d.reason}`,
+  'service.tunnel_up': (_, entity, name) => `tunnel of service ${name(entity)} up again`,
   'service.exit_changed': (d, entity, name) =>
     `${d.plane === 'tcp' ? 'TCP' : 'non-TCP traffic'} of service ${name(entity)} switched to exit ${name(d.peer_id)}${d.reason === null ? '' : `: ${d.reason}`}`,
   'tunnel.passed_by': (_, entity, name) =>

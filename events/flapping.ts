@@ -86,6 +86,27 @@ export function* dampedOf(log: DampedLog, entity: string): Generator<readonly An
   for (const summary of summariesAfter(log, first.position)) yield unpackSummary(log, summary, { entity });
 }
 
+/** The end of a series repeats its last events for readers that know no summaries. Nothing happened at that time. */
+function isRepeat(log: DampedLog, { position, type, stream, correlation_id }: AnyEvent): boolean {
+  if (stream !== 'local' || type.startsWith('flapping.')) return false;
+  const filter = { types: ['flapping.ended'], until: position, limit: 1 };
+  const ended = log.pages(filter, { reverse: true }).next().value?.[0];
+  return (
+    ended?.correlation_id === correlation_id && log.recordedAt(ended.position) === log.recordedAt(position)
+  );
+}
+
+/** For readers that also unpack the summaries. */
+export function* withoutRepeats(
+  log: DampedLog,
+  pages: Iterable<readonly AnyEvent[]>,
+): Generator<readonly AnyEvent[]> {
+  const first = log.pages({ types: ['flapping.ended'], limit: 1 }).next().value?.[0]?.position ?? Infinity;
+  for (const page of pages)
+    if ((page.at(-1)?.position ?? 0) < first) yield page;
+    else for (const event of page) yield isRepeat(log, event) ? [] : [event];
+}
+
 /** The log as seen from one moment, damped events included. */
 export interface Surroundings {
   /** The events up to the moment, newest first. */
@@ -120,13 +141,23 @@ export function surroundings(
     for (const [index, { after, at_ms }] of summary.data.occurrences.entries())
       if (after === position && ms !== undefined && at_ms <= ms) moment = placeOf(summary, after, index);
 
+  /** Continues with the original of a repeated event. The repeat stands in for one that is too many summaries away. */
+  function* beforeRepeat(repeat: AnyEvent, filter: DampedFilter): Generator<AnyEvent, undefined> {
+    const earlier = surroundings(log, { position: (repeat.position - 1) as Position }).before(filter);
+    const { value: original } = earlier.next();
+    if (original === undefined || Number.isInteger(original.position)) yield repeat;
+    if (original !== undefined) yield original;
+    yield* earlier;
+  }
+
   function* merged(filter: DampedFilter, reverse: boolean): Generator<AnyEvent, undefined> {
     const order = (a: AnyEvent, b: AnyEvent) => (reverse ? -1 : 1) * (a.position - b.position);
     const damped = nearby.flatMap((summary) => unpackSummary(log, summary, filter)).sort(order);
     for (const page of log.pages({ ...filter, limit: 4 }, { reverse }))
       for (const event of page) {
         yield* damped.splice(0, damped.findLastIndex((one) => order(one, event) < 0) + 1);
-        yield event;
+        if (nearby.length === 0 || !isRepeat(log, event)) yield event;
+        else if (reverse) return yield* beforeRepeat(event, filter);
       }
     yield* damped;
   }

@@ -4,13 +4,14 @@ import { actorName, describeEvent, type NameOf } from '../events/describe.ts';
 import type { AnyEvent, ArcticEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
 import { type DampedLog, type Surroundings, surroundings } from '../events/flapping.ts';
+import { type Gap, gapAt, gapBetween, lastBoundary, nextBoundary, type RunLog } from '../events/gaps.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader } from '../events/log/contract.ts';
+import { CAUSES } from '../events/period.ts';
 import type { DesiredName } from './desired/contract.ts';
 import { desiredThen } from './desired-then.ts';
 import { namesIn } from './names.ts';
 import type { EventSource } from './past.ts';
-import { restoreAfter } from './restore-gap.ts';
 import { timeOf } from './stamp.ts';
 import type { Views } from './views.ts';
 
@@ -23,7 +24,7 @@ const FOLLOWS = {
 } as const satisfies Record<string, DesiredName>;
 export type FollowerName = keyof typeof FOLLOWS;
 
-type History = Pick<LogReader, 'head' | 'positionAt'> & DampedLog;
+type History = Pick<LogReader, 'head' | 'positionAt'> & DampedLog & RunLog;
 type Passed = 'reconcile.applied' | 'drift.repaired';
 type Transition = { [T in Passed | 'reconcile.failed' | 'drift.found']: ArcticEvent<T> }[
   | Passed
@@ -222,6 +223,7 @@ export async function driftAt(
     .next().value ?? [undefined];
   const names = Object.keys(FOLLOWS) as FollowerName[];
   const around = surroundings(log, { ...moment, position });
+  const gap = gapAt(log, { position, ms });
   const last = new Map(names.map((name) => [name, newest(around, name)]));
   const passes = names.flatMap((name) => {
     const event = last.get(name);
@@ -232,7 +234,7 @@ export async function driftAt(
     stateThen(log, {
       name,
       position,
-      ms,
+      gap,
       around,
       last: last.get(name),
       agent: agent as AnyEvent | undefined,
@@ -254,7 +256,7 @@ const newest = (around: Surroundings, reconciler: string) =>
 interface Then {
   readonly name: FollowerName;
   readonly position: Position;
-  readonly ms: number;
+  readonly gap: Gap | undefined;
   readonly desired: string | null;
   /** The desired state has changed since the last pass. */
   readonly isOutdated: boolean;
@@ -265,26 +267,24 @@ interface Then {
 
 function stateThen(
   log: History,
-  { name: reconciler, position, ms, around, last, agent, desired, isOutdated }: Then,
+  { name: reconciler, position, gap, around, last, agent, desired, isOutdated }: Then,
 ): StateThen {
   const whenOf = (event: AnyEvent): string => isoTime(happenedAt(log, event));
   const nothing = { by: null, differences: [], until: null };
   const digests = { desired_digest: desired, applied_digest: null };
-  const observed = Math.max(last?.position ?? 0, agent?.type === 'agent.stopped' ? agent.position : 0);
-  const restore = restoreAfter(log, observed as Position, { position, ms });
-  if (restore !== undefined) {
-    const text = `no record exists between the backup of ${restore.data.backup_created_at} and its restore at ${whenOf(restore)}`;
+  if (gap !== undefined) {
+    const { cause, from, end } = gap;
     return {
       reconciler,
       state: 'unknown',
-      text,
+      text: `${CAUSES[cause]}: no record exists ${end ? `between ${isoTime(from)} and ${whenOf(end)}` : `after ${isoTime(from)}`}`,
       ...digests,
       desired_digest: null,
-      event_id: restore.id,
+      event_id: end?.id ?? null,
       ...nothing,
     };
   }
-  if (agent?.type === 'agent.stopped' && (last === undefined || last.position < agent.position)) {
+  if (agent?.type === 'agent.stopped') {
     const text = `the agent had stopped at ${whenOf(agent)}`;
     return { reconciler, state: 'stopped', text, ...digests, event_id: agent.id, ...nothing };
   }
@@ -292,10 +292,22 @@ function stateThen(
     const text = 'no pass is recorded by then';
     return { reconciler, state: 'unknown', text, ...digests, event_id: null, ...nothing };
   }
-  const next = (types: readonly Transition['type'][]) =>
-    around.next({ entity: entityOf(reconciler), types }) as Transition | undefined;
-  const ended = (event: Transition | undefined): StateThen['until'] =>
-    event === undefined ? null : { time: whenOf(event), event_id: event.id };
+  if (agent !== undefined && last.position < agent.position) {
+    const text = `the agent had started at ${whenOf(agent)} and had completed no pass`;
+    return { reconciler, state: 'pending', text, ...digests, event_id: agent.id, ...nothing };
+  }
+  const end = nextBoundary(log, position);
+  const next = (types: readonly Transition['type'][]) => {
+    const event = around.next({ entity: entityOf(reconciler), types }) as Transition | undefined;
+    return event && end && event.position > end.position ? undefined : event;
+  };
+  /** No state is known to outlast its run of the agent. */
+  const ended = (event: Transition | undefined): StateThen['until'] => {
+    if (event !== undefined) return { time: whenOf(event), event_id: event.id };
+    if (end === undefined) return null;
+    const from = gapBetween(log, lastBoundary(log, position), end)?.from;
+    return { time: from === undefined ? whenOf(end) : isoTime(from), event_id: end.id };
+  };
   const told = { reconciler, desired_digest: desired, event_id: last.id, by: culpritOf(last) };
   const at = whenOf(last);
   switch (last.type) {

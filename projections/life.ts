@@ -5,7 +5,7 @@ import { familyOf, isCidr } from '../events/cidr.ts';
 import { actorName, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
-import { type DampedLog, dampedOf } from '../events/flapping.ts';
+import { type DampedLog, dampedOf, withoutRepeats } from '../events/flapping.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Moment } from '../events/moment.ts';
@@ -54,6 +54,8 @@ export interface Life {
   readonly event_count: number;
   readonly access: readonly Access[];
   readonly access_count: number;
+  /** Ids of the services that led to the network at any time. */
+  readonly leading: readonly string[];
 }
 
 /** Routine that would bury the changes. */
@@ -187,7 +189,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   }
   // The outages of a service belong to its own life, not to that of its routes and networks.
   for (const { id: entity } of typeof of === 'string' ? [] : of)
-    for (const pages of [log.pages({ entity, stream: 'local' }), dampedOf(log, entity)])
+    for (const pages of [withoutRepeats(log, log.pages({ entity, stream: 'local' })), dampedOf(log, entity)])
       for (const page of pages) {
         for (const event of page) if (!ROUTINE.has(event.type)) keep({ event, ms: happenedAt(log, event) });
         yield;
@@ -203,7 +205,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     if (!isAfter(whenOf(opened), until) && !(closed && hasEnded(whenOf(closed), since))) access.push(period);
     yield;
   }
-  return { events, event_count: count, access: access.slice(-limit), access_count: access.length };
+  const leading = [...new Set(periods.map(({ service_id }) => service_id))];
+  return { leading, events, event_count: count, access: access.slice(-limit), access_count: access.length };
 }
 
 interface When {

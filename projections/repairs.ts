@@ -2,7 +2,13 @@
 import type { Position } from '../events/brand.ts';
 import type { AnyEvent, ArcticEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
-import { type DampedLog, summariesAfter, surroundings, unpackSummary } from '../events/flapping.ts';
+import {
+  type DampedLog,
+  summariesAfter,
+  surroundings,
+  unpackSummary,
+  withoutRepeats,
+} from '../events/flapping.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Work } from '../events/slices.ts';
@@ -26,7 +32,7 @@ type Finding = ArcticEvent<'drift.found'>;
 
 function* findingsAfter(log: DampedLog, after: Position): Generator<readonly AnyEvent[]> {
   const filter = { types: ['drift.found'], after };
-  yield* log.pages({ ...filter, limit: 32 });
+  yield* withoutRepeats(log, log.pages({ ...filter, limit: 32 }));
   for (const summary of summariesAfter(log, after)) yield unpackSummary(log, summary, filter);
 }
 

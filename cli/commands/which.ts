@@ -1,9 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
+import { lapseText } from '../../events/period.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { readBound } from '../filters.ts';
 import { momentLabel } from '../moment.ts';
-import { carriageText, entry, lifeLine, pathText } from '../story.ts';
+import { carriageText, entry, lifeLine, pathText, periodSpan } from '../story.ts';
 
 type Which = Answer<'GET /v1/which'>;
 
@@ -15,7 +16,8 @@ const REASONS = {
 } as const;
 
 function describe(
-  { host, address, from, at, past, now, service, local }: Which,
+  { host, address, from, at, past, period, now, service, local }: Which,
+  time: number,
   columns: number | undefined,
 ): string {
   const { route, others, other_count } = past ?? now;
@@ -33,6 +35,14 @@ function describe(
     ...(others.length === 0 ? [] : ['Other routes to this address:']),
     ...others.map((other) => entry(`${pathText(other)} (${REASONS[other.reason]})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
+    // An older agent sends no `period`.
+    ...(past?.route && period !== undefined
+      ? [
+          heading(
+            `Then: ${period ? `${lapseText(period)}; from ${periodSpan(period, time)}` : 'carried and encrypted'}`,
+          ),
+        ]
+      : []),
     heading(`Now: ${way}`),
     '',
   ].join('\n');
@@ -42,6 +52,6 @@ export const which: Run = async (context, input) => {
   const query = { address: input.arg(0), from: input.text('from'), at: readBound(context, input, 'at') };
   const client = await context.hostClient();
   const answer = await client.get('/v1/which', { query });
-  await context.output.either(answer, () => describe(answer, context.output.columns));
+  await context.output.either(answer, () => describe(answer, context.clock.now(), context.output.columns));
   return EXIT.success;
 };

@@ -28,7 +28,7 @@ purge_settings() {
 
 purge_data() {
   purge_log
-  purge_files arctic.db.damaged peer.key.retired-* history.mark
+  purge_files arctic.db.damaged peer.key.retired-* history.mark alive.mark
   for copy in before-restore-????-??-??T*Z .backup-?????? .restore-??????; do
     if [ -L "$copy" ] || [ ! -d "$copy" ]; then continue; fi
     case $copy in .*) [ -e "$copy/arctic.db" ] || continue ;; esac

@@ -20,6 +20,11 @@ export const AgentStarted = Type.Object(
   strict,
 );
 export const AgentStopped = Type.Object({ reason: Reason }, strict);
+/** Follows `agent.started` in its transaction. */
+export const AgentCrashed = Type.Object({ last_alive_at: TimestampField }, strict);
+export const GuardLifted = Type.Object({}, strict);
+/** `since`: the first write that failed. The events that waited follow, dated too late. */
+export const LogStalled = Type.Object({ since: TimestampField }, strict);
 /** `position`: the last event of the backup. Local events between the backup and this event are lost. */
 export const LogRestored = Type.Object(
   { backup_created_at: TimestampField, position: Type.Integer({ minimum: 0 }) },

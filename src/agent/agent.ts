@@ -1,5 +1,6 @@
 /** The composition root: makes the parts, starts them in order and stops them in reverse. It decides nothing. */
 import { release } from 'node:os';
+import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { loadGuard } from '../host/cleanup.ts';
 import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
@@ -10,6 +11,7 @@ import { wireDecisions } from './decisions.ts';
 import { wireEnforcement } from './enforcement.ts';
 import { startEngines } from './engines.ts';
 import { wirePeering } from './peering.ts';
+import { createRunRecord } from './run-record.ts';
 import { Unwinding } from './unwinding.ts';
 
 export interface StartOptions {
@@ -58,32 +60,34 @@ async function assemble(
   const decisions = wireDecisions(core, peering);
   const api = wireApi(core, peering, engines, enforcement, decisions);
 
-  const { identity, version, record, damper } = core;
+  const { identity, version, damper } = core;
+  const run = createRunRecord(join(settings.dataDir, 'alive.mark'), {
+    ...core,
+    isRecorded: enforcement.isRecorded,
+  });
+  const recordStop = (reason: string): void => {
+    damper.stop();
+    run.stop(reason);
+  };
   await undo.start('damper', damper);
-  record([
-    {
-      type: 'agent.started',
-      entity: identity.peerId,
-      data: { version, node: process.version, kernel: release() },
-    },
-  ]);
-  const listening = await undo.start('API', api);
-  decisions.watchLicense();
-  await enforcement.start();
-  await peering.start();
-  await undo.start('announcement', decisions.announcement);
-  await undo.start('failover', enforcement.failover);
-  logger.info({ version, peer_id: identity.peerId, port: listening.port }, 'the agent is running');
+  run.start({ version, node: process.version, kernel: release() });
+  try {
+    const { port } = await undo.start('API', api);
+    decisions.watchLicense();
+    await enforcement.start();
+    await peering.start();
+    await undo.start('announcement', decisions.announcement);
+    await undo.start('failover', enforcement.failover);
+    logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
+  } catch (error) {
+    recordStop(`the start failed: ${error instanceof Error ? error.message : String(error)}`);
+    throw error;
+  }
 
   return {
     async stop(reason) {
       logger.info({ reason }, 'stopping');
-      damper.stop();
-      try {
-        record([{ type: 'agent.stopped', entity: identity.peerId, data: { reason } }]);
-      } catch (error) {
-        logger.warn({ err: error }, 'could not record the stop');
-      }
+      recordStop(reason);
       await undo.run();
       logger.info('stopped');
     },

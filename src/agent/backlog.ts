@@ -1,5 +1,6 @@
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { isoTime } from '../../events/hlc.ts';
 import { LogError } from '../../events/log/errors.ts';
 
 const RETRY_MS = 1_000;
@@ -7,20 +8,25 @@ const RETRY_MS = 1_000;
 const MOST_RECORDS = 1_000;
 
 export interface BacklogDeps {
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'now'>;
+  /** This host. */
+  readonly entity: string;
   readonly append: (events: readonly AnyNewEvent[]) => void;
   readonly logger: { error(fields: object, text: string): void };
 }
 
 /** Records the events of the data plane and never throws. While the disk is full they wait in memory, in order. */
-export function createBacklog({ clock, append, logger }: BacklogDeps) {
+export function createBacklog({ clock, entity, append, logger }: BacklogDeps) {
   const waiting: (readonly AnyNewEvent[])[] = [];
   let cancelRetry: (() => void) | undefined;
+  /** The first write that failed. */
+  let since: string | undefined;
 
   function flush(): void {
     for (let events = waiting[0]; events !== undefined; events = waiting[0]) {
       try {
-        append(events);
+        append(since === undefined ? events : [{ type: 'log.stalled', entity, data: { since } }, ...events]);
+        since = undefined;
       } catch (error) {
         if (error instanceof LogError) {
           if (cancelRetry === undefined)
@@ -28,6 +34,7 @@ export function createBacklog({ clock, append, logger }: BacklogDeps) {
               { reason: error.message },
               'cannot record events; they wait until the log is writable',
             );
+          since ??= isoTime(clock.now());
           cancelRetry = clock.after(RETRY_MS, flush);
           return;
         }
@@ -48,6 +55,7 @@ export function createBacklog({ clock, append, logger }: BacklogDeps) {
       if (waiting.length > MOST_RECORDS) waiting.shift();
       if (waiting.length === 1) flush();
     },
+    isEmpty: (): boolean => waiting.length === 0,
     stop: (): void => cancelRetry?.(),
   };
 }

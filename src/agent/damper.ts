@@ -15,6 +15,8 @@ const REVIEW_MS = 60_000;
 const SUMMARY_MS = 300_000;
 /** Bounds the size of one event: 1,000 ids are 33 KB. */
 const MOST_ENTITIES = 1_000;
+/** Bounds the memory of the summaries that wait for room on the disk. */
+const MOST_WAITING = 256;
 
 interface Rule {
   /** Events of one entity and topic are counted together. */
@@ -35,6 +37,8 @@ const RULES: Partial<Record<EventType, Rule>> = {
   'peer.reachable': outage('contact'),
   'service.unreachable': outage('contact'),
   'service.reachable': outage('contact'),
+  'service.tunnel_down': outage('tunnel'),
+  'service.tunnel_up': outage('tunnel'),
   'tunnel.passed_by': outage('tunnel'),
   'tunnel.resumed': outage('tunnel'),
   'handshake.succeeded': { topic: 'session', free: 6 },
@@ -50,7 +54,7 @@ const ruleOf = (event: AnyNewEvent): Rule | undefined =>
   event.type === 'service.exit_changed' ? outage(event.data.plane) : RULES[event.type];
 
 /** Damping begins with a recovery, so a program that knows no summaries sees one long outage. */
-const beginsOutage = ({ type }: AnyNewEvent): boolean => /\.(unreachable|passed_by)$/.test(type);
+const beginsOutage = ({ type }: AnyNewEvent): boolean => /\.(unreachable|passed_by|tunnel_down)$/.test(type);
 
 /** Events of one entity and topic, with no pause of `CALM_MS` between them. */
 interface Series {
@@ -103,6 +107,12 @@ function extended({ id, data }: Summary, packed: Packed, at_ms: number, after: n
   return { id, data: { events, occurrences: [...data.occurrences, { event, at_ms, after }] } };
 }
 
+/** Readers order the events of two summaries by their positions, so these must differ. */
+const placedAfter = ({ id, data }: Summary, after: number): Summary => ({
+  id,
+  data: { ...data, occurrences: data.occurrences.map((one) => ({ ...one, after })) },
+});
+
 export function createDamper({ clock, log, newId, append, onError }: DamperDeps) {
   const allSeries = new Map<string, Series>();
   /** By entity and state: the newest event, if it was damped. */
@@ -111,6 +121,9 @@ export function createDamper({ clock, log, newId, append, onError }: DamperDeps)
   const passes = new Map<string, number>();
   let lastChange = 0;
   let open: Summary | undefined;
+  /** Closed summaries that could not be appended yet, oldest first. */
+  const waiting: Summary[] = [];
+  let isSaved = true;
   let summaryDue = 0;
   let cancelReview: (() => void) | undefined;
   let unsubscribe: (() => void) | undefined;
@@ -125,8 +138,28 @@ export function createDamper({ clock, log, newId, append, onError }: DamperDeps)
   }
 
   function appendSummary(): void {
-    if (open !== undefined) append([{ type: 'flapping.summarised', entity: FLAPPING, ...open }]);
+    // The oldest stays, because the saved row holds it.
+    if (open !== undefined && waiting.push(open) > MOST_WAITING) waiting.splice(1, 1);
     open = undefined;
+    appendWaiting();
+    isSaved = true;
+  }
+
+  function appendWaiting(): void {
+    for (let summary = waiting[0]; summary !== undefined; summary = waiting[0]) {
+      append([{ type: 'flapping.summarised', entity: FLAPPING, ...summary }]);
+      waiting.shift();
+      if (waiting[0] !== undefined) waiting[0] = placedAfter(waiting[0], log.head);
+      else open &&= placedAfter(open, log.head);
+    }
+  }
+
+  /** The row has room for one summary, and a waiting one must not be overwritten. */
+  function save(): void {
+    isSaved = false;
+    appendWaiting();
+    log.meta.set(FLAPPING, JSON.stringify(open));
+    isSaved = true;
   }
 
   function hold(packed: Packed): void {
@@ -144,7 +177,7 @@ export function createDamper({ clock, log, newId, append, onError }: DamperDeps)
   function review(calmSince: number): void {
     const isOver = ({ lastAt }: Series): boolean => lastAt <= calmSince;
     const ended = [...allSeries.values()].filter((series) => series.damped && isOver(series));
-    if (ended.length > 0 || clock.monotonic() >= summaryDue) appendSummary();
+    if (ended.length > 0 || !isSaved || clock.monotonic() >= summaryDue) appendSummary();
     const last = [...unwritten].filter(([, { series }]) => isOver(series));
     if (ended.length > 0)
       append([...notices('flapping.ended', ended), ...last.map(([, { event }]) => event)]);
@@ -153,7 +186,7 @@ export function createDamper({ clock, log, newId, append, onError }: DamperDeps)
   }
 
   function schedule(): void {
-    if (allSeries.size === 0 && open === undefined) return;
+    if (allSeries.size === 0 && open === undefined && waiting.length === 0) return;
     cancelReview ??= clock.after(REVIEW_MS, () => {
       cancelReview = undefined;
       attempt(() => review(clock.monotonic() - CALM_MS));
@@ -212,10 +245,13 @@ export function createDamper({ clock, log, newId, append, onError }: DamperDeps)
         }
       }
       for (const packed of pack(held)) hold(packed);
-      if (held.length > 0) attempt(() => log.meta.set(FLAPPING, JSON.stringify(open)));
+      if (held.length > 0) attempt(save);
       schedule();
       return [...written, ...notices('flapping.started', begun)];
     },
+
+    /** False while a crash would lose damped events. */
+    isSaved: (): boolean => isSaved,
 
     stop(): void {
       unsubscribe?.();

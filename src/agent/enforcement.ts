@@ -29,7 +29,12 @@ export function wireEnforcement(
   { engine, tunnel }: Engines,
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
-  const backlog = createBacklog({ clock: core.writerClock, append: core.record, logger });
+  const backlog = createBacklog({
+    clock: core.writerClock,
+    entity: identity.peerId,
+    append: core.record,
+    logger,
+  });
   undo.add('backlog', backlog.stop);
   const record: Core['record'] = (events) =>
     log.writes.whenFree(() => backlog.record(core.damper.damp(events)));
@@ -115,6 +120,7 @@ export function wireEnforcement(
   return {
     reconcilers,
     failover,
+    isRecorded: (): boolean => backlog.isEmpty() && core.damper.isSaved(),
     guardFacts: guard.facts,
     serviceState: (service: ServiceView) =>
       serviceState({ isClone, clock, views, localPeer: identity.peerId, reconcilers, detours }, service),

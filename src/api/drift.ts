@@ -29,16 +29,21 @@ export function driftEndpoints(app: App, context: ApiContext): void {
     const signal = clientGone(reply);
     await log.indexed();
     const { at } = request.query;
+    const host = views.peers.get(identity.peerId)?.name ?? identity.peerId;
     if (at !== undefined) {
       const moment = momentIn(at, 'at', clock.now());
       // Of a day that is not over, the time until now: what comes after it nobody knows.
       const then = 'position' in moment ? moment : { ms: Math.min(moment.last, clock.now()) };
-      return driftAt(log, identity.peerId, then, { ...context.projections.history, signal });
+      return {
+        host,
+        ...(await driftAt(log, identity.peerId, then, { ...context.projections.history, signal })),
+      };
     }
     const lastPass = new Map(reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
     const { since, range } = recentIn(request.query.since, log, clock.now());
     const reports = await reconcilers.drift();
     return {
+      host,
       drift: reports.some((report) => report.differences.length > 0),
       repaired_since: since,
       ...(await inSlices(recentRepairs(log, range), signal)),

@@ -8,9 +8,11 @@ import { momentText } from '../../events/moment.ts';
 import { inSlices } from '../../events/slices.ts';
 import { upTo } from '../../events/two-times.ts';
 import { createRecentChanges, tellChange } from '../../projections/activity.ts';
+import { historyPeriods, namedPeriod } from '../../projections/history-periods.ts';
 import { lifeOf, pathThrough } from '../../projections/life.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
 import { pastAt } from '../../projections/past.ts';
+import { instant, periodsOf } from '../../projections/periods.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import type { Views } from '../../projections/views.ts';
 import type { ApiContext, App } from './context.ts';
@@ -82,7 +84,10 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
     const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
     const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
-    return { ...found, network, ...(await inSlices(lifeOf(log, nameOf, question), clientGone(reply))) };
+    const { leading, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
+    const services = [...leading, ...found.matches.flatMap(({ kind, id }) => (kind === 'service' ? id : []))];
+    const periods = historyPeriods(log, nameOf, { ...question, services }, network ? life.access : undefined);
+    return { ...found, network, ...life, ...(await inSlices(periods, clientGone(reply))) };
   });
 
   function routing({ winner, others, otherCount }: Lookup, range: ReadFilter) {
@@ -120,6 +125,9 @@ export function questionEndpoints(app: App, context: ApiContext): void {
         clientGone(reply),
       );
     const past = at && (await lookUpIn((await pastAt(projections.history, upTo(log, at, 'effect'))).fold));
+    const services = past?.winner ? [past.winner.service.id] : [];
+    const period =
+      at && (await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods[0];
     const { head } = log;
     const found = await lookUpIn(views);
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
@@ -132,6 +140,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
         at && past
           ? routing(past, { until: 'position' in at ? at.position : log.positionAt(at.last) })
           : null,
+      period: period ? namedPeriod(log, nameOf, period) : null,
       now: routing(found, { until: head }),
       service: found.winner ? brief(serviceResource(context, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,

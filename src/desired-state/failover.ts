@@ -25,6 +25,8 @@ export interface FailoverDeps {
 const REVIEW_EVERY_MS = 1_000;
 const PLANES = ['tcp', 'tunnel'] as const;
 
+const lacksTunnelOnly = (paths: ServicePaths | undefined) => (paths?.tcp.fault ? null : paths?.tunnel.fault);
+
 function* switches(
   entity: ServiceId,
   first: PeerId,
@@ -35,6 +37,9 @@ function* switches(
   if (fault && !before?.tcp.fault)
     yield { type: 'service.unreachable', entity, data: { reason: fault.reason } };
   if (!fault && before?.tcp.fault) yield { type: 'service.reachable', entity, data: {} };
+  const [had, has] = [before, now].map(lacksTunnelOnly);
+  if (has && !had) yield { type: 'service.tunnel_down', entity, data: { reason: has.reason } };
+  if (had && !has && !fault) yield { type: 'service.tunnel_up', entity, data: {} };
   for (const plane of PLANES) {
     const { exit, skipped, fault: none } = now[plane];
     if (none === null && exit !== (before?.[plane].exit ?? first))

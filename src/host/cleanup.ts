@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { createIds, newCorrelationId } from '../../events/ids.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLog } from '../../events/log/log.ts';
 import { readPeerKey } from '../identity/peer-key.ts';
@@ -31,6 +32,8 @@ interface HeldMemory {
   readonly memory: SysctlMemory;
   /** Why there is none. */
   readonly lacking: string | undefined;
+  /** Records the removal of the guard. A full disk must not prevent that removal, so it never throws. */
+  noteLifted(): void;
   release(): void;
 }
 
@@ -44,6 +47,7 @@ function openMemory(dataDir: Settings['dataDir']): HeldMemory {
   const none = (lacking: string): HeldMemory => ({
     memory: { get: () => undefined, set: () => undefined },
     lacking,
+    noteLifted: () => undefined,
     release: () => undefined,
   });
   if (!existsSync(path)) return none(`there is no ${path}`);
@@ -54,7 +58,17 @@ function openMemory(dataDir: Settings['dataDir']): HeldMemory {
       { path, origin: identity.peerId, verify: 'none' },
       { signer: identity, clock: systemClock, random: systemRandom, onError: () => undefined },
     );
-    return { memory: log.meta, lacking: undefined, release: () => log.close() };
+    const noteLifted = (): void => {
+      try {
+        log.append([{ type: 'guard.lifted', entity: identity.peerId, data: {} }], {
+          actor: { kind: 'system', id: null, address: null },
+          correlationId: newCorrelationId(createIds({ clock: systemClock, random: systemRandom })),
+        });
+      } catch (error) {
+        if (!(error instanceof ArcticError)) throw error;
+      }
+    };
+    return { memory: log.meta, lacking: undefined, noteLifted, release: () => log.close() };
   } catch (error) {
     if (error instanceof LogError && error.trouble === 'in-use') throw error;
     if (!(error instanceof ArcticError)) throw error;
@@ -75,11 +89,15 @@ async function withKernel<Result>(work: (kernel: Kernel) => Promise<Result>): Pr
 
 type Directories = Pick<Settings, 'dataDir' | 'configDir'>;
 
-/** Throws while an agent runs. */
+/** For work that removes the guard. Throws while an agent runs. */
 const withoutAgent = <Result>(dataDir: string, work: (kernel: Kernel, held: HeldMemory) => Promise<Result>) =>
   withKernel((kernel) => {
     const held = openMemory(dataDir);
-    return work(kernel, held).finally(held.release);
+    const run = async () => {
+      if (await hasGuard(kernel.nft)) held.noteLifted();
+      return work(kernel, held);
+    };
+    return run().finally(held.release);
   });
 
 async function removeSavedGuard(configDir: string): Promise<readonly Cleaned[]> {

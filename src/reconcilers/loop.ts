@@ -302,8 +302,11 @@ export class ReconcileLoop {
     const recovered = this.#state === 'failed' && problems.length === 0;
     this.#applied = { digest, position };
     for (const one of this.#awaited) if (one.position <= position && this.#awaited.delete(one)) one.resolve();
-    if (differences.length > 0 || news || recovered)
+    if (differences.length > 0 || news || recovered) {
       this.#journal.applied(countOf(differences), digest, position);
+      // Readers take the last event for the state, so a problem that remains is recorded again.
+      this.#recordedFailure = null;
+    }
     if (problems.length > 0) {
       this.#fail(problems.map((problem) => `${problem.service_id}: ${problem.reason}`).join('; '));
       return;

@@ -7,6 +7,7 @@ import { Nullable, strict, Time } from './fields.ts';
 const Culprit = Nullable(
   Type.Object({ pid: Nullable(Type.Integer()), program: Nullable(Type.String()) }, strict),
 );
+const Host = Type.String({ description: 'Name of the peer that answers.' });
 const DifferenceFields = {
   item: Type.String(),
   desired: Nullable(Type.String()),
@@ -31,6 +32,7 @@ export const RepairedFields = {
 };
 export const Drift = Type.Object(
   {
+    host: Host,
     drift: Type.Boolean(),
     repaired_since: Time,
     ...RepairedFields,
@@ -104,6 +106,7 @@ export const Drift = Type.Object(
 );
 export const DriftThen = Type.Object(
   {
+    host: Host,
     at: Time,
     position: Type.Integer({ minimum: 0, description: 'The newest event of this log by then.' }),
     drift: Type.Boolean(),
@@ -117,7 +120,10 @@ export const DriftThen = Type.Object(
             Type.Literal('pending', { description: 'A newer desired state was not applied yet.' }),
             Type.Literal('failed', { description: 'The last pass could not apply the desired state.' }),
             Type.Literal('stopped', { description: 'The agent was not running, so there is no record.' }),
-            Type.Literal('unknown', { description: 'No pass is recorded by then.' }),
+            Type.Literal('unknown', {
+              description:
+                'No pass is recorded by then, or the log has a gap: a crash, a restore or a full disk.',
+            }),
           ]),
           text: Type.String({ description: 'For a person.' }),
           desired_digest: Nullable(Type.String()),

@@ -10,6 +10,7 @@ export * from './invitations.ts';
 export * from './license.ts';
 export * from './oauth.ts';
 export * from './peers.ts';
+export { Period } from './periods.ts';
 export * from './questions.ts';
 export * from './reconcilers.ts';
 export * from './replay.ts';

@@ -4,6 +4,7 @@ import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { OriginName, Summary } from './events.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './fields.ts';
+import { HistoryPeriods, Period } from './periods.ts';
 import { Service } from './services.ts';
 
 const Count = Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' });
@@ -54,6 +55,7 @@ export const History = Type.Object(
       description: 'For a network: the periods in which a route led to it.',
     }),
     access_count: Count,
+    ...HistoryPeriods.properties,
   },
   strict,
 );
@@ -101,6 +103,9 @@ export const Which = Type.Object(
     from: Nullable(Type.String()),
     at: Nullable(Type.String({ description: 'The position or time asked for.' })),
     past: Nullable(Routing),
+    period: Nullable(Period, {
+      description: 'With `at`: set if the service of the route was not carried then.',
+    }),
     now: Routing,
     service: Nullable(ServiceBrief, { description: 'The service that takes the traffic now.' }),
     local: Nullable(

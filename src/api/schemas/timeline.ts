@@ -134,7 +134,12 @@ export const TimelineObservations = Type.Object(
       Type.Object(
         {
           id: Type.String(),
-          state: Type.Enum(['up', 'degraded', 'down']),
+          state: Type.Enum(['up', 'degraded', 'down', 'unknown']),
+          traffic: Type.Optional(
+            Type.Enum(['direct', 'refused', 'unknown'], {
+              description: 'Of a service that is not carried; of its non-TCP traffic if it is degraded.',
+            }),
+          ),
           reason: Nullable(Type.String()),
           bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
         },
@@ -142,7 +147,7 @@ export const TimelineObservations = Type.Object(
       ),
       {
         description:
-          'Of peers, and of the services that enter at this host. Empty while the agent was stopped.',
+          'Of peers, and of the services that enter at this host. No peers are listed for a time without an agent.',
       },
     ),
   },

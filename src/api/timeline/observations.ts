@@ -1,8 +1,12 @@
 /** Whether this host reaches its peers and the exits of its services: now, or as its log recorded it. */
 import type { Static } from 'typebox';
+import type { Position } from '../../../events/brand.ts';
 import { describeEvent } from '../../../events/describe.ts';
 import { type DampedFilter, surroundings } from '../../../events/flapping.ts';
+import { gapAt } from '../../../events/gaps.ts';
+import { FATES, type Lapse, lapseText } from '../../../events/period.ts';
 import type { Work } from '../../../events/slices.ts';
+import { lapsesAt } from '../../../projections/periods.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext } from '../context.ts';
@@ -15,6 +19,13 @@ const judged = (id: string, down?: string, degraded?: string): Observation => ({
   id,
   state: down !== undefined ? 'down' : degraded !== undefined ? 'degraded' : 'up',
   reason: down ?? degraded ?? null,
+});
+
+const lapsed = (id: string, lapse: Lapse): Observation => ({
+  id,
+  state: lapse.protocols === 'non_tcp' ? 'degraded' : lapse.traffic === 'unknown' ? 'unknown' : 'down',
+  traffic: lapse.traffic,
+  reason: lapseText(lapse),
 });
 
 const entering = ({ identity }: ApiContext, views: Views): readonly ServiceView[] =>
@@ -36,8 +47,28 @@ export function observedNow(context: ApiContext): readonly Observation[] {
   const services = entering(context, views).map((service) => {
     const { status, paths } = context.serviceState(service);
     const failed = Object.values(status).find(({ state }) => state === 'failed');
-    const down = paths === undefined ? 'the service is not running' : paths.tcp.fault?.reason;
-    return judged(service.id, down, failed?.reason ?? (paths?.tcp.skipped[0] ?? paths?.tunnel.fault)?.reason);
+    const { id, on_failure } = service;
+    const traffic = on_failure === 'reject' ? 'refused' : 'direct';
+    if (paths === undefined)
+      return { ...judged(id, `${FATES[traffic]}: ${status.firewall.reason}`), traffic } as const;
+    const { tcp, tunnel } = paths;
+    if (tcp.fault)
+      return lapsed(id, {
+        traffic,
+        on_failure,
+        protocols: 'all',
+        cause: 'exit_down',
+        detail: tcp.fault.reason,
+      });
+    if (tunnel.fault && failed === undefined)
+      return lapsed(id, {
+        traffic,
+        on_failure,
+        protocols: 'non_tcp',
+        cause: 'tunnel_blocked',
+        detail: tunnel.fault.reason,
+      });
+    return judged(id, undefined, failed?.reason ?? tcp.skipped[0]?.reason);
   });
   return [...peers, ...services];
 }
@@ -46,33 +77,44 @@ export function* observedThen(
   context: ApiContext,
   reader: Reader,
   then: Views,
-  moment: Parameters<typeof surroundings>[1],
+  moment: { readonly position: Position; readonly ms: number },
 ): Work<readonly Observation[]> {
-  const around = surroundings(context.log, moment);
+  const { log } = context;
+  const around = surroundings(log, moment);
   const last = (filter: DampedFilter) => around.before(filter).next().value;
   const run = last({ types: ['agent.started', 'agent.stopped'] });
-  // The log knows nothing of the time between a backup and its restore.
-  const [next] = context.log.read({ after: moment.position, limit: 1 });
-  if (run?.type === 'agent.stopped' || next?.type === 'log.restored') return [];
   // A new run of the agent reports its faults again.
-  const fault = (entity: string, began: string, ended: string) => {
-    const event = last({ entity, types: [began, ended], ...(run && { after: run.position }) });
-    return event?.type === began ? describeEvent(event, reader.nameOf) : undefined;
-  };
-  const fallback = (entity: string) => {
-    const event = last({ entity, types: ['service.exit_changed'], ...(run && { after: run.position }) });
-    return event?.type === 'service.exit_changed' && event.data.reason !== null
-      ? describeEvent(event, reader.nameOf)
-      : undefined;
-  };
+  const inRun = (entity: string, ...types: string[]) =>
+    last({ entity, types, ...(run && { after: run.position }) });
+  const wasObserved = run?.type !== 'agent.stopped' && gapAt(log, moment) === undefined;
   const found: Observation[] = [];
-  for (const { id } of then.peers.list().filter(isMember)) {
-    found.push(judged(id, fault(id, 'peer.unreachable', 'peer.reachable')));
+  for (const { id } of wasObserved ? then.peers.list().filter(isMember) : []) {
+    const event = inRun(id, 'peer.unreachable', 'peer.reachable');
+    found.push(
+      judged(id, event?.type === 'peer.unreachable' ? describeEvent(event, reader.nameOf) : undefined),
+    );
     yield;
   }
-  for (const { id, target_peer_id } of entering(context, then)) {
-    const degraded = fallback(id) ?? fault(target_peer_id, 'tunnel.passed_by', 'tunnel.resumed');
-    found.push(judged(id, fault(id, 'service.unreachable', 'service.reachable'), degraded));
+  const services = entering(context, then).map(({ id }) => id);
+  // Several events may share a millisecond, which only their position tells apart.
+  const isExact = log.recordedAt(moment.position) === moment.ms;
+  const lapses = yield* lapsesAt(
+    log,
+    services,
+    isExact ? { position: moment.position } : { first: moment.ms, last: moment.ms },
+  );
+  for (const id of services) {
+    const lapse = lapses.get(id);
+    const event = inRun(id, 'service.exit_changed');
+    const isFallback = event?.type === 'service.exit_changed' && event.data.reason !== null;
+    // These details quote events about peers.
+    const isHidden =
+      !reader.maySee('peers') && (lapse?.cause === 'exit_removed' || lapse?.cause === 'agent_stopped');
+    found.push(
+      lapse
+        ? lapsed(id, isHidden ? { ...lapse, detail: null } : lapse)
+        : judged(id, undefined, isFallback ? describeEvent(event, reader.nameOf) : undefined),
+    );
     yield;
   }
   return found;

@@ -22,9 +22,9 @@ export const KINDS: readonly Kind[] = ['change', 'drift', 'repair', 'fault', 'ot
 export function kindOf(type: string): Kind {
   if (type === 'drift.found') return 'drift';
   if (type === 'flapping.started' || type === 'flapping.summarised') return 'fault';
-  if (/\.(repaired|reachable|resumed)$/.test(type)) return 'repair';
+  if (/\.(repaired|reachable|resumed|tunnel_up)$/.test(type)) return 'repair';
   if (
-    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored|exit_changed)$/.test(
+    /\.(failed|unreachable|passed_by|skew_detected|quarantined|inconsistent|forked|stopped|restored|exit_changed|crashed|stalled|lifted|tunnel_down)$/.test(
       type,
     )
   )

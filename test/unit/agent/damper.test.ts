@@ -6,7 +6,7 @@ import { describeEvent } from '../../../events/describe.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { surroundings } from '../../../events/flapping.ts';
 import { isoTime } from '../../../events/hlc.ts';
-import { createIds, newEventId } from '../../../events/ids.ts';
+import { createIds, newCorrelationId, newEventId } from '../../../events/ids.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { driftAt } from '../../../projections/drift-history.ts';
@@ -44,11 +44,21 @@ function createHost(t: Test, length = 50) {
         monotonic: () => clock.monotonic(),
         after: (ms, run) => clock.after(ms, () => damper === started && run()),
       },
-      log,
+      log: Object.create(log, {
+        meta: {
+          value: {
+            get: log.meta.get,
+            set(key: string, value: string) {
+              if (disk.full) throw new Error('the disk is full');
+              log.meta.set(key, value);
+            },
+          },
+        },
+      }),
       newId: () => newEventId(ids),
       append(events) {
         if (disk.full) throw new Error('the disk is full');
-        log.append(events, operator);
+        log.append(events, { ...operator, correlationId: newCorrelationId(ids) });
       },
       onError: (error) => disk.full || t.error(error),
     });
@@ -148,6 +158,8 @@ t.test('a day of flapping writes under a fiftieth, and the history has each outa
   t.equal(lastWritten(), 'service.unreachable', 'a program that knows no summaries sees one outage');
   await clock.advance(11 * MINUTE);
   t.equal(lastWritten(), 'service.reachable', 'and its end');
+  t.equal(history().join(), edges.join(), 'the history does not repeat that end');
+  t.match(await firewallAt(clock.now()), { text: `applied at ${edges.at(-1)}` });
   const { head } = log;
   await flap(3);
   t.equal(log.head - head, 330, 'later outages are written as usual');
@@ -165,7 +177,7 @@ t.test('a crash, a stop and a full disk lose no outage and repeat none', async (
   disk.full = false;
   await fail();
   stop();
-  t.same(history().slice(0, -1), edges);
+  t.same(history(), edges);
   t.equal(lastWritten(), 'service.unreachable');
 });
 
@@ -181,33 +193,37 @@ t.test('a change and a single fault are written during flapping', async (t) => {
   t.same([written(), written()], [1, 0]);
 });
 
-t.test('a fight with another program is damped, also when its findings overflow a summary', async (t) => {
-  const { clock, log, record, pass, firewallAt } = createHost(t);
-  const [entity, reconciler] = ['reconciler:firewall', 'firewall'] as const;
-  const differences = Array.from({ length: 50 }, (_, n) => ({
-    item: `rule ${n}`,
-    desired: 'x'.repeat(400),
-    observed: null,
-  }));
-  for (let pid = 1; pid <= 60; pid += 1) {
-    record({
-      type: 'drift.found',
-      entity,
-      data: { reconciler, differences, total: 50, pid, program: 'nft' },
+t.test(
+  'a fight with another program is damped, and a full disk loses no summary that overflows',
+  async (t) => {
+    const { clock, log, disk, record, pass, firewallAt } = createHost(t);
+    const [entity, reconciler] = ['reconciler:firewall', 'firewall'] as const;
+    const differences = Array.from({ length: 50 }, (_, n) => ({
+      item: `rule ${n}`,
+      desired: 'x'.repeat(400),
+      observed: null,
+    }));
+    for (let pid = 1; pid <= 60; pid += 1) {
+      disk.full = pid > 30 && pid < 50;
+      record({
+        type: 'drift.found',
+        entity,
+        data: { reconciler, differences, total: 50, pid, program: 'nft' },
+      });
+      await clock.advance(1_000);
+      record(
+        { type: 'drift.repaired', entity, data: { reconciler, digest: UP, total: 50 } },
+        pass(reconciler, UP),
+      );
+      await clock.advance(9_000);
+    }
+    t.ok(log.head < 90, `${log.head} events`);
+    const time = isoTime(clock.now() - 9_000);
+    t.match(atOnce(recentRepairs(log, { after: 0 as Position })).repaired[0], {
+      times: 60,
+      by: { pid: 60 },
+      repaired_at: time,
     });
-    await clock.advance(1_000);
-    record(
-      { type: 'drift.repaired', entity, data: { reconciler, digest: UP, total: 50 } },
-      pass(reconciler, UP),
-    );
-    await clock.advance(9_000);
-  }
-  t.ok(log.head < 90, `${log.head} events`);
-  const time = isoTime(clock.now() - 9_000);
-  t.match(atOnce(recentRepairs(log, { after: 0 as Position })).repaired[0], {
-    times: 60,
-    by: { pid: 60 },
-    repaired_at: time,
-  });
-  t.match(await firewallAt(clock.now() - 9_500), { state: 'drifted', by: { pid: 60 }, until: { time } });
-});
+    t.match(await firewallAt(clock.now() - 9_500), { state: 'drifted', by: { pid: 60 }, until: { time } });
+  },
+);

@@ -94,6 +94,11 @@ t.test('an outage is part of the past', async (t) => {
   const context = { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' } as const;
   agent.log.append(
     [
+      {
+        type: 'reconcile.applied',
+        entity: 'reconciler:firewall',
+        data: { reconciler: 'firewall', digest: 'a'.repeat(64), position: 1, changes: 1 },
+      },
       { type: 'peer.unreachable', entity: paris, data: { peer_id: paris, reason: 'timeout' } },
       { type: 'agent.stopped', entity: 'agent', data: { reason: 'SIGTERM' } },
     ],
@@ -103,7 +108,13 @@ t.test('an outage is part of the past', async (t) => {
     (await get(`/observations?at=${agent.log.head - back}`)).body.observations.map(
       ({ state }: { state: string }) => state,
     );
-  t.same([await states(2), await states(1), await states(0)], [['up', 'up', 'up'], ['up', 'down', 'up'], []]);
+  t.same(
+    [await states(2), await states(1), await states(0)],
+    [['up', 'up', 'up'], ['up', 'down', 'up'], ['down']],
+  );
+  t.match((await get(`/observations?at=${agent.log.head}`)).body.observations, [
+    { traffic: 'direct', reason: 'direct and NOT encrypted: agent stopped (SIGTERM)' },
+  ]);
 });
 
 t.test('the command to copy undoes its change', async (t) => {

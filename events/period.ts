@@ -1,0 +1,63 @@
+/** A period in which the entry of a service did not carry its traffic, and the words for it. */
+import { printable } from './describe.ts';
+
+export const CAUSES = {
+  exit_down: 'exit down',
+  tunnel_blocked: 'tunnel blocked',
+  exit_removed: 'no exit is a member',
+  entry_removed: 'the entry is not a member',
+  license_suspended: 'license suspended',
+  agent_stopped: 'agent stopped',
+  agent_starting: 'agent started, rules not applied yet',
+  agent_crashed: 'agent crashed',
+  guard_lifted: 'guard lifted',
+  pass_failed: 'a reconciler failed',
+  log_restored: 'log restored from a backup',
+  log_stalled: 'the log could not be written',
+  log_ended: 'the log ends',
+} as const;
+export type Cause = keyof typeof CAUSES;
+
+/** The fate of new connections that a service does not carry. */
+export interface Lapse {
+  /** `direct` traffic is not encrypted. */
+  readonly traffic: 'direct' | 'refused' | 'unknown';
+  /** `non_tcp`: TCP was still carried. */
+  readonly protocols: 'all' | 'non_tcp';
+  readonly cause: Cause;
+  /** The recorded reason, or the names of the peers concerned. */
+  readonly detail: string | null;
+  /** The service's setting at that time. */
+  readonly on_failure: 'direct' | 'reject';
+}
+
+export interface Period extends Lapse {
+  readonly service_id: string;
+  /** By the entry's clock. */
+  readonly from: string;
+  /** Null while the period lasts. */
+  readonly until: string | null;
+}
+
+export const FATES = { direct: 'direct and NOT encrypted', refused: 'refused', unknown: 'unknown' } as const;
+
+/** A crash removes the agent's rules and leaves the guard, but no agent saw the host afterwards. */
+const AFTER_A_CRASH = { direct: ', probably NOT encrypted', reject: ', probably refused' } as const;
+
+/** `direct and NOT encrypted: exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
+export const lapseText = ({ traffic, protocols, cause, detail, on_failure }: Lapse): string =>
+  printable(
+    `${protocols === 'non_tcp' ? 'non-TCP traffic ' : ''}${FATES[traffic] ?? traffic}` +
+      `${cause === 'agent_crashed' ? AFTER_A_CRASH[on_failure] : ''}: ` +
+      `${CAUSES[cause] ?? cause}${detail === null ? '' : ` (${detail})`}`,
+  );
+
+/** `0.4 s`, `36 s`, `2 min 5 s`, `3 h 10 min`, `2 d 4 h`. */
+export function lengthText(ms: number): string {
+  if (ms < 9_950) return `${Math.max(0.1, ms / 1_000).toFixed(1)} s`;
+  const s = Math.round(ms / 1_000);
+  if (s < 60) return `${s} s`;
+  if (s < 3_600) return `${Math.floor(s / 60)} min ${s % 60} s`;
+  if (s < 86_400) return `${Math.floor(s / 3_600)} h ${Math.floor(s / 60) % 60} min`;
+  return `${Math.floor(s / 86_400)} d ${Math.floor(s / 3_600) % 24} h`;
+}

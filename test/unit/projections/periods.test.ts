@@ -1,0 +1,324 @@
+/** One entry with a `direct` and a `reject` service, on a real log with the agent's damper and record of runs. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { isoTime } from '../../../events/hlc.ts';
+import { createIds, newCorrelationId, newEventId } from '../../../events/ids.ts';
+import { openLogReader } from '../../../events/log/log.ts';
+import { openDatabase } from '../../../events/log/schema.ts';
+import { peerIdOf } from '../../../events/peer-id.ts';
+import { lengthText } from '../../../events/period.ts';
+import { atOnce } from '../../../events/slices.ts';
+import { driftAt } from '../../../projections/drift-history.ts';
+import { lapsesAt, type PeriodLog, periodsOf } from '../../../projections/periods.ts';
+import { createDamper } from '../../../src/agent/damper.ts';
+import { createRunRecord } from '../../../src/agent/run-record.ts';
+import {
+  agentStarted,
+  keyOf,
+  openHost,
+  operator,
+  seededRandom,
+  temporaryDirectory,
+} from '../events/given-log.ts';
+import { VirtualClock } from '../reconcilers/virtual-clock.ts';
+
+const [ENTRY, EXIT] = [peerIdOf(keyOf(1)), peerIdOf(keyOf(2))];
+const [WEB, PAYROLL] = [`svc_${'1'.padStart(26, '0')}`, `svc_${'2'.padStart(26, '0')}`];
+const event = (type: string, entity: string, data = {}) => ({ type, entity, data }) as AnyNewEvent;
+const both = (type: string, data = {}) => [WEB, PAYROLL].map((id) => event(type, id, data));
+const pass = (reconciler = 'firewall') =>
+  event('reconcile.applied', `reconciler:${reconciler}`, {
+    reconciler,
+    digest: 'a'.repeat(64),
+    position: 0,
+    changes: 1,
+  });
+const failure = (reconciler: string, reason: string) =>
+  event('reconcile.failed', `reconciler:${reconciler}`, { reconciler, reason, position: 0 });
+const admitted = (n: number, name: string) =>
+  event('peer.admitted', peerIdOf(keyOf(n)), {
+    peer_id: peerIdOf(keyOf(n)),
+    name,
+    public_key: Buffer.from(keyOf(n)).toString('base64'),
+    address: `192.0.2.${n}:8080`,
+    endpoints: [],
+  });
+const created = (id: string, on_failure: string) =>
+  event('service.created', id, {
+    name: on_failure,
+    source_peer_id: ENTRY,
+    target_peer_id: EXIT,
+    transport_type: 'tcp',
+    requires_interface: false,
+    desired_ipv4_cidr: null,
+    desired_ipv6_cidr: null,
+    fully_transparent: false,
+    bandwidth_limit_mbps: 0,
+    on_failure,
+  });
+const license = (to: string) =>
+  event('license.state_changed', 'license', { license_id: `lic_${'1'.padStart(26, '0')}`, from: null, to });
+const DOWN = both('service.unreachable', { reason: 'no link' });
+const UP = both('service.reachable');
+
+function createEntry(t: Test) {
+  const clock = new VirtualClock();
+  const began = clock.now();
+  const directory = temporaryDirectory(t);
+  const [path, mark] = [join(directory, 'a.db'), join(directory, 'alive.mark')];
+  const log = openHost({
+    path,
+    clock,
+    connect(...given) {
+      const db = openDatabase(...given);
+      db.pragma('synchronous = OFF');
+      return db;
+    },
+  });
+  t.teardown(() => log.close());
+  const ids = createIds({ clock, random: seededRandom(1) });
+  const append = (events: readonly AnyNewEvent[]) =>
+    void log.append(events, { ...operator, correlationId: newCorrelationId(ids) });
+  const state = { isRecorded: true, runs: 0 };
+  function launch() {
+    const own = ++state.runs;
+    const timers = {
+      now: () => clock.now(),
+      monotonic: () => clock.monotonic(),
+      after: (ms: number, run: () => void) => clock.after(ms, () => state.runs === own && run()),
+    };
+    const damper = createDamper({
+      clock: timers,
+      log,
+      newId: () => newEventId(ids),
+      append,
+      onError: t.error,
+    });
+    const logger = { warn: (_: object, text: string) => t.fail(text) };
+    const run = createRunRecord(mark, {
+      clock: timers,
+      log,
+      record: append,
+      isRecorded: () => state.isRecorded,
+      logger,
+    });
+    damper.start();
+    run.start({ version: '1.6.0', node: 'v20', kernel: '6.1' });
+    return { damper, run };
+  }
+  let agent = launch();
+  append([
+    admitted(1, 'sydney'),
+    admitted(2, 'london'),
+    created(WEB, 'direct'),
+    created(PAYROLL, 'reject'),
+    pass(),
+  ]);
+  const until = (second: number) => clock.advance(began + second * 1_000 - clock.now());
+  const secondOf = (time: string | null) => (time === null ? '' : (Date.parse(time) - began) / 1_000);
+  const listed = (id: string, of: PeriodLog = log) => atOnce(periodsOf(of, { services: [id] })).periods;
+
+  /** Every question about a range or a moment must agree with the whole list. */
+  function checkMoments(): void {
+    const all = atOnce(periodsOf(log, {})).periods;
+    const edges = all.flatMap(({ from, until }) => [from, until ?? from].map(Date.parse));
+    const wrong = [...new Set(edges)]
+      .flatMap((ms) => [ms - 1, ms + 1])
+      .filter((ms) => {
+        const at = { first: ms, last: ms };
+        const due = all.filter(({ from, until }) => from <= isoTime(ms) && (until ?? 'z') > isoTime(ms));
+        const sorted = (list: Iterable<object>) => String([...list].map((one) => JSON.stringify(one)).sort());
+        return (
+          sorted(atOnce(periodsOf(log, { since: at, until: at })).periods) !== sorted(due) ||
+          sorted(atOnce(lapsesAt(log, [WEB, PAYROLL], at)).values()) !==
+            sorted(due.map((one) => ({ ...one, until: null })))
+        );
+      });
+    t.same(
+      wrong.map((ms) => secondOf(isoTime(ms))),
+      [],
+      'each moment agrees with the list',
+    );
+  }
+
+  return {
+    log,
+    path,
+    mark,
+    state,
+    checkMoments,
+    time: (second: number) => isoTime(began + second * 1_000),
+    async at(second: number, ...events: AnyNewEvent[]) {
+      await until(second);
+      append(agent.damper.damp(events));
+    },
+    async stop(second: number) {
+      await until(second);
+      agent.damper.stop();
+      agent.run.stop('SIGTERM');
+    },
+    async kill(second: number) {
+      await until(second);
+      state.runs += 1;
+    },
+    async start(second: number) {
+      await until(second);
+      agent = launch();
+    },
+    periods: (id: string, of?: PeriodLog) =>
+      listed(id, of).map(
+        (one) =>
+          `${secondOf(one.from)}-${secondOf(one.until)} ${one.traffic} ${one.cause}${one.protocols === 'all' ? '' : ' non-TCP'}`,
+      ),
+    drift: async (second: number, of: PeriodLog = log) =>
+      (await driftAt(of, ENTRY, { ms: began + second * 1_000 })).reconcilers[1],
+  };
+}
+
+t.test('outages, a stop, a suspension and the removal of the exit follow on_failure', async (t) => {
+  const { at, stop, start, periods, checkMoments } = createEntry(t);
+  await at(10, ...both('service.tunnel_down', { reason: 'silent' }));
+  await at(15, ...DOWN);
+  await at(20, event('service.updated', WEB, { on_failure: 'reject' }));
+  await at(25, event('service.updated', WEB, { on_failure: 'direct' }));
+  await at(30, ...UP);
+  await at(40, ...DOWN);
+  await stop(50);
+  await at(55, event('guard.lifted', ENTRY));
+  await start(60);
+  await at(61, pass());
+  await at(70, ...DOWN);
+  await at(80, license('suspended'));
+  await at(90, license('valid'));
+  await at(95, license('warning'));
+  await at(100, event('peer.removed', EXIT, { peer_id: EXIT, last_seq: 0 }));
+  await at(110, event('service.deleted', WEB));
+  t.same(periods(WEB), [
+    '10-15 direct tunnel_blocked non-TCP',
+    '15-20 direct exit_down',
+    '20-25 refused exit_down',
+    '25-30 direct exit_down',
+    '40-50 direct exit_down',
+    '50-60 direct agent_stopped',
+    '60-61 direct agent_starting',
+    '70-80 direct exit_down',
+    '80-90 direct license_suspended',
+    '100-110 direct exit_removed',
+  ]);
+  t.same(periods(PAYROLL), [
+    '10-15 refused tunnel_blocked non-TCP',
+    '15-30 refused exit_down',
+    '40-50 refused exit_down',
+    '50-55 refused agent_stopped',
+    '55-60 direct guard_lifted',
+    '60-61 direct guard_lifted',
+    '70-80 refused exit_down',
+    '80-90 refused license_suspended',
+    '100- refused exit_removed',
+  ]);
+  checkMoments();
+});
+
+t.test('a crash is unknown from the last moment alive', async (t) => {
+  const { at, kill, start, periods, drift, checkMoments, state, mark, log, time } = createEntry(t);
+  await kill(125);
+  await start(170);
+  await at(171, pass());
+  t.match(await drift(119), { until: { time: time(120) } });
+  t.match(await drift(150), { state: 'unknown', text: 'agent crashed' });
+  t.match(await drift(170.5), { state: 'pending' });
+  await at(185);
+  state.isRecorded = false;
+  await kill(300);
+  state.isRecorded = true;
+  await start(310);
+  await at(311, pass());
+  await kill(400);
+  writeFileSync(mark, `${Date.parse(time(400))} ${log.head + 1}\n`);
+  await start(410);
+  t.same(periods(WEB), [
+    '120-170 unknown agent_crashed',
+    '170-171 direct agent_starting',
+    // Events waited in memory.
+    '180-310 unknown agent_crashed',
+    '310-311 direct agent_starting',
+    // The mark belongs to a newer copy of the log.
+    '311-410 unknown agent_crashed',
+    '410- direct agent_starting',
+  ]);
+  checkMoments();
+});
+
+t.test('the log of an older agent: two starts in a row, and the bypass of a tunnel', async (t) => {
+  const { at, periods, drift, checkMoments } = createEntry(t);
+  await at(10, event('tunnel.passed_by', EXIT));
+  await at(20, event('tunnel.resumed', EXIT));
+  await at(100, agentStarted, pass());
+  t.same(periods(WEB), ['10-20 direct tunnel_blocked non-TCP', '20-100 unknown agent_crashed']);
+  t.match(await drift(50), { state: 'unknown' });
+  checkMoments();
+});
+
+t.test('a full disk, a restore and the end of a copied log are unknown', async (t) => {
+  const { at, start, periods, drift, checkMoments, time, path } = createEntry(t);
+  await at(30, event('log.stalled', ENTRY, { since: time(10) }), ...DOWN, ...UP);
+  await at(60, event('log.restored', ENTRY, { backup_created_at: time(40), position: 1 }));
+  await start(70);
+  await at(70, pass());
+  await at(80, event('credential.used', 'x', { client_id: operator.actor.id }));
+  const known = ['10-30 unknown log_stalled', '40-70 unknown log_restored'];
+  t.same(periods(WEB), known);
+  checkMoments();
+  const copy = openLogReader({ path });
+  t.teardown(() => copy.close());
+  t.same(periods(WEB, copy), [...known, '80- unknown log_ended']);
+  for (const second of [20, 50, 65, 90]) t.match(await drift(second, copy), { state: 'unknown' });
+});
+
+t.test('a failed pass concerns the services that it names', async (t) => {
+  const { at, stop, start, periods, checkMoments } = createEntry(t);
+  await at(10, failure('firewall', 'no memory'));
+  await at(20, pass());
+  await at(30, failure('tproxy', `${PAYROLL}: no address`), failure('network', 'no parent'));
+  await at(40, pass('tproxy'), failure('iptun', 'no device'));
+  await stop(50);
+  await start(50);
+  await at(50, failure('firewall', 'no memory'));
+  const [first, ...rest] = ['10-20 unknown pass_failed', '40-50 unknown pass_failed non-TCP'];
+  t.same(periods(WEB), [first, ...rest, '50- direct pass_failed']);
+  t.same(periods(PAYROLL), [first, '30-40 unknown pass_failed', ...rest, '50- refused pass_failed']);
+  checkMoments();
+});
+
+t.test('each damped outage is a period, also the one that a crash leaves open', async (t) => {
+  const { log, at, kill, start, periods, checkMoments } = createEntry(t);
+  const due: string[] = [];
+  for (const begin of [0, 3_000])
+    for (let second = begin + 60; second <= begin + 900; second += 60) {
+      await at(second, ...DOWN, pass());
+      await at(second + 20, ...UP, pass());
+      due.push(`${second}-${second + 20} direct exit_down`);
+    }
+  await at(3_965, ...DOWN);
+  await kill(3_975);
+  await start(4_000);
+  await at(4_000, pass());
+  t.same(periods(WEB), [...due, '3965-3970 direct exit_down', '3970-4000 unknown agent_crashed']);
+  t.match(atOnce(periodsOf(log, { limit: 2 })), {
+    period_count: 64,
+    periods: { length: 2, 1: { cause: 'agent_crashed' } },
+  });
+  checkMoments();
+});
+
+t.test('lengths', async (t) => {
+  t.same([20, 9_960, 125_000, 11_400_000, 187_200_000].map(lengthText), [
+    '0.1 s',
+    '10 s',
+    '2 min 5 s',
+    '3 h 10 min',
+    '2 d 4 h',
+  ]);
+});
