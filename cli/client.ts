@@ -19,6 +19,8 @@ export interface CallOptions {
   readonly open?: boolean;
   /** Do not forward, even with `--peer`. */
   readonly direct?: boolean;
+  /** Uses no remembered token, which may be about to end. */
+  readonly newToken?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
   /** Statuses besides 2xx that are an answer and no refusal. */
   readonly accept?: readonly number[];
@@ -266,12 +268,13 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return parsed['access_token'];
   };
 
-  const credentials = async (): Promise<Record<string, string>> => {
+  const credentials = async (newToken = false): Promise<Record<string, string>> => {
     if (authority.kind === 'recovery') return { 'x-arctic-recovery': recoveryToken };
     if (authority.kind === 'token') return { authorization: `Bearer ${authority.token}` };
     await identify();
     if (cluster === undefined) return {};
-    const token = cache.token(cluster.client_id, clock.now()) ?? (await fetchToken(cluster));
+    const kept = newToken ? undefined : cache.token(cluster.client_id, clock.now());
+    const token = kept ?? (await fetchToken(cluster));
     return { authorization: `Bearer ${token}` };
   };
 
@@ -287,7 +290,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     path: string,
     call: CallOptions,
   ): Promise<Omit<Request, 'base'>> => {
-    const proof = call.open && authority.kind !== 'recovery' ? {} : await credentials();
+    const proof = call.open && authority.kind !== 'recovery' ? {} : await credentials(call.newToken);
     return {
       method,
       path: withQuery(path, call.query),

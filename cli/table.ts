@@ -2,6 +2,7 @@ import type { Group } from './command.ts';
 import { AGENT, BOOTSTRAP } from './table/agent.ts';
 import { CLUSTER } from './table/cluster.ts';
 import { COMPOSE } from './table/compose.ts';
+import { CONSOLE } from './table/console.ts';
 import { CREDENTIALS } from './table/credentials.ts';
 import { AUDIT, DRIFT, EVENTS, REPLAY } from './table/history.ts';
 import { LICENSE } from './table/license.ts';
@@ -21,6 +22,7 @@ export const GROUPS: readonly Group[] = [
   STATUS,
   WHICH,
   HISTORY,
+  CONSOLE,
   PEERS,
   SERVICES,
   ROUTES,

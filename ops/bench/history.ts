@@ -113,6 +113,7 @@ for (let round = 0; round < ROUNDS; round += 1) {
   changes.push(
     await timed(() => shown(`document.querySelector('.map').textContent.includes('round-${round}')`)),
   );
+  await page.evaluate('sessionStorage.clear()');
 }
 await page.evaluate(
   'window.stamps = []; requestAnimationFrame(function note(now) { stamps.push(now); requestAnimationFrame(note); })',

@@ -22,6 +22,9 @@ const HEADERS = {
   'cache-control': 'no-cache',
 };
 
+export const consoleIsOff = (): ArcticError =>
+  new ArcticError('NOT_FOUND', 'the console is turned off on this agent (CONSOLE=0).');
+
 /** The static files of the console. They hold no data, so they need no token. */
 export function consoleEndpoints(app: App, { options: { consoleDirectory } }: ApiContext): void {
   const loaded = new Map<string, { readonly content: Buffer; readonly etag: string }>();
@@ -41,8 +44,7 @@ export function consoleEndpoints(app: App, { options: { consoleDirectory } }: Ap
   }
 
   async function serve(request: FastifyRequest<{ Params: { '*'?: string } }>, reply: FastifyReply) {
-    if (consoleDirectory === undefined)
-      throw new ArcticError('NOT_FOUND', 'the console is turned off on this agent (CONSOLE=0).');
+    if (consoleDirectory === undefined) throw consoleIsOff();
     // The page's addresses are relative to /console.
     if (request.params['*'] === '') return reply.redirect('../console');
     const name = request.params['*'] ?? 'index.html';

@@ -19,6 +19,7 @@ import { changeEndpoints } from './changes.ts';
 import { clusterEndpoints } from './cluster.ts';
 import { limitConnections } from './connections.ts';
 import { consoleEndpoints } from './console.ts';
+import { consoleLinkEndpoints } from './console-links.ts';
 import type { ApiContext, App } from './context.ts';
 import { createCredentialUse } from './credential-use.ts';
 import { credentialEndpoints } from './credentials.ts';
@@ -165,6 +166,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     auditEndpoints(routes, context);
     timelineEndpoints(routes, context, sampler);
     consoleEndpoints(routes, context);
+    consoleLinkEndpoints(routes, context);
     questionEndpoints(routes, context);
     peerSideEndpoints(routes, context);
     openApiEndpoints(routes, options.version, described);

@@ -7,16 +7,24 @@ import type { Traffic } from './schemas/traffic.ts';
 const INTERVAL_MS = 5_000;
 /** Three hours. */
 const SLOTS = 2_160;
-/** A ring takes 52 KB and exists only while it holds traffic, so all rings take 13 MB at most. */
+/** A ring takes 60 KB and exists only while it holds traffic, so all rings take 15 MB at most. */
 const MOST_RINGS = 256;
-const METRICS = ['sent', 'received', 'connections', 'limit_wait', 'round_trip', 'loss'] as const;
+const METRICS = [
+  'sent',
+  'received',
+  'connections',
+  'new_connections',
+  'limit_wait',
+  'round_trip',
+  'loss',
+] as const;
 
 type Now = Static<typeof Traffic>;
 type Bytes = { readonly bytes: number };
 interface Counters {
   readonly services: readonly Pick<
     Now['services'][number],
-    'service_id' | 'side' | 'active' | 'bytes_in' | 'bytes_out' | 'limiter_wait_ms'
+    'service_id' | 'side' | 'connections' | 'active' | 'bytes_in' | 'bytes_out' | 'limiter_wait_ms'
   >[];
   readonly links: readonly Omit<Now['links'][number], 'idle' | 'leased' | 'loss'>[];
   readonly tunnels: readonly { readonly peer_id: string; readonly sent: Bytes; readonly received: Bytes }[];
@@ -30,6 +38,7 @@ const IDLE: Readonly<Sample> = {
   sent: 0,
   received: 0,
   connections: 0,
+  new_connections: 0,
   limit_wait: 0,
   round_trip: Number.NaN,
   loss: Number.NaN,
@@ -70,17 +79,20 @@ function samplesOf(
     of(peer_id).sent += 8 * rate(`${peer_id} sent`, sent.bytes);
     of(peer_id).received += 8 * rate(`${peer_id} received`, received.bytes);
   }
-  for (const { service_id: id, side, active, bytes_in, bytes_out, limiter_wait_ms } of counters.services) {
+  for (const service of counters.services) {
+    const { service_id: id, side, connections, active, bytes_in, bytes_out, limiter_wait_ms } = service;
+    const opened = rate(`${id} ${side} new`, connections);
     const sent = 8 * rate(`${id} ${side} in`, bytes_in);
     const received = 8 * rate(`${id} ${side} out`, bytes_out);
     const waited = rate(`${id} ${side} wait`, limiter_wait_ms);
-    const peer = sent + received + active === 0 ? undefined : otherEnd(id, side);
+    const peer = sent + received + active + opened === 0 ? undefined : otherEnd(id, side);
     if (peer === undefined) continue;
     const { round_trip, loss } = of(peer);
     for (const sample of [of(peer), Object.assign(of(id), { round_trip, loss })]) {
       sample.sent += sent;
       sample.received += received;
       sample.connections += active;
+      sample.new_connections += opened;
       sample.limit_wait += waited;
     }
   }

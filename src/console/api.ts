@@ -1,4 +1,4 @@
-/** The agent's public API. The token lives in this closure and nowhere else. */
+/** The agent's public API. The token stays in the tab's session storage, so it survives a reload and ends with the tab. */
 import type { AnswerTo } from '../../cli/answers.ts';
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
@@ -10,6 +10,7 @@ export interface Asking {
 
 export interface Api {
   may(scope: string): boolean;
+  signOut(): void;
   get<Path extends string>(path: Path, query?: Query, how?: Asking): Promise<AnswerTo<`GET ${Path}`>>;
   download(path: string, query: Query, how: Asking, fileName: string): Promise<void>;
 }
@@ -40,16 +41,44 @@ async function refusal(response: Response): Promise<Error> {
   );
 }
 
-/** Exchanges a credential for a token. `onEnd` is called once the agent no longer accepts the token. */
-export async function signIn(
-  client_id: string,
-  client_secret: string,
-  onEnd: (api: Api) => void,
-): Promise<Api> {
-  const body = new URLSearchParams({ grant_type: 'client_credentials', client_id, client_secret });
-  const granted = await send('/v1/oauth/token', { method: 'POST', body });
-  if (!granted.ok) throw await refusal(granted);
-  const { access_token, scope }: AnswerTo<'POST /v1/oauth/token'> = await granted.json();
+type Grant = Pick<AnswerTo<'POST /v1/oauth/token'>, 'access_token' | 'scope'>;
+
+/** Several agents may stand behind one proxy, under different paths. */
+const storageKey = (): string => `arctic ${location.pathname}`;
+
+/** A browser may forbid storage. The sign-in then lasts until the next reload. */
+function stored<Result>(use: (storage: Storage) => Result): Result | undefined {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return undefined;
+  }
+}
+
+async function grant(path: string, init: RequestInit): Promise<Grant> {
+  const response = await send(path, { method: 'POST', ...init });
+  if (!response.ok) throw await refusal(response);
+  const { access_token, scope }: Grant = await response.json();
+  stored((storage) => storage.setItem(storageKey(), JSON.stringify({ access_token, scope })));
+  return { access_token, scope };
+}
+
+export const grantForCredential = (client_id: string, client_secret: string): Promise<Grant> =>
+  grant('/v1/oauth/token', {
+    body: new URLSearchParams({ grant_type: 'client_credentials', client_id, client_secret }),
+  });
+
+export const grantForLink = (secret: string): Promise<Grant> =>
+  grant('/v1/console/sign-ins', {
+    body: JSON.stringify({ secret }),
+    headers: { 'content-type': 'application/json' },
+  });
+
+export const keptGrant = (): Grant | undefined =>
+  stored((storage) => JSON.parse(storage.getItem(storageKey()) ?? 'null') ?? undefined);
+
+/** `onEnd` is called once the agent no longer accepts the token. */
+export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => void): Api {
   const scopes = scope.split(' ').map((one) => one.split(':').at(-1));
 
   async function ask(path: string, query: Query, { host, timeoutMs }: Asking): Promise<Response> {
@@ -68,6 +97,9 @@ export async function signIn(
 
   const api: Api = {
     may: (wanted) => scopes.includes('admin') || scopes.includes(wanted),
+    signOut() {
+      if (keptGrant()?.access_token === access_token) stored((storage) => storage.removeItem(storageKey()));
+    },
     get: async (path, query = {}, how = {}) =>
       (await ask(path, query, { timeoutMs: ANSWER_MS, ...how })).json(),
     async download(path, query, how, fileName) {

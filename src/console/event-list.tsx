@@ -59,9 +59,10 @@ export function EventList({
   const { api, place, go } = useSession();
   const [exported, setExported] = useState<{ running?: boolean; error?: string }>({});
   const range = { since: place.from, until: place.at };
+  const kind = only?.kind ?? place.kind ?? 'change';
   const filter = {
     ...range,
-    kind: only?.kind ?? place.kind,
+    kind: kind === 'all' ? undefined : kind,
     search: [only?.search, place.search].join(' ').trim(),
   };
   const { data, error, stale } = useAnswer('/v1/timeline/events', {
@@ -98,8 +99,8 @@ export function EventList({
         {!only && (
           <label>
             Kind
-            <select value={place.kind ?? ''} onChange={(event) => go({ kind: event.currentTarget.value })}>
-              <option value="">All</option>
+            <select value={kind} onChange={(event) => go({ kind: event.currentTarget.value })}>
+              <option value="all">All</option>
               {Object.entries(KIND_NAMES).map(([kind, name]) => (
                 <option key={kind} value={kind}>
                   {name}

@@ -21,7 +21,7 @@ const NUMBERS = new Intl.NumberFormat('en');
 export const counted = (count: number, noun: string): string =>
   `${NUMBERS.format(count)} ${noun}${count === 1 ? '' : 's'}`;
 
-/** For SVG, which cannot cut text itself. Ids and numbered names differ at their end, so the middle goes. */
+/** Ids and numbered names differ at their end, so the middle goes. */
 export function shortened(text: string, length: number): string {
   const letters = [...text];
   return letters.length <= length

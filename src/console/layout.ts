@@ -1,88 +1,122 @@
-/** The geometry of the map. Every site has a fixed place on a ring, so no change rearranges the picture. */
+/** The geometry of the map, in pixels. The sites stand on a ring that fits the page, so text keeps its size. */
 export interface Point {
   readonly x: number;
   readonly y: number;
 }
+export interface Size {
+  readonly width: number;
+  readonly height: number;
+}
+export type Box = Point & Size;
 
-export const CARD = { width: 196, height: 116 };
-export const LABEL = { width: 208, row: 26 };
-/** The fourth site opens the upper half of the ring, which is then flattened to fit a screen. */
-const radiusFor = (places: number): Point => (places > 3 ? { x: 510, y: 260 } : { x: 350, y: 330 });
-/** Left, right, below, above, then the corners: no site of the inner ring lies between two others. */
-const INNER = [
-  [-1, 0],
-  [1, 0],
-  [0, 1],
-  [0, -1],
-  [0.75, 0.9],
-  [-0.75, -0.9],
-  [-0.75, 0.9],
-  [0.75, -0.9],
-] as const;
+const LARGE = { width: 196, height: 112 };
+const SMALL = { width: 124, height: 46 };
+const LABEL = { width: 168, height: 24 };
+/** A label without room for words shows the number of its services. */
+const BUBBLE = { width: 34, height: 24 };
+/** More large cards would leave no room for the lines. */
+const MOST_LARGE = 6;
+const MARGIN = 10;
+const GAP = 6;
 /** How far a line bends to its left, so that the two directions between two sites stay apart. */
-const BEND = 96;
-const GAP = 7;
+const BEND = 22;
+/** The part of the way to the middle by which a line avoids the sites between its ends. */
+const INWARDS = 0.4;
+/** Points of each half of the ring. */
+const STEPS = 90;
 
-export function pointOf(place: number, places: number): Point {
-  const radius = radiusFor(places);
-  const inner = INNER[place];
-  if (inner !== undefined) return { x: inner[0] * radius.x, y: inner[1] * radius.y };
-  let ring = 1;
-  let index = place;
-  for (; index >= INNER.length * ring; ring += 1) index -= INNER.length * ring;
-  const angle = (2 * Math.PI * (index + 0.5)) / (INNER.length * ring);
-  return { x: Math.cos(angle) * ring * radius.x, y: Math.sin(angle) * ring * radius.y };
+export const overlap = (a: Box, b: Box): boolean =>
+  Math.abs(a.x - b.x) < (a.width + b.width) / 2 + GAP &&
+  Math.abs(a.y - b.y) < (a.height + b.height) / 2 + GAP;
+
+/** Cards at equal distances, clockwise from the left. The ring is an ellipse, with straight sides of length `extra`. */
+function spread(places: number, card: Size, { width, height }: Size, extra: number): readonly Box[] {
+  const [rx, ry] = [(width - card.width) / 2 - MARGIN, (height - card.height) / 2 - MARGIN];
+  const half = (from: number, y: number) =>
+    Array.from({ length: STEPS + 1 }, (_, step) => ({
+      x: width / 2 - rx * Math.cos(from + (Math.PI * step) / STEPS),
+      y: y - ry * Math.sin(from + (Math.PI * step) / STEPS),
+    }));
+  const upper = half(0, height / 2);
+  const ring = [...upper, ...half(Math.PI, height / 2 + extra), ...upper.slice(0, 1)];
+  // Measured in cards, because they are wider than tall.
+  const legs = ring.slice(1).map((to, at) => {
+    const from = ring[at] ?? to;
+    const [across, down] = [(to.x - from.x) / (card.width + GAP), (to.y - from.y) / (card.height + GAP)];
+    return { from, to, length: Math.max(Math.abs(across), Math.abs(down)) };
+  });
+  const spacing = legs.reduce((sum, { length }) => sum + length, 0) / places;
+  const cards: Box[] = [];
+  let next = 0;
+  for (const { from, to, length } of legs) {
+    for (; next < length && cards.length < places; next += spacing) {
+      const along = (axis: keyof Point) => Math.round(from[axis] + ((to[axis] - from[axis]) * next) / length);
+      cards.push({ x: along('x'), y: along('y'), ...card });
+    }
+    next -= length;
+  }
+  return cards;
 }
 
-/** The area of every place that was ever taken, so that the picture keeps its scale while the time changes. */
-export function areaOf(places: number) {
-  const points = Array.from({ length: Math.max(2, places) }, (_, place) => pointOf(place, places));
-  const extent = (axis: keyof Point, margin: number) => {
-    const values = points.map((point) => point[axis]);
-    return [Math.min(...values) - margin, Math.max(...values) - Math.min(...values) + 2 * margin] as const;
-  };
-  const [x, width] = extent('x', CARD.width / 2 + 30);
-  const [y, height] = extent('y', CARD.height / 2 + 52);
-  return { x, y, width, height };
+export interface Ring extends Size {
+  readonly isLarge: boolean;
+  /** By place. */
+  readonly cards: readonly Box[];
 }
 
-/** The point just outside a site's card, in the direction of another point. */
-function borderOf(site: Point, towards: Point): Point {
-  const [dx, dy] = [towards.x - site.x, towards.y - site.y];
-  const share = Math.min((CARD.width / 2 + GAP) / Math.abs(dx), (CARD.height / 2 + GAP) / Math.abs(dy));
-  return { x: site.x + dx * share, y: site.y + dy * share };
+/** Depends only on the number of places that were ever taken, so no site moves while the time changes. Too many sites make it taller. */
+export function ringOf(places: number, room: Size): Ring {
+  const size = { width: Math.max(300, room.width), height: Math.max(300, room.height) };
+  const fits = (cards: readonly Box[]) =>
+    cards.every((a, at) => !cards.slice(0, at).some((b) => overlap(a, b)));
+  if (places <= MOST_LARGE && size.width >= 3.5 * LARGE.width) {
+    const cards = spread(places, LARGE, size, 0);
+    if (fits(cards)) return { ...size, isLarge: true, cards };
+  }
+  for (let extra = 0; ; extra = Math.ceil(1.1 * extra) + SMALL.height) {
+    const cards = spread(places, SMALL, size, extra);
+    if (fits(cards) || extra > 4 * places * SMALL.height)
+      return { width: size.width, height: size.height + extra, isLarge: false, cards };
+  }
 }
 
-export function lineBetween(from: Point, to: Point) {
+/** The point just outside a card, in the direction of another point. */
+function borderOf(card: Box, towards: Point): Point {
+  const [dx, dy] = [towards.x - card.x, towards.y - card.y];
+  const share = Math.min((card.width / 2 + GAP) / Math.abs(dx), (card.height / 2 + GAP) / Math.abs(dy));
+  return { x: card.x + dx * share, y: card.y + dy * share };
+}
+
+export function lineBetween(from: Box, to: Box, { width, height }: Size) {
   const [dx, dy] = [to.x - from.x, to.y - from.y];
   const bend = BEND / Math.hypot(dx, dy);
-  const control = { x: from.x + dx / 2 + dy * bend, y: from.y + dy / 2 - dx * bend };
+  const inwards = (middle: number, centre: number) => middle + INWARDS * (centre - middle);
+  const control = {
+    x: inwards(from.x + dx / 2, width / 2) + dy * bend,
+    y: inwards(from.y + dy / 2, height / 2) - dx * bend,
+  };
   const [start, end] = [borderOf(from, control), borderOf(to, control)];
   const along = (t: number, axis: keyof Point) =>
     (1 - t) ** 2 * start[axis] + 2 * t * (1 - t) * control[axis] + t ** 2 * end[axis];
   return {
     path: `M${start.x} ${start.y}Q${control.x} ${control.y} ${end.x} ${end.y}`,
-    /** Points for the label, the best first. */
+    /** Points for a label, the best first. */
     spots: [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].map((t) => ({ x: along(t, 'x'), y: along(t, 'y') })),
     tip: `translate(${end.x} ${end.y}) rotate(${(Math.atan2(end.y - control.y, end.x - control.x) * 180) / Math.PI})`,
   };
 }
 
-/** Returns a function that gives each label the spot where it covers least of the sites and of the labels before it. */
-export function placeLabels(sites: readonly Point[]): (spots: readonly Point[], rows: number) => Point {
-  const taken = sites.map((point) => ({ ...point, ...CARD }));
-  return (spots, rows) => {
-    const size = { width: LABEL.width + GAP, height: rows * LABEL.row + GAP };
-    const covered = ({ x, y }: Point) =>
-      taken.reduce(
-        (sum, box) =>
-          sum +
-          Math.max(0, (box.width + size.width) / 2 - Math.abs(box.x - x)) *
-            Math.max(0, (box.height + size.height) / 2 - Math.abs(box.y - y)),
-        0,
-      );
-    const best = spots.reduce((a, b) => (covered(b) < covered(a) ? b : a));
-    taken.push({ ...best, ...size });
-    return best;
+/** Returns a function that gives each label a spot that is free of cards and earlier labels, if there is one. */
+export function placeLabels(
+  ring: Ring,
+): (spots: readonly Point[]) => (Box & { hasWords: boolean }) | undefined {
+  const taken = [...ring.cards];
+  return (spots) => {
+    const free = [LABEL, BUBBLE]
+      .flatMap((size) => spots.map((spot) => ({ ...spot, ...size, hasWords: size === LABEL })))
+      .filter(({ x, width }) => x >= width / 2 && x <= ring.width - width / 2)
+      .find((box) => !taken.some((other) => overlap(box, other)));
+    if (free) taken.push(free);
+    return free;
   };
 }

@@ -1,24 +1,39 @@
 import { render } from 'preact';
-import { useState } from 'preact/hooks';
-import { type Api, messageOf, signIn } from './api.ts';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { type Api, grantForCredential, grantForLink, keptGrant, messageOf, openApi } from './api.ts';
 import { Problem } from './parts.tsx';
+import { takeSecret } from './place.ts';
 import { Shell } from './shell.tsx';
 
 const ENDED =
   'The token has expired, or its credential was revoked. Sign in again to return to the same view.';
 
 function Console() {
-  const [{ api, error }, setState] = useState<{ api?: Api; error?: string }>({});
-  if (api !== undefined) return <Shell api={api} onSignOut={() => setState({})} />;
+  const [state, setState] = useState<{ api?: Api; error?: string }>();
+  const end = (ended: Api, next: { error?: string }) => {
+    ended.signOut();
+    setState((now) => (now?.api === ended ? next : now));
+  };
+  const enter = (grant: ReturnType<typeof keptGrant>, otherwise: { error?: string } = {}) =>
+    setState(grant ? { api: openApi(grant, (ended) => end(ended, { error: ENDED })) } : otherwise);
+  const signIn = (granting: ReturnType<typeof grantForLink>) =>
+    granting.then(enter, (error) => enter(keptGrant(), { error: messageOf(error) }));
+  useLayoutEffect(() => {
+    // A link that is pasted into an open console changes only the fragment.
+    const followLink = () => {
+      const secret = takeSecret();
+      return secret && signIn(grantForLink(secret));
+    };
+    if (!followLink()) enter(keptGrant());
+    addEventListener('hashchange', followLink);
+  }, []);
+  if (state === undefined) return null;
+  const { api, error } = state;
+  if (api !== undefined) return <Shell api={api} onSignOut={() => end(api, {})} />;
 
   const submit = (form: FormData) => {
     const field = (name: string) => String(form.get(name)).trim();
-    signIn(field('id'), field('secret'), (ended) =>
-      setState((now) => (now.api === ended ? { error: ENDED } : now)),
-    ).then(
-      (api) => setState({ api }),
-      (error) => setState({ error: messageOf(error) }),
-    );
+    void signIn(grantForCredential(field('id'), field('secret')));
   };
   return (
     <main class="sign-in">
@@ -34,6 +49,9 @@ function Console() {
         </h1>
         <p class="muted">Your network, now and at any time before. The console changes nothing.</p>
         <Problem error={error} />
+        <p>
+          Run <code>arctic console</code> and open its link, or sign in with a credential.
+        </p>
         <label>
           Client ID
           <input name="id" autocomplete="username" placeholder="cli_…" required spellcheck={false} />
@@ -51,10 +69,6 @@ function Console() {
         <button type="submit" class="primary">
           Sign in
         </button>
-        <p class="muted">To create a read-only credential:</p>
-        <code>
-          arctic credentials create --name console --scopes peers.read,services.read,credentials.read
-        </code>
       </form>
     </main>
   );

@@ -1,13 +1,15 @@
-/** The picture: a card for each site, and a line for each direction between two sites, labelled with its services. */
+/** The picture: a card for each site, a line for each direction between two sites, and a label for each pair. */
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { groupBy } from '../../events/group-by.ts';
 import type { Network, Observations, Service, Site } from './answers.ts';
-import { rateText, shortened } from './format.ts';
-import { areaOf, CARD, LABEL, lineBetween, type Point, placeLabels, pointOf } from './layout.ts';
+import { counted, rateText, shortened, siteName } from './format.ts';
+import { type Box, lineBetween, placeLabels, type Ring, ringOf, type Size } from './layout.ts';
 import { hrefOf } from './place.ts';
+import { isFocused, rankOf, summaryOf } from './service-states.ts';
 import { useSession } from './session.ts';
 
-const MOST_ROWS = 3;
-export const WORST_FIRST = ['down', 'degraded', 'unknown', 'up'];
-/** Beyond this many lines, only those of the selection and those in trouble have labels. */
+const MOST_NETWORKS = 3;
+/** Beyond this many pairs, only those of the selection and those in trouble have labels. */
 const MOST_LABELS = 12;
 
 interface Scene {
@@ -15,25 +17,25 @@ interface Scene {
   readonly observations: Observations;
 }
 
-function linesOf({ network, observations }: Scene) {
-  const sites = new Map(network.sites.map((site) => [site.id, site]));
-  const pairs = new Map<string, { from: Site; to: Site; services: Service[] }>();
-  for (const service of network.services) {
-    const [from, to] = [sites.get(service.source_peer_id), sites.get(service.target_peer_id)];
-    if (from === undefined || to === undefined || from === to) continue;
-    const pair = pairs.get(from.id + to.id) ?? { from, to, services: [] };
-    pair.services.push(service);
-    pairs.set(from.id + to.id, pair);
-  }
-  return [...pairs].map(([key, pair]) => {
-    const seen = pair.services.map(({ id }) => observations.get(id));
-    return {
-      key,
-      ...pair,
-      ...lineBetween(pointOf(pair.from.place, network.places), pointOf(pair.to.place, network.places)),
-      state: WORST_FIRST.find((state) => seen.some((one) => (one?.state ?? 'unknown') === state)),
-      rate: seen.reduce((sum, one) => sum + (one?.bits_per_second ?? 0), 0),
-    };
+const styleOf = ({ x, y, width, height }: Box) => ({
+  left: `${x - width / 2}px`,
+  top: `${y - height / 2}px`,
+  width: `${width}px`,
+  height: `${height}px`,
+});
+
+const endsOf = (service: Service): readonly string[] => [service.source_peer_id, service.target_peer_id];
+
+/** One line for each group of services, which takes the direction of its first. */
+function linesOf({ network, observations }: Scene, ring: Ring, keyOf: (service: Service) => string) {
+  const cards = new Map<string, Box | undefined>(
+    network.sites.map(({ id, place }) => [id, ring.cards[place]]),
+  );
+  return [...groupBy(network.services, keyOf)].flatMap(([key, services]) => {
+    const ends = services.slice(0, 1).flatMap(endsOf);
+    const [from, to] = ends.map((id) => cards.get(id));
+    if (from === undefined || to === undefined || from === to) return [];
+    return [{ key, ends, services, ...lineBetween(from, to, ring), ...summaryOf(services, observations) }];
   });
 }
 
@@ -45,142 +47,132 @@ function useFocusLink(): (id: string) => { href: string; 'aria-current': boolean
   });
 }
 
-function Label({
-  line,
-  observations,
-}: {
-  readonly line: ReturnType<typeof linesOf>[number] & { readonly label: Point };
-  readonly observations: Observations;
-}) {
+function Labels({ ring, ...scene }: Scene & { readonly ring: Ring }) {
+  const { focus } = useSession().place;
   const link = useFocusLink();
-  const { services, label } = line;
-  const named = services.length > MOST_ROWS ? services.slice(0, MOST_ROWS - 1) : services;
-  const rows = named.map(({ id, name }) => {
-    const { state = 'unknown', bits_per_second: rate } = observations.get(id) ?? {};
-    return {
-      id,
-      name,
-      state: state as string | undefined,
-      note: state === 'up' && rate ? rateText(rate) : state,
-    };
-  });
-  if (named !== services)
-    rows.push({
-      id: line.from.id,
-      name: `all ${services.length}`,
-      state: line.state,
-      note: rateText(line.rate),
+  const pairs = linesOf(scene, ring, (service) => [...endsOf(service)].sort().join());
+  const isSelected = ({ services }: (typeof pairs)[number]) =>
+    focus !== undefined && services.some((one) => isFocused(one, focus));
+  const isWanted = (pair: (typeof pairs)[number]) =>
+    pairs.length <= MOST_LABELS || (focus ? isSelected(pair) : !['up', 'unknown'].includes(pair.state));
+  const spotFor = placeLabels(ring);
+  return pairs
+    .filter(isWanted)
+    .sort((a, b) => Number(isSelected(b)) - Number(isSelected(a)) || rankOf(a.state) - rankOf(b.state))
+    .map(({ key, ends, services, spots, state, inState, rate }) => {
+      const box = spotFor(spots);
+      const only = services.length === 1 ? services[0] : undefined;
+      const name = only?.name ?? counted(services.length, 'service');
+      const count = inState < services.length ? `${inState} ` : '';
+      const note = state === 'up' && rate > 0 ? rateText(rate) : `${count}${state}`;
+      const title = `${ends.map((id) => siteName(scene.network, id)).join(' and ')}, ${name}: ${note}`;
+      return (
+        box && (
+          <a
+            key={key}
+            class="label"
+            style={styleOf(box)}
+            data-tone={state}
+            title={title}
+            {...link(only?.id ?? key)}
+          >
+            {box.hasWords ? <span>{name}</span> : services.length}
+            <b class={box.hasWords ? undefined : 'unseen'}> {note}</b>
+          </a>
+        )
+      );
     });
-  return (
-    <g
-      class="label"
-      transform={`translate(${label.x - LABEL.width / 2} ${label.y - (rows.length * LABEL.row) / 2})`}
-    >
-      <rect class="plate" width={LABEL.width} height={rows.length * LABEL.row} rx={13} />
-      {rows.map(({ id, name, state, note }, index) => (
-        <a key={id} {...link(id)} data-tone={state}>
-          <title>{`${name}: ${note}`}</title>
-          <g transform={`translate(0 ${index * LABEL.row})`}>
-            <rect width={LABEL.width} height={LABEL.row} rx={13} />
-            <circle cx={14} cy={13} r={4} />
-            <text x={25} y={17.5}>
-              {shortened(name, 24 - note.length)}
-            </text>
-            <text class="note" x={LABEL.width - 11} y={17.5}>
-              {note}
-            </text>
-          </g>
-        </a>
-      ))}
-    </g>
-  );
 }
 
-function SiteCard({ site, network, observations }: Scene & { readonly site: Site }) {
-  const link = useFocusLink();
-  const { x, y } = pointOf(site.place, network.places);
-  const state = site.member === false ? 'removed' : (observations.get(site.id)?.state ?? 'unknown');
-  const cidrs = network.services.flatMap(({ source_peer_id, target_peer_id, routes }) => {
-    if (target_peer_id === site.id) return routes.flatMap((route) => route.dest_cidr ?? []);
-    return source_peer_id === site.id ? routes.flatMap((route) => route.source_cidr ?? []) : [];
-  });
+function networksOf(site: Site, { services }: Network): readonly string[] {
+  const own = services.filter((one) => endsOf(one).includes(site.id));
+  const cidrs = own.flatMap(({ target_peer_id, routes }) =>
+    routes.flatMap((route) => (target_peer_id === site.id ? route.dest_cidr : route.source_cidr) ?? []),
+  );
   const networks = [...new Set(cidrs)];
   // The answer has only the first routes of each service.
-  const isPartial = network.services.some(
-    (one) =>
-      one.routes.length < one.route_count && [one.source_peer_id, one.target_peer_id].includes(site.id),
-  );
-  const lines =
-    networks.length > (isPartial ? 0 : MOST_ROWS)
-      ? [...networks.slice(0, MOST_ROWS - 1), 'and more']
-      : networks;
+  const isPartial = own.some((one) => one.routes.length < one.route_count);
+  return networks.length > (isPartial ? 0 : MOST_NETWORKS)
+    ? [...networks.slice(0, MOST_NETWORKS - 1), 'and more']
+    : networks;
+}
+
+function SiteCard({
+  site,
+  ring,
+  network,
+  observations,
+}: Scene & { readonly site: Site; readonly ring: Ring }) {
+  const link = useFocusLink();
+  const box = ring.cards[site.place];
+  if (box === undefined) return null;
+  const state = site.member === false ? 'removed' : (observations.get(site.id)?.state ?? 'unknown');
+  const networks = networksOf(site, network);
   return (
-    <a class="site" {...link(site.id)} data-tone={state}>
-      <title>{`${site.name}: ${state}`}</title>
-      <g transform={`translate(${x - CARD.width / 2} ${y - CARD.height / 2})`}>
-        <rect {...CARD} rx={14} />
-        <circle cx={19} cy={22} r={5} />
-        <text class="name" x={32} y={27}>
-          {shortened(site.name, 16)}
-        </text>
-        {state !== 'up' && (
-          <text class="note" x={CARD.width - 12} y={45}>
-            {state}
-          </text>
-        )}
-        <text class="faint" x={14} y={45}>
-          {shortened(site.address ?? '', state === 'up' ? 24 : 16)}
-        </text>
-        <line x2={CARD.width} y1={54} y2={54} />
-        {lines.map((text, index) => (
-          <text key={text} class="cidr" x={14} y={72 + index * 17}>
-            {shortened(text, 22)}
-          </text>
-        ))}
-        {lines.length === 0 && network.services.length > 0 && (
-          <text class="faint" x={14} y={72}>
-            no routed network
-          </text>
-        )}
-      </g>
+    <a class="site" style={styleOf(box)} data-tone={state} title={site.name} {...link(site.id)}>
+      <span class="name">{shortened(site.name, ring.isLarge ? 18 : 12)}</span>
+      <span>
+        <b class={state === 'up' ? 'unseen' : undefined}> {state} </b>
+        {(ring.isLarge || state === 'up') &&
+          (ring.isLarge ? site.address : site.address?.replace(/:\d+$/, ''))}
+      </span>
+      {ring.isLarge && (
+        <span class="networks">
+          {networks.map((text) => (
+            <code key={text}>{text}</code>
+          ))}
+          {networks.length === 0 && network.services.length > 0 && 'no routed network'}
+        </span>
+      )}
     </a>
   );
 }
 
-export function NetworkMap({ zoomed, ...scene }: Scene & { readonly zoomed: boolean }) {
+function Picture({ room: { width, height }, ...scene }: Scene & { readonly room: Size }) {
   const { focus } = useSession().place;
-  const { x, y, width, height } = areaOf(scene.network.places);
-  const lines = linesOf(scene).map((line) => ({
-    ...line,
-    selected: [line.from, line.to, ...line.services].some(({ id }) => id === focus),
-  }));
-  const spotFor = placeLabels(scene.network.sites.map(({ place }) => pointOf(place, scene.network.places)));
-  const labelled = lines
-    .filter(({ selected, state }) => lines.length <= MOST_LABELS || selected || state === 'down')
-    .map((line) => ({ ...line, label: spotFor(line.spots, Math.min(MOST_ROWS, line.services.length)) }));
+  const { places, sites } = scene.network;
+  const ring = useMemo(() => ringOf(places, { width, height }), [places, width, height]);
+  const lines = linesOf(scene, ring, (service) => endsOf(service).join());
+  // Trouble is drawn last, and so on top.
+  lines.sort((a, b) => rankOf(b.state) - rankOf(a.state));
   return (
-    <svg
-      viewBox={`${x} ${y} ${width} ${height}`}
-      style={
-        zoomed
-          ? { minWidth: `${width * 1.1}px`, minHeight: `${height * 1.1}px` }
-          : { maxWidth: `${width * 1.3}px` }
-      }
-    >
-      <title>Sites and services</title>
-      {lines.map(({ key, path, tip, state, rate, selected }) => (
-        <g key={key} class={focus && !selected ? 'line dimmed' : 'line'} data-tone={state}>
-          {rate > 0 && <path class="band" d={path} stroke-width={Math.max(5, 3 * Math.log10(rate) - 8)} />}
-          <path class={rate > 0 ? 'wire flowing' : 'wire'} d={path} />
-          <path class="tip" d="M4 0l-14 -7v14z" transform={tip} />
-        </g>
+    <div class={lines.length > MOST_LABELS ? 'picture crowded' : 'picture'}>
+      <svg width={ring.width} height={ring.height} aria-hidden="true">
+        {lines.map(({ key, services, path, tip, state, rate }) => (
+          <g
+            key={key}
+            class={`line ${focus ? (services.some((one) => isFocused(one, focus)) ? 'selected' : 'dimmed') : ''}`}
+            data-tone={state}
+          >
+            {rate > 0 && <path class="band" d={path} stroke-width={Math.max(5, 3 * Math.log10(rate) - 10)} />}
+            <path class={rate > 0 ? 'wire flowing' : 'wire'} d={path} />
+            <path class="tip" d="M3 0l-11 -5v10z" transform={tip} />
+          </g>
+        ))}
+      </svg>
+      {sites.map((site) => (
+        <SiteCard key={site.id} site={site} ring={ring} {...scene} />
       ))}
-      {scene.network.sites.map((site) => (
-        <SiteCard key={site.id} site={site} {...scene} />
-      ))}
-      {labelled.map((line) => (
-        <Label key={line.key} line={line} observations={scene.observations} />
-      ))}
-    </svg>
+      <Labels ring={ring} {...scene} />
+    </div>
+  );
+}
+
+export function NetworkMap(scene: Scene) {
+  const canvas = useRef<HTMLDivElement>(null);
+  const [room, setRoom] = useState<Size>();
+  useLayoutEffect(() => {
+    const element = canvas.current;
+    if (!element) return undefined;
+    const measure = () => setRoom({ width: element.clientWidth, height: element.clientHeight - 1 });
+    const observer = new ResizeObserver(measure);
+    measure();
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, []);
+  return (
+    <div class="canvas" style={{ '--places': scene.network.places }} ref={canvas}>
+      {room && <Picture room={room} {...scene} />}
+    </div>
   );
 }

@@ -34,6 +34,13 @@ function readPlace(): Place {
   };
 }
 
+/** The secret of a sign-in link. It leaves the address, so that a shared view or the history does not hold it. */
+export function takeSecret(): string | undefined {
+  const secret = new URLSearchParams(location.hash.split('?')[1]).get('secret');
+  if (secret !== null) history.replaceState(null, '', hrefOf(readPlace(), {}));
+  return secret ?? undefined;
+}
+
 export function hrefOf(place: Place, move: Move): string {
   const { page = 'map', ...query } = { ...place, cursor: undefined, ...move };
   return `#/${page}${queryText(query)}`;

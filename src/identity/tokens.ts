@@ -30,8 +30,8 @@ export interface TokenClaims {
 }
 
 export interface Tokens {
-  /** A signed JWT (RFC 7519, `EdDSA` of RFC 8037) for a client. */
-  issue(clientId: ClientId, scopes: readonly string[]): string;
+  /** A signed JWT (RFC 7519, `EdDSA` of RFC 8037) for a client. `endsAt`, in milliseconds since the epoch, shortens its life. */
+  issue(clientId: ClientId, scopes: readonly string[], endsAt?: number): string;
   /** Its claims, if a present member issued it and it has not expired; UNAUTHORIZED otherwise. */
   verify(token: string): Promise<TokenClaims>;
   /** RFC 7517 key set of all present members. */
@@ -64,7 +64,7 @@ export function createTokens(deps: {
 
   return {
     keys,
-    issue(clientId, scopes) {
+    issue(clientId, scopes, endsAt = Number.POSITIVE_INFINITY) {
       const iat = Math.floor(deps.clock.now() / 1_000);
       const header = { alg: 'EdDSA', typ: 'at+jwt', kid: deps.identity.peerId };
       const payload: JWTPayload = {
@@ -74,7 +74,7 @@ export function createTokens(deps: {
         aud: TOKEN_AUDIENCE,
         scope: scopes.join(' '),
         iat,
-        exp: iat + TOKEN_SECONDS,
+        exp: Math.min(iat + TOKEN_SECONDS, Math.floor(endsAt / 1_000)),
         jti: deps.ids.ulid(),
       };
       const input = `${base64url(JSON.stringify(header))}.${base64url(JSON.stringify(payload))}`;

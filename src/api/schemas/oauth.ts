@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
-import { ErrorAnswer, strict } from './fields.ts';
+import { ErrorAnswer, strict, Time } from './fields.ts';
 
 export const TokenBody = Type.Object({
   grant_type: Type.String({ maxLength: 100 }),
@@ -14,6 +14,14 @@ export const TokenAnswer = Type.Object(
     token_type: Type.Literal('Bearer'),
     expires_in: Type.Integer(),
     scope: Type.String(),
+  },
+  strict,
+);
+export const ConsoleLink = Type.Object(
+  {
+    secret: Type.String({ description: 'Open `/console#/map?secret=SECRET` on the same agent.' }),
+    scopes: Type.Array(Type.String()),
+    expires_at: Time,
   },
   strict,
 );

@@ -8,7 +8,7 @@ import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, Readiness } from './health.ts';
 import { Admission, Invitation, NewInvitation } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
-import { KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
+import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { MergePreview, Peer, RemovedPeer } from './peers.ts';
 import { Activity, Found, History, Which } from './questions.ts';
@@ -532,6 +532,20 @@ export const OPERATIONS = {
     summary: 'Show the last three hours of traffic of a service or peer',
     scope: 'services.read',
     answers: { 200: TrafficSamples },
+  },
+  'POST /v1/console/links': {
+    id: 'createConsoleLink',
+    summary: "Make the single-use secret of a sign-in link, for the token's read scopes",
+    scope: 'any',
+    transient: true,
+    answers: { 201: ConsoleLink },
+  },
+  'POST /v1/console/sign-ins': {
+    id: 'useConsoleLink',
+    summary: 'Exchange the secret of a sign-in link for an access token',
+    scope: 'none',
+    transient: true,
+    answers: { 200: TokenAnswer },
   },
   'GET /console': { id: 'getConsole', summary: 'Open the console', ...staticFile },
   'GET /console/*': { id: 'getConsoleFile', summary: 'Load a file of the console', ...staticFile },

@@ -162,6 +162,7 @@ export const TrafficSamples = Type.Object(
     sent: Series('Bits a second to the other peer: TCP for a service, every protocol for a peer.'),
     received: Series('Bits a second from the other peer.'),
     connections: Series('Open connections.'),
+    new_connections: Series('New connections a second.'),
     limit_wait: Series('Milliseconds a second that all connections waited for the bandwidth limit.'),
     round_trip: Series('Milliseconds, of the links to the other peer.'),
     loss: Series('Percent of the bytes sent over those links that were sent again.'),

@@ -1,11 +1,12 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { type Static, type TProperties, Type } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
+import type { Position, ServiceId } from '../../../events/brand.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { isoTime } from '../../../events/hlc.ts';
 import type { Span } from '../../../events/moment.ts';
 import { inSlices } from '../../../events/slices.ts';
+import { namedExits } from '../../../projections/desired/relevant.ts';
 import { pastAt } from '../../../projections/past.ts';
 import type { ApiContext, App } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
@@ -35,6 +36,11 @@ const Filter = Type.Object({
     Type.String({
       maxLength: 200,
       description: 'Words that the sentence, actor, address, host or type must contain.',
+    }),
+  ),
+  about: Type.Optional(
+    Type.Union([ServiceIdField, PeerIdField], {
+      description: 'Only the events that can affect the traffic of this service or peer.',
     }),
   ),
   order: Type.Optional(Type.Enum(['asc', 'desc'])),
@@ -67,8 +73,12 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
     const range = { ...rangeIn(filter, clock.now()) };
     if (filter.cursor !== undefined && reverse) range.until = (Number(filter.cursor) - 1) as Position;
     else if (filter.cursor !== undefined) range.after = Number(filter.cursor) as Position;
-    return search(log, readerFor(request), {
+    const reader = readerFor(request);
+    const service = reader.maySee('services') ? views.services.get(filter.about as ServiceId) : undefined;
+    const ends = service ? [service.source_peer_id, ...namedExits(service)] : [];
+    return search(log, reader, {
       range,
+      about: filter.about === undefined ? undefined : [filter.about, ...ends],
       kinds: filter.kind?.split(','),
       words: filter.search ?? '',
       reverse,

@@ -9,7 +9,8 @@ import { happenedAt } from '../../../events/event-time.ts';
 import { isoTime } from '../../../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { type Span, utcText } from '../../../events/moment.ts';
-import { nextSlice, type Work } from '../../../events/slices.ts';
+import { inSlices, nextSlice, type Work } from '../../../events/slices.ts';
+import { tellChange } from '../../../projections/activity.ts';
 import { SPAN } from '../event-pages.ts';
 import type { TimelineEvent, TimelineSummary } from '../schemas/timeline.ts';
 import { kindOf, type Reader } from './reader.ts';
@@ -53,6 +54,21 @@ function redacted(reader: Reader, event: AnyEvent): AnyEvent {
   return { ...event, data: { ...event.data, events } };
 }
 
+/** A change of settings names the values that it replaced. */
+const sentenceOf = (log: LogReader, reader: Reader, event: AnyEvent): string =>
+  /^(service|route)\.updated$|^route\.deleted$/.test(event.type)
+    ? tellChange(log, event, reader.nameOf).text
+    : describeEvent(redacted(reader, event), reader.nameOf);
+
+/** The events of a host's own agent and kernel can affect all of its traffic. */
+const OF_THE_HOST = /^(agent|drift|reconcile|log)\./;
+
+function isAbout(ids: readonly string[], event: AnyEvent): boolean {
+  if (OF_THE_HOST.test(event.type) || ids.includes(event.entity)) return true;
+  const data = JSON.stringify(event.data);
+  return /^(route|peer|flapping)\./.test(event.type) && ids.some((id) => data.includes(id));
+}
+
 function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
   // The sentence of a newer version quotes its data.
   const isNewer = isKnownType(event.type) && event.version > CATALOGUE[event.type].version;
@@ -61,9 +77,19 @@ function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
     type: event.type,
     kind: kindOf(event.type),
-    text: isNewer && !reader.isAdmin ? event.type : describeEvent(redacted(reader, event), reader.nameOf),
+    text: isNewer && !reader.isAdmin ? event.type : sentenceOf(log, reader, event),
     differences: reader.isAdmin && event.type === 'drift.found' ? event.data.differences : [],
   };
+}
+
+/** One row may fold 256 earlier events. */
+function* eachRow(log: LogReader, reader: Reader, events: readonly AnyEvent[]): Work<readonly Row[]> {
+  const rows: Row[] = [];
+  for (const event of events) {
+    rows.push(rowOf(log, reader, event));
+    yield;
+  }
+  return rows;
 }
 
 export interface Search {
@@ -71,6 +97,8 @@ export interface Search {
   readonly kinds: readonly string[] | undefined;
   /** Each word must occur in the row as the reader sees it, so a search reveals nothing that is redacted. */
   readonly words: string;
+  /** Ids of services and peers; undefined: all events. */
+  readonly about: readonly string[] | undefined;
   readonly reverse: boolean;
 }
 
@@ -78,7 +106,7 @@ export interface Search {
 export async function* search(
   log: LogReader,
   reader: Reader,
-  { range, kinds, words, reverse }: Search,
+  { range, kinds, words, about, reverse }: Search,
 ): AsyncGenerator<readonly Row[]> {
   const types =
     kinds && Object.keys(CATALOGUE).filter((type) => kinds.includes(kindOf(type)) && reader.maySee(type));
@@ -96,10 +124,11 @@ export async function* search(
       { ...range, ...(types && { types }), after, until, limit: BATCH },
       { reverse },
     );
-    yield events
-      .filter(({ type }) => reader.maySee(type))
-      .map((event) => rowOf(log, reader, event))
-      .filter(matches);
+    const wantedEvents = events.filter(
+      (event) => reader.maySee(event.type) && (!about || isAbout(about, redacted(reader, event))),
+    );
+    const rows = await inSlices(eachRow(log, reader, wantedEvents));
+    yield rows.filter(matches);
     const cut = events[BATCH - 1]?.position;
     if (reverse) high = cut === undefined ? after : cut - 1;
     else low = cut ?? until;

@@ -30,10 +30,14 @@ function plotsOf(near: Samples, far: Samples | undefined) {
     { title: 'Throughput', lines: [near.received, near.sent], text: rateText },
     { title: 'Waiting for the limit', lines: both('limit_wait'), text: unit('ms/s') },
     {
-      title: 'Connections',
+      title: 'Open connections',
       lines: [near.connections],
       text: (value: number) => (Number.isInteger(value) ? String(value) : ''),
     },
+    // An agent of 1.5 does not count them.
+    ...(near.new_connections
+      ? [{ title: 'New connections', lines: [near.new_connections], text: unit('/s') }]
+      : []),
     { title: 'Round trip', lines: both('round_trip'), text: unit('ms') },
     { title: 'Loss', lines: both('loss'), text: unit('%') },
   ];
@@ -62,17 +66,17 @@ export function TrafficPage({ network }: { readonly network: Network }) {
         .catch(() => undefined),
     ]);
     const { times } = samples;
-    const { events } = await api.get(
-      '/v1/timeline/events',
-      {
-        since: isoTime(times[0] ?? Date.now() + pulse.skew),
-        until: range.until,
-        kind: NOTABLE,
-        order: 'desc',
-        limit: MOST_EVENTS,
-      },
-      place,
-    );
+    const query = {
+      since: isoTime(times[0] ?? Date.now() + pulse.skew),
+      until: range.until,
+      kind: NOTABLE,
+      order: 'desc',
+      limit: MOST_EVENTS,
+    };
+    const { events } = await api
+      .get('/v1/timeline/events', { ...query, about: id }, place)
+      // An agent of 1.5 has no such filter.
+      .catch(() => api.get('/v1/timeline/events', query, place));
     return { times, events, plots: plotsOf(samples, farSamples), oneEnd: farSamples === undefined };
   });
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;

@@ -6,8 +6,11 @@ import type { LabAgent } from '../../../ops/lab/lab.ts';
 import { programPath, requirePrograms } from '../../../ops/lab/packages.ts';
 
 export async function openConsole(agent: LabAgent) {
+  return openBrowser(await publishConsole(agent));
+}
+
+export async function openBrowser(address: { readonly url: string; close(): void }) {
   requirePrograms({ chromium: 'chromium' });
-  const address = await publishConsole(agent);
   const browser = await chromium.launch({
     executablePath: programPath('chromium') ?? 'chromium',
     // No name resolves, so neither the browser nor the page reaches anything but the lab.

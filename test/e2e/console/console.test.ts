@@ -21,7 +21,7 @@ const complaints: string[] = [];
 page.on('pageerror', (error) => complaints.push(error.message));
 page.on('console', (line) => /Content Security|Trusted/.test(line.text()) && complaints.push(line.text()));
 page.on('request', (request) => {
-  const reads = request.method() === 'GET' || request.url().endsWith('/v1/oauth/token');
+  const reads = request.method() === 'GET' || /\/v1\/(oauth\/token|console\/sign-ins)$/.test(request.url());
   if (!reads || new URL(request.url()).origin !== new URL(url).origin) complaints.push(request.url());
 });
 
@@ -66,19 +66,21 @@ t.test('sign in, and see three agents', async (t) => {
   await sees('[role=alert]', /secret/);
   t.same(await violations(), []);
   await signIn(sydney.identity);
-  t.match(await sees('.site', /sydney: up.*london: up.*paris: up/s), /london.*10\.91\.3\.0\/24/);
-  t.ok(await sees('.label', /backup: up/), 'the state of a service comes from its entry');
-  t.same(await page.evaluate('[localStorage.length, sessionStorage.length, document.cookie]'), [0, 0, '']);
+  t.match(await sees('.site', /sydney up.*london up.*paris up/s), /london.*10\.91\.3\.0\/24/);
+  t.ok(await sees('.label', /backup up/), 'the state of a service comes from its entry');
+  t.same(await page.evaluate('[localStorage.length, sessionStorage.length, document.cookie]'), [0, 1, '']);
   t.equal((await member(2).agent.request('GET', '/console')).status, 404, 'CONSOLE=0');
 });
 
 t.test('a change appears by itself; scrub back, compare, and send the address', async (t) => {
   const places = () =>
-    page.evaluate('[...document.querySelectorAll(".site g")].map((g) => g.getAttribute("transform"))');
+    page.evaluate('[...document.querySelectorAll(".site")].map((site) => site.style.cssText)');
   const before = { places: await places(), time: new Date().toISOString() };
   await colleague('services', 'update', 'web', '--bandwidth-limit', '4');
   await colleague('services', 'create', '--name', MARKUP, '--target-peer', 'paris');
-  await sees('.services', /4 Mbit\/s.*<img src=x/s);
+  await sees('.services', /<img src=x/);
+  await page.locator('.services').getByRole('link', { name: 'web' }).click();
+  await sees('.services', /limit 4 Mbit\/s/);
   t.same(await places(), before.places);
 
   await scrub(0.9, -0.01);
@@ -86,7 +88,9 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
   await enter('Time', MARKUP);
   await sees('[role=alert]', /'<img src=x.*' is not a position/);
   await enter('Time', before.time);
-  t.notMatch(await sees('.services', /8 Mbit\/s.*backup/s), '<img');
+  await sees('.services', /limit 8 Mbit\/s/);
+  await page.getByRole('link', { name: 'Show all' }).click();
+  t.notMatch(await sees('.services', /backup/), '<img');
 
   await button('Compare').click();
   const difference = await sees('main', /2 differences/);
@@ -99,8 +103,7 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
     /^arctic services update svc_\w+ --bandwidth-limit 8$/,
   );
   await page.reload();
-  await signIn(sydney.identity);
-  t.equal(await sees('main', /2 differences/), difference, 'the address holds the view, and no token');
+  t.equal(await sees('main', /2 differences/), difference, 'a reload keeps the view and the sign-in');
   await enter('Since', 'yesterday 14:00');
   await sees('main', /added.?peer paris/);
   t.match(page.url(), /from=\d{4}-\d\d-\d\dT14:00:00/);
@@ -110,10 +113,10 @@ t.test('a change appears by itself; scrub back, compare, and send the address', 
 t.test('filter and export the audit', async (t) => {
   await open('Audit');
   await page.getByLabel('Filter').fill('night-shift web');
-  await sees('tbody tr', /^.*service web updated.*night-shift.*$/);
+  await sees('tbody tr', /^.*service web changed: bandwidth limit from 8 Mbit\/s to 4.*night-shift.*$/);
   t.match(
     await exported('Export CSV'),
-    /^\ufeff"Time".*\r\n.*"night-shift","10\.91\.1\.2","sydney","service web updated.*\r\n$/,
+    /^\ufeff"Time".*\r\n.*"night-shift","10\.91\.1\.2","sydney","service web changed.*\r\n$/,
   );
   const signed = await exported('Export signed log');
   t.match(signed, 'service.updated');
@@ -145,7 +148,7 @@ t.test('the keyboard alone', async (t) => {
 t.test('every page: wide and light, narrow and dark', async (t) => {
   await deleteRoutingRule();
   const pages = {
-    Map: /web: [\d.]+ [kM]bit\/s/,
+    Map: /web [\d.]+ [kM]bit\/s/,
     Changes: /service <img/,
     Traffic: /Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
@@ -174,16 +177,30 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
   }
 });
 
-t.test('a credential with read scopes only', async (t) => {
+t.test('a link signs in once, and only to read', async (t) => {
   await button('Sign out').click();
+  await page.reload();
+  const link = `${url}${new URL((await colleague('console')).stdout).hash}`;
+  await page.goto(link);
+  await sees('.map', /3 sites/);
+  t.notMatch(page.url(), 'secret');
+  await page.reload();
+  await open('Audit');
+  await sees('main', /night-shift/);
+  await button('Sign out').click();
+  await page.goto(link);
+  await sees('[role=alert]', /link was used/);
+});
+
+t.test('a credential with read scopes only', async (t) => {
   await signIn(await call('POST', '/v1/credentials', { scopes: ['peers.read', 'services.read'] }));
   await open('Drift');
   await sees('main', /Last pass.*repaired/);
   await open('Audit');
-  t.notMatch(await sees('main', /service web updated/), /night-shift|signed log/);
+  t.notMatch(await sees('main', /service web changed/), /night-shift|signed log/);
   t.notMatch(await exported('Export CSV'), /license|credential/);
   await open('Map');
-  await sees('.label', /backup: up/);
+  await sees('.label', /backup up/);
 });
 
 t.test('the agent restarts under it, and later the token expires', async (t) => {

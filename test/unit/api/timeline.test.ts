@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import t from 'tap';
 import { createSampler } from '../../../src/api/traffic-samples.ts';
 import type { Change } from '../../../src/console/answers.ts';
-import { CARD, pointOf } from '../../../src/console/layout.ts';
+import { ringOf } from '../../../src/console/layout.ts';
 import { undoCommand } from '../../../src/console/undo.ts';
 import { createHome } from '../cli/run-cli.ts';
 import { createHarness } from './harness.ts';
@@ -147,6 +147,23 @@ t.test('the command to copy undoes its change', async (t) => {
   }
 });
 
+t.test("a service's events leave out other things, and name the old values", async (t) => {
+  const since = agent.log.head + 1;
+  await type('arctic services create --name plotted --target-peer paris --bandwidth-limit 50');
+  await type('arctic services create --name other --target-peer paris');
+  await type('arctic credentials create --name unrelated');
+  await type('arctic services update plotted --bandwidth-limit 70');
+  await type('arctic routes add --service other --priority 0 --dest-cidr 10.77.0.0/16');
+  await type('arctic peers update paris --address 192.0.2.9:8080');
+  const { id } = (await get('/state')).body.services.find(({ name }: { name: string }) => name === 'plotted');
+  const { events } = (await get(`/events?since=${since}&about=${id}`)).body;
+  t.strictSame(
+    events.map(({ type }: { type: string }) => type),
+    ['service.created', 'service.updated', 'peer.updated'],
+  );
+  t.match(events[1].text, 'bandwidth limit from 50 Mbit/s to 70 Mbit/s');
+});
+
 t.test(
   'the console has a strict policy, serves only its files, and is closed on an internal peer',
   async (t) => {
@@ -174,6 +191,7 @@ t.test('samples are rates, and the ring keeps three hours', async (t) => {
         {
           service_id: 'web',
           side: 'entry',
+          connections: now / 500,
           active: now / 5_000,
           bytes_in: now,
           bytes_out: 2 * now,
@@ -195,6 +213,7 @@ t.test('samples are rates, and the ring keeps three hours', async (t) => {
     sent: [8_000],
     received: [16_000],
     connections: [721],
+    new_connections: [2],
     limit_wait: [250],
     round_trip: [80],
     loss: [2],
@@ -203,12 +222,16 @@ t.test('samples are rates, and the ring keeps three hours', async (t) => {
   t.equal(sampler.ratesAt(60_000)('web'), null);
 });
 
-t.test('no two sites of the map overlap', async (t) => {
-  const points = Array.from({ length: 100 }, (_, place) => pointOf(place, 100));
-  t.same(
-    points.filter((a) =>
-      points.some((b) => a !== b && Math.abs(a.x - b.x) < CARD.width && Math.abs(a.y - b.y) < CARD.height),
-    ),
-    [],
-  );
+t.test('no two sites of the map overlap or leave it, on any screen', async (t) => {
+  for (const width of [300, 353, 700, 900, 1500])
+    for (const places of [1, 2, 3, 4, 5, 6, 7, 9, 12, 13, 25, 100, 250]) {
+      const ring = ringOf(places, { width, height: 400 });
+      const wrong = ring.cards.filter(
+        (a) =>
+          Math.abs(a.x - ring.width / 2) > (ring.width - a.width) / 2 ||
+          Math.abs(a.y - ring.height / 2) > (ring.height - a.height) / 2 ||
+          ring.cards.some((b) => a !== b && Math.abs(a.x - b.x) < a.width && Math.abs(a.y - b.y) < a.height),
+      );
+      t.strictSame([ring.cards.length, wrong], [places, []], `${places} sites in ${width} px`);
+    }
 });

@@ -1,0 +1,40 @@
+import { EXIT } from '../../events/errors.ts';
+import { utcText } from '../../events/moment.ts';
+import type { Client } from '../client.ts';
+import type { Run } from '../command.ts';
+import { Failure, Refusal } from '../failure.ts';
+import { peerId } from '../resolve.ts';
+
+const isLoopback = (base: string): boolean => /^(localhost|127\..*|\[::1\])$/.test(new URL(base).hostname);
+
+/** The browser is seldom on the agent's host, so an address with TLS is better than loopback. */
+function addressOf(client: Client): string {
+  const { base, peerId: asked } = client.endpoint();
+  const known = client.cluster()?.peers.find(({ peer_id }) => peer_id === asked)?.endpoints ?? [];
+  const remote = known.find((one) => one.startsWith('https:') && !isLoopback(one));
+  return (isLoopback(base) ? (remote ?? base) : base).replace(/\/$/, '');
+}
+
+export const signInLink: Run = async (context, input) => {
+  const client = await context.hostClient();
+  const { secret, ...link } = await client
+    .post('/v1/console/links', { body: {}, direct: true, newToken: true })
+    .catch((error: unknown) => {
+      if (!(error instanceof Refusal) || error.status !== 404 || /CONSOLE=0/.test(error.message)) throw error;
+      throw new Failure(
+        EXIT.general,
+        `the agent at ${client.endpoint().base} is older than 1.6 and makes no sign-in links. Upgrade it, or open /console there and sign in with a credential.`,
+      );
+    });
+  const peer = input.text('peer');
+  const base = addressOf(client);
+  const query = new URLSearchParams({ ...(peer && { host: await peerId(peer, client) }), secret });
+  // A browser sends the fragment to no server or proxy.
+  const url = `${base}/console#/map?${query}`;
+  await context.output.either({ url, ...link }, () => `${url}\n`);
+  context.terminal.note(`The link works once, until ${utcText(link.expires_at)}. It can only read.`);
+  const { port } = new URL(base);
+  if (isLoopback(base) && port !== '')
+    context.terminal.note(`On another machine, first run: ssh -L ${port}:localhost:${port} THIS-HOST`);
+  return EXIT.success;
+};

@@ -1,0 +1,21 @@
+import type { Group } from '../command.ts';
+
+export const CONSOLE: Group = {
+  name: 'console',
+  summary: 'A sign-in link for the console in the browser.',
+  commands: [
+    {
+      name: 'console',
+      summary: 'Print a link that signs a browser in to the console.',
+      description:
+        'The link works once, within five minutes. It gives the read scopes of your credential for an hour, and ends ' +
+        "with that credential. With --peer the console shows that host's log.",
+      examples: [
+        { line: 'arctic console', says: 'the console of the default peer' },
+        { line: 'arctic console --url https://10.0.0.2:8080', says: 'the console of another agent' },
+      ],
+      json: { schema: async () => (await import('../json/console.ts')).SIGN_IN_LINK },
+      load: async () => (await import('../commands/console.ts')).signInLink,
+    },
+  ],
+};

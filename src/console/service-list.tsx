@@ -1,0 +1,144 @@
+/** The services beside the map: a table with the faults first, or the one that is selected. */
+import type { Network, Observations, Service } from './answers.ts';
+import { counted, rateText, shortened, siteName } from './format.ts';
+import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';
+import { isFocused, rankOf, stateOf } from './service-states.ts';
+import { useSession } from './session.ts';
+
+const MOST_ROWS = 200;
+
+interface Scene {
+  readonly network: Network;
+  readonly observations: Observations;
+}
+
+const pathOf = (network: Network, service: Service): string =>
+  `${siteName(network, service.source_peer_id)} → ${siteName(network, service.target_peer_id)}`;
+
+const Reason = ({ of, observations }: { readonly of: string; readonly observations: Observations }) => (
+  <p class="reason" data-tone={observations.get(of)?.state}>
+    {observations.get(of)?.reason}
+  </p>
+);
+
+function ServiceDetails({ service, network, observations }: Scene & { readonly service: Service }) {
+  const { place, go } = useSession();
+  const { routes, route_count } = service;
+  return (
+    <div class="service">
+      <div class="heading">
+        <span class="muted grow">{pathOf(network, service)}</span>
+        <Badge tone={stateOf(service, observations)} />
+      </div>
+      <Reason of={service.id} observations={observations} />
+      <ul class="settings">
+        {service.settings.map(({ label, text }) => (
+          <li key={label}>
+            {label} <b>{text}</b>
+          </li>
+        ))}
+      </ul>
+      <label>
+        Find route
+        <input
+          type="search"
+          placeholder="10.1."
+          maxLength={64}
+          value={place.route ?? ''}
+          onInput={(event) => go({ route: event.currentTarget.value }, 'replace')}
+        />
+      </label>
+      {routes.length > 0 && (
+        <Table columns={['Route', 'From', 'To', 'Priority']}>
+          {routes.map((route) => (
+            <tr key={route.id}>
+              <td>{route.id}</td>
+              <td>{route.source_cidr ?? 'any'}</td>
+              <td>{route.dest_cidr ?? 'any'}</td>
+              <td>{route.priority}</td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {route_count === 0 && <p class="muted">No routes.</p>}
+      {routes.length < route_count && (
+        <p class="muted">
+          {routes.length} of {counted(route_count, 'route')}
+        </p>
+      )}
+    </div>
+  );
+}
+
+function ServiceTable({ network, observations }: Scene) {
+  const { api, place, go } = useSession();
+  const { focus, search = '' } = place;
+  if (!api.may('services.read')) return <NeedsScope scope="services.read" />;
+  const words = search.toLowerCase().split(/\s+/);
+  const rows = network.services
+    .filter((service) => focus === undefined || isFocused(service, focus))
+    .map((service) => ({ ...service, path: pathOf(network, service), state: stateOf(service, observations) }))
+    .filter(({ name, path, state }) =>
+      words.every((word) => `${name} ${path} ${state}`.toLowerCase().includes(word)),
+    )
+    .sort(
+      (a, b) => rankOf(a.state) - rankOf(b.state) || a.name.localeCompare(b.name, 'en', { numeric: true }),
+    );
+  return (
+    <>
+      <input
+        type="search"
+        aria-label="Find service"
+        placeholder="Find by name, site or state"
+        value={search}
+        onInput={(event) => go({ search: event.currentTarget.value }, 'replace')}
+      />
+      {rows.length > 0 ? (
+        <Table columns={['Service', 'Entry → exit', 'State']}>
+          {rows.slice(0, MOST_ROWS).map(({ id, name, path, state }) => {
+            const { reason, bits_per_second: rate } = observations.get(id) ?? {};
+            return (
+              <tr key={id}>
+                <td title={name}>
+                  <Link to={{ focus: id, route: undefined }}>{shortened(name, 18)}</Link>
+                </td>
+                <td title={path}>{path}</td>
+                <td title={reason ?? undefined}>
+                  <Badge tone={state}>{state === 'up' && rate ? rateText(rate) : state}</Badge>
+                </td>
+              </tr>
+            );
+          })}
+        </Table>
+      ) : (
+        <Empty>{search ? 'No service matches.' : `No service${place.at ? ' at that time' : ''}.`}</Empty>
+      )}
+      {rows.length > MOST_ROWS && (
+        <Empty>
+          {MOST_ROWS} of {counted(rows.length, 'service')}
+        </Empty>
+      )}
+    </>
+  );
+}
+
+export function ServiceList(scene: Scene) {
+  const { focus } = useSession().place;
+  const { sites, services } = scene.network;
+  const service = services.find(({ id }) => id === focus);
+  const site = sites.find(({ id }) => id === focus);
+  const selected = service ?? site;
+  const pair = sites.filter(({ id }) => focus?.split(',').includes(id)).map(({ name }) => name);
+  return (
+    <section class="card services" aria-label="Services">
+      <div class="heading">
+        <h2 class="grow">{selected?.name ?? (pair.join(' and ') || 'Services')}</h2>
+        {selected && <Link to={{ page: 'traffic' }}>Plots</Link>}
+        {selected && <Link to={{ page: 'audit', search: selected.name, kind: 'all' }}>History</Link>}
+        {focus && <Link to={{ focus: undefined, route: undefined }}>Show all</Link>}
+      </div>
+      {site && <Reason of={site.id} observations={scene.observations} />}
+      {service ? <ServiceDetails service={service} {...scene} /> : <ServiceTable {...scene} />}
+    </section>
+  );
+}

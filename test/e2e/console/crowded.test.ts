@@ -1,0 +1,72 @@
+/** The map of a large cluster, as the browser lays it out. The other sites are silent, so the test supplies their observations. */
+import t from 'tap';
+import { createHarness } from '../../unit/api/harness.ts';
+import { openBrowser } from './browser.ts';
+
+const agent = createHarness(t);
+const identity = await agent.bootstrap({ nodes: 20, services: 200 });
+const token = await agent.token(identity.client_id, identity.client_secret);
+const names =
+  'london paris rome oslo johannesburg-datacentre-2 lima tokyo perth reykjavik WWWWWWWWWWWWWW mumbai';
+const sites = [agent.log.origin, ...names.split(' ').map((name) => agent.admit(name))];
+const observations: { id: string; state: string; reason: null; bits_per_second: number }[] = [];
+for (let number = 0; number < 100; number += 1) {
+  const from = number % 12;
+  const body = {
+    name: `${['web', 'backup', 'replication-of-the-payroll-database'][number % 3]}-${number}`,
+    source_peer_id: sites[from],
+    target_peer_id: sites[(from + 1 + ((number * 7) % 5)) % 12],
+  };
+  const { id } = (await agent.send('POST', '/v1/services', { token, body })).body;
+  const state = number % 19 === 18 ? 'down' : number % 40 === 30 ? 'degraded' : 'up';
+  observations.push({ id, state, reason: null, bits_per_second: number % 9 === 0 ? 4e7 : 0 });
+}
+for (const id of sites) observations.push({ id, state: 'up', reason: null, bits_per_second: 0 });
+
+const { port } = await agent.listening();
+const { page, url, signIn, close } = await openBrowser({
+  url: `http://127.0.0.1:${port}/console`,
+  close() {},
+});
+t.teardown(close);
+await page.route('**/v1/timeline/observations*', (route) => route.fulfill({ json: { observations } }));
+await page.goto(url);
+await signIn(identity);
+await page.locator('.label[data-tone=down]').first().waitFor();
+
+const FAULTS = `(() => {
+  const parts = [...document.querySelectorAll('.site, .label')];
+  const canvas = document.querySelector('.canvas').getBoundingClientRect();
+  const meet = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+  return parts.filter((part) => {
+    const box = part.getBoundingClientRect();
+    return box.left < canvas.left || box.right > canvas.right || box.top < canvas.top || box.bottom > canvas.bottom ||
+      parseFloat(getComputedStyle(part).fontSize) * box.width / part.offsetWidth < 11.9 ||
+      parts.some((other) => other !== part && meet(box, other.getBoundingClientRect()));
+  }).map((part) => part.title);
+})()`;
+
+for (const [width, height] of [
+  [390, 800],
+  [1366, 800],
+] as const)
+  t.test(`at ${width} px all sites are in view, and no text is small or covered`, async (t) => {
+    await page.setViewportSize({ width, height });
+    await page.waitForFunction(
+      "document.querySelector('.picture svg').clientWidth === document.querySelector('.canvas').clientWidth",
+    );
+    t.equal(await page.locator('.site').count(), 12);
+    t.strictSame(await page.evaluate(FAULTS), []);
+  });
+
+t.test('the table begins with the faults; a search or a label narrows it', async (t) => {
+  const states = () => page.locator('.services tbody .badge').allTextContents();
+  t.strictSame((await states()).slice(0, 7), [...Array(5).fill('down'), 'degraded', 'degraded']);
+  t.equal((await states()).length, 100);
+  await page.getByLabel('Find service').fill('payroll down');
+  await page.waitForFunction("document.querySelectorAll('.services tbody tr').length === 1");
+  await page.getByLabel('Find service').fill('');
+  await page.locator('.label[title*=" services"]').first().click();
+  await page.locator('.services h2', { hasText: ' and ' }).waitFor();
+  t.ok((await states()).length < 5);
+});
