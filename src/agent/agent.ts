@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { loadGuard } from '../host/cleanup.ts';
 import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
+import { loadFault } from '../installation.ts';
 import type { Settings } from '../settings.ts';
 import { wireApi } from './api.ts';
 import { openCore } from './core.ts';
@@ -34,9 +35,10 @@ export async function startAgent(
   requireNetAdmin();
   // First, because every later step may fail.
   if (!settings.observeOnly)
-    await loadGuard(settings).catch((error: unknown) =>
-      logger.warn({ err: error }, 'could not load the saved guard'),
-    );
+    await loadGuard(settings).catch((error: unknown) => {
+      if (loadFault(error) !== undefined) throw error;
+      logger.warn({ err: error }, 'could not load the saved guard');
+    });
   prepareDirectories(settings);
   const undo = new Unwinding(logger);
   try {
