@@ -145,16 +145,24 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     if (reason !== undefined) throw cannotChange(reason);
   };
 
+  /** The API listens before gossip starts, and a machine that does not run drops every answer. Undefined once started. */
+  let atStart: (() => void)[] | undefined = [];
+
   const join = (command: JoinCommand): Promise<PeerId> =>
     new Promise((resolve, reject) => {
       refuseFor(cloneReason());
-      machine.join(command, (result) => (result instanceof ArcticError ? reject(result) : resolve(result)));
+      const begin = () =>
+        machine.join(command, (result) => (result instanceof ArcticError ? reject(result) : resolve(result)));
+      if (atStart === undefined) begin();
+      else atStart.push(begin);
     });
 
   return {
     async start() {
       writes.finishCurrent();
       if (cloneReason() === undefined) machine.start();
+      for (const begin of atStart ?? []) begin();
+      atStart = undefined;
     },
     async stop() {
       writes.finishCurrent();

@@ -328,7 +328,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
     join(command, done) {
       // What it has forgotten it may just get from there; with a wrong clock it would admit the peer in the future.
-      const wrong = clockReason();
+      const wrong = running ? clockReason() : 'the agent is stopping';
       if (wrong !== undefined) return done(cannotChange(wrong));
       join(
         command,

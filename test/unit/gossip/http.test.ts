@@ -63,7 +63,7 @@ class Host {
     this.protocols = protocols;
   }
 
-  async start(): Promise<void> {
+  async start(beforeGossip = async () => {}): Promise<void> {
     const log = openLog(
       { path: join(directory, `${this.name}.db`), origin: this.peerId },
       {
@@ -135,6 +135,7 @@ class Host {
     this.gossip = gossip;
     this.#server = server;
     if (log.head === 0) this.#bootstrap(log);
+    await beforeGossip();
     await gossip.start();
   }
 
@@ -376,4 +377,16 @@ t.test('connection timeout: a path exists, but nothing answers', async (t) => {
   );
   for (const socket of sockets) socket.destroy();
   await new Promise((resolve) => mute.close(resolve));
+});
+
+t.test('a join that is asked during the start ends', { timeout: 60_000 }, async (t) => {
+  const [member] = await hosts(t, 'member');
+  const starting = new Host('starting');
+  t.teardown(() => starting.stop());
+  let joined: Promise<PeerId> | undefined;
+  await starting.start(async () => {
+    joined = starting.service.addPeer(member?.address ?? '', undefined, CONTEXT);
+    await new Promise((resolve) => setTimeout(resolve, 300));
+  });
+  t.equal(await joined, member?.peerId);
 });
