@@ -7,9 +7,12 @@ import {
 } from './catalogue/cluster.ts';
 import {
   Credential,
+  CredentialIssued,
   CredentialNamed,
+  CredentialRefused,
   CredentialRevoked,
   CredentialRotated,
+  CredentialSignInFailed,
   CredentialUsed,
 } from './catalogue/credential.ts';
 import { Flapping, FlappingSummarised } from './catalogue/flapping.ts';
@@ -135,6 +138,12 @@ export const CATALOGUE = {
   ),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
   'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.'),
+  'credential.issued': row(
+    'config',
+    1,
+    CredentialIssued,
+    'An OAuth2 client with the scope `audit.read` was created. Older agents do not know it.',
+  ),
   'credential.named': row('config', 1, CredentialNamed, 'An OAuth2 client was named or renamed.'),
   'credential.rotated': row(
     'config',
@@ -148,6 +157,13 @@ export const CATALOGUE = {
     1,
     CredentialUsed,
     'A client used this host (recorded at most once an hour).',
+  ),
+  'credential.refused': row('local', 1, CredentialRefused, 'This host refused a change by a client.'),
+  'credential.sign_in_failed': row(
+    'local',
+    1,
+    CredentialSignInFailed,
+    'A request named a known client, but its secret was wrong or it was revoked.',
   ),
   'license.state_changed': row(
     'local',

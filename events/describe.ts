@@ -40,6 +40,7 @@ function settingText(key: string, value: unknown, name: (id: string) => string):
 const time = (ms: number): string => new Date(ms).toISOString();
 const count = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
 const short = (digest: string): string => digest.slice(0, 12);
+const lastOf = (attempts: number): string => (attempts > 1 ? ` (the last of ${attempts} attempts)` : '');
 
 const andMore = ({ length }: readonly string[]): string => (length > 1 ? ` (and ${length - 1} more)` : '');
 const some = (ids: readonly string[], name: (id: string) => string): string =>
@@ -100,11 +101,16 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `${more.length === 0 ? `route ${name(first)}` : `${more.length + 1} routes`} of ${name(service_id)}`,
   'route.deleted': (d, entity, name) => `route ${name(entity)} of ${name(d.service_id)} deleted`,
   'credential.created': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
+  'credential.issued': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
   'credential.named': (d, entity) => `credential ${entity} named ${d.name}`,
   'credential.rotated': (d, entity, name) =>
     `secret of ${name(entity)} rotated; the previous one is accepted until ${time(d.previous_valid_until_ms)}`,
   'credential.revoked': (_, entity, name) => `credential ${name(entity)} revoked`,
   'credential.used': (d, _, name) => `credential ${name(d.client_id)} used`,
+  'credential.refused': (d, entity, name) =>
+    `${d.method} ${d.path.split('/').map(name).join('/')} by ${name(entity)} refused: ${d.code}${lastOf(d.attempts)}`,
+  'credential.sign_in_failed': (d, entity, name) =>
+    `sign-in as ${name(entity)} failed: ${d.reason}${lastOf(d.attempts)}`,
   'license.state_changed': (d) => `license ${d.license_id} went from ${d.from ?? 'none'} to ${d.to}`,
   'agent.started': (d) => `agent ${d.version} started on Linux ${d.kernel}, Node ${d.node}`,
   'agent.stopped': (d) => `agent stopped: ${d.reason}`,

@@ -11,6 +11,7 @@ export const FEATURES = {
   fallbackExits: { since: '1.5.0', title: 'fallback exits' },
   transactionParts: { since: '1.5.0', title: 'large changes that travel in parts' },
   inventories: { since: '1.6.0', title: 'listing a cluster before a merge' },
+  auditScope: { since: '1.6.0', title: 'the scope audit.read' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,5 +1,4 @@
 import type { ClientId, LicenseId } from '../events/brand.ts';
-import type { EventData } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { timeOf as msOf } from '../events/hlc.ts';
 import { listDigest, rowDigest } from './digest.ts';
@@ -15,7 +14,13 @@ interface Secret {
   readonly previousUntil: number | undefined;
 }
 
-type Fixed = Pick<EventData['credential.created'], 'scopes' | 'license_id' | 'shared'>;
+interface Fixed {
+  readonly scopes: readonly string[];
+  readonly license_id: string;
+  readonly shared: boolean;
+  /** Made by `credential.issued`. Older peers do not know it, so it is not part of the digest. */
+  readonly issued?: true;
+}
 
 interface Entry {
   readonly id: ClientId;
@@ -54,14 +59,18 @@ export class Credentials implements Collection<ClientId, CredentialView> {
   apply(event: AnyEvent, stamp: Stamp): void {
     const entry = this.#entry(event.entity as ClientId);
     const known = entry.created !== undefined;
-    if (known && event.type === 'credential.created') this.#known.remove(entry);
+    const creates = event.type === 'credential.created' || event.type === 'credential.issued';
+    if (known && creates) this.#known.remove(entry);
     entry.version += 1;
     entry.row = undefined;
-    if (event.type === 'credential.created') {
-      const { scopes, license_id, shared, secret_hash } = event.data;
+    if (creates) {
+      const { scopes, license_id, secret_hash } = event.data;
       if (entry.created === undefined || compareStamps(stamp, entry.created) < 0) {
         entry.created = stamp;
-        entry.fixed = { scopes, license_id, shared };
+        entry.fixed =
+          event.type === 'credential.created'
+            ? { scopes, license_id, shared: event.data.shared }
+            : { scopes, license_id, shared: false, issued: true };
       }
       addSecret(entry, { stamp, hash: secret_hash, previousUntil: undefined });
     } else if (event.type === 'credential.rotated') {
@@ -77,13 +86,14 @@ export class Credentials implements Collection<ClientId, CredentialView> {
         entry.named = { stamp, name: event.data.name };
     }
     if (entry.created === undefined) return;
-    if (known && event.type !== 'credential.created') this.#known.touch();
+    if (known && !creates) this.#known.touch();
     else this.#known.add(entry);
   }
 
   digest(): string {
+    const compared = this.list().filter(({ client_id }) => !this.#all.get(client_id)?.fixed?.issued);
     return listDigest(
-      this.list().map((r) =>
+      compared.map((r) =>
         rowDigest([
           r.client_id,
           r.secret_hash,

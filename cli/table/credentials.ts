@@ -31,8 +31,8 @@ export const CREDENTIALS: Group = {
           type: 'list',
           value: 'A,B',
           summary:
-            'admin, peers.read, peers.write, services.read, services.write, credentials.read, credentials.write ' +
-            '(default: those of the credential in use).',
+            'admin, peers.read, peers.write, services.read, services.write, credentials.read, credentials.write, ' +
+            'audit.read (default: those of the credential in use).',
         },
         {
           name: 'update-config',
@@ -44,6 +44,10 @@ export const CREDENTIALS: Group = {
         {
           line: 'arctic credentials create --name monitoring --scopes peers.read,services.read',
           says: 'a client that only reads',
+        },
+        {
+          line: 'arctic credentials create --name auditor --scopes audit.read',
+          says: 'a client that only exports the history, without the license',
         },
         {
           line: 'arctic credentials create --update-config --recovery-token-file /etc/arctic/recovery.token',

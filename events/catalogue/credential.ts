@@ -3,7 +3,7 @@ import { ClientIdField, LicenseIdField, NameField } from './fields.ts';
 
 /** `sha256:` + base64url. The secret has 256 random bits, so a fast hash loses nothing (NIST SP 800-63B 5.1.1.2 is for passwords). */
 const SecretHash = Type.String({ pattern: '^sha256:[A-Za-z0-9_-]{43}$' });
-export const Scope = Type.Union([
+const ReleasedScope = Type.Union([
   Type.Literal('admin'),
   Type.Literal('peers.read'),
   Type.Literal('peers.write'),
@@ -12,15 +12,30 @@ export const Scope = Type.Union([
   Type.Literal('credentials.read'),
   Type.Literal('credentials.write'),
 ]);
+export const Scope = Type.Union([...ReleasedScope.anyOf, Type.Literal('audit.read')]);
 
 export const Credential = Type.Object(
   {
     client_id: ClientIdField,
     secret_hash: SecretHash,
-    scopes: Type.Array(Scope, { minItems: 1, maxItems: 7 }),
+    scopes: Type.Array(ReleasedScope, { minItems: 1, maxItems: 7 }),
     license_id: LicenseIdField,
     /** True for the one made at bootstrap, the shared credential of the cluster. */
     shared: Type.Boolean(),
+  },
+  { additionalProperties: false },
+);
+
+/**
+ * Takes the place of `credential.created` when a scope is newer than that type. An older agent does not know such a credential, and
+ * so grants it nothing. The scopes are open texts: an agent ignores those that it does not know.
+ */
+export const CredentialIssued = Type.Object(
+  {
+    client_id: ClientIdField,
+    secret_hash: SecretHash,
+    scopes: Type.Array(Type.String({ pattern: '^[a-z][a-z._]{0,59}$' }), { minItems: 1, maxItems: 64 }),
+    license_id: LicenseIdField,
   },
   { additionalProperties: false },
 );
@@ -37,3 +52,24 @@ export const CredentialRotated = Type.Object(
 export const CredentialNamed = Type.Object({ name: NameField }, { additionalProperties: false });
 export const CredentialRevoked = Type.Object({}, { additionalProperties: false });
 export const CredentialUsed = Type.Object({ client_id: ClientIdField }, { additionalProperties: false });
+
+const Attempts = Type.Integer({
+  minimum: 1,
+  description: 'This attempt and those before it that have no event of their own.',
+});
+
+/** `path` has ids and numbers only: any other parameter appears as its name, because it may be a mistyped secret. */
+export const CredentialRefused = Type.Object(
+  {
+    method: Type.String({ maxLength: 10 }),
+    path: Type.String({ maxLength: 500 }),
+    code: Type.String({ maxLength: 60 }),
+    attempts: Attempts,
+  },
+  { additionalProperties: false },
+);
+
+export const CredentialSignInFailed = Type.Object(
+  { reason: Type.String({ maxLength: 60, examples: ['wrong secret', 'revoked'] }), attempts: Attempts },
+  { additionalProperties: false },
+);

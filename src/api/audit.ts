@@ -2,10 +2,12 @@ import { Readable } from 'node:stream';
 import { Type } from 'typebox';
 import { type AuditOptions, exportAudit } from '../../events/audit/export.ts';
 import type { AuditFilter } from '../../events/audit/format.ts';
+import { ArcticError } from '../../events/errors.ts';
 import { momentText, type Span } from '../../events/moment.ts';
 import { nextSlice } from '../../events/slices.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import { createChanges } from '../../projections/change.ts';
+import { covers } from '../commands/scopes.ts';
 import type { ApiContext, App } from './context.ts';
 import { Moment, momentIn } from './moment.ts';
 
@@ -22,7 +24,10 @@ const AuditQuery = Type.Object(
     ),
     format: Type.Optional(Type.Union([Type.Literal('jsonl'), Type.Literal('csv'), Type.Literal('report')])),
     without_license: Type.Optional(
-      Type.Boolean({ description: 'Replace the events that contain the license by their hashes.' }),
+      Type.Boolean({
+        description:
+          'Replace the events that contain the license by their hashes. Always so without `admin`.',
+      }),
     ),
   },
   { additionalProperties: false },
@@ -55,6 +60,12 @@ export function auditEndpoints(app: App, { log, identity, clock, directory }: Ap
         const text = query[name];
         return text === undefined ? null : momentText(momentIn(text, name, clock.now()), edge);
       };
+      const isAdmin = covers(request.caller.scopes, 'admin');
+      if (!isAdmin && query.without_license === false)
+        throw new ArcticError(
+          'FORBIDDEN',
+          'an export with the license needs the scope admin; leave without_license out.',
+        );
       const types = query.type?.split(',') ?? null;
       // In full, for it stands in the export and is read there without this API.
       const filter: AuditFilter = {
@@ -62,7 +73,7 @@ export function auditEndpoints(app: App, { log, identity, clock, directory }: Ap
         until: bound('until', 'last'),
         types,
         actor: query.actor === undefined ? null : await directory.idOf(query.actor, 'actor'),
-        ...(query.without_license && { without_license: true }),
+        ...((query.without_license || !isAdmin) && { without_license: true }),
       };
       if (types !== null) expectTypes(types, log);
       const format = query.format ?? 'jsonl';

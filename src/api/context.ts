@@ -19,6 +19,7 @@ import type { CredentialUse } from './credential-use.ts';
 import type { HeldBytes } from './held-bytes.ts';
 import { expectedOf, fenceOf, idempotencyOf } from './http/preconditions.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
+import type { Refusals } from './refusals.ts';
 
 /** Who sent a request, settled before its body is read. */
 export interface Caller {
@@ -58,6 +59,7 @@ export interface ApiContext extends ApiDeps {
   readonly directory: Directory;
   readonly tokens: Tokens;
   readonly credentialUse: CredentialUse;
+  readonly refusals: Refusals;
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
 }

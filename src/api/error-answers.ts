@@ -33,8 +33,8 @@ export function answerError(
     else logger.error({ err: error, ...which }, 'a request failed');
   }
   reply.type('application/json; charset=utf-8');
-  if (request.routeOptions.url === '/v1/oauth/token') return answerTokenError(refusal, request, reply);
   if (refusal instanceof HttpRefusal) reply.headers(refusal.wire.headers ?? {});
+  if (request.routeOptions.url === '/v1/oauth/token') return answerTokenError(refusal, request, reply);
   if (refusal.code === 'UNAUTHORIZED') {
     // RFC 6750 3.1: a request without a token gets no error word.
     const sentToken = /^Bearer /i.test(request.headers.authorization ?? '');

@@ -5,7 +5,7 @@ import { calling } from '../../events/slices.ts';
 import { notBootstrapped, revokedCredential, suspended } from '../commands/gate.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { isMember } from '../commands/peers.ts';
-import { covers, parseScopes, SCOPES } from '../commands/scopes.ts';
+import { covers, knownScopes } from '../commands/scopes.ts';
 import type { ApiContext, Caller } from './context.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
@@ -61,9 +61,7 @@ export function createGatekeeper(context: ApiContext) {
     }
     if (target !== undefined) {
       // A recovery token belongs to the host it is for; only that host can tell whether it is right.
-      if (access.scope !== 'none' && recovery === undefined) {
-        request.caller = await authenticate(request, access, address);
-      }
+      if (access.scope !== 'none' && recovery === undefined) await authenticate(request, access, address);
       return forwardTo(context, target, request, reply, address);
     }
 
@@ -78,7 +76,7 @@ export function createGatekeeper(context: ApiContext) {
     if (access.scope === 'none') return undefined;
     if (access.loopbackOpen && hop === undefined && isLocal(request)) return undefined;
     if (!bootstrapped) throw notBootstrapped();
-    request.caller = await authenticate(request, access, address);
+    await authenticate(request, access, address);
     return undefined;
   };
 
@@ -149,7 +147,8 @@ export function createGatekeeper(context: ApiContext) {
     return caller;
   }
 
-  async function authenticate(request: FastifyRequest, access: Access, address: string): Promise<Caller> {
+  /** Sets the caller before the scope is checked, so that a refusal names its credential. */
+  async function authenticate(request: FastifyRequest, access: Access, address: string): Promise<void> {
     const header = request.headers.authorization;
     const token = header === undefined ? undefined : /^Bearer ([^\s]+)$/i.exec(header)?.[1];
     if (token === undefined) {
@@ -160,12 +159,12 @@ export function createGatekeeper(context: ApiContext) {
     }
     const claims = await context.tokens.verify(token);
     const credential = views.credentials.get(claims.clientId);
+    if (credential?.revoked) context.refusals.noteFailedSignIn(request, claims.clientId, 'revoked');
     if (credential === undefined || credential.revoked)
       throw revokedCredential(views, localPeer, claims.clientId);
-    const held = parseScopes(
-      claims.scopes.filter((scope) => SCOPES.some((one) => one === scope)),
-      '',
-    ).filter((scope) => covers(credential.scopes, scope));
+    const held = knownScopes(claims.scopes).filter((scope) => covers(credential.scopes, scope));
+    const { clientId, expiresAt } = claims;
+    request.caller = { kind: 'client', clientId, scopes: held, expiresAt, address };
     if (
       access.scope !== 'any' &&
       access.scope !== 'none' &&
@@ -181,7 +180,6 @@ export function createGatekeeper(context: ApiContext) {
       throw new HttpRefusal(new ArcticError('FORBIDDEN', text), { headers: { 'www-authenticate': asked } });
     }
     context.credentialUse.note(claims.clientId, { address, correlationId: request.id });
-    return { kind: 'client', clientId: claims.clientId, scopes: held, expiresAt: claims.expiresAt, address };
   }
 }
 

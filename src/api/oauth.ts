@@ -4,12 +4,13 @@ import type { FastifyRequest } from 'fastify';
 import { ArcticError } from '../../events/errors.ts';
 import { parseClientId } from '../../events/ids.ts';
 import { revokedCredential } from '../commands/gate.ts';
-import { covers, parseScopes, SCOPES } from '../commands/scopes.ts';
+import { covers, knownScopes, parseScopes, SCOPES } from '../commands/scopes.ts';
 import { networkOf } from '../identity/network.ts';
 import { secretMatches } from '../identity/secrets.ts';
 import { TOKEN_SECONDS } from '../identity/tokens.ts';
 import type { ApiContext, App } from './context.ts';
 import { baseUrl } from './http/proxy.ts';
+import { challenge, HttpRefusal } from './http/refusal.ts';
 import { createRateLimit } from './rate-limit.ts';
 import { TokenBody } from './schemas/oauth.ts';
 
@@ -75,10 +76,17 @@ export function oauthEndpoints(app: App, context: ApiContext): void {
         const id = parseClientId(clientId);
         const credential = id && views.credentials.get(id);
         const matches = secretMatches(secret, credential, clock.now());
+        if (credential !== undefined && (!matches || credential.revoked))
+          context.refusals.noteFailedSignIn(
+            request,
+            credential.client_id,
+            matches ? 'revoked' : 'wrong secret',
+          );
         if (credential === undefined || !matches)
           throw new ArcticError('UNAUTHORIZED', 'the client id or the client secret is wrong.');
         if (credential.revoked) throw revokedCredential(views, identity.peerId, credential.client_id);
-        const held = parseScopes(credential.scopes, '');
+        const held = knownScopes(credential.scopes);
+        request.caller = { ...request.caller, kind: 'client', clientId: credential.client_id };
         const asked = request.body.scope?.split(' ').filter((one) => one !== '');
         const scopes = asked === undefined || asked.length === 0 ? held : parseScopes(asked, '/scope');
         const wider = scopes.filter((one) => !covers(held, one));
@@ -109,6 +117,7 @@ function clientOf(
 ): { readonly clientId: string; readonly secret: string } {
   const { authorization } = request.headers;
   if (authorization === undefined) {
+    if (body.client_id === undefined && body.client_secret === undefined) throw unauthenticated();
     if (body.client_id === undefined) throw fault('client_id', 'is required');
     if (body.client_secret === undefined) throw fault('client_secret', 'is required');
     return { clientId: body.client_id, secret: body.client_secret };
@@ -129,6 +138,16 @@ function clientOf(
     throw new ArcticError('UNAUTHORIZED', 'the Authorization header of a token request is not well formed.');
   }
 }
+
+/** Ansible's `uri` and Python's urllib send HTTP Basic only after a challenge. */
+const unauthenticated = () =>
+  new HttpRefusal(
+    new ArcticError(
+      'UNAUTHORIZED',
+      'the token request names no client; send client_id and client_secret in the form, or with HTTP Basic.',
+    ),
+    { headers: { 'www-authenticate': challenge('Basic') } },
+  );
 
 const fault = (field: string, message: string) =>
   new ArcticError('INVALID_REQUEST', `${field} ${message}.`, [{ pointer: `/${field}`, message }]);

@@ -44,6 +44,7 @@ import { peerSideEndpoints } from './peer-side.ts';
 import { peerEndpoints } from './peers.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { questionEndpoints } from './questions.ts';
+import { createRefusals } from './refusals.ts';
 import { replayEndpoints } from './replay.ts';
 import { routeEndpoints } from './routes.ts';
 import { operationOf } from './schemas/operations.ts';
@@ -91,6 +92,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       issuers: () => views.peers.list().filter((peer) => isMember(peer) || peer.id === identity.peerId),
     }),
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
+    refusals: createRefusals({ clock, log, logger }),
     heldBytes: createHeldBytes(),
   };
   const rows = createEventRows(context);
@@ -138,7 +140,9 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       address: caller?.address,
       request_id: request.id,
     };
-    if (request.method === 'GET' || request.method === 'HEAD' || request.url.startsWith('/v1/peer/')) {
+    const reads = request.method === 'GET' || request.method === 'HEAD';
+    const forbidden = reply.statusCode === 403 && caller?.kind === 'client';
+    if ((reads && !forbidden) || request.url.startsWith('/v1/peer/')) {
       logger.debug(line, 'request');
     } else {
       logger.info(line, 'request');
@@ -194,6 +198,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
         await app.close();
       } finally {
         cancel();
+        context.refusals.stop();
       }
     },
   };
@@ -246,9 +251,10 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
 
   app.setValidatorCompiler(validatorCompiler);
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));
-  app.setErrorHandler<FastifyError | ArcticError>((error, request, reply) =>
-    answerError(logger, error, request, reply),
-  );
+  app.setErrorHandler<FastifyError | ArcticError>((error, request, reply) => {
+    if (error instanceof ArcticError) context.refusals.noteRefusal(request, error);
+    return answerError(logger, error, request, reply);
+  });
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('text/plain');
   app.addContentTypeParser('application/json', { parseAs: 'string' }, (request, body, done) => {

@@ -5,6 +5,7 @@ import { newClientId } from '../../events/ids.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
 import { requireLicense, requireWritable } from './gate.ts';
 import { revokeInvitations } from './invitation-state.ts';
 import { covers, type Scope } from './scopes.ts';
@@ -38,23 +39,18 @@ export function decideCreateCredential(
     );
   }
   const clientId = newClientId(context.ids);
-  return {
-    events: [
-      {
-        type: 'credential.created',
-        entity: clientId,
-        data: {
-          client_id: clientId,
-          secret_hash: command.secretHash,
-          scopes: [...scopes],
-          license_id: license.license_id,
-          shared: false,
-        },
-      },
-      ...namingEvents(views, clientId, command.name),
-    ],
-    result: clientId,
-  };
+  const data = { client_id: clientId, secret_hash: command.secretHash, license_id: license.license_id };
+  const released = scopes.filter((scope) => scope !== 'audit.read');
+  const audits = scopes.includes('audit.read') && !scopes.includes('admin');
+  // Every member must be able to list and revoke it.
+  const others = views.peers
+    .list()
+    .filter((peer) => peer.membership === 'member' && peer.id !== context.localPeer);
+  if (audits) requireFeature(others, 'auditScope');
+  const created: AnyNewEvent = audits
+    ? { type: 'credential.issued', entity: clientId, data: { ...data, scopes: [...scopes] } }
+    : { type: 'credential.created', entity: clientId, data: { ...data, scopes: released, shared: false } };
+  return { events: [created, ...namingEvents(views, clientId, command.name)], result: clientId };
 }
 
 /** The event that gives a credential this name; none without a name, or if it has the name already. */

@@ -8,6 +8,7 @@ export const SCOPES = [
   'services.write',
   'credentials.read',
   'credentials.write',
+  'audit.read',
 ] as const;
 export type Scope = (typeof SCOPES)[number];
 
@@ -18,6 +19,10 @@ export function parseScopes(texts: readonly string[], pointer: string): readonly
   const wanted = new Set(texts.map((text) => parseScope(text, pointer)));
   return SCOPES.filter((scope) => wanted.has(scope));
 }
+
+/** Leaves out the scopes of newer agents. */
+export const knownScopes = (texts: readonly string[]): readonly Scope[] =>
+  SCOPES.filter((scope) => texts.includes(scope));
 
 function parseScope(text: string, pointer: string): Scope {
   const short = text.startsWith(LONG_FORM) ? text.slice(LONG_FORM.length) : text;

@@ -20,7 +20,7 @@ export const CredentialParams = Type.Object({ client_id: ClientIdField }, strict
 export const CreateCredentialBody = Type.Object(
   {
     name: Type.Optional(NameField),
-    scopes: Type.Optional(Type.Array(Type.String({ maxLength: 60 }), { minItems: 1, maxItems: 14 })),
+    scopes: Type.Optional(Type.Array(Type.String({ maxLength: 60 }), { minItems: 1, maxItems: 16 })),
   },
   strict,
 );

@@ -438,7 +438,7 @@ export const OPERATIONS = {
     id: 'lookUpName',
     lane: 'search',
     summary: 'Find the ids for a name, deleted things included',
-    scope: 'admin',
+    scope: 'audit.read',
     answers: { 200: Found },
   },
   'GET /v1/traffic': {
@@ -460,7 +460,7 @@ export const OPERATIONS = {
     id: 'exportAudit',
     lane: 'export',
     summary: 'Export the history with its proof',
-    scope: 'admin',
+    scope: 'audit.read',
     answers: {
       200: {
         content: {

@@ -43,7 +43,11 @@ export function createRemovals(deps: RemovalsDeps): Removals {
 
   const secretsMadeIn = (origin: PeerId, after: number, upTo: number): readonly AnyNewEvent[] => {
     const made = log
-      .read({ origin, stream: 'config', types: ['credential.created', 'credential.rotated'] })
+      .read({
+        origin,
+        stream: 'config',
+        types: ['credential.created', 'credential.issued', 'credential.rotated'],
+      })
       .filter(({ seq }) => seq > after && seq <= upTo);
     return [...new Set(made.map(({ entity }) => entity))].map((entity) => ({
       type: 'credential.revoked',
