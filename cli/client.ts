@@ -55,6 +55,7 @@ export interface Client {
     path: Path,
     key: Key,
     query?: Query,
+    onPage?: (page: Page<Path>) => void,
   ): AsyncIterable<ItemOf<Page<Path>[Key]>>;
   /** The bytes of an endless answer; a stream that breaks is a connection failure. */
   open(path: string, options?: CallOptions): Promise<AsyncIterable<Uint8Array>>;
@@ -356,7 +357,12 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       (await call<Body>(method, path, how)).body;
   const get = bodyOf('GET');
 
-  async function* pages<Item>(path: string, key: string, query?: Query): AsyncGenerator<Item> {
+  async function* pages<Item>(
+    path: string,
+    key: string,
+    query?: Query,
+    onPage?: (page: never) => void,
+  ): AsyncGenerator<Item> {
     let cursor: string | undefined;
     let read = 0;
     const progress = startProgress(deps, `reading ${key}`);
@@ -368,6 +374,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
           throw connectionFailure(
             `${answered.base}${path} returned no '${key}'; the agent may be a different version.`,
           );
+        onPage?.(page as never);
         yield* items;
         read += items.length;
         progress.report(`${read} ${key} read`);

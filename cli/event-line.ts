@@ -40,12 +40,20 @@ export function eventLine(row: ListedEvent, names: Names, style: Style): string 
     show(row, 'position').padStart(6),
     style.dim(eventTime(row)),
     `${origin}/${actor}`,
-    `${sentence(row, names)}${style.yellow(lostText(row))}${style.dim(overrideText(row))}`,
+    `${sentence(row, names)}${style.yellow(lostText(row))}${style.dim(overrideText(row))}${style.yellow(delayText(row))}`,
   ].join('  ');
 }
 
+type Remarks = Partial<Pick<ListedEvent, 'lost' | 'overridden' | 'overrides' | 'effective_at'>>;
+
+const delayText = ({ effective_at }: Remarks): string =>
+  effective_at === undefined ? '' : ` (took effect here ${utcText(effective_at)})`;
+
+/** The conflicts and the delay of an event, each in brackets with a space before it. */
+export const remarksText = (row: Remarks): string => `${lostText(row)}${overrideText(row)}${delayText(row)}`;
+
 /** ` (priority lost to event 12 of london: written later)`; nothing for a write that lost nothing. */
-function lostText(row: ListedEvent): string {
+function lostText(row: Remarks): string {
   const lost = row.lost ?? [];
   const fields = new Map<string, string[]>();
   for (const one of lost) {
@@ -59,7 +67,7 @@ function lostText(row: ListedEvent): string {
 }
 
 /** ` (priority overridden by event 15, route 1 of web updated: priority=9)`, or ` (overrides priority of event 12, ...)` beside that one. */
-function overrideText(row: ListedEvent): string {
+function overrideText(row: Remarks): string {
   const grouped = <One extends { readonly field: string }>(
     list: readonly One[] | undefined,
     eventOf: (one: One) => Outcome['winning_event'],
@@ -99,6 +107,7 @@ export function eventFields(row: FullEvent): readonly (readonly [string, string]
     ['ID', show(row, 'id')],
     ['Position', show(row, 'position')],
     ['Time', `${eventTime(row)} (${show(row, 'hlc')})`],
+    ...(row.effective_at === undefined ? [] : [['Took Effect', utcText(row.effective_at)] as const]),
     ['Type', `${show(row, 'type')} (version ${show(row, 'version')})`],
     ['Entity', show(row, 'entity')],
     ['Origin', `${show(row, 'origin')} ${show(row, 'stream')} ${show(row, 'seq')}`],

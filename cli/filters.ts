@@ -16,39 +16,62 @@ export const findOn =
   async (name, as) => {
     const { status, body } = await client.call('GET', '/v1/names', {
       query: { name, as },
-      accept: [400, 404],
+      accept: isId(name) ? [400, 403, 404] : [400, 404],
     });
     return status === 200 ? body : undefined;
   };
 
-const NAMED = { entity: 'service, route, peer or credential', actor: 'credential or peer' } as const;
+const NAMED = {
+  entity: 'service, route, peer or credential',
+  actor: 'credential or peer',
+  origin: 'peer',
+} as const;
 /** Actors and entities that are neither ids nor names. */
 const LITERAL = { entity: /^(agent$|recovery$|reconciler:|lic_)/, actor: /^(system|recovery)$/ } as const;
 
-export const unknownName = (name: string, as: keyof typeof NAMED, { suggestion }: Found): string =>
+export const unknownName = (name: string, as: Role, { suggestion }: Found): string =>
   printable(
-    `no ${NAMED[as]} is named '${name}'.${suggestion === null ? '' : ` Did you mean '${suggestion}'?`}`,
+    isId(name)
+      ? `no ${NAMED[as]} has ever had the id ${name}.`
+      : `no ${NAMED[as]} is named '${name}'.${suggestion === null ? '' : ` Did you mean '${suggestion}'?`}`,
   );
+
+/** Entities of other kinds, such as invitations, cannot be looked up. */
+export async function noteUnknownId(context: Context, id: string, as: Role, find: Find): Promise<void> {
+  if (!isId(id) || (as === 'entity' && !/^(svc|rte|peer|cli)_/.test(id))) return;
+  const found = await find(id, as);
+  if (found?.matches.length === 0) context.terminal.note(`Note: ${unknownName(id, as, found)}`);
+}
 
 /** The id for --actor or --entity. An unknown name stays as it is and matches nothing. */
 export async function readName(
   context: Context,
   input: Input,
-  flag: keyof typeof NAMED,
+  flag: keyof typeof LITERAL,
   find: Find,
 ): Promise<string | undefined> {
   const name = input.text(flag);
-  if (name === undefined || isId(name)) return name;
+  if (name === undefined) return name;
+  await noteUnknownId(context, name, flag, find);
+  if (isId(name)) return name;
   const found = await find(name, flag);
   const [first, ...others] = found?.matches ?? [];
   if (first === undefined && !LITERAL[flag].test(name))
     context.terminal.note(
       `Note: ${found ? unknownName(name, flag, found) : `the agent cannot look up '${name}'; give --${flag} an id.`}`,
     );
-  if (first !== undefined && others.length > 0)
-    context.terminal.note(
-      `Note: '${name}' is taken as ${first.id}. It is also the name of ${others.map(({ id }) => id).join(', ')}.`,
-    );
+  const sentences = [
+    ...(first?.former_name === undefined
+      ? []
+      : [`'${name}' is a former name of ${first.kind} ${first.name}.`]),
+    ...(others.length === 0 ? [] : [`'${name}' is taken as ${first?.id}.`]),
+    ...others.map(({ id, name: now, former_name }) =>
+      former_name === undefined
+        ? `It is also the name of ${id}.`
+        : `It was also the name of ${id}, now ${now}.`,
+    ),
+  ];
+  if (sentences.length > 0) context.terminal.note(printable(`Note: ${sentences.join(' ')}`));
   return first?.id ?? name;
 }
 

@@ -1,5 +1,7 @@
 /** The flag --effective, and the note on changes whose two times lie on different sides of an asked time. */
+
 import { type LateChanges, lateLines } from '../events/late-text.ts';
+import { isPosition } from '../events/moment.ts';
 import type { Context } from './context.ts';
 import { Failure, Refusal } from './failure.ts';
 import type { Input } from './input.ts';
@@ -18,8 +20,16 @@ export function explainOlderAgent(error: unknown): never {
   if (!lacksParameter(error, 'effective')) throw error;
   throw new Failure(
     error.exit,
-    "--effective needs an agent of version 1.6 or later. Give a position instead of a time: 'arctic drift --at WHEN' shows it.",
+    '--effective needs an agent of version 1.6 or later. Upgrade the agent, or give a position of its log instead of a time.',
   );
+}
+
+/** An older agent's answer has no field `late`. */
+export function noteUndated(context: Context, answer: object, moment: string | undefined): void {
+  if (moment !== undefined && !isPosition(moment) && !('late' in answer))
+    context.terminal.note(
+      'Note: an agent before 1.6 answers by when changes were made, even if they reached it later.',
+    );
 }
 
 export function noteLate(context: Context, late: LateChanges | undefined, effective: true | undefined): void {

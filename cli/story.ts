@@ -1,7 +1,9 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
+import { type LateChanges, lateLines } from '../events/late-text.ts';
 import { utcText } from '../events/moment.ts';
 import { lengthText } from '../events/period.ts';
 import type { Answer, BriefService, ItemOf } from './answers.ts';
+import { remarksText } from './event-line.ts';
 import { fold } from './output.ts';
 import { readStatus } from './service-status.ts';
 import { printable } from './terminal.ts';
@@ -23,7 +25,15 @@ export const authorText = ({ actor, actor_name, origin_name }: LifeEvent): strin
   `${actor_name} on ${origin_name}${actor.address === null ? '' : `, from ${actor.address}`}`;
 
 export const lifeLine = (event: LifeEvent): string =>
-  `${utcText(event.time)}  ${event.text} (by ${authorText(event)})`;
+  `${utcText(event.time)}  ${event.text} (by ${authorText(event)})${remarksText(event)}`;
+
+/** The section on changes whose two times lie on different sides of an asked time. */
+export const lateSection = (
+  late: LateChanges | null,
+  title: string,
+  columns: number | undefined,
+): readonly string[] =>
+  late ? [entry(title, columns, ''), ...lateLines(late).map((line) => entry(line, columns))] : [];
 
 /** `2026-03-01 12:00:07 UTC for 36 s`. */
 export const periodSpan = ({ from, until }: Period, now: number): string =>

@@ -48,6 +48,7 @@ export const ERRORS = {
     exit: EXIT.general,
     meaning: 'The resource changed since it was read (If-Match).',
   },
+  AMBIGUOUS: { status: 409, exit: EXIT.general, meaning: 'The route number has meant more than one route.' },
   CLUSTER_LOCKED: { status: 409, exit: EXIT.general, meaning: 'Another operator holds the cluster lock.' },
   NOT_BOOTSTRAPPED: {
     status: 412,

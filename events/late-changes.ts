@@ -1,8 +1,9 @@
 /** Late changes (two-times.ts) as an answer names them. */
-import { actorName, describeEvent, type NameOf } from './describe.ts';
+import { actorName, type NameOf } from './describe.ts';
 import type { AnyEvent } from './envelope.ts';
 import { isoTime } from './hlc.ts';
 import type { LateChange, LateChanges } from './late-text.ts';
+import { tellEvent } from './narration.ts';
 import type { Work } from './slices.ts';
 import { countOf, joinedAt, pagesOf, type Run, sinceJoining, type TimedLog, timesOf } from './two-times.ts';
 
@@ -17,7 +18,7 @@ function lateChange(log: Pick<TimedLog, 'recordedAt'>, event: AnyEvent, nameOf: 
     id: event.id,
     position: event.position,
     type: event.type,
-    text: describeEvent(event, nameOf),
+    text: tellEvent(event, nameOf),
     actor_name: actorName(event.actor, nameOf),
     origin: event.origin,
     origin_name: nameOf(event.origin) ?? event.origin,
@@ -34,16 +35,21 @@ export function* tellLate(
   concerns: (event: AnyEvent) => boolean = () => true,
 ): Work<LateChanges | undefined> {
   if (all.length === 0) return undefined;
-  const joined = joinedAt(log) ?? 0;
+  const joined = joinedAt(log);
   const runs = sinceJoining(log, all, joined);
   // Each origin gets its share, and its newest changes are nearest to the moment.
   const share = Math.ceil(MOST_READ / Math.max(1, runs.length));
   const read = runs.map((run) => ({ ...run, after: Math.max(run.after, run.until - share) }));
-  const found: AnyEvent[] = [];
+  const events: AnyEvent[] = [];
   for (const page of pagesOf(log, read)) {
-    found.push(...page.filter((event) => !event.type.startsWith('cluster.lock_') && concerns(event)));
+    events.push(...page.filter((event) => !event.type.startsWith('cluster.lock_') && concerns(event)));
     yield;
   }
+  // New routes get their setting in an event of its own, which is a part of the same change.
+  const added = new Set(events.flatMap(({ type, entity }) => (type === 'route.added' ? [entity] : [])));
+  const found = events.filter(
+    ({ type, data }) => type !== 'route.include_local_set' || !added.has(data.routes[0] ?? ''),
+  );
   const unexamined = countOf(runs) - countOf(read);
   const wasAbsent = countOf(runs) < countOf(all);
   if (found.length + unexamined === 0 && !wasAbsent) return undefined;

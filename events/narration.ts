@@ -73,6 +73,21 @@ export function narrate(event: AnyEvent, change: FieldChange, nameOf: NameOf): s
   return printable(`${subject} changed: ${changes.join(', ')}`);
 }
 
+/**
+ * The same for today's reader: a route that lost its number to a concurrent one is told under the number that it has now. A report
+ * uses `narrate`, because released reports are verified against those sentences.
+ */
+export function tellEvent(
+  event: AnyEvent,
+  nameOf: NameOf,
+  change: FieldChange = { before: null, after: null },
+): string {
+  const number = event.type === 'route.added' ? Number(nameOf(event.entity)) : 0;
+  if (event.type !== 'route.added' || !(number > event.data.number)) return narrate(event, change, nameOf);
+  const text = describeEvent({ ...event, data: { ...event.data, number } }, nameOf);
+  return `${text} (renumbered from ${event.data.number}: another host gave that number to an earlier route)`;
+}
+
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
   if (type === 'peer.updated') return `peer ${name(entity)}`;

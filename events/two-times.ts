@@ -29,6 +29,20 @@ export function timesOf(
   return { made, effect: (event.stream === 'config' ? log.recordedAt(event.position) : undefined) ?? made };
 }
 
+/** Gossip takes milliseconds, and the pull that repairs a lost push about a second. */
+const ORDINARY_DELAY_MS = 2_000;
+
+/**
+ * Dates the state of the cluster as this host had it. A change that the host inherited when it joined was in force elsewhere long
+ * before, so it keeps the time of its making.
+ */
+export const inForceFrom = ({ made, effect }: TwoTimes, joined: number): number =>
+  made < joined ? made : effect;
+
+/** Whether a list of changes should show both times of this one. */
+export const isDelayed = (times: TwoTimes, joined: number): boolean =>
+  Math.abs(inForceFrom(times, joined) - times.made) > ORDINARY_DELAY_MS;
+
 /** The end of a moment as the events of a log carry it: a position, or a reading of the cluster clock. */
 export function upTo(
   log: Pick<LogReader, 'positionAt'>,
@@ -122,6 +136,22 @@ export function lateIn(log: TimedLog, after: number | undefined, until: number |
     .filter(isFilled);
 }
 
+/** The changes that are late across either end of a period, each once: they decide the state in it. */
+export function lateAround(
+  log: TimedLog,
+  after: number | undefined,
+  until: number | undefined,
+): readonly Run[] {
+  return [...groupBy(lateAcrossEach(log, [after, until]), ({ origin }) => origin).values()].flatMap(
+    (runs) => {
+      const [one, other] = runs.toSorted((a, b) => a.after - b.after);
+      return one && other && one.until >= other.after
+        ? [{ ...one, until: Math.max(one.until, other.until) }]
+        : runs;
+    },
+  );
+}
+
 const lateAcrossEach = (log: TimedLog, times: readonly (number | undefined)[]): Run[] =>
   times.flatMap((ms) => (ms === undefined || ms < 0 ? [] : lateAcross(log, ms)));
 
@@ -129,12 +159,16 @@ const lateAcrossEach = (log: TimedLog, times: readonly (number | undefined)[]): 
 export const endOf = (until: Moment | undefined): number | undefined =>
   until !== undefined && 'last' in until ? until.last : undefined;
 
-/** When this host first stored a change of another, ms since the epoch. It inherited the changes that were made before. */
-export function joinedAt(log: TimedLog): number | undefined {
+/** The last millisecond before it. */
+export const startOf = (since: Moment | undefined): number | undefined =>
+  since !== undefined && 'first' in since ? since.first - 1 : undefined;
+
+/** When this host first stored a change of another, ms since the epoch, or 0. It inherited the changes that were made before. */
+export function joinedAt(log: TimedLog): number {
   const firsts = wholeChains(log)
     .filter(({ origin }) => origin !== log.origin)
     .flatMap(({ origin }) => log.chain(origin, 'config', 1, 1).map(({ position }) => position));
-  return firsts.length === 0 ? undefined : log.recordedAt(Math.min(...firsts) as Position);
+  return firsts.length === 0 ? 0 : (log.recordedAt(Math.min(...firsts) as Position) ?? 0);
 }
 
 /** Leaves out the changes that this host inherited: they were late only because it was no member yet. */

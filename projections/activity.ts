@@ -7,6 +7,7 @@ import type { Work } from '../events/slices.ts';
 import { applyChange } from './change.ts';
 import { Fold } from './fold.ts';
 import { type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
+import { type Contested, createRemarks } from './remarks.ts';
 
 /** Entries of the list. */
 const MOST = 50;
@@ -61,7 +62,7 @@ function extend(tally: Tally, older: Readonly<Tally>): void {
  * The result lists changes, newest first. A run is one entry, so that 700 new routes do not hide the rest. The log never changes
  * behind its head, so each whole block is read only once.
  */
-export function createRecentChanges(log: History, nameOf: NameOf) {
+export function createRecentChanges(log: History, nameOf: NameOf, contested: Contested) {
   const blocks = new Map<number, Tally>();
 
   function* tallyOf(after: Position, until: Position): Work<Tally> {
@@ -98,9 +99,14 @@ export function createRecentChanges(log: History, nameOf: NameOf) {
       high = low;
     }
     const changes: (LifeEvent & { similar: number })[] = [];
+    const { inStory } = createRemarks(log, nameOf);
     for (const { position, events } of tally.runs) {
       for (const event of log.read({ after: (position - 1) as Position, limit: 1 }))
-        changes.push({ ...tellChange(log, event, nameOf), similar: events - 1 });
+        changes.push({
+          ...tellChange(log, event, nameOf),
+          ...inStory(event, contested(event)),
+          similar: events - 1,
+        });
       yield;
     }
     return {

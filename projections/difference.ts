@@ -1,4 +1,4 @@
-import type { Hlc, PeerId, Position, ServiceId } from '../events/brand.ts';
+import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { forEachOf, inSlices, type Work } from '../events/slices.ts';
 import { type EventMark, markOf } from './event-mark.ts';
@@ -7,6 +7,7 @@ import { type ComparedItem, itemsOf, meaningful } from './items.ts';
 import { type EventSource, eachBetween, type Moment, type Past, pastAt } from './past.ts';
 import { PROJECTION_NAMES } from './projection-names.ts';
 import { type ProjectionName, stateOf } from './replay.ts';
+import { numberClass } from './routes.ts';
 import { compareStamps } from './stamp.ts';
 
 export interface FieldChange {
@@ -77,6 +78,17 @@ export async function compareMoments(
   await eachBetween(log, first, second, note(1));
   await eachBetween(log, second, first, note(-1));
   const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
+  /** A route is renumbered by the arrival of an earlier one that proposed the same number. */
+  const renumberer = (key: string): EventMark | null => {
+    const route = to.fold.routes.get(key as RouteKey);
+    const rivals = [to, from].flatMap(({ fold }) =>
+      route ? fold.routes.meaningsOf(route.service_id, numberClass(route.id)) : [],
+    );
+    return between.behind(
+      rivals.filter((rival) => rival !== key),
+      'first',
+    );
+  };
   const wanted = [moments.projection ?? PROJECTION_NAMES].flat();
   function* comparing(): Work<StateDifference> {
     yield* from.fold.digesting();
@@ -85,7 +97,9 @@ export async function compareMoments(
     for (const name of PROJECTION_NAMES.filter((one) => wanted.includes(one))) {
       const before = itemsOf(yield* stateOf(from.fold, local, name), nameOf);
       const after = itemsOf(yield* stateOf(to.fold, local, name), nameOf);
-      changes = changes.concat(yield* changesOf(before, after, between, ahead < 0 ? 'removed' : 'added'));
+      changes = changes.concat(
+        yield* changesOf(before, after, between, renumberer, ahead < 0 ? 'removed' : 'added'),
+      );
     }
     return { from: summaryOf(from), to: summaryOf(to), changes };
   }
@@ -180,6 +194,7 @@ function* changesOf(
   before: Iterator<ComparedItem, undefined>,
   after: Iterator<ComparedItem, undefined>,
   authors: Authors,
+  renumberer: (route: string) => EventMark | null,
   /** What becomes of a thing, read from the first moment to the second, that was made between them. */
   made: 'added' | 'removed',
 ): Work<readonly ItemChange[]> {
@@ -193,7 +208,12 @@ function* changesOf(
     // Of what is made anew only its own events say more; what it hangs on has fields of the same names.
     const keys = kind === 'changed' ? item.behind : item.behind.slice(0, 1);
     const [was, is] = [held && meaningful(held.row), wanted && meaningful(wanted.row)];
-    const written = fieldChanges(was ?? {}, is ?? {}, (field) => authors.writer(keys, field) ?? event);
+    const isNumber = (field: string) => kind === 'changed' && (field === 'id' || field === 'number');
+    const written = fieldChanges(
+      was ?? {},
+      is ?? {},
+      (field) => (isNumber(field) ? renumberer(item.id) : null) ?? authors.writer(keys, field) ?? event,
+    );
     const fields =
       kind === 'changed' ? written : written.filter((one) => kind === made && one.event?.id !== event?.id);
     if (kind === 'changed' && fields.length === 0) return undefined;

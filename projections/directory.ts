@@ -1,7 +1,7 @@
 /** Names to ids and back, for the things that exist and those that only the log remembers. */
-import type { RouteKey, ServiceId } from '../events/brand.ts';
+import type { ClientId, Position, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
-import { isId, type NameOf } from '../events/describe.ts';
+import { bootstrapName, isId, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import { nextSlice } from '../events/slices.ts';
@@ -17,12 +17,14 @@ export interface Thing {
   readonly id: string;
   /** A route is named `SERVICE/NUMBER`. A credential without a name has its id. */
   readonly name: string;
+  /** The name asked for, if the thing no longer has it. */
+  readonly former_name?: string;
   /** Deleted, revoked, or no member any more. */
   readonly gone: boolean;
 }
 
 export interface Found {
-  /** Existing things first, then the others from new to old. */
+  /** Present names before former ones. Existing things first, then the others from new to old. */
   readonly matches: readonly Thing[];
   /** A similar name, if nothing matches. */
   readonly suggestion: string | null;
@@ -30,7 +32,7 @@ export interface Found {
 
 export interface Directory {
   readonly nameOf: NameOf;
-  /** The things with this name or id. `as: 'actor'` looks among credentials and peers only. */
+  /** The things with this id, or with this name now or earlier. `as: 'actor'` looks among credentials and peers only. */
   find(text: string, as?: Role): Promise<Found>;
   /** The id of the first match, else the text itself: an entity or actor need not be a named thing. */
   idOf(text: string, as: Role): Promise<string>;
@@ -47,6 +49,16 @@ const KINDS: Readonly<Record<Role, readonly ThingKind[]>> = {
 /** Updates of a deleted service that are searched for its last name, and the number of such names kept. */
 const LOOK_BACK = 64;
 const MOST_DELETED = 10_000;
+
+/** The events that can give a name. */
+const NAMING = [
+  'service.created',
+  'service.updated',
+  'peer.registered',
+  'peer.admitted',
+  'peer.updated',
+  'credential.named',
+];
 
 export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Directory {
   const living = namesIn(views);
@@ -66,6 +78,23 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     }
     return undefined;
   };
+
+  /** Every name that each thing has had. A lookup reads only the events that are new since the last. */
+  const given = new Map<string, Set<string>>();
+  let read = 0 as Position;
+  async function readNames(): Promise<void> {
+    for await (const { position, entity, data } of eachEvent(log.pages({ types: NAMING, after: read }))) {
+      if ('name' in data && typeof data.name === 'string')
+        given.set(entity, (given.get(entity) ?? new Set<string>()).add(data.name));
+      if (position > read) read = position;
+    }
+  }
+
+  function hasHad(id: string, name: string): boolean {
+    const host = views.credentials.get(id as ClientId)?.bootstrap_of;
+    const defaults = [...((host && given.get(host)) || [])].map(bootstrapName);
+    return given.get(id)?.has(name) === true || defaults.includes(name);
+  }
 
   const thing = (kind: ThingKind, id: string, gone: boolean): Thing => ({
     kind,
@@ -90,7 +119,9 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     if (service === undefined && !text.startsWith('rte_')) return [];
     const found: Thing[] = [];
     const owners =
-      service === undefined ? [] : (await services()).filter(({ id, name }) => [id, name].includes(service));
+      service === undefined
+        ? []
+        : (await services()).filter(({ id, name }) => [id, name].includes(service) || hasHad(id, service));
     for (const filter of service === undefined
       ? [{ entity: text }]
       : owners.map(({ id }) => ({ service: id }))) {
@@ -98,9 +129,11 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
       for await (const { type, entity: id, data } of eachEvent(pages)) {
         if (type !== 'route.added') continue;
         const own = String(nameOf(id) ?? data.number);
-        if (id !== text && own !== number) continue;
+        if (id !== text && own !== number && String(data.number) !== number) continue;
         const gone = !views.routes.get(id as RouteKey) || !views.services.get(data.service_id as ServiceId);
-        found.push({ kind: 'route', id, name: `${nameOf(data.service_id) ?? data.service_id}/${own}`, gone });
+        const name = `${nameOf(data.service_id) ?? data.service_id}/${own}`;
+        const isPresent = [id, name, `${data.service_id}/${own}`].includes(text);
+        found.push({ kind: 'route', id, name, gone, ...(isPresent ? {} : { former_name: text }) });
       }
     }
     return found;
@@ -126,10 +159,16 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
   async function find(text: string, as: Role = 'entity'): Promise<Found> {
     if (as === 'actor' && (text === 'system' || text === 'recovery'))
       return { matches: [], suggestion: null };
+    if (!isId(text)) await readNames();
     const all = (await Promise.all(KINDS[as].map((kind) => candidates[kind](text)))).flat();
+    const rank = ({ former_name, gone }: Thing): number =>
+      Number(former_name !== undefined) * 2 + Number(gone);
     const matches = all
-      .filter(({ kind, id, name }) => kind === 'route' || id === text || name === text)
-      .sort((a, b) => Number(a.gone) - Number(b.gone));
+      .flatMap((one) => {
+        if (one.kind === 'route' || one.id === text || one.name === text) return [one];
+        return hasHad(one.id, text) ? [{ ...one, former_name: text }] : [];
+      })
+      .sort((a, b) => rank(a) - rank(b));
     const names = matches.length > 0 ? [] : all.map(({ name }) => name);
     return { matches, suggestion: nearest(text, names) ?? null };
   }
@@ -146,7 +185,22 @@ export function directoryOf(log: Pick<LogReader, 'pages' | 'forks'>): Directory 
   const fold = new Fold(log.forks());
   const types = Object.keys(CATALOGUE).filter((type) => /^(peer|credential)\./.test(type));
   for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
-  return createDirectory(log, fold);
+  const directory = createDirectory(log, fold);
+  /** A route's number depends on the other routes that were added to its service. */
+  function foldRoutesBeside(entity: string): void {
+    const types = ['route.added'];
+    const [[added] = []] = log.pages({ types, entity, limit: 1 });
+    if (added?.type !== 'route.added') return;
+    for (const page of log.pages({ types, service: added.data.service_id }))
+      for (const event of page) fold.apply(event);
+  }
+  return {
+    ...directory,
+    nameOf(id) {
+      if (id.startsWith('rte_') && directory.nameOf(id) === undefined) foldRoutesBeside(id);
+      return directory.nameOf(id);
+    },
+  };
 }
 
 /** The events of these pages. Other work of the process runs between two pages. */

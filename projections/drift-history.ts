@@ -7,6 +7,7 @@ import { type DampedLog, type Surroundings, surroundings } from '../events/flapp
 import { type Gap, gapAt, gapBetween, lastBoundary, nextBoundary, type RunLog } from '../events/gaps.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader } from '../events/log/contract.ts';
+import { tellEvent } from '../events/narration.ts';
 import { CAUSES } from '../events/period.ts';
 import type { DesiredName } from './desired/contract.ts';
 import { desiredThen } from './desired-then.ts';
@@ -179,7 +180,7 @@ export const summaryOf = (event: AnyEvent, nameOf: NameOf): EventSummary => ({
   type: event.type,
   actor: event.actor,
   actor_name: actorName(event.actor, nameOf),
-  text: describeEvent(event, nameOf),
+  text: tellEvent(event, nameOf),
 });
 
 export interface StateThen {

@@ -74,18 +74,20 @@ export function contestedFields(fold: Fold, event: AnyEvent): readonly FieldOutc
 export const isConflict = (reason: FieldOutcome['reason']): boolean =>
   reason === 'concurrent delete wins' || reason === 'past a fork of its origin';
 
-/** A field that a write took over from a write of another host. */
-export interface Overridden {
+/** A field in which a write met another value, written by another host. */
+export interface Rival {
   readonly field: string;
   readonly event: AnyEvent;
+  /** The rival is the later write, so it kept the field. */
+  readonly won: boolean;
 }
 
 /**
- * Which writes of other hosts an update replaced, field by field, given the earlier events of its entity as this host holds
- * them. Whether its author had seen them, no event says: an event carries its own time, not what its author held.
+ * The writes of other hosts that an update met, field by field, given the earlier events of its entity as this host holds them.
+ * Whether its author had seen a write that it replaced, no event says: an event carries its own time, not what its author held.
  */
-export function overridden(event: AnyEvent, earlier: readonly AnyEvent[]): readonly Overridden[] {
-  const found: Overridden[] = [];
+export function rivalsOf(event: AnyEvent, earlier: readonly AnyEvent[]): readonly Rival[] {
+  const found: Rival[] = [];
   for (const field of fieldsOf(event.entity)) {
     if (written(event, field) === undefined) continue;
     let held: AnyEvent | undefined;
@@ -93,8 +95,9 @@ export function overridden(event: AnyEvent, earlier: readonly AnyEvent[]): reado
       if (written(one, field) === undefined) continue;
       if (held === undefined || compareStamps(one, held) > 0) held = one;
     }
-    if (held === undefined || held.origin === event.origin || compareStamps(event, held) < 0) continue;
-    if (!isSame(written(event, field), written(held, field))) found.push({ field, event: held });
+    if (held === undefined || held.origin === event.origin) continue;
+    if (!isSame(written(event, field), written(held, field)))
+      found.push({ field, event: held, won: compareStamps(event, held) < 0 });
   }
   return found;
 }

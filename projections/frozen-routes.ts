@@ -65,6 +65,10 @@ export class FrozenRoutes implements RouteReader, ChangeWatcher {
     return this.ofService(service).find(({ id }) => id === number);
   }
 
+  meaningsOf(service: ServiceId, number: number): readonly RouteKey[] {
+    return this.#live.meaningsOf(service, number).filter((key) => this.numberOf(key) !== undefined);
+  }
+
   withPrefixes(service: ServiceId, source: string | null, dest: string | null): readonly RouteView[] {
     return this.ofService(service).filter((row) => row.source_cidr === source && row.dest_cidr === dest);
   }

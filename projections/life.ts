@@ -7,21 +7,27 @@ import type { AnyEvent } from '../events/envelope.ts';
 import { happenedAt } from '../events/event-time.ts';
 import { type DampedLog, dampedOf, withoutRepeats } from '../events/flapping.ts';
 import { isoTime } from '../events/hlc.ts';
+import { tellLate } from '../events/late-changes.ts';
+import type { LateChanges } from '../events/late-text.ts';
 import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Moment } from '../events/moment.ts';
-import { type FieldChange, narrate } from '../events/narration.ts';
-import { sorting, type Work } from '../events/slices.ts';
+import { type FieldChange, tellEvent } from '../events/narration.ts';
+import { forEachOf, mapping, sorting, type Work } from '../events/slices.ts';
+import { endOf, inForceFrom, joinedAt, lateAround, lateIn, startOf, timesOf } from '../events/two-times.ts';
 import { applyChange } from './change.ts';
 import { matchesTraffic } from './desired/precedence.ts';
-import { isCarried } from './desired/relevant.ts';
+import { isCarried, namedExits } from './desired/relevant.ts';
 import type { Thing } from './directory.ts';
 import type { EventSummary } from './drift-history.ts';
+import { contestedFields } from './explain.ts';
 import { Fold } from './fold.ts';
+import { lossesOf } from './losses.ts';
+import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
-export type History = Pick<LogReader, 'head' | 'pages' | 'read' | 'recordedAt' | 'forks'>;
+export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'forks'>;
 
-export type LifeEvent = EventSummary & { readonly origin_name: string };
+export type LifeEvent = EventSummary & StoryRemarks & { readonly origin_name: string };
 
 /** A route with the path that it opens, by names. */
 export interface RoutePath {
@@ -38,7 +44,7 @@ export interface RoutePath {
 /** A period in which a route led to a network. */
 export interface Access extends RoutePath {
   readonly opened: LifeEvent;
-  closed: LifeEvent | null;
+  readonly closed: LifeEvent | null;
 }
 
 export interface LifeQuestion {
@@ -56,6 +62,7 @@ export interface Life {
   readonly access_count: number;
   /** Ids of the services that led to the network at any time. */
   readonly leading: readonly string[];
+  readonly late: LateChanges | null;
 }
 
 /** Routine that would bury the changes. */
@@ -71,6 +78,8 @@ const MEMBERSHIP = [
 ];
 /** Looking one entity up in the index takes about as long as reading so many rows in sequence. */
 const ROWS_A_LOOKUP = 20;
+/** A clock reading has 48 bits of milliseconds. */
+const AFTER_ANY_TIME = 2 ** 48;
 
 export const lifeEvent = (
   log: History,
@@ -85,7 +94,7 @@ export const lifeEvent = (
   actor: event.actor,
   actor_name: actorName(event.actor, nameOf),
   origin_name: nameOf(event.origin) ?? event.origin,
-  text: narrate(event, change, nameOf),
+  text: tellEvent(event, nameOf, change),
 });
 
 /** New routes get their default in an event of its own, which nobody chose. */
@@ -123,16 +132,23 @@ interface Entry {
   readonly change?: FieldChange;
 }
 
+/** A period of access. Its ends are dated by when they took effect. */
+interface Period {
+  readonly path: RoutePath;
+  readonly opened: Entry;
+  closed?: Entry;
+}
+
 const inOrder = (a: Entry, b: Entry): number => a.ms - b.ms || a.event.position - b.event.position;
 
-/** Folds only the events that concern the question. */
+/** Folds only the events that concern the question: those of a thing as they were made, those of a network as they took effect. */
 export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: LifeQuestion): Work<Life> {
   const { of, since, until, limit } = question;
-  const { entities, routesOf } = yield* concerned(log, of);
+  const { entities, routesOf, losses } = yield* concerned(log, of);
   const isTold = (event: AnyEvent): boolean =>
     event.type === 'route.include_local_set'
       ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
-      : event.stream === 'config' && entities.has(event.entity);
+      : event.stream === 'config' && (entities.has(event.entity) || losses.has(event.position));
   const matters = (event: AnyEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
   const filters: readonly ReadFilter[] =
     entities.size * ROWS_A_LOOKUP > log.head
@@ -143,34 +159,37 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
           ...[...entities].map((entity) => ({ entity, stream: 'config' as const })),
         ];
   const fold = new Fold(log.forks());
-  const periods: Access[] = [];
-  const open = new Map<RouteKey, { readonly path: string; readonly period: Access }>();
+  const joined = joinedAt(log);
+  const periods: Period[] = [];
+  const open = new Map<RouteKey, { readonly path: string; readonly period: Period }>();
   let newest: Entry[] = [];
   let count = 0;
 
-  const tell = ({ event, change }: Entry) => lifeEvent(log, event, nameOf, change);
   const keep = (entry: Entry): void => {
-    const at = { position: Math.floor(entry.event.position), ms: entry.ms };
-    if (isBefore(at, since) || isAfter(at, until)) return;
+    if (isBefore(entry, since) || isAfter(entry, until)) return;
     count += 1;
     if (newest.push(entry) >= 2 * limit) newest = newest.sort(inOrder).slice(-limit);
   };
 
-  const review = (key: RouteKey, network: Cidr, cause: () => LifeEvent): void => {
+  const review = (key: RouteKey, network: Cidr, cause: Entry): void => {
     const path = pathOf(fold, key, nameOf);
     const service = path && fold.services.get(path.service_id as ServiceId);
     const now = service && isCarried(fold, service) && leadsTo(path, network) ? path : undefined;
     const before = open.get(key);
     if (before?.path === JSON.stringify(now)) return;
-    if (before !== undefined) before.period.closed = cause();
+    if (before !== undefined) before.period.closed = cause;
     open.delete(key);
     if (now === undefined) return;
-    const period = { ...now, opened: cause(), closed: null };
+    const period = { path: now, opened: cause };
     open.set(key, { path: JSON.stringify(now), period });
     periods.push(period);
   };
 
-  for (const position of yield* inOrderOfTime(log, filters, matters)) {
+  const rankOf = (event: AnyEvent): number => {
+    const made = happenedAt(log, event);
+    return typeof of === 'string' && made >= joined ? AFTER_ANY_TIME + event.position : made;
+  };
+  for (const position of yield* ranked(log, filters, matters, rankOf)) {
     const [event] = log.read({ after: (position - 1) as Position, limit: 1 });
     if (event === undefined) continue;
     const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
@@ -180,10 +199,10 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     const affected = entities.has(event.entity)
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
       : routesOf.values();
-    let told: LifeEvent | undefined;
+    const cause = { ...entry, ms: inForceFrom(timesOf(log, event), joined) };
     for (const keys of affected)
       for (const key of keys) {
-        review(key, of, () => (told ??= tell(entry)));
+        review(key, of, cause);
         yield;
       }
   }
@@ -194,36 +213,51 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
         for (const event of page) if (!ROUTINE.has(event.type)) keep({ event, ms: happenedAt(log, event) });
         yield;
       }
-  const events: LifeEvent[] = [];
-  for (const entry of newest.sort(inOrder).slice(-limit)) {
-    events.push(tell(entry));
-    yield;
-  }
-  const access: Access[] = [];
-  for (const period of periods) {
-    const { opened, closed } = period;
-    if (!isAfter(whenOf(opened), until) && !(closed && hasEnded(whenOf(closed), since))) access.push(period);
-    yield;
-  }
-  const leading = [...new Set(periods.map(({ service_id }) => service_id))];
-  return { leading, events, event_count: count, access: access.slice(-limit), access_count: access.length };
+  const { inStory } = createRemarks(log, nameOf);
+  const tell = ({ event, change }: Entry): LifeEvent => ({
+    ...lifeEvent(log, event, nameOf, change),
+    ...inStory(event, contestedFields(fold, event)),
+  });
+  const asked: Period[] = [];
+  yield* forEachOf(periods, (period) => {
+    if (!isAfter(period.opened, until) && !(period.closed && hasEnded(period.closed, since)))
+      asked.push(period);
+  });
+  const ends = new Set<string>(
+    [...routesOf.keys()].flatMap((id) => endsOf(fold.services.get(id as ServiceId))),
+  );
+  const late = (typeof of === 'string' ? lateAround : lateIn)(log, startOf(since), endOf(until));
+  const concerns = (event: AnyEvent): boolean =>
+    isTold(event) || (typeof of === 'string' && MEMBERSHIP.includes(event.type) && ends.has(event.entity));
+  return {
+    leading: [...new Set(periods.map(({ path }) => path.service_id))],
+    events: yield* mapping(newest.sort(inOrder).slice(-limit), tell),
+    event_count: count,
+    access: yield* mapping(asked.slice(-limit), ({ path, opened, closed }) => ({
+      ...path,
+      opened: tell(opened),
+      closed: closed ? tell(closed) : null,
+    })),
+    access_count: asked.length,
+    late: (yield* tellLate(log, late, nameOf, concerns)) ?? null,
+  };
 }
 
-interface When {
-  readonly position: number;
-  readonly ms: number;
-}
+/** The entry and the exits of a service. */
+export const endsOf = (service: ServiceView | undefined): readonly string[] =>
+  service ? [service.source_peer_id, ...namedExits(service)] : [];
 
-const whenOf = ({ position, time }: LifeEvent): When => ({ position, ms: Date.parse(time) });
-const isBefore = ({ position, ms }: When, since: Moment | undefined): boolean =>
-  since !== undefined && ('position' in since ? position < since.position : ms < since.first);
-const isAfter = ({ position, ms }: When, until: Moment | undefined): boolean =>
-  until !== undefined && ('position' in until ? position > until.position : ms > until.last);
+/** A damped event lies between two positions. */
+const placeOf = ({ event }: Entry): number => Math.floor(event.position);
+const isBefore = (entry: Entry, since: Moment | undefined): boolean =>
+  since !== undefined && ('position' in since ? placeOf(entry) < since.position : entry.ms < since.first);
+const isAfter = (entry: Entry, until: Moment | undefined): boolean =>
+  until !== undefined && ('position' in until ? placeOf(entry) > until.position : entry.ms > until.last);
 /** The state at a moment includes the event at that moment. */
-const hasEnded = ({ position, ms }: When, since: Moment | undefined): boolean =>
-  since !== undefined && ('position' in since ? position <= since.position : ms <= since.first);
+const hasEnded = (entry: Entry, since: Moment | undefined): boolean =>
+  since !== undefined && ('position' in since ? placeOf(entry) <= since.position : entry.ms <= since.first);
 
-/** A service comes with its routes and a route with its service. A network comes with every route that ever touched it. */
+/** A service comes with its routes and the loss of its peers, and a route with its service. A network comes with every route that ever touched it. */
 function* concerned(log: History, of: LifeQuestion['of']) {
   const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
   const routesOf = new Map<string, Set<RouteKey>>();
@@ -250,14 +284,18 @@ function* concerned(log: History, of: LifeQuestion['of']) {
       }
       yield;
     }
-  return { entities, routesOf };
+  const losses = new Set<number>();
+  for (const { kind, id } of typeof of === 'string' ? [] : of)
+    if (kind === 'service') for (const { position } of yield* lossesOf(log, id)) losses.add(position);
+  return { entities, routesOf, losses };
 }
 
-/** Positions, not events: a long life must fit into memory. After a partition the order of arrival is not the order of time. */
-function* inOrderOfTime(
+/** Positions, not events: a long life must fit into memory. */
+function* ranked(
   log: History,
   filters: readonly ReadFilter[],
   matters: (event: AnyEvent) => boolean,
+  rankOf: (event: AnyEvent) => number,
 ): Work<readonly number[]> {
   const until = log.head;
   const positions: number[] = [];
@@ -267,7 +305,7 @@ function* inOrderOfTime(
     for (const page of log.pages({ ...filter, until })) {
       for (const event of page) {
         if (times[event.position] !== 0 || !matters(event)) continue;
-        times[event.position] = happenedAt(log, event);
+        times[event.position] = rankOf(event);
         positions.push(event.position);
       }
       yield;

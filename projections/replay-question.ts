@@ -9,8 +9,8 @@ import { compareMoments } from './difference.ts';
 import type { EventSource } from './past.ts';
 import { type ProjectionName, replay } from './replay.ts';
 
-export interface PastSource {
-  readonly log: TimedLog;
+export interface PastSource<Log = TimedLog> {
+  readonly log: Log;
   /** The same log, with its waypoints if it has any. */
   readonly history: EventSource;
   readonly nameOf: NameOf;

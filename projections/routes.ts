@@ -74,9 +74,15 @@ export class Routes implements RouteCollection {
   }
 
   byNumber(service: ServiceId, number: number): RouteView | undefined {
-    const rank = Math.floor((number - 1) / RANK_STEP);
-    const entry = entriesOf(this.#services.get(service)?.proposals.get(numberClass(number)))[rank];
-    return entry && this.get(entry.key);
+    const [key] = this.meaningsOf(service, number);
+    return key && this.get(key);
+  }
+
+  /** A route's rank only rises, as earlier rivals arrive. So a number can have meant the routes of its rank and above. */
+  meaningsOf(service: ServiceId, number: number): readonly RouteKey[] {
+    return entriesOf(this.#services.get(service)?.proposals.get(numberClass(number)))
+      .slice(Math.floor((number - 1) / RANK_STEP))
+      .map(({ key }) => key);
   }
 
   numberOf(key: RouteKey): number | undefined {
@@ -385,4 +391,4 @@ function unplace(group: OfService, entry: RouteEntry): void {
 }
 
 /** 1..2^32: proposals in one class compete for one number, so ranked numbers never meet a proposed one. */
-const numberClass = (number: number): number => ((number - 1) % RANK_STEP) + 1;
+export const numberClass = (number: number): number => ((number - 1) % RANK_STEP) + 1;

@@ -142,6 +142,7 @@ class Runner implements Projections {
       routes: {
         get: (key) => fold().routes.get(key),
         byNumber: (service, number) => fold().routes.byNumber(service, number),
+        meaningsOf: (service, number) => fold().routes.meaningsOf(service, number),
         numberOf: (key) => fold().routes.numberOf(key),
         ofService: (service) => fold().routes.ofService(service),
         eachOf: (service) => fold().routes.eachOf(service),

@@ -170,6 +170,8 @@ export interface Collection<K, V> {
 export interface RouteCollection {
   get(key: RouteKey): RouteView | undefined;
   byNumber(service: ServiceId, number: number): RouteView | undefined;
+  /** Every route that may have been shown under this number on some host, deleted ones too. The present holder comes first. */
+  meaningsOf(service: ServiceId, number: number): readonly RouteKey[];
   /** Its number, or of a deleted one the number it last had. */
   numberOf(key: RouteKey): number | undefined;
   /** The same array until a route of the service changes. */

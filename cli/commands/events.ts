@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { containsLicense } from '../../events/audit/selection.ts';
 import { EXIT } from '../../events/errors.ts';
 import { FLAPPING } from '../../events/flapping.ts';
+import type { LateChanges } from '../../events/late-text.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client.ts';
 import type { Run } from '../command.ts';
@@ -10,19 +11,35 @@ import { openCursor } from '../event-cursor.ts';
 import { eventFields, eventLine } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
-import { emptyHint, findOn, rangeText, readBound, readName, readRange } from '../filters.ts';
+import { emptyHint, findOn, noteUnknownId, rangeText, readBound, readName, readRange } from '../filters.ts';
 import type { Input } from '../input.ts';
+import { explainOlderAgent, lacksParameter, noteLate, readEffective } from '../late-note.ts';
 import { allNames, peerId } from '../resolve.ts';
 import { readServerSentEvents } from '../server-sent-events.ts';
 
 async function filtersOf(context: Context, input: Input, client: Client) {
   const origin = input.text('origin');
+  const find = findOn(client);
+  const entity = await readName(context, input, 'entity', find);
+  if (origin !== undefined) await noteUnknownId(context, origin, 'origin', find);
   return {
     type: input.text('type'),
-    actor: await readName(context, input, 'actor', findOn(client)),
-    entity: await readName(context, input, 'entity', findOn(client)),
+    actor: await readName(context, input, 'actor', find),
+    entity,
+    related: entity?.startsWith('svc_') && (await knowsRelated(context, client)) ? true : undefined,
     origin: origin === undefined ? undefined : await peerId(origin, client),
   };
+}
+
+async function knowsRelated(context: Context, client: Client): Promise<boolean> {
+  try {
+    await client.get('/v1/events', { query: { related: true, limit: 1 } });
+    return true;
+  } catch (error) {
+    if (!lacksParameter(error, 'related')) throw error;
+    context.terminal.note("Note: an agent before 1.6 lists a service's events without those of its routes.");
+    return false;
+  }
 }
 
 /** Prints one event: a line for people, one JSON or YAML document for machines. */
@@ -55,20 +72,36 @@ export const list: Run = async (context, input) => {
   const most = input.number('limit') ?? Number.POSITIVE_INFINITY;
   if (most < 1) throw usageFailure('--limit must be at least 1.');
   const client = await context.hostClient();
-  const query = { ...(await filtersOf(context, input, client)), after: input.number('after'), ...range };
+  const effective = readEffective(input);
+  const query = {
+    ...(await filtersOf(context, input, client)),
+    after: input.number('after'),
+    ...range,
+    effective,
+  };
   const { format } = context.output;
   const print = await printer(context, client);
   let shown = 0;
-  for await (const row of client.pages('/v1/events', 'events', query)) {
-    // One array, written as it arrives: a log may be larger than memory.
-    if (format === 'yaml') await context.output.either([row], () => '');
-    else if (format === 'json') context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${JSON.stringify(row)}`);
-    else await print(row);
-    if (++shown >= most) break;
+  let late: LateChanges | undefined;
+  const rows = client.pages('/v1/events', 'events', query, (page) => {
+    late ??= page.late;
+  });
+  try {
+    for await (const row of rows) {
+      // One array, written as it arrives: a log may be larger than memory.
+      if (format === 'yaml') await context.output.either([row], () => '');
+      else if (format === 'json')
+        context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${JSON.stringify(row)}`);
+      else await print(row);
+      if (++shown >= most) break;
+    }
+  } catch (error) {
+    explainOlderAgent(error);
   }
   if (format === 'yaml' && shown === 0) await context.output.either([], () => '');
   if (format === 'json') context.terminal.data(shown === 0 ? '[]\n' : '\n]\n');
   if (shown === 0) noteEmpty(context, query);
+  noteLate(context, late, effective);
   await noteFlapping(context, client, query);
   return EXIT.success;
 };

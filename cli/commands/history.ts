@@ -1,13 +1,14 @@
 import { EXIT } from '../../events/errors.ts';
 import { momentText, utcText } from '../../events/moment.ts';
-import type { Answer } from '../answers.ts';
+import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
 import { emptyHint, type Range, rangeText, readRange, unknownName } from '../filters.ts';
 import type { Input } from '../input.ts';
+import { noteUndated } from '../late-note.ts';
 import { parseMoment } from '../moment.ts';
-import { authorText, entry, exitsText, lifeLine } from '../story.ts';
+import { authorText, entry, exitsText, lateSection, lifeLine } from '../story.ts';
 
 type History = Answer<'GET /v1/history'>;
 
@@ -21,6 +22,23 @@ function rangeOf(context: Context, input: Input): Range {
   return { since: momentText(moment, 'first'), until: momentText(moment, 'last') };
 }
 
+/** A period begins and ends when the change takes effect. */
+const endText = (event: ItemOf<History['events']>): string =>
+  `${utcText(event.effective_at ?? event.time)} by ${authorText(event)}${event.effective_at ? ` (made ${utcText(event.time)})` : ''}`;
+
+function lateLines({ late, network }: History, columns: number | undefined): readonly string[] {
+  if (!late) return [];
+  const named = late.count + late.unexamined === 0 ? null : { ...late, joined_at: null };
+  const title =
+    network === null
+      ? `This list selects by when a change was made. By when it took effect on ${late.host}, the list differs in:`
+      : `This is the access that ${late.host} had in force. By when changes were made, the answer differs in:`;
+  const joined =
+    late.joined_at &&
+    `${late.host} joined the cluster ${utcText(late.joined_at)}. Earlier changes are dated by when they were made.`;
+  return [...lateSection(named, title, columns), ...(joined ? [entry(joined, columns, '')] : [])];
+}
+
 function accessLines({ access }: History, columns: number | undefined): readonly string[] {
   if (access.length === 0) return ['  Nobody: no route led to this network.'];
   return access.flatMap((one) => [
@@ -28,24 +46,26 @@ function accessLines({ access }: History, columns: number | undefined): readonly
       `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'} through ${exitsText(one)} (route ${one.route_id} of ${one.service})`,
       columns,
     ),
-    entry(`allowed ${utcText(one.opened.time)} by ${authorText(one.opened)}`, columns, '    '),
-    entry(
-      one.closed ? `ended ${utcText(one.closed.time)} by ${authorText(one.closed)}` : 'still allowed',
-      columns,
-      '    ',
-    ),
+    entry(`allowed ${endText(one.opened)}`, columns, '    '),
+    entry(one.closed ? `ended ${endText(one.closed)}` : 'still allowed', columns, '    '),
   ]);
 }
 
 function describe(answer: History, range: Range, { output: { columns, style } }: Context): string {
-  const { network, matches, events } = answer;
+  const { host, network, matches, events } = answer;
   const heading = (text: string) => style.bold(entry(text, columns, ''));
-  const things = [...new Set(matches.map(({ kind, name }) => `${kind} ${name}`))].join(' and ');
+  const things = [
+    ...new Set(
+      matches.map(
+        ({ kind, name, former_name }) => `${kind} ${name}${former_name ? ` (formerly ${former_name})` : ''}`,
+      ),
+    ),
+  ].join(' and ');
   return [
     ...(network === null
       ? [heading(`History of ${things}${rangeText(range)}`)]
       : [
-          heading(`Access to ${network}${rangeText(range)}`),
+          heading(`Access to ${network}${rangeText(range)}${host ? `, as in force on ${host}` : ''}`),
           ...accessLines(answer, columns),
           '',
           heading('Changes'),
@@ -53,6 +73,7 @@ function describe(answer: History, range: Range, { output: { columns, style } }:
     ...(events.length === 0
       ? [`  No events.${emptyHint(range)}`]
       : events.map((event) => entry(lifeLine(event), columns))),
+    ...lateLines(answer, columns),
     '',
   ].join('\n');
 }
@@ -66,6 +87,7 @@ export const history: Run = async (context, input) => {
   const unknown = answer.network === null && answer.matches.length === 0;
   await context.output.either(answer, () => (unknown ? '' : describe(answer, range, context)));
   if (unknown) context.terminal.note(`Note: ${unknownName(input.arg(0), 'entity', answer)}`);
+  if (answer.network !== null) noteUndated(context, answer, range.until ?? range.since);
   for (const [shown, all, what] of [
     [answer.access.length, answer.access_count, 'periods of access'],
     [answer.events.length, answer.event_count, 'events'],

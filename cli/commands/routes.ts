@@ -21,8 +21,9 @@ export const routeColumns: readonly Column<Route>[] = [
 
 const routesPath = (service: string) => `/v1/services/${encodeURIComponent(service)}/routes` as const;
 
+/** An id names a route whose number is ambiguous. */
 function routeNumber(text: string): string {
-  if (!/^[1-9]\d{0,15}$/.test(text))
+  if (!/^([1-9]\d{0,15}|rte_\w{26})$/.test(text))
     throw usageFailure(`ROUTE is the number that 'arctic routes list' shows under ID, not '${text}'.`);
   return text;
 }
@@ -128,10 +129,13 @@ export const remove: Run = async (context, input) => {
   const route = routeNumber(input.arg(0));
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
+  const number = route.startsWith('rte_')
+    ? (await client.get(`${routesPath(service)}/${route}`)).id
+    : Number(route);
   await context.confirm(`Delete route ${route} of service ${input.requiredText('service')}?`);
   await client.delete(`${routesPath(service)}/${route}`, { query: flowEffect(input) });
   await context.output.either(
-    { deleted: Number(route), service_id: service },
+    { deleted: number, service_id: service },
     () => `Route ${route} of service ${input.requiredText('service')} deleted.\n`,
   );
   return EXIT.success;

@@ -6,6 +6,7 @@ import type { Answer, BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../brief-services.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { remarksText } from '../event-line.ts';
 import { Refusal } from '../failure.ts';
 import { readBound } from '../filters.ts';
 import { statusWord } from '../service-status.ts';
@@ -73,8 +74,8 @@ function activitySections(activity: Answer<'GET /v1/activity'>, now: number): re
     {
       title: `Changes ${since}`,
       entries: activity.changes.map(
-        ({ time, actor_name, text, similar }) =>
-          `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}`,
+        ({ time, actor_name, text, similar, ...remarks }) =>
+          `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}${remarksText(remarks)}`,
       ),
       count: activity.change_count,
       atLeast: !activity.all_counted,

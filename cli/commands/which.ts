@@ -3,8 +3,9 @@ import { lapseText } from '../../events/period.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { readBound } from '../filters.ts';
+import { noteUndated } from '../late-note.ts';
 import { momentLabel } from '../moment.ts';
-import { carriageText, entry, lifeLine, pathText, periodSpan } from '../story.ts';
+import { carriageText, entry, lateSection, lifeLine, pathText, periodSpan } from '../story.ts';
 
 type Which = Answer<'GET /v1/which'>;
 
@@ -16,7 +17,7 @@ const REASONS = {
 } as const;
 
 function describe(
-  { host, address, from, at, past, period, now, service, local }: Which,
+  { host, address, from, at, past, late, period, now, service, local }: Which,
   time: number,
   columns: number | undefined,
 ): string {
@@ -43,6 +44,11 @@ function describe(
           ),
         ]
       : []),
+    ...lateSection(
+      late,
+      `This is the state that ${host} had then. By when changes were made, the answer differs in:`,
+      columns,
+    ),
     heading(`Now: ${way}`),
     '',
   ].join('\n');
@@ -53,5 +59,6 @@ export const which: Run = async (context, input) => {
   const client = await context.hostClient();
   const answer = await client.get('/v1/which', { query });
   await context.output.either(answer, () => describe(answer, context.clock.now(), context.output.columns));
+  noteUndated(context, answer, query.at);
   return EXIT.success;
 };

@@ -1,6 +1,6 @@
 /** Finds the earlier changes that a plan would undo. */
 import type { ListedEvent } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client, Query } from '../client.ts';
 import { Refusal } from '../failure.ts';
 import { isRow, type Row } from '../fields.ts';
 import { changesNewestFirst, isMade } from './past.ts';
@@ -12,17 +12,23 @@ const MOST_EVENTS = 5_000;
 /** Routes and deleted services that were created before those events take one request each. */
 const MOST_LOOKUPS = 50;
 
-/** The events of one peer, service or route, newest first. */
+/** The events of one peer, service or route. The first write of a field is the one in force. */
 type Life = readonly ListedEvent[];
 
 const isBirth = ({ type }: ListedEvent): boolean => type === 'service.created' || type === 'route.added';
-const isDeleted = (events: readonly ListedEvent[]): boolean => events[0]?.type.endsWith('.deleted') === true;
+const isDeletion = ({ type }: ListedEvent): boolean => type.endsWith('.deleted');
+const isDeleted = (events: readonly ListedEvent[]): boolean => events.some(isDeletion);
+const stampOf = ({ hlc, origin }: ListedEvent): string => `${hlc} ${origin}`;
+/** As conflicts are decided: a deletion wins, then the later write, whichever arrived last. */
+const byPrecedence = (a: ListedEvent, b: ListedEvent): number =>
+  Number(isDeletion(b)) - Number(isDeletion(a)) || (stampOf(a) < stampOf(b) ? 1 : -1);
 const routeName = (service: unknown, route: Row | RouteSpec): string =>
   `${service} ${route.source_cidr} ${route.dest_cidr} ${route.priority}`;
 
 /** The moment that a rollback returns to: no earlier event is undone. */
 interface Since {
-  readonly position: number;
+  /** Selects the later events. */
+  readonly after: Query;
   /** Services and routes as they were then. */
   readonly rows: readonly Row[];
 }
@@ -31,7 +37,7 @@ interface Since {
 async function readLives(client: Client, since: Since | undefined): Promise<ReadonlyMap<string, Life>> {
   const byEntity = new Map<string, ListedEvent[]>();
   let read = 0;
-  for await (const event of changesNewestFirst(client, since?.position)) {
+  for await (const event of changesNewestFirst(client, since?.after)) {
     // One event can set a field of many routes.
     const routes = isRow(event.data) ? event.data.routes : undefined;
     for (const entity of Array.isArray(routes) ? routes : [event.entity]) {
@@ -45,6 +51,7 @@ async function readLives(client: Client, since: Since | undefined): Promise<Read
   const then = new Map(since?.rows.map((row) => [row.key ?? row.id, row]));
   let lookups = 0;
   for (const [entity, events] of byEntity) {
+    events.sort(byPrecedence);
     const isRoute = entity.startsWith('rte_');
     const unknown =
       (isRoute || isDeleted(events)) &&
@@ -96,13 +103,38 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
   ];
 }
 
+/** The concurrent writes that lost, by the id of their winner. Their authors may expect their own values to be in force. */
+function losersIn(lives: ReadonlyMap<string, Life>): ReadonlyMap<string, Life> {
+  const events = [...lives.values()].flat().filter((event) => !isBirth(event));
+  const delayed = new Set(events.flatMap(({ id, effective_at }) => (effective_at ? [id] : [])));
+  const losers = new Map<string, Life>();
+  for (const event of events) {
+    // A write that was long on its way came from a host that had no contact with this one.
+    const outcomes = [
+      ...(event.lost ?? []),
+      ...(event.overridden ?? []).filter(({ winner }) => delayed.has(winner)),
+    ];
+    for (const winner of new Set(outcomes.map((one) => one.winner)))
+      losers.set(winner, [...(losers.get(winner) ?? []), event]);
+  }
+  return losers;
+}
+
 /** One entry for each command or run, newest first. */
-function summarise(found: readonly (ListedEvent | undefined)[]): readonly Undone[] {
+function summarise(
+  found: readonly (ListedEvent | undefined)[],
+  losers: ReadonlyMap<string, Life>,
+): readonly Undone[] {
   const events = [...new Set(found)].filter((event) => event !== undefined).filter(isMade);
   const runs = new Map<string, Undone>();
-  for (const { correlation_id, actor, actor_name, time, position, text } of events.sort(
-    (a, b) => a.position - b.position,
-  )) {
+  for (const event of events.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))) {
+    const { correlation_id, actor, actor_name, time, position } = event;
+    const text = [
+      event.text,
+      ...(losers.get(event.id) ?? []).map(
+        (one) => `a concurrent change by ${one.actor_name} on ${one.origin_name} lost: ${one.text}`,
+      ),
+    ].join('; ');
     // An agent before 1.5.0 knows no names.
     const first = runs.get(correlation_id) ?? {
       actor: actor_name ?? actor.id ?? actor.kind,
@@ -121,9 +153,10 @@ export async function withAuthors(client: Client, plan: Plan, since?: Since): Pr
   if (plan.changes.length === 0) return plan;
   try {
     const lives = await readLives(client, since);
+    const losers = losersIn(lives);
     return {
       ...plan,
-      undoes: new Map(plan.changes.map((change) => [change, summarise(undoneBy(change, lives))])),
+      undoes: new Map(plan.changes.map((change) => [change, summarise(undoneBy(change, lives), losers)])),
     };
   } catch (error) {
     if (error instanceof Refusal && error.status === 403) return plan;

@@ -3,7 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client, Query } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
@@ -58,12 +58,12 @@ export const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' &&
 
 const PAGE = 1_000;
 
-export async function* changesNewestFirst(client: Client, after?: number): AsyncGenerator<ListedEvent> {
+export async function* changesNewestFirst(client: Client, range: Query = {}): AsyncGenerator<ListedEvent> {
   const read = (types: readonly string[]) =>
     client.pages('/v1/events', 'events', {
       type: [...types, ...KEPT_TYPES].join(','),
       order: 'desc',
-      after,
+      ...range,
       limit: PAGE,
     });
   try {

@@ -1,4 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
+import { isoTime } from '../../events/hlc.ts';
+import type { LateChanges } from '../../events/late-text.ts';
 import { isPosition } from '../../events/moment.ts';
 import type { Replayed } from '../answers.ts';
 import type { Client } from '../client.ts';
@@ -7,9 +9,11 @@ import type { Context } from '../context.ts';
 import { connectionFailure, Failure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
+import { explainOlderAgent, noteLate, readEffective } from '../late-note.ts';
 import { knowsLocalNetworks } from '../local-networks.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import { shellWord } from '../shell-word.ts';
+import { printable } from '../terminal.ts';
 import { clusterIdOf, newRunId } from './apply.ts';
 import { withAuthors } from './authors.ts';
 import type { ClusterState } from './cluster-state.ts';
@@ -30,8 +34,9 @@ async function pinned(context: Context, input: Input): Promise<Client> {
   // The address that answers first is asked from then on.
   if (context.url === undefined) await client.get('/v1/peers', { query: { limit: 1 } });
   const base = context.url ?? client.endpoint().base;
-  if (credentials === undefined) return context.clientFor(base);
-  const identity = await client.get('/v1/cluster/identity', { open: true });
+  const direct = await context.clientFor(base);
+  if (credentials === undefined) return direct;
+  const identity = await direct.get('/v1/cluster/identity', { open: true });
   return clientOf(context, base, show(identity, 'peer_id'), show(identity, 'cluster_id'), credentials);
 }
 
@@ -74,13 +79,18 @@ async function stateAt(
   context: Context,
   client: Client,
   until: string,
+  effective: true | undefined,
 ): Promise<PastState & Pick<Replayed, 'position'>> {
   const parts = await Promise.all(
     ['peers', 'services', 'routes'].map(
-      async (projection) => (await client.get('/v1/replay', { query: { until, projection } })) as Replayed,
+      async (projection) =>
+        (await client
+          .get('/v1/replay', { query: { until, projection, effective } })
+          .catch(explainOlderAgent)) as Replayed,
     ),
   );
   notePastEnd(context, until, parts[0]);
+  noteLate(context, joinLate(parts.flatMap(({ late }) => late ?? [])), effective);
   const state: PastState = Object.assign({}, ...parts.map((part) => part.state));
   const past = { ...state, position: parts[0]?.position ?? 0 };
   if (!(await knowsLocalNetworks(client))) return past;
@@ -88,9 +98,19 @@ async function stateAt(
   return { ...past, routes: past.routes.map((route) => ({ include_local: null, ...route })) };
 }
 
+/** Services and routes both name the creation and deletion of a service. */
+function joinLate(parts: readonly LateChanges[]): LateChanges | undefined {
+  const named = parts.flatMap(({ changes }) => changes);
+  const changes = [...new Map(named.map((change) => [change.id, change])).values()];
+  const count = parts.reduce((sum, part) => sum + part.count, changes.length - named.length);
+  return parts[0] && { ...parts[0], changes, count };
+}
+
 export const rollback: Run = async (context, input) => {
-  refuseForwarding(input);
   const given = input.text('to');
+  if (given === undefined) refuseForwarding(input);
+  const effective = readEffective(input);
+  const peer = input.text('peer');
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
   const moment = await target(context, client, to);
@@ -107,16 +127,24 @@ export const rollback: Run = async (context, input) => {
     );
     return EXIT.success;
   }
-  const [state, past] = await Promise.all([readCluster(client), stateAt(context, client, moment.until)]);
+  // --peer names only the log that --to refers to.
+  const log = peer === undefined ? client : await context.hostClient();
+  const [state, past] = await Promise.all([
+    readCluster(client),
+    stateAt(context, log, moment.until, effective),
+  ]);
   const planFor = (now: ClusterState): Plan =>
     planChanges({ ...wantedPast(past, now, moment.group?.touched), state: now, contacts: new Map() });
-  const since = { position: past.position, rows: [...past.services, ...past.routes] };
-  const plan = await withAuthors(client, planFor(state), since);
+  const after =
+    effective || isPosition(moment.until)
+      ? { after: past.position }
+      : { since: isoTime(Date.parse(moment.until) + 1) };
+  const plan = await withAuthors(log, planFor(state), { after, rows: [...past.services, ...past.routes] });
   const what =
     moment.group === undefined
       ? `${isPosition(moment.until) ? 'position ' : ''}${moment.until}`
       : `before the last change (${moment.group.correlationId}, ${moment.group.count} event${moment.group.count === 1 ? '' : 's'})`;
-  context.terminal.note(`Back to ${what}.`);
+  context.terminal.note(`Back to ${what}${peer === undefined ? '' : ` on ${printable(peer)}`}.`);
   const dryRun = input.flag('dry-run');
   if (dryRun || plan.changes.length === 0) {
     await reportPlan(context, plan, 'No changes: everything is as it was then.\n', {
@@ -133,7 +161,8 @@ export const rollback: Run = async (context, input) => {
       `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. --ignore-unreachable continues without those peers.`,
     );
   await agree(context, plan);
-  return run(context, input, client, plan, planFor, moment.until);
+  const again = `--to ${moment.until}${effective ? ' --effective' : ''}${peer === undefined ? '' : ` --peer ${shellWord(peer)}`}`;
+  return run(context, input, client, plan, planFor, again);
 };
 
 async function run(
@@ -142,7 +171,7 @@ async function run(
   client: Client,
   plan: Plan,
   replan: (state: ClusterState) => Plan,
-  until: string,
+  flags: string,
 ): Promise<number> {
   const began = context.clock.monotonic();
   const runId = newRunId(context);
@@ -167,7 +196,7 @@ async function run(
     clusterId: await clusterIdOf(client).catch(() => ''),
     runId,
     ...done,
-    again: `arctic compose rollback --to ${until}`,
+    again: `arctic compose rollback ${flags}`,
     seconds: (context.clock.monotonic() - began) / 1_000,
   });
 }

@@ -1,4 +1,5 @@
 import type { Argument, Flag, Group } from '../command.ts';
+import { EFFECTIVE } from './history.ts';
 
 const FILE: Argument = {
   name: 'FILE',
@@ -184,7 +185,8 @@ export const COMPOSE: Group = {
         "operator, whether made by 'compose apply' or by hand; a second run undoes the rollback. Peers that " +
         'joined since then stay and keep their addresses. If the newest change added or removed a peer, the ' +
         'rollback changes nothing and names the command that undoes it. Positions refer to the log of the ' +
-        "queried agent ('arctic events list').",
+        "queried agent ('arctic events list'), or of --peer. A time selects the changes that were made by then, and a note " +
+        'names those that took effect later.',
       flags: [
         {
           name: 'to',
@@ -192,6 +194,7 @@ export const COMPOSE: Group = {
           value: 'POSITION',
           summary: 'Log position or time to return to.',
         },
+        EFFECTIVE,
         DRY_RUN,
         IGNORE,
         CREDENTIALS,
@@ -202,6 +205,10 @@ export const COMPOSE: Group = {
         {
           line: 'arctic compose rollback --to 120 --dry-run',
           says: 'show the plan for a return to position 120',
+        },
+        {
+          line: 'arctic compose rollback --to 08:30 --effective --peer sydney',
+          says: 'restore the state that sydney had then',
         },
       ],
       json: { schema: async () => (await import('../json/compose.ts')).RUN },

@@ -52,7 +52,8 @@ const FILTERS: readonly Flag[] = [
     name: 'entity',
     type: 'text',
     value: 'NAME',
-    summary: 'Only events about this service, route (SERVICE/NUMBER), peer or credential; name or id.',
+    summary:
+      'Only events about this service, route (SERVICE/NUMBER), peer or credential; name or id. A service includes its routes and the loss of its peers.',
   },
 ];
 
@@ -65,11 +66,14 @@ export const EVENTS: Group = {
       name: 'events list',
       aliases: ['events ls'],
       summary: 'List events, oldest first.',
-      description: `Lists the events in the log of one host, oldest first. ${TIMES}`,
+      description:
+        'Lists the events in the log of one host, in the order of their arrival. A time selects by when a change was made, and a ' +
+        `note names the changes that took effect across it. ${TIMES}`,
       flags: [
         { name: 'after', type: 'integer', value: 'POSITION', summary: 'Only events after this position.' },
         SINCE,
         UNTIL,
+        EFFECTIVE,
         ...FILTERS,
         {
           name: 'limit',

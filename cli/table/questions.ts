@@ -41,7 +41,12 @@ export const WHICH: Group = {
           value: 'ADDRESS',
           summary: 'Address of the client, for routes with a source.',
         },
-        { name: 'at', type: 'text', value: 'WHEN', summary: 'Use the routes of this position or time.' },
+        {
+          name: 'at',
+          type: 'text',
+          value: 'WHEN',
+          summary: 'Use the routes that were in force on the host at this position or time.',
+        },
       ],
       examples: [
         { line: 'arctic which 10.2.0.10', says: 'where this traffic goes' },

@@ -8,7 +8,11 @@ const SERVICE: Flag = {
   summary: 'Id or name of the service.',
   completes: 'service',
 };
-const ROUTE: Argument = { name: 'ROUTE', required: true, summary: 'Number of the route in its service.' };
+const ROUTE: Argument = {
+  name: 'ROUTE',
+  required: true,
+  summary: 'Number of the route in its service, or its id (rte_...) if the number is refused as ambiguous.',
+};
 const SOURCE: Flag = {
   name: 'source-cidr',
   type: 'networks',

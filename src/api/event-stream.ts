@@ -4,9 +4,9 @@ import type { FastifyReply } from 'fastify';
 import type { Logger } from 'pino';
 import type { Position } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import type { Log, ReadFilter } from '../../events/log/contract.ts';
+import type { Log } from '../../events/log/contract.ts';
 import { inSlices, nextSlice, type Work } from '../../events/slices.ts';
-import { readEvents, SPAN } from './event-pages.ts';
+import { readEvents, type Selection, SPAN } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import { clientGone } from './http/client-gone.ts';
 
@@ -27,7 +27,7 @@ export interface EventStreams {
    * Takes the reply over, sends the matching events after `position`, and follows the log while `mayGoOn`. Rejects if the first
    * page is unreadable, so that a client who reconnects learns why its stream ended.
    */
-  serve(reply: FastifyReply, filter: ReadFilter, position: Position, reader: Reader): Promise<void>;
+  serve(reply: FastifyReply, filter: Selection, position: Position, reader: Reader): Promise<void>;
   /** Ends all streams. Their clients reconnect. */
   close(): void;
 }
@@ -56,7 +56,7 @@ export function createEventStreams(deps: {
     return page;
   }
 
-  function* pageAfter(filter: ReadFilter, after: Position, { named }: Reader): Work<Page> {
+  function* pageAfter(filter: Selection, after: Position, { named }: Reader): Work<Page> {
     const end = Math.min(log.head, after + SPAN) as Position;
     const until = Math.min(end, filter.until ?? end) as Position;
     const events = yield* readEvents(log, { ...filter, after, until, limit: PAGE }, { reverse: false });
@@ -69,7 +69,7 @@ export function createEventStreams(deps: {
   }
 
   /** Reads a page whenever the socket has room and the log has news. */
-  async function follow(reply: FastifyReply, filter: ReadFilter, first: Page, reader: Reader): Promise<void> {
+  async function follow(reply: FastifyReply, filter: Selection, first: Page, reader: Reader): Promise<void> {
     const { raw } = reply;
     const gone = clientGone(reply);
     const mayGoOn = () => !closed && !raw.writableEnded && reader.mayGoOn();

@@ -1,18 +1,22 @@
 import { Type } from 'typebox';
+import { fits } from '../../events/audit/selection.ts';
 import type { EventId, PeerId, Position } from '../../events/brand.ts';
 import { EventIdField } from '../../events/catalogue/fields.ts';
 import { isId } from '../../events/describe.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
-import type { ReadFilter } from '../../events/log/contract.ts';
+import { tellLate } from '../../events/late-changes.ts';
 import { inSlices } from '../../events/slices.ts';
+import { endOf, lateIn, startOf } from '../../events/two-times.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
+import { lossesOf } from '../../projections/losses.ts';
 import type { ApiContext, App, Caller } from './context.ts';
-import { readEvents } from './event-pages.ts';
+import { readEvents, type Selection } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import type { EventStreams } from './event-stream.ts';
 import { clientGone } from './http/client-gone.ts';
 import { wantsEventStream } from './http/negotiation.ts';
-import { Moment, rangeIn } from './moment.ts';
+import { Effective, effectiveRangeIn, Moment, momentsIn, rangeIn } from './moment.ts';
 import { limitOf, PagingQuery } from './paging.ts';
 
 const ListQuery = Type.Object(
@@ -22,10 +26,16 @@ const ListQuery = Type.Object(
     after: Type.Optional(Type.Integer({ minimum: 0, description: 'Position; only later events.' })),
     since: Type.Optional(Moment),
     until: Type.Optional(Moment),
+    effective: Type.Optional(Effective),
     type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
     actor: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a credential or peer.' })),
     origin: Type.Optional(Type.String({ maxLength: 100, description: 'Name or id of a peer.' })),
     entity: Type.Optional(Type.String({ maxLength: 200, description: 'Name or id.' })),
+    related: Type.Optional(
+      Type.Boolean({
+        description: 'True: a service as `entity` includes its routes and the loss of its peers.',
+      }),
+    ),
     named: Type.Optional(
       Type.Boolean({
         description: 'False: server-sent events have no name, so that `EventSource.onmessage` gets them all.',
@@ -57,7 +67,7 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
     const limit = limitOf(query);
     const descending = query.order === 'desc';
     const cursor = query.cursor === undefined ? undefined : (Number(query.cursor) as Position);
-    const bounded: ReadFilter = descending
+    const bounded: Selection = descending
       ? withUpperBound(filter, cursor)
       : { ...filter, after: cursor ?? afterOf(filter.after) };
     const gone = clientGone(reply);
@@ -68,9 +78,11 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
     );
     const events = found.slice(0, limit);
     const last = events.at(-1);
+    const late = cursor === undefined ? await inSlices(lateFor(query, filter, context), gone) : undefined;
     return {
       events: await inSlices(rows.listed(events), gone),
       next_cursor: found.length > limit && last !== undefined ? String(last.position) : null,
+      ...(late && { late }),
     };
   });
 
@@ -84,7 +96,7 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
 }
 
 /** Newest first, the cursor is the last position of the page before: everything below it. */
-function withUpperBound(filter: ReadFilter, cursor: Position | undefined): ReadFilter {
+function withUpperBound(filter: Selection, cursor: Position | undefined): Selection {
   if (cursor === undefined) return filter;
   const below = Math.max(0, cursor - 1);
   return { ...filter, until: Math.min(below, filter.until ?? below) as Position };
@@ -106,18 +118,47 @@ function resumeFrom(lastEventId: string | string[] | undefined, after: number | 
 async function filterOf(
   query: Type.Static<typeof ListQuery>,
   { log, clock, directory }: ApiContext,
-): Promise<ReadFilter> {
+): Promise<Selection> {
   const types = query.type?.split(',');
   if (types !== undefined) expectTypes(types, log);
-  const range = rangeIn(query, clock.now());
+  const entity = query.entity === undefined ? undefined : await directory.idOf(query.entity, 'entity');
+  const related = query.related === true && entity?.startsWith('svc_');
+  if (related || (query.since ?? query.until) !== undefined) await log.indexed();
+  const range = query.effective ? effectiveRangeIn(query, log, clock.now()) : rangeIn(query, clock.now());
   return {
     ...range,
     ...(query.after === undefined ? {} : { after: Math.max(query.after, range.after ?? 0) as Position }),
     ...(types === undefined ? {} : { types }),
     ...(query.actor === undefined ? {} : { actor: await directory.idOf(query.actor, 'actor') }),
     ...(query.origin === undefined ? {} : { origin: await originOf(query.origin, directory) }),
-    ...(query.entity === undefined ? {} : { entity: await directory.idOf(query.entity, 'entity') }),
+    ...(entity === undefined ? {} : { entity }),
+    ...(related ? { related } : {}),
   };
+}
+
+/** The changes that the filter would treat otherwise by their other time. */
+function* lateFor(
+  query: Type.Static<typeof ListQuery>,
+  filter: Selection,
+  { log, clock, directory }: ApiContext,
+) {
+  const { since, until } = momentsIn(query, clock.now());
+  const { types, actor = null, origin, entity, related } = filter;
+  const runs = lateIn(log, startOf(since), endOf(until)).filter(
+    (run) => run.origin === (origin ?? run.origin),
+  );
+  const losses = related && entity && runs.length > 0 ? yield* lossesOf(log, entity) : [];
+  const isRelated = ({ id, data }: AnyEvent): boolean =>
+    ('service_id' in data && data.service_id === entity) || losses.some((loss) => loss.id === id);
+  const wanted = types && new Set(types);
+  return yield* tellLate(
+    log,
+    runs,
+    directory.nameOf,
+    (event) =>
+      fits({ ...event, data: {} }, wanted, actor) &&
+      (entity === undefined || event.entity === entity || (related === true && isRelated(event))),
+  );
 }
 
 async function originOf(given: string, directory: ApiContext['directory']): Promise<PeerId> {

@@ -26,19 +26,41 @@ export function momentIn(text: string, parameter: string, now: number): HistoryM
   ]);
 }
 
+type RangeQuery = { readonly since?: string | undefined; readonly until?: string | undefined };
+
+export const momentsIn = ({ since, until }: RangeQuery, now: number) => ({
+  since: since === undefined ? undefined : momentIn(since, 'since', now),
+  until: until === undefined ? undefined : momentIn(until, 'until', now),
+});
+
 /** The parameters `since` and `until`, both inclusive, as a filter of the log. */
-export function rangeIn(
-  query: { readonly since?: string | undefined; readonly until?: string | undefined },
-  now: number,
-): ReadFilter {
-  const since = query.since === undefined ? undefined : momentIn(query.since, 'since', now);
-  const until = query.until === undefined ? undefined : momentIn(query.until, 'until', now);
+export function rangeIn(query: RangeQuery, now: number): ReadFilter {
+  const { since, until } = momentsIn(query, now);
   return {
     ...(since &&
       ('position' in since
         ? { after: Math.max(0, since.position - 1) as Position }
         : { sinceHlc: formatHlc(since.first, 0) })),
     ...(until && ('position' in until ? { until: until.position } : { untilHlc: endOfMs(until.last) })),
+  };
+}
+
+/** The same by when the changes took effect on this host. A time that has not come yet sets no end. */
+export function effectiveRangeIn(
+  query: RangeQuery,
+  log: Pick<LogReader, 'positionAt'>,
+  now: number,
+): ReadFilter {
+  const { since, until } = momentsIn(query, now);
+  return {
+    ...(since && {
+      after:
+        'position' in since ? (Math.max(0, since.position - 1) as Position) : log.positionAt(since.first - 1),
+    }),
+    ...(until &&
+      ('position' in until
+        ? { until: until.position }
+        : until.last < now && { until: log.positionAt(until.last) })),
   };
 }
 

@@ -3,17 +3,16 @@ import { Type } from 'typebox';
 import type { Cidr } from '../../events/brand.ts';
 import { checkNetwork, familyOf } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
-import type { ReadFilter } from '../../events/log/contract.ts';
 import { momentText } from '../../events/moment.ts';
 import { inSlices } from '../../events/slices.ts';
-import { upTo } from '../../events/two-times.ts';
-import { createRecentChanges, tellChange } from '../../projections/activity.ts';
+import { createRecentChanges } from '../../projections/activity.ts';
 import { historyPeriods, namedPeriod } from '../../projections/history-periods.ts';
-import { lifeOf, pathThrough } from '../../projections/life.ts';
-import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
-import { pastAt } from '../../projections/past.ts';
+import { lifeOf } from '../../projections/life.ts';
+import { lookUpRoute } from '../../projections/lookup.ts';
 import { instant, periodsOf } from '../../projections/periods.ts';
+import type { Contested } from '../../projections/remarks.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
+import { routingAt, routingOf } from '../../projections/routing.ts';
 import type { Views } from '../../projections/views.ts';
 import type { ApiContext, App } from './context.ts';
 import { clientGone } from './http/client-gone.ts';
@@ -60,6 +59,8 @@ const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 export function questionEndpoints(app: App, context: ApiContext): void {
   const { log, views, directory, clock, identity, projections } = context;
   const { nameOf } = directory;
+  const host = () => nameOf(identity.peerId) ?? identity.peerId;
+  const contested: Contested = (event) => projections.contestedFields(event);
   const moment = (given: string | undefined, parameter: string) =>
     given === undefined ? undefined : momentIn(given, parameter, clock.now());
 
@@ -67,7 +68,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     directory.find(query.name, query.as),
   );
 
-  const recentChanges = createRecentChanges(log, nameOf);
+  const recentChanges = createRecentChanges(log, nameOf, contested);
   app.get('/v1/activity', { schema: { querystring: ActivityQuery } }, async ({ query }, reply) => {
     const { since, range } = recentIn(query.since, log, clock.now());
     const untilNow = { ...range, until: log.head };
@@ -87,61 +88,44 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     const { leading, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
     const services = [...leading, ...found.matches.flatMap(({ kind, id }) => (kind === 'service' ? id : []))];
     const periods = historyPeriods(log, nameOf, { ...question, services }, network ? life.access : undefined);
-    return { ...found, network, ...life, ...(await inSlices(periods, clientGone(reply))) };
-  });
-
-  function routing({ winner, others, otherCount }: Lookup, range: ReadFilter) {
-    const firstAndLast = (entity: string) =>
-      [false, true].flatMap((reverse) => {
-        const [page = []] = log.pages({ ...range, entity, stream: 'config', limit: 1 }, { reverse });
-        return page;
-      });
-    const events = (winner === undefined ? [] : [winner.service.id, winner.route.key].flatMap(firstAndLast))
-      .sort((a, b) => a.position - b.position)
-      .filter((event, at, all) => event.id !== all[at - 1]?.id)
-      .map((event) => tellChange(log, event, nameOf));
     return {
-      route: winner
-        ? { ...pathThrough(winner.route, winner.service, nameOf), priority: winner.route.priority, events }
-        : null,
-      others: others.map(({ route, service, reason }) => ({
-        ...pathThrough(route, service, nameOf),
-        reason,
-      })),
-      other_count: otherCount,
+      ...found,
+      host: host(),
+      network,
+      ...life,
+      ...(await inSlices(periods, clientGone(reply))),
     };
-  }
+  });
 
   app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }, reply) => {
     const destination = addressIn(query.address, 'address');
-    const source = query.from === undefined ? undefined : addressIn(query.from, 'from');
-    if (source !== undefined && familyOf(source) !== familyOf(destination))
+    const client = query.from === undefined ? undefined : addressIn(query.from, 'from');
+    if (client !== undefined && familyOf(client) !== familyOf(destination))
       throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
     const at = moment(query.at, 'at');
     const until = at && momentText(at, 'last');
+    const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
     const lookUpIn = (state: Views) =>
       inSlices(
-        lookUpRoute(state, identity.peerId, { destination, source }, context.networks()),
-        clientGone(reply),
+        lookUpRoute(state, identity.peerId, { destination, source: client }, context.networks()),
+        source.history.signal,
       );
-    const past = at && (await lookUpIn((await pastAt(projections.history, upTo(log, at, 'effect'))).fold));
-    const services = past?.winner ? [past.winner.service.id] : [];
+    if (at !== undefined) await log.indexed();
+    const then = at ? await routingAt(source, at, lookUpIn) : { past: null, late: null };
+    const services = then.past?.route ? [then.past.route.service_id] : [];
     const period =
       at && (await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods[0];
     const { head } = log;
     const found = await lookUpIn(views);
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
     return {
-      host: nameOf(identity.peerId) ?? identity.peerId,
+      host: host(),
       address: query.address,
       from: query.from ?? null,
       at: until ?? null,
-      past:
-        at && past
-          ? routing(past, { until: 'position' in at ? at.position : log.positionAt(at.last) })
-          : null,
+      ...then,
       period: period ? namedPeriod(log, nameOf, period) : null,
-      now: routing(found, { until: head }),
+      now: routingOf(source, found, head, contested),
       service: found.winner ? brief(serviceResource(context, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
     };

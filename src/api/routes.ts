@@ -1,7 +1,14 @@
 import { Type } from 'typebox';
 import type { RouteKey, ServiceId } from '../../events/brand.ts';
 import { inSlices } from '../../events/slices.ts';
-import { decideAddRoutes, decideDeleteRoute, decideUpdateRoute, requireRoute } from '../commands/routes.ts';
+import {
+  decideAddRoutes,
+  decideDeleteRoute,
+  decideUpdateRoute,
+  type RouteName,
+  requireOneRoute,
+  requireRoute,
+} from '../commands/routes.ts';
 import { requireService } from '../commands/services.ts';
 import { type ApiContext, type App, commandOf, etag, readingCommand } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
@@ -49,7 +56,7 @@ export function routeEndpoints(app: App, context: ApiContext): void {
   );
 
   app.get('/v1/services/:id/routes/:route_id', { schema: { params: RouteParams } }, (request, reply) => {
-    const route = requireRoute(views, request.params.id as ServiceId, request.params.route_id);
+    const route = requireRoute(views, request.params.id as ServiceId, request.params.route_id as RouteName);
     return reply.header('etag', etag(route.version)).send(routeResource(route));
   });
 
@@ -60,12 +67,12 @@ export function routeEndpoints(app: App, context: ApiContext): void {
     },
     (request, reply) => {
       const id = request.params.id as ServiceId;
-      const { route_id } = request.params;
-      const { key } = requireRoute(views, id, route_id);
+      const route_id = request.params.route_id as RouteName;
+      const { key } = requireOneRoute(views, id, route_id);
       executor.execute(commandOf(request, key), (now, at) =>
         decideUpdateRoute(now, id, route_id, request.body, at, effectOf(request.query)),
       );
-      const route = requireRoute(views, id, route_id);
+      const route = requireRoute(views, id, key);
       return reply.header('etag', etag(route.version)).send(routeResource(route));
     },
   );
@@ -75,8 +82,8 @@ export function routeEndpoints(app: App, context: ApiContext): void {
     { schema: { params: RouteParams, querystring: FlowEffectQuery } },
     (request, reply) => {
       const id = request.params.id as ServiceId;
-      const { route_id } = request.params;
-      const { key } = requireRoute(views, id, route_id);
+      const route_id = request.params.route_id as RouteName;
+      const { key } = requireOneRoute(views, id, route_id);
       executor.execute(commandOf(request, key), (now, at) =>
         decideDeleteRoute(now, id, route_id, at, effectOf(request.query)),
       );

@@ -100,13 +100,15 @@ function ofIntendedKind(errors: readonly TLocalizedValidationError[]): readonly 
 
 function readText(schema: TSchema, given: unknown): unknown {
   if (typeof given !== 'object' || given === null || !('properties' in schema)) return given;
-  const properties = schema.properties as Readonly<Record<string, { readonly type?: string }>>;
+  type Field = { readonly type?: string; readonly anyOf?: readonly Field[] };
+  const properties = schema.properties as Readonly<Record<string, Field>>;
   return Object.fromEntries(
     Object.entries(given).map(([name, text]): [string, unknown] => {
-      const type = Object.hasOwn(properties, name) ? properties[name]?.type : undefined;
+      const field = Object.hasOwn(properties, name) ? properties[name] : undefined;
+      const may = (type: string) => (field?.anyOf ?? [field]).some((one) => one?.type === type);
       if (typeof text !== 'string') return [name, text];
-      if (type === 'integer' && /^(0|[1-9]\d{0,15})$/.test(text)) return [name, Number(text)];
-      if (type === 'boolean' && (text === 'true' || text === 'false')) return [name, text === 'true'];
+      if (may('integer') && /^(0|[1-9]\d{0,15})$/.test(text)) return [name, Number(text)];
+      if (may('boolean') && (text === 'true' || text === 'false')) return [name, text === 'true'];
       return [name, text];
     }),
   );

@@ -5,7 +5,13 @@ import type { Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { decideUpdatePeer, type UpdatePeerCommand } from './peers.ts';
-import { decideAddRoutes, decideDeleteRoute, decideUpdateRoute, type RouteSettings } from './routes.ts';
+import {
+  decideAddRoutes,
+  decideDeleteRoute,
+  decideUpdateRoute,
+  type RouteName,
+  type RouteSettings,
+} from './routes.ts';
 import {
   decideCreateService,
   decideDeleteService,
@@ -28,10 +34,10 @@ export type Change =
   | {
       readonly kind: 'update_route';
       readonly service: ServiceId;
-      readonly number: number;
+      readonly number: RouteName;
       readonly settings: Partial<RouteSettings>;
     }
-  | { readonly kind: 'delete_route'; readonly service: ServiceId; readonly number: number };
+  | { readonly kind: 'delete_route'; readonly service: ServiceId; readonly number: RouteName };
 
 /**
  * Several changes in their order as one decision, each seeing what those before it make: all of them, or none. A refusal is

@@ -6,6 +6,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { newRouteKey } from '../../events/ids.ts';
+import { utcText } from '../../events/moment.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
@@ -21,6 +22,9 @@ export interface RouteSettings {
   readonly dest_cidr?: string | null;
   readonly include_local?: boolean | null;
 }
+
+/** The number of a route in its service, or its key. */
+export type RouteName = number | RouteKey;
 
 interface Rule {
   readonly priority: number;
@@ -99,13 +103,13 @@ function sameRoute(views: Views, serviceId: ServiceId, rule: Rule, except?: stri
 export function decideUpdateRoute(
   views: Views,
   serviceId: ServiceId,
-  number: number,
+  name: RouteName,
   command: Partial<RouteSettings>,
   context: DecisionContext,
   effect: FlowEffect = {},
 ): Decision<number> {
   requireChangeable(views, context);
-  const route = requireRoute(views, serviceId, number);
+  const route = requireOneRoute(views, serviceId, name);
   const rule = checkRule(
     {
       priority: command.priority ?? route.priority,
@@ -126,18 +130,18 @@ export function decideUpdateRoute(
     refuseDuplicate(sameRoute(views, serviceId, rule, route.key), rule, '');
     events.push({ type: 'route.updated', entity: route.key, data });
   }
-  return { events: [...events, ...flowEvents(serviceId, effect, route)], result: number };
+  return { events: [...events, ...flowEvents(serviceId, effect, route)], result: route.id };
 }
 
 export function decideDeleteRoute(
   views: Views,
   serviceId: ServiceId,
-  number: number,
+  name: RouteName,
   context: DecisionContext,
   effect: FlowEffect = {},
 ): Decision<null> {
   requireChangeable(views, context);
-  const route = requireRoute(views, serviceId, number);
+  const route = requireOneRoute(views, serviceId, name);
   return {
     events: [
       { type: 'route.deleted', entity: route.key, data: { service_id: serviceId } },
@@ -147,16 +151,35 @@ export function decideDeleteRoute(
   };
 }
 
-export function requireRoute(views: Views, serviceId: ServiceId, number: number): RouteView {
+export function requireRoute(views: Views, serviceId: ServiceId, name: RouteName): RouteView {
   requireService(views, serviceId);
-  const route = views.routes.byNumber(serviceId, number);
-  if (route === undefined) {
+  const route = typeof name === 'number' ? views.routes.byNumber(serviceId, name) : views.routes.get(name);
+  if (route?.service_id !== serviceId) {
     throw new ArcticError(
       'NOT_FOUND',
-      `service ${serviceId} has no route ${number}; see: arctic routes list --service ${serviceId}`,
+      `service ${serviceId} has no route ${name}; see: arctic routes list --service ${serviceId}`,
     );
   }
   return route;
+}
+
+/** For a change. Hosts without contact can give one number to different routes, and each author remembers it for their own. */
+export function requireOneRoute(views: Views, serviceId: ServiceId, name: RouteName): RouteView {
+  const service = requireService(views, serviceId);
+  const keys = typeof name === 'number' ? views.routes.meaningsOf(serviceId, name) : [];
+  const routes = keys.flatMap((key) => views.routes.get(key) ?? []);
+  if (keys.length < 2 || routes.length === 0) return requireRoute(views, serviceId, name);
+  const choices = routes.map(
+    ({ key, id, source_cidr, dest_cidr, priority, created_at }) =>
+      `${key} (${source_cidr ?? 'anywhere'} -> ${dest_cidr ?? 'anywhere'}, priority ${priority}, added ${utcText(created_at)}, now route ${id})`,
+  );
+  const deleted = keys.length - routes.length;
+  throw new ArcticError(
+    'AMBIGUOUS',
+    `route ${name} of service ${service.name} is ambiguous: hosts gave this number to ${keys.length} routes at the same time` +
+      `${deleted === 0 ? '' : `, of which ${deleted} ${deleted === 1 ? 'is' : 'are'} deleted`}. ` +
+      `Nothing was changed. Give the id instead of the number: ${choices.join(' or ')}.`,
+  );
 }
 
 function checkRule(route: RouteSettings, at: string): Rule {

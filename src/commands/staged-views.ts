@@ -155,6 +155,7 @@ export function stageViews(base: Views): StagedViews {
       routes: {
         get: byKey,
         byNumber,
+        meaningsOf: (service, number) => base.routes.meaningsOf(service, number),
         numberOf: (key) => added.get(key)?.id ?? base.routes.numberOf(key),
         eachOf,
         ofService: (service) => [...eachOf(service)],

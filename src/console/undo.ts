@@ -36,9 +36,10 @@ function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
   // A route of v1.4 captures local networks without saying so.
   const before = { include_local: true, ...change.before };
   const flags = oldFlags({ ...change, before }, ['priority', 'source_cidr', 'dest_cidr', 'include_local']);
-  if (change.kind === 'added') return [`routes delete ${Number(id)}`, service];
+  const route = change.ambiguous ? shellWord(change.id) : Number(id);
+  if (change.kind === 'added') return [`routes delete ${route}`, service];
   return update(
-    change.kind === 'removed' ? `routes add ${service}` : `routes update ${Number(id)} ${service}`,
+    change.kind === 'removed' ? `routes add ${service}` : `routes update ${route} ${service}`,
     flags,
   );
 }

@@ -6,6 +6,7 @@ import type { ErrorCode } from '../../events/errors.ts';
 import type { ExecResult } from '../../ops/lab/lab.ts';
 import { createIssuer, eventually } from './cluster.ts';
 import { MOST_SERVICES, type World } from './operator-world.ts';
+import { heal, split } from './split.ts';
 
 export type Scenario =
   /** Commands; the last one is refused with the code. */
@@ -142,6 +143,30 @@ export const ERROR_SCENARIOS: Readonly<Record<ErrorCode, Scenario>> = {
       });
     },
     because: 'the command line sends only what is to change, so it never holds a version that could be stale',
+  },
+  AMBIGUOUS: {
+    async refused(world) {
+      const token = await world.token('admin');
+      const services = async (host: string) =>
+        (await world.agent(host).request('GET', '/v1/services', { token })).json<{
+          services: { id: string; routes: { id: number }[] }[];
+        }>().services;
+      const id = (await services('entry'))[0]?.id ?? '';
+      await eventually('the exit knows the token', async () => (await services('exit')).length > 0);
+      await split(world.lab, ['entry'], ['exit']);
+      let number = 0;
+      for (const [n, host] of ['entry', 'exit'].entries()) {
+        const body = { routes: [{ priority: 1, dest_cidr: `10.77.${n}.0/24` }] };
+        const added = await world.agent(host).request('POST', `/v1/services/${id}/routes`, { token, body });
+        number = added.json<{ route_ids: number[] }>().route_ids[0] ?? 0;
+      }
+      await heal(world.lab);
+      const isRenumbered = async () =>
+        (await services('entry'))[0]?.routes.some((route) => route.id > 2 ** 32);
+      await eventually('both routes are at the entry', isRenumbered, 60_000);
+      return entry(world, 'routes', 'delete', String(number), '--service', id, '--yes', '--trace');
+    },
+    says: /is ambiguous: .* Give the id instead of the number: rte_/,
   },
   IDEMPOTENCY_KEY_REUSED: {
     async answered(world) {

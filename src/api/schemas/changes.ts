@@ -1,8 +1,8 @@
 import { type TProperties, Type } from 'typebox';
 import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { RouteNumber, strict } from './fields.ts';
+import { strict } from './fields.ts';
 import { UpdatePeerBody } from './peers.ts';
-import { NewRoutes, UpdateRouteBody } from './routes.ts';
+import { NewRoutes, RouteName, UpdateRouteBody } from './routes.ts';
 import { CreateServiceBody, UpdateServiceBody } from './services.ts';
 
 const changeOf = <K extends string, P extends TProperties>(kind: K, fields: P) =>
@@ -16,8 +16,8 @@ export const Change = Type.Union([
   changeOf('update_service', { id: ServiceIdField, ...UpdateServiceBody.properties }),
   changeOf('delete_service', { id: ServiceIdField }),
   changeOf('add_routes', { service_id: ServiceIdField, routes: NewRoutes }),
-  changeOf('update_route', { service_id: ServiceIdField, id: RouteNumber, ...UpdateRouteBody.properties }),
-  changeOf('delete_route', { service_id: ServiceIdField, id: RouteNumber }),
+  changeOf('update_route', { service_id: ServiceIdField, id: RouteName, ...UpdateRouteBody.properties }),
+  changeOf('delete_route', { service_id: ServiceIdField, id: RouteName }),
 ]);
 export const ChangesBody = Type.Object(
   { changes: Type.Array(Change, { minItems: 1, maxItems: 10_000 }) },

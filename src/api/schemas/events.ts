@@ -25,6 +25,13 @@ const Happened = Type.String({
   format: 'date-time',
   description: 'The time by the clock of its origin; for a local event, the wall clock of this host.',
 });
+export const EffectiveAt = Type.Optional(
+  Type.String({
+    format: 'date-time',
+    description:
+      'When it took effect on this host. Present only if that differs from `time` by more than 2 s.',
+  }),
+);
 const Outcomes = (description: string) =>
   Type.Array(
     Type.Object(
@@ -44,6 +51,7 @@ export const EventWithOutcome = Type.Object(
     ...EventEnvelope.properties,
     position: Summary.properties.position,
     time: Happened,
+    effective_at: EffectiveAt,
     text: Text,
     actor_name: ActorName,
     origin_name: OriginName,
@@ -56,6 +64,7 @@ export const ListedEvent = Type.Object(
     ...EventEnvelope.properties,
     position: Summary.properties.position,
     time: Happened,
+    effective_at: EffectiveAt,
     text: Text,
     actor_name: ActorName,
     origin_name: OriginName,

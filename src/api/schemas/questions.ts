@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
-import { OriginName, Summary } from './events.ts';
+import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './fields.ts';
 import { HistoryPeriods, Period } from './periods.ts';
 import { Service } from './services.ts';
@@ -22,18 +22,30 @@ export const Found = Type.Object(
           ]),
           id: Type.String(),
           name: Type.String(),
+          former_name: Type.Optional(
+            Type.String({ description: 'The name asked for, if the thing no longer has it.' }),
+          ),
           gone: Type.Boolean({ description: 'Deleted, revoked, or no member any more.' }),
         },
         strict,
       ),
-      { description: 'Existing things first.' },
+      { description: 'Present names before former ones; existing things first.' },
     ),
     suggestion: Nullable(Type.String({ description: 'A similar name, if nothing matches.' })),
   },
   strict,
 );
 
-const LifeEvent = Type.Object({ ...Summary.properties, origin_name: OriginName }, strict);
+const LifeEvent = Type.Object(
+  {
+    ...Summary.properties,
+    origin_name: OriginName,
+    effective_at: EffectiveAt,
+    lost: Type.Optional(ListedEvent.properties.lost),
+    overridden: Type.Optional(ListedEvent.properties.overridden),
+  },
+  strict,
+);
 const path = {
   service_id: ServiceIdField,
   service: Type.String(),
@@ -48,14 +60,17 @@ const path = {
 export const History = Type.Object(
   {
     ...Found.properties,
+    host: Type.String({ description: 'Name of the peer that answers.' }),
     network: Nullable(CidrText),
     events: Type.Array(LifeEvent, { description: 'Oldest first.' }),
     event_count: Count,
     access: Type.Array(Type.Object({ ...path, opened: LifeEvent, closed: Nullable(LifeEvent) }, strict), {
-      description: 'For a network: the periods in which a route led to it.',
+      description:
+        'For a network: the periods in which a route led to it, by when the changes took effect on this host.',
     }),
     access_count: Count,
     ...HistoryPeriods.properties,
+    late: Nullable(LateChanges),
   },
   strict,
 );
@@ -102,7 +117,8 @@ export const Which = Type.Object(
     address: Type.String(),
     from: Nullable(Type.String()),
     at: Nullable(Type.String({ description: 'The position or time asked for.' })),
-    past: Nullable(Routing),
+    past: Nullable(Routing, { description: 'By the state that was in force on this host then.' }),
+    late: Nullable(LateChanges),
     period: Nullable(Period, {
       description: 'With `at`: set if the service of the route was not carried then.',
     }),

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { PeerIdField, RouteKeyField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time, Version } from './fields.ts';
 
 const IncludeLocal = Type.Optional(
@@ -21,7 +21,10 @@ export const Route = Type.Object(
   },
   strict,
 );
-export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteNumber }, strict);
+export const RouteName = Type.Union([RouteNumber, RouteKeyField], {
+  description: 'The number of the route, or the id that a refusal with the code AMBIGUOUS gives.',
+});
+export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteName }, strict);
 const RouteMatch = {
   source_cidr: Type.Optional(Nullable(CidrText)),
   dest_cidr: Type.Optional(Nullable(CidrText)),

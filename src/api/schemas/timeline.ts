@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { LateChanges } from './events.ts';
 import { listOf, Nullable, strict, Time } from './fields.ts';
 import { Route } from './routes.ts';
 
@@ -96,12 +97,16 @@ export const TimelineDifference = Type.Object(
     from: Reached,
     to: Reached,
     total: Count,
+    late: Type.Optional(LateChanges),
     changes: Type.Array(
       Type.Object(
         {
           resource: Type.String({ description: 'peers, services, routes or credentials.' }),
           id: Type.String(),
           label: Type.String(),
+          ambiguous: Type.Optional(
+            Type.Boolean({ description: 'A change of this route must name it by `id`, not by its number.' }),
+          ),
           kind: Type.Enum(['added', 'removed', 'changed']),
           before: Nullable(Fields),
           after: Nullable(Fields),

@@ -3,12 +3,12 @@ import type { Static } from 'typebox';
 import { spreadsheetRow } from '../../../events/audit/report.ts';
 import type { Position } from '../../../events/brand.ts';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
-import { describeEvent } from '../../../events/describe.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { happenedAt } from '../../../events/event-time.ts';
 import { isoTime } from '../../../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { type Span, utcText } from '../../../events/moment.ts';
+import { tellEvent } from '../../../events/narration.ts';
 import { inSlices, nextSlice, type Work } from '../../../events/slices.ts';
 import { tellChange } from '../../../projections/activity.ts';
 import { SPAN } from '../event-pages.ts';
@@ -58,7 +58,7 @@ function redacted(reader: Reader, event: AnyEvent): AnyEvent {
 const sentenceOf = (log: LogReader, reader: Reader, event: AnyEvent): string =>
   /^(service|route)\.updated$|^route\.deleted$/.test(event.type)
     ? tellChange(log, event, reader.nameOf).text
-    : describeEvent(redacted(reader, event), reader.nameOf);
+    : tellEvent(redacted(reader, event), reader.nameOf);
 
 /** The events of a host's own agent and kernel can affect all of its traffic. */
 const OF_THE_HOST = /^(agent|drift|reconcile|log)\./;

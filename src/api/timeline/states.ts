@@ -1,8 +1,15 @@
 /** The network at a position of the log, and the difference between two positions. */
+
 import type { Static } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
+import type { Position, RouteKey } from '../../../events/brand.ts';
+import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
+import type { AnyEvent } from '../../../events/envelope.ts';
+import { tellLate } from '../../../events/late-changes.ts';
+import type { LateChanges } from '../../../events/late-text.ts';
 import { labelOf, valueText } from '../../../events/narration.ts';
 import { isDefault, SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
+import { inSlices } from '../../../events/slices.ts';
+import { lateIn } from '../../../events/two-times.ts';
 import type { ItemChange } from '../../../projections/difference.ts';
 import { namesIn } from '../../../projections/names.ts';
 import type { RouteView, Views } from '../../../projections/views.ts';
@@ -108,12 +115,12 @@ const differingFields = (change: ItemChange): readonly string[] =>
   shownOf(change).filter((field) => differs(change, field));
 
 export async function differenceOf(
-  { projections }: ApiContext,
+  { projections, log, views }: ApiContext,
   reader: Reader,
   from: Reached,
   to: Reached,
   signal: AbortSignal,
-): Promise<Static<typeof TimelineDifference>> {
+): Promise<Omit<Static<typeof TimelineDifference>, 'late'> & { readonly late?: LateChanges }> {
   const projection = (Object.keys(SHOWN) as Resource[]).filter(reader.maySee);
   const all = (await projections.compare({ from, to, projection }, signal)).changes.filter((change) =>
     shownOf(change).some((field) => differs(change, field)),
@@ -122,9 +129,12 @@ export async function differenceOf(
     const { projection: resource, item: id, kind, before, after, event } = change;
     const picked = (row: typeof before) =>
       row && Object.fromEntries(shownOf(change).map((field) => [field, row[field]]));
+    const route = views.routes.get(id as RouteKey);
+    const isAmbiguous = route !== undefined && views.routes.meaningsOf(route.service_id, route.id).length > 1;
     return {
       resource,
       id,
+      ...(isAmbiguous ? { ambiguous: true } : {}),
       kind,
       label: resource === 'credentials' ? `credential ${reader.nameOf(id) ?? id}` : change.label,
       before: picked(before),
@@ -143,5 +153,13 @@ export async function differenceOf(
       }),
     };
   });
-  return { from, to, total: all.length, changes };
+  const runs = lateIn(log, Date.parse(from.time), Date.parse(to.time));
+  // The sentence of a newer version quotes its data.
+  const isShown = ({ type, version }: AnyEvent) =>
+    isKnownType(type) &&
+    version <= CATALOGUE[type].version &&
+    /^(peer|service|route|credential)\./.test(type) &&
+    reader.maySee(type);
+  const late = await inSlices(tellLate(log, runs, reader.nameOf, isShown), signal);
+  return { from, to, total: all.length, ...(late && { late }), changes };
 }

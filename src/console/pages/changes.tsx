@@ -1,4 +1,5 @@
 import { shellWord } from '../../../cli/shell-word.ts';
+import { lateLines } from '../../../events/late-text.ts';
 import { utcText } from '../../../events/moment.ts';
 import type { Change } from '../answers.ts';
 import type { Query } from '../api.ts';
@@ -61,6 +62,19 @@ export function ChangesPage() {
           between {utcText(data.from.time)} and {untilNow ? 'now' : utcText(data.to.time)}
         </span>
       </div>
+      {data.late && (
+        <div class="card finding">
+          <p>
+            This page compares the states that {data.late.host} had. By when changes were made, the answer
+            differs in:
+          </p>
+          {lateLines(data.late).map((line) => (
+            <p key={line} class="muted">
+              {line}
+            </p>
+          ))}
+        </div>
+      )}
       {data.total === 0 && (
         <Empty>Nothing differs. Drag a mark of the timeline to compare other moments.</Empty>
       )}
@@ -75,10 +89,10 @@ export function ChangesPage() {
           --diff-with.
         </Empty>
       )}
-      {untilNow && data.total > 0 && data.from.position > 0 && (
+      {untilNow && data.total > 0 && data.from.position > 0 && pulse.peerId && (
         <Copyable
           label="Restore all services and routes"
-          text={`arctic compose rollback --to ${shellWord(data.from.time)}`}
+          text={`arctic compose rollback --to ${data.from.position} --peer ${shellWord(pulse.peerId)}`}
         />
       )}
     </div>

@@ -12,6 +12,8 @@ t.test('events that fit are found across spans, in either order', async (t) => {
   let looks: number[] = [];
   const log = {
     head,
+    read: () => [],
+    entityVersion: () => 0,
     *pages({ after = 0 as Position, until = head, limit }: ReadFilter, { reverse }: PageOptions = {}) {
       looks.push(until - after);
       const found = fitting.filter((position) => position > after && position <= until);

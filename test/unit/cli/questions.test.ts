@@ -61,7 +61,7 @@ t.test('questions about the past', async (t) => {
     );
     t.equal(
       (await good('history 10.2.3.0/24 --at 2026-03-02')).split('\n\n')[0],
-      `Access to 10.2.3.0/24 since 2026-03-02 00:00:00 UTC until 2026-03-02 23:59:59 UTC
+      `Access to 10.2.3.0/24 since 2026-03-02 00:00:00 UTC until 2026-03-02 23:59:59 UTC, as in force on sydney
   Any client at sydney could reach 10.2.0.0/16 through london (route 1 of web)
     allowed 2026-03-01 12:00:00 UTC ${by('sydney-admin')}
     ended 2026-03-03 12:00:00 UTC ${by('=night;@shift')}
@@ -106,7 +106,7 @@ t.test('questions about the past', async (t) => {
   await t.test('names and filters', async (t) => {
     t.match(
       await good('events list --entity lab --actor network-team'),
-      /^ +\d+ {2}2026-03-02 12:00:00 UTC {2}sydney\/network-team {2}service lab created.*\n$/,
+      /^ +\d+ {2}2026-03-02 12:00:00 UTC {2}sydney\/network-team {2}service lab created.*\n.*\n.*route 1 added to lab.*\n$/,
     );
     const query = 'entity=lab&origin=sydney&actor=network-team&since=yesterday&until=2h';
     t.equal(
