@@ -68,15 +68,11 @@ export async function compareMoments(
   const between = new Authors();
   let ahead = 0;
   const note = (direction: number) => (event: AnyEvent) => {
-    if (event.stream !== 'config') return;
     between.note(event);
     ahead += direction;
   };
-  // The head moves while this runs.
-  const first = moments.from ?? { position: from.position };
-  const second = moments.to ?? { position: to.position };
-  await eachBetween(log, first, second, note(1));
-  await eachBetween(log, second, first, note(-1));
+  await inSlices(eachBetween(log, from, to, note(1)), log.signal);
+  await inSlices(eachBetween(log, to, from, note(-1)), log.signal);
   const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
   /** A route is renumbered by the arrival of an earlier one that proposed the same number. */
   const renumberer = (key: string): EventMark | null => {

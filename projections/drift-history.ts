@@ -25,7 +25,7 @@ const FOLLOWS = {
 } as const satisfies Record<string, DesiredName>;
 export type FollowerName = keyof typeof FOLLOWS;
 
-type History = Pick<LogReader, 'head' | 'positionAt'> & DampedLog & RunLog;
+type History = Pick<LogReader, 'chain' | 'chains' | 'head' | 'positionAt'> & DampedLog & RunLog;
 type Passed = 'reconcile.applied' | 'drift.repaired';
 type Transition = { [T in Passed | 'reconcile.failed' | 'drift.found']: ArcticEvent<T> }[
   | Passed

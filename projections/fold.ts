@@ -114,6 +114,11 @@ export class Fold implements Views {
     return this.#forks;
   }
 
+  /** The sequence number of an origin's last folded event; 0 when there is none. */
+  lastSeqOf(origin: PeerId): number {
+    return this.#seen.get(origin)?.highest ?? 0;
+  }
+
   /** Holds events that a fork learned of later excludes. */
   get outdated(): boolean {
     return this.#outdated;
@@ -167,7 +172,7 @@ export class Fold implements Views {
   #fork(peer: PeerId, seq: number): void {
     if (seq >= (this.#forks.get(peer) ?? Number.POSITIVE_INFINITY)) return;
     this.#forks.set(peer, seq);
-    this.#outdated ||= (this.#seen.get(peer)?.highest ?? 0) >= seq;
+    this.#outdated ||= this.lastSeqOf(peer) >= seq;
     this.peers.touch();
     this.#touched?.views.add('peers');
   }

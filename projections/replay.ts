@@ -101,7 +101,7 @@ export function foldAll<T>(
 ): Promise<T> {
   function* folding(): Work<T> {
     const past = beginning(trusts);
-    const catchUp = () => advance(log, past, undefined, pagesAfter(log, past.position));
+    const catchUp = () => advance(log, past, pagesAfter(log, past.position));
     do {
       yield* catchUp();
       yield* past.fold.digesting();

@@ -17,7 +17,7 @@ import { type EventSource, type Moment, pagesAfter } from './past.ts';
 import { foldAll, type ProjectionName, type Replayed, replay, settled } from './replay.ts';
 import { loadSnapshot, storeSnapshot, storeSnapshotInTurns } from './snapshot.ts';
 import type { Views } from './views.ts';
-import { createWaypoints, type Waypoints } from './waypoints.ts';
+import { createWaypoints, type WaypointLog, type Waypoints } from './waypoints.ts';
 
 export interface ProjectionsOptions {
   /** Whose desired state is derived. */
@@ -27,7 +27,7 @@ export interface ProjectionsOptions {
 }
 
 export interface ProjectionsDeps {
-  readonly log: Pick<Log, 'pages' | 'subscribe' | 'head' | 'snapshots' | 'waypoints' | 'writes'>;
+  readonly log: WaypointLog & Pick<Log, 'subscribe' | 'snapshots'>;
   readonly clock: Pick<Clock, 'after'>;
   /** Which licenses may be in force on this host; default: all. */
   readonly trusts?: Trusts;
@@ -274,7 +274,7 @@ class Runner implements Projections {
   #settle(): boolean {
     const { log } = this.#deps;
     const before = this.#fold;
-    this.#fold = settled(before, () => pagesAfter(log, 0 as Position, { position: this.#position }));
+    this.#fold = settled(before, () => pagesAfter(log, 0 as Position, this.#position));
     return this.#fold !== before;
   }
 

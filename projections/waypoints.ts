@@ -1,9 +1,8 @@
-import type { Hlc, Position } from '../events/brand.ts';
+import type { Position } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
-import { ZERO_HLC } from '../events/hlc.ts';
+import { endOfMs, timeOf } from '../events/hlc.ts';
 import type { Log, Waypoint } from '../events/log/contract.ts';
-import { calling, inSlices, nextSlice, type Work } from '../events/slices.ts';
-import { FOLD_VERSION, Fold } from './fold.ts';
+import { inSlices, type Work } from '../events/slices.ts';
 import type { Trusts } from './license.ts';
 import {
   advance,
@@ -15,13 +14,9 @@ import {
   type Past,
   pagesAfter,
 } from './past.ts';
-import { packInTurns, unpack } from './snapshot.ts';
-import { linesOf } from './snapshot-codec.ts';
+import { createTimeWaypoints } from './time-waypoints.ts';
+import { createSeries, spacingAfter } from './waypoint-series.ts';
 
-/** Events between two waypoints, at least: 5,000 fold in about 25 ms. */
-const SPACING = 5_000;
-/** Large states are stored more rarely, so that waypoints add at most this much to an event's 900 bytes. */
-const BYTES_AN_EVENT = 80;
 /** Questions write the waypoints that they need. Unasked, the agent writes them when it is this far behind: 0.1 s of folding. */
 const MOST_BEHIND = 20_000;
 /** Lets a burst of changes pass first. */
@@ -48,8 +43,13 @@ export interface Waypoints extends Required<Omit<EventSource, 'signal'>> {
   clear(): void;
 }
 
+export type WaypointLog = Pick<
+  Log,
+  'pages' | 'chain' | 'chains' | 'head' | 'waypoints' | 'timeWaypoints' | 'writes'
+>;
+
 export function createWaypoints(deps: {
-  readonly log: Pick<Log, 'pages' | 'head' | 'waypoints' | 'writes'>;
+  readonly log: WaypointLog;
   readonly clock: Pick<Clock, 'after'>;
   readonly trusts?: Trusts;
   /** False once the log may be closed. */
@@ -57,62 +57,30 @@ export function createWaypoints(deps: {
   readonly onProblem: (reason: string) => void;
 }): Waypoints {
   const { log, clock, trusts, isRunning, onProblem } = deps;
-  let known: Waypoint[] | undefined;
   /** Questions share the step under way. It gives its state to the next one, or undefined when it has failed. */
   let step: Promise<Past | undefined> | undefined;
   let checkAt = MOST_BEHIND;
   let shared: { readonly key: string; readonly past: Promise<Past> } | undefined;
 
-  const list = (): Waypoint[] => (known ??= [...log.waypoints.list(FOLD_VERSION)]);
-  const nextDue = (): Position => {
-    const { position = 0, bytes = 0 } = list().at(-1) ?? {};
-    return (position + Math.max(SPACING, Math.ceil(bytes / BYTES_AN_EVENT))) as Position;
-  };
-  const write = <T>(run: () => T): Promise<T> => log.writes.run(calling(run));
   const report = (what: string, error: unknown): undefined => {
     if (isRunning()) onProblem(`${what} (${error instanceof Error ? error.message : String(error)})`);
   };
-
-  async function load({ position }: Waypoint, options: FoldOptions = {}): Promise<Past | undefined> {
-    try {
-      const lines = linesOf(await unpack(log.waypoints.state(position) ?? new Uint8Array()));
-      const summary = JSON.parse(lines.next().value ?? '') as Omit<Past, 'fold'>;
-      const wanted = options.withoutRoutes ? [lines.next().value ?? ''].values() : lines;
-      return { ...summary, fold: await inSlices(Fold.decoding(wanted, options.trusts)) };
-    } catch (error) {
-      return report(`waypoint ${position} is unusable; 'arctic replay --rebuild' replaces it`, error);
-    }
-  }
+  const seriesDeps = { writes: log.writes, isRunning, report };
+  const byPosition = createSeries(log.waypoints, seriesDeps);
+  const byTime = createSeries(log.timeWaypoints, seriesDeps);
+  const inTime = createTimeWaypoints({ log, byPosition, upTo, byTime, report });
+  const { list } = byPosition;
+  const nextDue = (): Position => ((list().at(-1)?.position ?? 0) + spacingAfter(list().at(-1))) as Position;
 
   async function writeNext(held: Past | undefined): Promise<Past | undefined> {
     const waypoints = list();
     const last = waypoints.at(-1);
-    const kept = last && FOLD_VERSION;
-    while (isRunning() && (await write(() => log.waypoints.dropOne(kept)))) await nextSlice();
-    const past = (held?.position === last?.position ? held : last && (await load(last))) ?? beginning();
+    await byPosition.prune();
+    const past =
+      (held?.position === last?.position ? held : last && (await byPosition.load(last))) ?? beginning();
     const position = nextDue();
-    let oldest: Hlc | undefined;
-    let newest = last?.newest ?? ZERO_HLC;
-    function* measured() {
-      for (const page of pagesAfter(log, past.position, { position })) {
-        for (const { hlc } of page) {
-          if (oldest === undefined || hlc < oldest) oldest = hlc;
-          if (hlc > newest) newest = hlc;
-        }
-        yield page;
-      }
-    }
-    const { fold, ...summary } = await inSlices(advance(log, past, { position }, measured()));
-    function* pieces() {
-      yield `${JSON.stringify(summary)}\n`;
-      yield* fold.encodeInTurns();
-    }
-    const state = await packInTurns(pieces(), () => isRunning() && known === waypoints);
-    if (state === undefined) return undefined;
-    const waypoint = { position, oldest: oldest ?? ZERO_HLC, newest, bytes: state.length };
-    await write(() => log.waypoints.put(FOLD_VERSION, waypoint, state));
-    waypoints.push(waypoint);
-    return past;
+    await inSlices(advance(log, past, pagesAfter(log, past.position, position)));
+    return (await byPosition.put(waypoints, position, past)) && past;
   }
 
   async function upTo(position = log.head): Promise<readonly Waypoint[]> {
@@ -129,7 +97,21 @@ export function createWaypoints(deps: {
     return [...list()];
   }
 
-  const source = { pages: (filter) => log.pages(filter), shortcuts: { upTo, load } } satisfies EventSource;
+  async function startFor(moment: Moment, options: FoldOptions): Promise<Past | undefined> {
+    if (moment !== undefined && 'hlc' in moment) return inTime.startFor(moment.hlc, options);
+    const until = moment?.position ?? log.head;
+    const start = (await upTo(until)).findLast(({ position }) => position <= until);
+    return start && start.position > (options.from?.position ?? 0)
+      ? byPosition.load(start, options)
+      : options.from;
+  }
+
+  const source: Omit<Waypoints, 'at' | 'keepUp' | 'clear'> = {
+    pages: (filter) => log.pages(filter),
+    chain: (...place) => log.chain(...place),
+    chains: () => log.chains(),
+    startFor,
+  };
 
   function forgetLater(key: string): void {
     clock.after(SHARED_MS, () => {
@@ -155,7 +137,9 @@ export function createWaypoints(deps: {
   async function catchUp(): Promise<void> {
     checkAt = log.head + MOST_BEHIND;
     try {
-      await upTo();
+      const [first] = await upTo();
+      // On a host that joined later, the first waypoint already has an event that is newer than the history it received.
+      if (first) await inTime.prepare(endOfMs(Math.max(0, timeOf(first.newest) - 1)));
       if (nextDue() > log.head) checkAt = Math.max(nextDue(), (list().at(-1)?.position ?? 0) + MOST_BEHIND);
     } catch (error) {
       report('could not read the waypoints', error);
@@ -176,7 +160,8 @@ export function createWaypoints(deps: {
       catchUpAfterBurst();
     },
     clear() {
-      known = [];
+      byPosition.clear();
+      byTime.clear();
       shared = undefined;
       void Promise.resolve(step).then(catchUp);
     },

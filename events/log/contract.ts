@@ -84,10 +84,9 @@ export interface Snapshot {
 
 /** A stored state from which past states are folded (projections/waypoints.ts). */
 export interface Waypoint {
+  /** In the series by time of making, its number of changes. */
   readonly position: Position;
-  /** Lowest clock reading among the events since the previous waypoint. */
-  readonly oldest: Hlc;
-  /** Highest clock reading among all events up to here. */
+  /** Highest clock reading among its changes. */
   readonly newest: Hlc;
   readonly bytes: number;
 }
@@ -221,6 +220,8 @@ export interface Log extends LogReader {
   /** Resolves once the index of blocks has caught up or cannot be written. Until then some searches read many rows. */
   indexed(): Promise<void>;
   readonly waypoints: WaypointStore;
+  /** States in the order in which the changes were made (projections/time-waypoints.ts). */
+  readonly timeWaypoints: WaypointStore;
 }
 
 /** The part of the log that witnessing needs. */

@@ -323,7 +323,8 @@ function createLog(opened: Opened, deps: LogDeps): Log {
         }),
     },
     indexed,
-    waypoints: createWaypointStore(db, queries, durably),
+    waypoints: createWaypointStore('waypoints', db, queries, durably),
+    timeWaypoints: createWaypointStore('time_waypoints', db, queries, durably),
     checkpoints: {
       ...checkpointReads,
       put: ({ origin: of, size, note, frontier }) =>

@@ -1,11 +1,12 @@
 import type Database from 'better-sqlite3';
 import type { Hlc, Position } from '../brand.ts';
+import { ZERO_HLC } from '../hlc.ts';
 import type { RowQueries } from '../row-queries.ts';
 import type { WaypointStore } from './contract.ts';
 
-/** `state` comes last, so that listing the other columns does not read it. */
-const TABLE = `
-CREATE TABLE IF NOT EXISTS waypoints (
+/** `state` comes last, so that listing the other columns does not read it. Only 1.5 reads `oldest`, to skip stretches; zero skips none. */
+const tableNamed = (name: string): string => `
+CREATE TABLE IF NOT EXISTS ${name} (
   position INTEGER PRIMARY KEY,
   fold_version INTEGER NOT NULL,
   oldest TEXT NOT NULL,
@@ -15,30 +16,30 @@ CREATE TABLE IF NOT EXISTS waypoints (
 
 /** The table is created with its first row: most logs never grow long enough for one. */
 export function createWaypointStore(
+  name: 'waypoints' | 'time_waypoints',
   db: Database.Database,
   queries: RowQueries,
   durably: (run: () => void) => void,
 ): WaypointStore {
-  const exists = () => queries.get("SELECT 1 FROM sqlite_schema WHERE name = 'waypoints'") !== undefined;
+  const exists = () => queries.get(`SELECT 1 FROM sqlite_schema WHERE name = '${name}'`) !== undefined;
   return {
     list: (foldVersion) =>
       exists()
         ? queries
-            .all<[Position, Hlc, Hlc, number]>(
-              'SELECT position, oldest, newest, length(state) FROM waypoints WHERE fold_version = ? ORDER BY position',
+            .all<[Position, Hlc, number]>(
+              `SELECT position, newest, length(state) FROM ${name} WHERE fold_version = ? ORDER BY position`,
               foldVersion,
             )
-            .map(([position, oldest, newest, bytes]) => ({ position, oldest, newest, bytes }))
+            .map(([position, newest, bytes]) => ({ position, newest, bytes }))
         : [],
-    state: (position) =>
-      queries.get<[Buffer]>('SELECT state FROM waypoints WHERE position = ?', position)?.[0],
-    put: (foldVersion, { position, oldest, newest }, state) =>
+    state: (position) => queries.get<[Buffer]>(`SELECT state FROM ${name} WHERE position = ?`, position)?.[0],
+    put: (foldVersion, { position, newest }, state) =>
       durably(() => {
-        db.exec(TABLE);
-        db.prepare('INSERT INTO waypoints VALUES (?, ?, ?, ?, ?)').run(
+        db.exec(tableNamed(name));
+        db.prepare(`INSERT INTO ${name} VALUES (?, ?, ?, ?, ?)`).run(
           position,
           foldVersion,
-          oldest,
+          ZERO_HLC,
           newest,
           state,
         );
@@ -47,10 +48,10 @@ export function createWaypointStore(
       const row =
         exists() &&
         queries.get<[number]>(
-          'SELECT position FROM waypoints WHERE fold_version <> ? ORDER BY position DESC LIMIT 1',
+          `SELECT position FROM ${name} WHERE fold_version <> ? ORDER BY position DESC LIMIT 1`,
           keptVersion,
         );
-      if (row) durably(() => db.prepare('DELETE FROM waypoints WHERE position = ?').run(row));
+      if (row) durably(() => db.prepare(`DELETE FROM ${name} WHERE position = ?`).run(row));
       return Boolean(row);
     },
   };

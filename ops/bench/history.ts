@@ -1,5 +1,5 @@
 /**
- * Questions about a long log, to a real agent: past states with /livez beside them, and the console in Chromium.
+ * Questions about a long log, to a real agent: past states with /livez beside them, also on a host that joined later, and the console in Chromium.
  *
  *   node --import=tsx ops/bench/history.ts [--events 100000]
  */
@@ -10,7 +10,7 @@ import { parseArgs } from 'node:util';
 import type { Position } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { isoTime } from '../../events/hlc.ts';
-import { callerOf, createCluster, eventually } from '../../test/e2e/cluster.ts';
+import { callerOf, createCluster, eventually, type Member } from '../../test/e2e/cluster.ts';
 import { openConsole } from '../../test/e2e/console/browser.ts';
 import { describeMachine } from './machine.ts';
 import { spread } from './statistics.ts';
@@ -23,9 +23,10 @@ const EVENTS = Number(
 const ROUNDS = 5;
 const LIMIT_MS = 600_000;
 
-const { lab, member } = await createCluster();
-const { agent, token, identity } = member(0);
+const { lab, member } = await createCluster({ agents: ['entry', 'exit', 'later'], join: false });
+const { agent, identity } = member(0);
 const call = callerOf(member(0));
+await call('POST', '/v1/peers', { address: member(1).agent.address });
 const { id } = JSON.parse(
   await call('POST', '/v1/services', { name: 'bench', target_peer_id: member(1).identity.peer_id }),
 );
@@ -56,6 +57,7 @@ while (log.head < EVENTS)
     context,
   );
 const middle = isoTime(log.recordedAt(Math.round(EVENTS / 2) as Position) ?? 0);
+const end = isoTime(log.recordedAt(log.head) ?? 0);
 log.close();
 await lab.startAgent('entry', { wait: false });
 await eventually('the start', () => call('GET', '/livez'), LIMIT_MS);
@@ -66,7 +68,9 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return Math.round(performance.now() - began);
 }
 
-async function question(title: string, path: string): Promise<void> {
+async function question(title: string, path: string, host = member(0)): Promise<void> {
+  const { agent, token } = host;
+  const call = callerOf(host);
   let answered = false;
   const took = timed(async () => {
     const { status, text } = await agent.request('GET', path, { token, timeout: LIMIT_MS });
@@ -83,6 +87,7 @@ await question('drift --at the middle, before any waypoint exists', `/v1/drift?a
 await question('the remaining waypoints', '/v1/replay?projection=peers');
 await question('drift --at the middle', `/v1/drift?at=${middle}`);
 await question('replay --until the middle', `/v1/replay?until=${middle}`);
+await question('which --at the middle', `/v1/which?address=10.1.7.1&at=${middle}`);
 await question('summary of the timeline', '/v1/timeline');
 
 const { page, url, signIn, scrub, close } = await openConsole(agent);
@@ -124,4 +129,18 @@ console.log(`first view (page load, and sign-in to map and timeline), ms: ${spre
 console.log(`a change appears, ms: ${spread(changes, 0)}`);
 console.log(`${frames.length} frames while scrubbing, ms: ${spread(frames, 0)}; load ${loadavg()[0]}`);
 await close();
+
+const later = member(2);
+await lab.startAgent('later');
+await call('POST', '/v1/peers', { address: later.agent.address });
+const digestOf = async (host: Member) =>
+  JSON.parse(await callerOf(host)('GET', '/v1/cluster/status')).projection_digest;
+await eventually(
+  'the new host has the history',
+  async () => (await digestOf(later)) === (await digestOf(member(0))),
+  LIMIT_MS,
+);
+await question('joined later: its waypoints', `/v1/replay?projection=peers&until=${end}`, later);
+await question('joined later: replay --until the middle', `/v1/replay?until=${middle}`, later);
+await question('joined later: which --at the middle', `/v1/which?address=10.1.7.1&at=${middle}`, later);
 await lab.destroy();

@@ -27,7 +27,11 @@ const DECLARED: readonly (readonly [step: RegExp, sql: RegExp, reason: string])[
   [/^SCAN sqlite_(schema|master)/, /./, 'one row a table or index'],
   [/^SCAN (chain_heads|\(subquery)/, /FROM chain_heads/, 'two rows a peer, and the tail without keys'],
   [/^SCAN checkpoints/, /ORDER BY origin, size$/, 'eight rows a peer'],
-  [/^SCAN waypoints/, /WHERE fold_version/, 'one row for 5,000 events or more; the state is not read'],
+  [
+    /^SCAN (time_)?waypoints/,
+    /WHERE fold_version/,
+    'one row for 5,000 events or more; the state is not read',
+  ],
   [/^SCAN events/, /FROM events ORDER BY position DESC LIMIT/, 'stops at its limit'],
   [
     /GROUP BY/,
@@ -111,6 +115,14 @@ let filters: readonly ReadFilter[] = [{ after: 2_040 as Position }];
 for (const [field, values] of Object.entries(CHOICES))
   filters = filters.flatMap((filter) => [filter, ...values.map((value) => ({ ...filter, [field]: value }))]);
 
+const useWaypoints = (store: Log['waypoints']) =>
+  useAll<Log['waypoints']>({
+    put: () => store.put(1, { position: first, newest: ZERO_HLC, bytes: 1 }, state),
+    list: () => store.list(1),
+    state: () => store.state(first),
+    dropOne: store.dropOne,
+  });
+
 type Uses<Of> = Record<keyof Of, () => unknown>;
 const useAll = <Of>(uses: Uses<Of>) => Object.values<() => unknown>(uses).map((use) => use());
 const state = new Uint8Array(1);
@@ -142,14 +154,8 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
       put: () => log.snapshots.put('views', { position: first, digest: '', foldVersion: 1, state }),
       latest: () => log.snapshots.latest('views'),
     }),
-  waypoints: () =>
-    useAll<Log['waypoints']>({
-      put: () =>
-        log.waypoints.put(1, { position: first, oldest: ZERO_HLC, newest: ZERO_HLC, bytes: 1 }, state),
-      list: () => log.waypoints.list(1),
-      state: () => log.waypoints.state(first),
-      dropOne: log.waypoints.dropOne,
-    }),
+  waypoints: () => useWaypoints(log.waypoints),
+  timeWaypoints: () => useWaypoints(log.timeWaypoints),
   checkpoints: () =>
     useAll<Log['checkpoints']>({
       put: () => far.checkpoints.put({ origin, size: 1, note: '', frontier: '' }),

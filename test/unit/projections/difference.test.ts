@@ -15,6 +15,7 @@ import { DESIRED_NAMES } from '../../../projections/projection-names.ts';
 import { exactly } from '../../patterns.ts';
 import { deriveOne, desiredDigest } from './derived.ts';
 import { foldOf, History, id, peer } from './history.ts';
+import { MemoryLog } from './memory-log.ts';
 
 /** The part of a log these read, over a list. */
 function logOf(history: History): LogReader {
@@ -29,7 +30,11 @@ function logOf(history: History): LogReader {
     );
     yield options.reverse === true ? fits.reverse() : fits;
   };
+  const memory = new MemoryLog();
+  memory.append(events);
   return {
+    chain: memory.chain,
+    chains: memory.chains,
     pages,
     head: events.length as Position,
     positionAt: (ms: number) =>

@@ -29,6 +29,19 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
       yield this.events.slice(from, Math.min(from + limit, until));
   }
 
+  chain: Log['chain'] = (origin, stream, fromSeq, limit) =>
+    this.events
+      .filter((event) => event.origin === origin && event.stream === stream && event.seq >= fromSeq)
+      .sort((a, b) => a.seq - b.seq)
+      .slice(0, limit);
+
+  chains: Log['chains'] = () =>
+    [
+      ...new Map(
+        this.events.toSorted((a, b) => a.seq - b.seq).map((one) => [one.origin + one.stream, one]),
+      ).values(),
+    ].map((end) => ({ ...end, publicKey: '' }));
+
   subscribe(listener: (events: readonly AnyEvent[]) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -44,6 +57,7 @@ export class MemoryLog implements Pick<Log, 'pages' | 'subscribe' | 'head' | 'sn
     put() {},
     dropOne: () => false,
   };
+  readonly timeWaypoints = this.waypoints;
 
   readonly snapshots: Log['snapshots'] = {
     put: (name, row) => void this.stored.set(name, row),

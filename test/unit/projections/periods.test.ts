@@ -1,4 +1,5 @@
 /** One entry with a `direct` and a `reject` service, on a real log with the agent's damper and record of runs. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
@@ -10,6 +11,7 @@ import { openDatabase } from '../../../events/log/schema.ts';
 import { peerIdOf } from '../../../events/peer-id.ts';
 import { lengthText } from '../../../events/period.ts';
 import { atOnce } from '../../../events/slices.ts';
+import type { ChainLog } from '../../../events/two-times.ts';
 import { driftAt } from '../../../projections/drift-history.ts';
 import { lapsesAt, type PeriodLog, periodsOf } from '../../../projections/periods.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
@@ -172,7 +174,7 @@ function createEntry(t: Test) {
         (one) =>
           `${secondOf(one.from)}-${secondOf(one.until)} ${one.traffic} ${one.cause}${one.protocols === 'all' ? '' : ' non-TCP'}`,
       ),
-    drift: async (second: number, of: PeriodLog = log) =>
+    drift: async (second: number, of: PeriodLog & ChainLog = log) =>
       (await driftAt(of, ENTRY, { ms: began + second * 1_000 })).reconcilers[1],
   };
 }
