@@ -199,7 +199,7 @@ function checkArguments(command: Command, words: readonly string[]): void {
   if (missing !== undefined)
     throw usageFailure(`'arctic ${command.name}' needs ${missing.name}: ${missing.summary}`);
   const named = args.length === 0 && command.flags?.some(({ name }) => name === 'name');
-  if (words.length > args.length)
+  if (words.length > args.length && args.at(-1)?.repeats === undefined)
     throw usageFailure(
       `'arctic ${command.name}' takes ${args.length === 0 ? 'no argument' : `no more than ${args.length}`}: ` +
         `'${words[args.length]}' is too many.${named ? ` Did you mean '--name ${words[0]}'?` : ''}`,

@@ -57,7 +57,7 @@ export interface Client {
     query?: Query,
     onPage?: (page: Page<Path>) => void,
   ): AsyncIterable<ItemOf<Page<Path>[Key]>>;
-  /** The bytes of an endless answer; a stream that breaks is a connection failure. */
+  /** The bytes of an endless answer; a stream that breaks is a connection failure. With a body the request is a POST. */
   open(path: string, options?: CallOptions): Promise<AsyncIterable<Uint8Array>>;
   /** The agent that answered last. */
   readonly endpoint: () => Endpoint;
@@ -409,7 +409,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     },
     async open(path, how = {}) {
       const start = async () => {
-        const request = await requestOf('GET', path, how);
+        const request = await requestOf(how.body === undefined ? 'GET' : 'POST', path, how);
         return anywhere((base) => exchange.open({ ...request, base }), true);
       };
       let answer = await start();

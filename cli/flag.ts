@@ -22,6 +22,8 @@ export interface Argument {
   /** Placeholder in help: `PEER`. */
   readonly name: string;
   readonly required: boolean;
+  /** Takes all further words. Only for the last argument. */
+  readonly repeats?: true;
   readonly summary: string;
   readonly choices?: readonly string[];
   readonly completes?: Completes;

@@ -26,7 +26,8 @@ export function flagUsage(flag: Flag): string {
 export const flagText = (flag: Flag): string =>
   flag.choices === undefined ? flag.summary : `${flag.summary} One of: ${flag.choices.join(', ')}.`;
 
-const argumentUsage = (arg: Argument): string => (arg.required ? arg.name : `[${arg.name}]`);
+const argumentUsage = (arg: Argument): string =>
+  `${arg.required ? arg.name : `[${arg.name}]`}${arg.repeats ? '...' : ''}`;
 
 /** `arctic routes add --service SERVICE [flags]` */
 export function usageLine(command: Command): string {

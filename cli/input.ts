@@ -5,6 +5,8 @@ import type { Flag } from './flag.ts';
 export interface Input {
   /** A required argument (the parser has checked that it is there). */
   arg(index: number): string;
+  /** Every argument that was given. */
+  args(): readonly string[];
   optionalArg(index: number): string | undefined;
   text(name: string): string | undefined;
   /** The text of a flag the table marks as required. */
@@ -97,6 +99,7 @@ export function createInput(
       if (found === undefined) throw new TypeError(`'${command}' reads argument ${index}`);
       return found;
     },
+    args: () => args.filter((one) => one !== undefined),
     optionalArg: (index) => args[index],
     text,
     requiredText(name) {

@@ -57,7 +57,11 @@ function dispatch(command: Command, line: readonly string[], version: string): D
   const { args, options } = parsed.handler(...parsed.args) as Dispatch;
   // mri fills in false for each boolean; only what stands on the line was said.
   const said = new Set(line.flatMap((word) => /^--([^=]+)=/.exec(word)?.[1] ?? []));
-  return { args, options: Object.fromEntries(Object.entries(options).filter(([name]) => said.has(name))) };
+  const all = command.args?.at(-1)?.repeats ? line.slice(line.indexOf('--') + 1) : args;
+  return {
+    args: all,
+    options: Object.fromEntries(Object.entries(options).filter(([name]) => said.has(name))),
+  };
 }
 
 function showHelp(

@@ -4,7 +4,7 @@ import { briefServices } from './brief-services.ts';
 import type { Client } from './client.ts';
 import type { Config } from './config.ts';
 import type { Context } from './context.ts';
-import { Failure } from './failure.ts';
+import { Failure, Refusal } from './failure.ts';
 import { currentCluster } from './target.ts';
 
 const PEER_ID = /^peer_[0-9A-HJKMNP-TV-Z]{26}$/;
@@ -54,7 +54,17 @@ export async function resolvePeer(
   const known = currentCluster(config)?.peers.filter((peer) => peer.name === wanted) ?? [];
   if (known.length === 1 && known[0] !== undefined) return known[0].peer_id;
   const client = await connect();
-  return pick('peer', wanted, await client.list('/v1/peers', 'peers'));
+  const rows = await client
+    .list('/v1/peers', 'peers')
+    .catch(async (error: unknown): Promise<readonly Named[]> => {
+      if (!(error instanceof Refusal) || error.status !== 403) throw error;
+      // An auditor may not list the peers, but may look up a name.
+      const found = await client
+        .get('/v1/names', { query: { name: wanted, as: 'origin' } })
+        .catch(() => Promise.reject(error));
+      return found.matches.filter(({ gone }) => !gone);
+    });
+  return pick('peer', wanted, rows);
 }
 
 /** The id of a peer given by id or name, as the agent knows it now. An id is taken as it is. */

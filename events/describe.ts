@@ -50,6 +50,7 @@ const some = (ids: readonly string[], name: (id: string) => string): string =>
 export const dampedSentences = (
   { events, occurrences }: EventData['flapping.summarised'],
   nameOf: NameOf,
+  describe = describeEvent,
 ): readonly string[] =>
   events.flatMap(({ type, entities, data }, index) => {
     const [entity] = entities;
@@ -57,7 +58,7 @@ export const dampedSentences = (
     const times = occurrences
       .filter(({ event }) => event === index)
       .map(({ at_ms }) => time(at_ms).slice(11, 19));
-    const text = describeEvent({ type, entity, data, version: 1 } as AnyEvent, nameOf);
+    const text = describe({ type, entity, data, version: 1 } as AnyEvent, nameOf);
     return `at ${times.join(', ')} ${text}${andMore(entities)}`;
   });
 
@@ -164,11 +165,14 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
 /** One line for a person. Control characters that a peer's data may hold never reach the terminal. */
 export function describeEvent(event: AnyEvent, nameOf: NameOf = () => undefined): string {
   const name = (id: string): string => nameOf(id) ?? id;
-  if (!isKnownType(event.type)) return printable(newer(event, name, ''));
+  if (!isKnownType(event.type)) return describeUnknown(event, nameOf);
   if (event.version > CATALOGUE[event.type].version)
     return printable(newer(event, name, `version ${event.version}, `));
   return printable(sentence(event.type, event, name));
 }
+
+export const describeUnknown = (event: AnyEvent, nameOf: NameOf): string =>
+  printable(newer(event, (id) => nameOf(id) ?? id, ''));
 
 /** What a newer peer wrote: we do not know what it means, but not hide what it says. */
 function newer(event: AnyEvent, name: (id: string) => string, version: string): string {

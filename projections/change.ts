@@ -4,6 +4,7 @@ import type { AnyEvent } from '../events/envelope.ts';
 import type { Forks } from '../events/log/contract.ts';
 import { upcast } from '../events/upcast.ts';
 import { FOLD_VERSION, Fold } from './fold.ts';
+import { namesIn } from './names.ts';
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -50,6 +51,9 @@ const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
   cli: 'client_id made_by scopes license_id shared revoked created_at',
 };
 
+/** The fold of version 1.5.0. It has today's fields, but did not know `credential.issued`. */
+const FOLD_OF_1_5 = 168_654_803;
+
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
   const fields = FIELDS_OF_1_4[kind]?.split(' ');
@@ -77,7 +81,7 @@ export function applyChange(fold: Fold, event: AnyEvent): Change {
 export function createChanges(): Changes {
   const fold = new Fold();
   let excluded: Forks = new Map();
-  let released = false;
+  let followed = FOLD_VERSION;
   return {
     get version() {
       return excluded.size === 0 ? FOLD_VERSION : FOLD_VERSION + 1;
@@ -89,11 +93,14 @@ export function createChanges(): Changes {
       excluded = forks;
     },
     follow(version) {
-      released = version === FOLD_OF_1_4 + this.version - FOLD_VERSION;
-      return released || version === this.version;
+      followed = version - (this.version - FOLD_VERSION);
+      return [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_VERSION].includes(followed);
     },
+    nameOf: namesIn(fold),
+    members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
     take(written) {
       if (written.stream !== 'config') return NOTHING;
+      if (written.type === 'credential.issued' && followed !== FOLD_VERSION) return NOTHING;
       // That a peer forked counts whoever says it.
       const counts =
         written.type === 'peer.forked' ||
@@ -101,7 +108,7 @@ export function createChanges(): Changes {
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
       const change = applyChange(fold, { ...written, data } as unknown as AnyEvent);
-      return released ? asIn14(change, written) : change;
+      return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
     },
   };
 }

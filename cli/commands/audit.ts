@@ -1,16 +1,25 @@
 import { once } from 'node:events';
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, statSync, writeSync } from 'node:fs';
+import type { AuditOptions } from '../../events/audit/contract.ts';
 import { createCsvRows } from '../../events/audit/csv.ts';
-import type { AuditOptions } from '../../events/audit/export.ts';
-import { splitLink } from '../../events/audit/format.ts';
+import { type ChainEnd, type Extent, filterWords, splitLink } from '../../events/audit/format.ts';
+import { parseLine } from '../../events/audit/line.ts';
+import { readReport } from '../../events/audit/report-reader.ts';
+import { REPORT_HEAD } from '../../events/audit/report-rows.ts';
+import { readSummary, SUMMARY_TYPE } from '../../events/audit/report-summary.ts';
 import { containsLicense } from '../../events/audit/selection.ts';
+import { continuationOf, expectSameCluster, sameSubset } from '../../events/audit/series.ts';
 import { EXIT } from '../../events/errors.ts';
+import { isPosition } from '../../events/moment.ts';
+import { previousPart } from '../audit-files.ts';
+import { extentLines } from '../audit-verdict.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, Failure, systemReason, usageFailure } from '../failure.ts';
+import { connectionFailure, Failure, Refusal, systemReason, usageFailure } from '../failure.ts';
 import { emptyHint, type Find, findOn, type Range, rangeText, readName, readRange } from '../filters.ts';
 import type { Input } from '../input.ts';
 import { mebibytes, type Report, withProgress } from '../progress.ts';
+import { printable } from '../terminal.ts';
 
 type Piece = string | Uint8Array;
 type Format = AuditOptions['format'];
@@ -20,6 +29,8 @@ interface Wanted extends Range {
   readonly actor: string | undefined;
   readonly format: Format;
   readonly without_license?: true;
+  readonly annotate?: true;
+  readonly after?: readonly ChainEnd[];
 }
 
 /** A running agent, or a copy of its database. */
@@ -33,7 +44,25 @@ async function agentSource(context: Context): Promise<Source> {
   const client = await context.hostClient();
   return {
     find: findOn(client),
-    open: ({ types, ...query }) => client.open('/v1/audit', { query: { ...query, type: types?.join(',') } }),
+    async open({ types, after, ...query }) {
+      try {
+        return await client.open('/v1/audit', {
+          query: { ...query, type: types?.join(',') },
+          body: after && { after },
+        });
+      } catch (error) {
+        const isUnknown =
+          error instanceof Refusal &&
+          (after
+            ? [404, 405].includes(error.status)
+            : error.details.some(({ pointer }) => pointer.endsWith('annotate')));
+        if (!isUnknown) throw error;
+        throw new Failure(
+          EXIT.general,
+          `this agent is too old for ${after ? '--after' : '--annotate'}. Upgrade it, ask a newer member, or read its database with --db.`,
+        );
+      }
+    },
     close() {},
   };
 }
@@ -46,6 +75,7 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
     { createChanges },
     { directoryOf },
     { readPeerKey },
+    { annotatorOf },
   ] = await Promise.all([
     import('../../events/log/log.ts'),
     import('../../events/audit/export.ts'),
@@ -53,39 +83,63 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
     import('../../projections/change.ts'),
     import('../../projections/directory.ts'),
     import('../../src/identity/peer-key.ts'),
+    import('../../projections/annotator.ts'),
   ]);
   const key = keyPath === undefined ? undefined : readPeerKey(keyPath);
   if (keyPath !== undefined && key === undefined) throw usageFailure(`--key: there is no file ${keyPath}.`);
   const log = openLogReader({ path });
   return {
     find: (name, as) => directoryOf(log).find(name, as),
-    async open({ since = null, until = null, types = null, actor = null, format, ...rest }) {
+    async open({ since = null, until = null, types = null, actor = null, format, annotate, after, ...rest }) {
       if (key !== undefined && key.peerId !== log.origin)
         throw usageFailure(
           `--key: ${keyPath} is the key of ${key.peerId}, but ${path} is the log of ${log.origin}.`,
         );
       if (types !== null) expectTypes(types, log);
-      const filter = { since, until, types, actor, ...rest };
-      return exportAudit(log, createChanges(), { format, filter, exportedAtMs: now, seal: key });
+      if (after !== undefined) expectSameCluster(log, after);
+      const filter = { since, until, types, actor, ...rest, ...(after && ({ continued: true } as const)) };
+      const annotator = annotate && annotatorOf(log);
+      return exportAudit(log, createChanges(), {
+        format,
+        filter,
+        after,
+        annotator,
+        exportedAtMs: now,
+        seal: key,
+      });
     },
     close: () => log.close(),
   };
 }
 
-/** Characters kept of the end of an export. Its trailer names every chain, so it may be long. */
-const TAIL = 256 * 1024;
+/** Characters kept of the end of an export. Its trailer names every chain, with about 600 characters each. */
+const TAIL = 2 * 1024 * 1024;
 /** More than `containsLicense` needs to see at once. */
 const OVERLAP = 32;
 
-/** Judges an export by its end; undefined if it broke off. A report has no trailer: the transport reports a break. */
-function endOf(tail: string, format: Format): { readonly empty: boolean } | undefined {
-  const lines = tail.trimEnd().split(/\r?\n/).slice(-2);
-  if (format === 'report') return tail.endsWith('"\r\n') ? { empty: lines.length === 1 } : undefined;
-  const cores = lines.map(
-    (line) => splitLink((format === 'csv' ? createCsvRows().read(line)?.record : line) ?? '')?.core ?? '',
+interface End {
+  readonly empty: boolean;
+  readonly extent: Extent | undefined;
+}
+
+/** Judges an export by its end; undefined if it broke off. A plain report has no trailer: the transport reports a break. */
+function endOf(tail: string, format: Format): End | undefined {
+  const lines = tail.trimEnd().split(/\r?\n/);
+  if (format === 'report') {
+    if (!tail.endsWith('"\r\n')) return undefined;
+    const rows = [...(readReport(Buffer.from(REPORT_HEAD + lines.slice(1).join('\n'))) ?? [])].flatMap(
+      ({ row }) => row ?? [],
+    );
+    const extent = readSummary(rows.filter(({ Type }) => Type === SUMMARY_TYPE))?.summary;
+    return { empty: rows.every(({ Type }) => Type.startsWith('report.')), extent };
+  }
+  const [before, last] = [lines.at(-2), lines.at(-1)].map(
+    (line = '') =>
+      parseLine(splitLink((format === 'csv' ? createCsvRows().read(line)?.record : line) ?? '')?.core ?? '')
+        ?.head,
   );
-  if (!/^\{"line":\d+,"kind":"(trailer|seal)"/.test(cores.at(-1) ?? '')) return undefined;
-  return { empty: cores.some((core) => /^\{"line":\d+,"kind":"trailer","events":0,/.test(core)) };
+  const trailer = last?.kind === 'seal' ? before : last;
+  return trailer?.kind === 'trailer' ? { empty: trailer.events === 0, extent: trailer.extent } : undefined;
 }
 
 /** Where the export goes: a file that appears when it is whole, or stdout. */
@@ -151,6 +205,7 @@ async function copy(
   report: Report,
 ) {
   let tail = '';
+  let recent = '';
   let bytes = 0;
   let license = false;
   try {
@@ -159,8 +214,10 @@ async function copy(
     for await (const piece of pieces) {
       const text = typeof piece === 'string' ? piece : decoder.decode(piece, { stream: true });
       bytes += Buffer.byteLength(piece);
-      license ||= containsLicense(tail.slice(-OVERLAP) + text);
-      tail = tail.slice(-TAIL) + text;
+      recent = recent.slice(-OVERLAP) + text;
+      license ||= containsLicense(recent);
+      // Cut seldom, because each cut copies the text.
+      tail = (tail.length > 4 * TAIL ? tail.slice(-TAIL) : tail) + text;
       await sink.write(text);
       report(`${mebibytes(bytes)} exported`);
     }
@@ -176,13 +233,54 @@ async function copy(
 }
 
 function readFormat(context: Context, input: Input): Format {
-  const given = input.text('format');
+  const given = input.text('format') ?? (input.flag('annotate') ? 'report' : undefined);
+  if (input.flag('annotate') && given !== 'report')
+    throw usageFailure(`--annotate writes a report, so it cannot be used with --format ${given}.`);
   const file = input.text('file') ?? '';
   if (given === undefined && /\.csv$/i.test(file))
     context.terminal.note(
       `Warning: ${file} gets JSON Lines, the default format. For a spreadsheet, add --format report or --format csv.`,
     );
   return given === 'csv' || given === 'report' ? given : 'jsonl';
+}
+
+/** The start and the filter that follow from the export that `--after` names. */
+async function continuing(context: Context, file: string, asked: Wanted): Promise<Wanted> {
+  const previous = await withProgress(context, 'verifying', (show) => previousPart(file, show));
+  const { types, actor, without_license } = previous.filter;
+  const isFiltered = types !== null || actor !== null;
+  const subset = { types: asked.types ?? types, actor: asked.actor ?? actor };
+  if (isFiltered && !sameSubset(subset, previous.filter))
+    throw usageFailure(
+      `--after: ${file} has another --type or --actor, so the series would have gaps. Leave both out to keep its filter.`,
+    );
+  if (isFiltered || without_license)
+    context.terminal.note(
+      printable(
+        `Note: the filter of ${file} is kept: ${filterWords({ ...previous.filter, since: null, until: null }).join(', ')}.`,
+      ),
+    );
+  return {
+    ...asked,
+    ...continuationOf(previous),
+    types: subset.types ?? undefined,
+    actor: subset.actor ?? undefined,
+    ...(without_license && { without_license }),
+    ...(asked.format === 'report' && { annotate: true }),
+  };
+}
+
+/** A plain report has no place for the silent members, so an empty export up to the same time names them. */
+async function extentUpTo(source: Source, until: string): Promise<Extent | undefined> {
+  const nothing = {
+    since: '9'.repeat(15),
+    until,
+    types: undefined,
+    actor: undefined,
+    format: 'jsonl',
+  } as const;
+  const nowhere: Sink = { write: async () => {}, finish() {}, abandon() {} };
+  return (await copy(await source.open(nothing), nowhere, 'jsonl', () => {})).extent;
 }
 
 export const exportHistory: Run = async (context, input) => {
@@ -196,27 +294,53 @@ export const exportHistory: Run = async (context, input) => {
       '--key seals the export of a file; a running agent seals its own. Leave it out, or give --db.',
     );
   const target = input.text('file');
-  const replaces = target !== undefined && statSync(target, { throwIfNoEntry: false })?.isFile() === true;
+  const after = input.text('after');
+  if (after !== undefined && range.since !== undefined)
+    throw usageFailure('--after and --since both give the start of the export. Leave one out.');
+  const [existing, previous] = [target, after].map((file) =>
+    file === undefined ? undefined : statSync(file, { throwIfNoEntry: false }),
+  );
+  const replaces = existing?.isFile() === true;
+  if (replaces && existing.ino === previous?.ino && existing.dev === previous.dev)
+    throw usageFailure(`--file would replace ${after}, which the series needs. Give another name.`);
   if (replaces && terminal.canAsk) await context.confirm(`${target} exists. Replace it?`);
   const source =
     path === undefined ? await agentSource(context) : await fileSource(path, key, context.clock.now());
   try {
-    const wanted: Wanted = {
+    const asked: Wanted = {
       ...range,
       types: input.list('type'),
       actor: await readName(context, input, 'actor', source.find),
       format,
       ...(input.flag('without-license') && { without_license: true }),
+      ...(input.flag('annotate') && { annotate: true }),
     };
+    const wanted = after === undefined ? asked : await continuing(context, after, asked);
     const pieces = await source.open(wanted);
     const sink = target === undefined ? stdoutSink(context) : fileSink(target);
-    const { bytes, license, empty } = await withProgress(context, 'exporting', (report) =>
+    const { bytes, license, empty, extent } = await withProgress(context, 'exporting', (report) =>
       copy(pieces, sink, format, report),
     );
     if (target !== undefined) terminal.note(`${bytes} bytes written to ${target}.`);
     if (replaces) terminal.note(`Note: the earlier ${target} was replaced.`);
     if (empty)
-      terminal.note(`Warning: the export is empty: no event matches${rangeText(range)}.${emptyHint(wanted)}`);
+      terminal.note(
+        `Warning: the export is empty: no event matches${after === undefined ? '' : ` after ${after}`}${rangeText(range)}.${emptyHint(asked)}`,
+      );
+    const isPlain = format === 'report' && extent === undefined;
+    const stated =
+      isPlain && range.until !== undefined && !isPosition(range.until)
+        ? await extentUpTo(source, range.until)
+        : extent;
+    for (const line of stated === undefined ? [] : extentLines(stated)) terminal.note(line);
+    if (isPlain)
+      terminal.note(
+        'Note: with --annotate a report also has unencrypted and refused traffic and lost writes, and can be proven complete.',
+      );
+    else if (extent === undefined && range.since !== undefined && !isPosition(range.since))
+      terminal.note(
+        'Warning: this agent is too old to add the changes that arrived late. Upgrade it, or read its database with --db.',
+      );
     if (license)
       terminal.note(
         'Warning: this export contains the license. With it any host can join, unless `arctic cluster close` was run. --without-license leaves it out.',
@@ -224,7 +348,11 @@ export const exportHistory: Run = async (context, input) => {
   } finally {
     source.close();
   }
-  if (path !== undefined && key === undefined && format !== 'report')
+  if (
+    path !== undefined &&
+    key === undefined &&
+    (format !== 'report' || input.flag('annotate') || after !== undefined)
+  )
     terminal.note(
       'Note: this export is not sealed, so events can be removed from it unnoticed. To seal it, add --key peer.key or export from the running agent.',
     );

@@ -38,6 +38,21 @@ export const AUDITED = Type.Object(
         description: 'With --against: rows of the report. The faults then name its lines.',
       }),
     ),
+    report_complete: Type.Optional(
+      Type.Boolean({ description: 'With --against: no row of a stated period is missing.' }),
+    ),
+    absent_rows: Type.Optional(
+      Type.Array(Type.String(), {
+        description: 'Events of the period whose lack is no fault; at most a hundred.',
+      }),
+    ),
+    absent_count: Type.Optional(Count),
+    late_count: Type.Optional(Count),
+    unheard: Type.Optional(
+      Type.Array(
+        Type.Object({ peer_id: PeerIdField, name: Type.String(), last_heard_at: Nullable(Time) }, strict),
+      ),
+    ),
     lines: Count,
     events: Count,
     context: Count,
@@ -53,6 +68,7 @@ export const AUDITED = Type.Object(
           types: Nullable(Texts),
           actor: Nullable(Type.String()),
           without_license: Type.Optional(Type.Literal(true)),
+          continued: Type.Optional(Type.Literal(true)),
         },
         strict,
       ),
@@ -135,3 +151,16 @@ export const LICENSE_ROOT = Type.Object(
 );
 /** `license status` of an agent that the configuration has no credentials for. */
 export const FOREIGN_LICENSE = Type.Object({ license_id: Type.String(), cluster_id: Type.String() }, strict);
+
+/** `audit verify` with several files. */
+export const AUDITED_SERIES = Type.Object(
+  {
+    sound: Type.Boolean({ description: 'Each file verifies, and the series has no gap and no overlap.' }),
+    series_faults: Texts,
+    series_notes: Texts,
+    files: Type.Array(Type.Object({ file: Type.String(), ...AUDITED.properties }, strict), {
+      description: 'Oldest first.',
+    }),
+  },
+  strict,
+);

@@ -273,9 +273,17 @@ export const AUDIT: Group = {
       description:
         'Asks a running agent, which seals the export with its key, or with --db reads a copy of its database. Events ' +
         'that a filter excludes appear as hashes. The formats jsonl and csv contain the license unless you give ' +
-        `--without-license; a report never contains it. ${TIMES}`,
+        '--without-license or lack the scope admin; a report never contains it. A period also has the earlier changes ' +
+        `that arrived in it. For a series in which each change appears exactly once, use --after. ${TIMES}`,
       flags: [
         SINCE,
+        {
+          name: 'after',
+          type: 'text',
+          value: 'FILE',
+          summary: 'Begin where this export or annotated report ended, and keep its filter.',
+          completes: 'file',
+        },
         UNTIL,
         { name: 'type', type: 'list', value: 'TYPE', summary: 'Only these types, e.g. service.created.' },
         ACTOR,
@@ -285,6 +293,12 @@ export const AUDIT: Group = {
           value: 'FORMAT',
           summary: 'jsonl (default) and csv carry the proof; report is a CSV in sentences, for people.',
           choices: ['jsonl', 'csv', 'report'],
+        },
+        {
+          name: 'annotate',
+          type: 'boolean',
+          summary:
+            'Write a report that also has its period, unencrypted and refused traffic, and lost writes.',
         },
         {
           name: 'without-license',
@@ -313,6 +327,14 @@ export const AUDIT: Group = {
           says: 'all of March',
         },
         {
+          line: 'arctic audit export --after march.jsonl --until 2026-04-30 --file april.jsonl',
+          says: 'all that March lacks, up to the end of April',
+        },
+        {
+          line: 'arctic audit export --annotate --since 2026-03-01 --until 2026-03-31 --file march.csv',
+          says: 'the report for an auditor',
+        },
+        {
           line: 'arctic audit export --format report --actor network-team --file changes.csv',
           says: 'the changes by one credential, for a spreadsheet',
         },
@@ -322,12 +344,21 @@ export const AUDIT: Group = {
     },
     {
       name: 'audit verify',
-      summary: 'Check an export, without an agent or a database; names every bad line.',
+      summary: 'Check an export or a series, without an agent; names every bad line.',
       description:
         'Exit code 1 when a line is missing, added, moved, altered or forged. Without --root-key the key in the file is ' +
         'trusted: compare it with `arctic cluster identity` on the exporting host. With --root-key, an export without ' +
-        'a seal is a fault too. A report is checked row by row against a full export of the same host.',
-      args: [{ name: 'FILE', required: true, summary: 'The export; - reads stdin.', completes: 'file' }],
+        'a seal is a fault too. Several files are a series, in any order: a gap or an overlap is a fault. A report is ' +
+        'checked against a full export of the same host, for altered and for missing rows.',
+      args: [
+        {
+          name: 'FILE',
+          required: true,
+          repeats: true,
+          summary: 'The export, or several; - reads stdin.',
+          completes: 'file',
+        },
+      ],
       flags: [
         {
           name: 'root-key',
@@ -339,12 +370,15 @@ export const AUDIT: Group = {
           name: 'against',
           type: 'text',
           value: 'EXPORT',
-          summary: 'FILE is a report: check it against this full export.',
+          summary: 'FILE is a report: check it against this full export, which may lack the license.',
           completes: 'file',
         },
+        { ...SINCE, summary: 'With --against: every event from this position or time on must have a row.' },
+        { ...UNTIL, summary: 'With --against: every event up to this position or time must have a row.' },
       ],
       examples: [
         { line: 'arctic audit verify march.jsonl', says: 'check an export' },
+        { line: 'arctic audit verify march.jsonl april.jsonl', says: 'check a series' },
         { line: 'arctic audit verify changes.csv --against all.jsonl', says: 'check a report' },
         {
           line: 'arctic audit verify march.jsonl --root-key identity.json',
@@ -352,7 +386,12 @@ export const AUDIT: Group = {
         },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/history.ts')).AUDITED },
+      json: {
+        anyOf: [
+          { schema: async () => (await import('../json/history.ts')).AUDITED },
+          { schema: async () => (await import('../json/history.ts')).AUDITED_SERIES },
+        ],
+      },
       load: async () => (await import('../commands/audit-verify.ts')).verifyExport,
     },
   ],

@@ -1,15 +1,14 @@
 import type { PeerId, Position } from '../brand.ts';
-import type { Signer } from '../ed25519.ts';
 import { isoTime, timeText } from '../hlc.ts';
-import type { LogReader } from '../log/contract.ts';
 import { chainKey } from '../log/heads.ts';
 import type { EventRow } from '../log/rows.ts';
 import { isPosition } from '../moment.ts';
 import type { Stream } from '../stream.ts';
+import type { AuditOptions, AuditSource } from './contract.ts';
 import { CSV_HEAD, type CsvRows, createCsvRows, csvEventCells, csvPlainCells } from './csv.ts';
+import { createExtent } from './extent.ts';
 import {
   AUDIT_FORMAT,
-  type AuditFilter,
   type AuditLine,
   type ChainSpan,
   type ChangeReader,
@@ -19,26 +18,16 @@ import {
   type EventPrefix,
   eventCore,
   FIRST_LINK,
+  isWhole,
   KEY_TYPES,
+  type LeftOutLine,
   linkOf,
   sealMessage,
 } from './format.ts';
+import { narrateAsReleased } from './released-words.ts';
 import { exportReport } from './report.ts';
-import { fits, licensePositions, type Place, rangeOf } from './selection.ts';
-
-export interface AuditOptions {
-  readonly format: 'jsonl' | 'csv' | 'report';
-  readonly filter: AuditFilter;
-  /** Wall clock, ms since the epoch. */
-  readonly exportedAtMs: number;
-  /** Signs the last link as the exporter; without it the export is not sealed. */
-  readonly seal?: Pick<Signer, 'sign'> | undefined;
-}
-
-export type AuditSource = Pick<
-  LogReader,
-  'origin' | 'head' | 'rows' | 'pages' | 'chains' | 'positionAt' | 'forks'
->;
+import { wordsOf } from './report-rows.ts';
+import { licensePositions, type Place } from './selection.ts';
 
 /** Events of one chain between two signatures that are verified: what cannot be told apart when a forger was at work. */
 const SIGNATURE_EVERY = 128;
@@ -57,14 +46,12 @@ export function* exportAudit(
   options: AuditOptions,
 ): Generator<string, void, void> {
   const { filter } = options;
-  if (options.format === 'report') return yield* exportReport(source, changes, filter);
+  if (options.format === 'report') return yield* exportReport(source, changes, options);
   const head = source.head;
   const withheld = filter.without_license ? licensePositions(source, head) : undefined;
-  const range = rangeOf(filter, source);
+  const extent = createExtent(source, changes, options);
   const writer = new Writer(options.format);
   const sealedBy = options.seal === undefined ? null : source.origin;
-  const unfiltered =
-    filter.since === null && filter.types === null && filter.actor === null && withheld === undefined;
   const end = filter.until !== null && isPosition(filter.until) ? Math.min(Number(filter.until), head) : head;
   // No later ones: who folds a complete export anew finds in it those that were known by its end.
   const forks = source.forks(end as Position);
@@ -77,7 +64,7 @@ export function* exportAudit(
     exporter: source.origin,
     head,
     filter,
-    complete: unfiltered && (filter.until === null || isPosition(filter.until)),
+    complete: isWhole(filter) && withheld === undefined,
     fold_version: changes.version,
     forks: Object.fromEntries(forks),
     sealed_by: sealedBy,
@@ -85,12 +72,11 @@ export function* exportAudit(
   });
   const chains = new Map<string, ExportedChain>();
   const statements = lastStatements(source, head);
-  const types = filter.types === null ? undefined : new Set(filter.types);
   for (const page of source.rows({ until: head })) {
     for (const row of page) {
       const body = JSON.parse(row[3]) as EventBody;
       const change = changes.take(body);
-      const place = range(row[0], body);
+      const { place, wanted } = extent.take(row, body);
       const key = chainKey(body.origin, body.stream);
       let chain = chains.get(key);
       if (chain === undefined) {
@@ -99,8 +85,7 @@ export function* exportAudit(
         chain = new ExportedChain(body, lastStatement, writer);
         chains.set(key, chain);
       }
-      const wanted = place === 'inside' && fits(body, types, filter.actor);
-      if (withheld?.has(row[0])) chain.withhold(row, body, place);
+      if (withheld?.has(row[0])) chain.withhold(row, body, wanted ? change : undefined, place);
       else chain.take(row, body, change, place, wanted);
       if (writer.size >= CHUNK) yield writer.drain();
     }
@@ -110,7 +95,13 @@ export function* exportAudit(
   for (const chain of chains.values()) chain.end();
   const { counts } = writer;
   const spans = [...chains.values()].map((chain) => chain.span());
-  const link = writer.plain({ line: writer.next, kind: 'trailer', ...counts, chains: spans });
+  const link = writer.plain({
+    line: writer.next,
+    kind: 'trailer',
+    ...counts,
+    chains: spans,
+    extent: extent.finish(),
+  });
   if (options.seal !== undefined && sealedBy !== null) {
     const signature = Buffer.from(options.seal.sign(sealMessage(link))).toString('base64');
     writer.plain({ line: writer.next, kind: 'seal', peer_id: sealedBy, signature });
@@ -218,8 +209,19 @@ class ExportedChain {
   }
 
   /** Leaves an event out even where a proof would show it. The earlier events of its transaction must be withheld too. */
-  withhold(row: EventRow, body: EventBody, place: Place): void {
-    if (place !== 'after' || row[0] <= this.#lastStatement) this.#leaveOut(row, body);
+  withhold(
+    row: EventRow,
+    body: EventBody,
+    change: ReturnType<ChangeReader['take']> | undefined,
+    place: Place,
+  ): void {
+    if (place === 'after' && row[0] > this.#lastStatement) return;
+    this.#flushLeftOut();
+    this.#leaveOut(row, body);
+    if (change === undefined) return;
+    const { hlc, type, actor } = body;
+    const words = wordsOf(body, change, () => undefined, narrateAsReleased);
+    this.#flushLeftOut({ withheld: { position: row[0], hlc, type, actor, words } });
   }
 
   /** Everything up to here is proven when this returns. */
@@ -275,7 +277,7 @@ class ExportedChain {
     this.#signature = row[5];
   }
 
-  #flushLeftOut(): void {
+  #flushLeftOut(more: Pick<LeftOutLine, 'withheld'> = {}): void {
     if (this.#leftOut.length === 0) return;
     this.#writer.plain({
       line: this.#writer.next,
@@ -284,6 +286,7 @@ class ExportedChain {
       stream: this.#stream,
       first_seq: this.#leftOutFirst,
       hashes: this.#leftOut,
+      ...more,
     });
     this.#writer.counts.left_out += this.#leftOut.length;
     this.#leftOut = [];

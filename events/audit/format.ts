@@ -1,8 +1,10 @@
 import { hash as digest } from 'node:crypto';
 import type { EventId, Hlc, PeerId } from '../brand.ts';
 import { GENESIS_HASH } from '../chain.ts';
+import type { NameOf } from '../describe.ts';
 import type { Actor } from '../envelope.ts';
 import type { Forks } from '../log/contract.ts';
+import { isPosition, utcText } from '../moment.ts';
 import type { Stream } from '../stream.ts';
 
 /**
@@ -22,7 +24,82 @@ export interface AuditFilter {
   readonly actor: string | null;
   /** Events that contain a license appear as hashes only. */
   readonly without_license?: true;
+  /** It begins where another export ended; `since` is the time of that end. */
+  readonly continued?: true;
 }
+
+/** Whether every event up to some position is in the export, if only as a withheld one. */
+export const isWhole = ({ since, until, types, actor }: AuditFilter): boolean =>
+  since === null && types === null && actor === null && (until === null || isPosition(until));
+
+const boundText = (bound: string): string => (isPosition(bound) ? `position ${bound}` : utcText(bound));
+
+export const filterWords = ({
+  since,
+  until,
+  types,
+  actor,
+  without_license,
+  continued,
+}: AuditFilter): string[] => [
+  ...(without_license ? ['without the license'] : []),
+  ...(types === null ? [] : [`only ${types.join(', ')}`]),
+  ...(actor === null ? [] : [`only by ${actor}`]),
+  ...(since === null
+    ? []
+    : [`${continued ? 'continuing an earlier export from' : 'since'} ${boundText(since)}`]),
+  ...(until === null ? [] : [`until ${boundText(until)}`]),
+];
+
+/** The last event of a chain that an export, or one before it, has dealt with. */
+export interface ChainEnd {
+  readonly origin: PeerId;
+  readonly stream: Stream;
+  readonly last_seq: number;
+  readonly last_hash: string;
+  /** No event up to there has a later clock reading. */
+  readonly last_hlc: Hlc;
+}
+
+/** The part of a chain that lies in the range of an export. */
+export interface Cover extends ChainEnd {
+  readonly first_seq: number;
+  readonly prev_hash: string;
+  /** Null if no event lies in the range. */
+  readonly first_hlc: Hlc | null;
+}
+
+export const emptyCover = (end: ChainEnd): Cover => ({
+  origin: end.origin,
+  stream: end.stream,
+  last_seq: end.last_seq,
+  last_hash: end.last_hash,
+  last_hlc: end.last_hlc,
+  first_seq: end.last_seq + 1,
+  prev_hash: end.last_hash,
+  first_hlc: null,
+});
+
+/** A member that was not heard from since the end of the range. */
+export interface Unheard {
+  readonly peer_id: PeerId;
+  readonly name: string;
+  readonly last_heard_at: string | null;
+}
+
+export interface Extent {
+  readonly covers: readonly Cover[];
+  /** The first few of the changes that were made before the range and arrived in it. */
+  readonly late: readonly Readonly<Record<'hash' | 'origin' | 'made_at' | 'arrived_at' | 'text', string>>[];
+  readonly late_count: number;
+  readonly unheard: readonly Unheard[];
+}
+
+/** All that an export says of itself. */
+export type Statement = Extent & Pick<HeaderLine, 'exporter' | 'exported_at' | 'head' | 'filter'>;
+
+/** The cells Event, Before and After of a report. */
+export type Words = readonly [event: string, before: string, after: string];
 
 export interface HeaderLine {
   readonly line: number;
@@ -89,6 +166,11 @@ export interface LeftOutLine {
   readonly stream: Stream;
   readonly first_seq: number;
   readonly hashes: readonly string[];
+  /** The one event of this line was selected, but contains the license. These are the facts that a report shows of it. */
+  readonly withheld?: Pick<EventBody, 'hlc' | 'type' | 'actor'> & {
+    readonly position: number;
+    readonly words: Words;
+  };
 }
 
 /** The origin's signature over the hash of the event its chain has come to; by the links it covers all before. */
@@ -118,6 +200,8 @@ export interface TrailerLine {
   readonly left_out: number;
   readonly signatures: number;
   readonly chains: readonly ChainSpan[];
+  /** Absent in the exports of v1.4 and v1.5, whose verifiers ignore it. */
+  readonly extent?: Extent;
 }
 
 export interface SealLine {
@@ -181,5 +265,8 @@ export interface ChangeReader {
   exclude(forks: Forks): void;
   /** The forks that the events so far tell of. */
   readonly forks: Forks;
+  /** The names and the members after the events so far. */
+  readonly nameOf: NameOf;
+  members(): readonly PeerId[];
   take(event: EventBody): { readonly before: object | null; readonly after: object | null };
 }

@@ -4,9 +4,9 @@ import {
   EVENT_OFFSET,
   type EventBody,
   type EventPrefix,
+  type Extent,
   type LeftOutLine,
   prefixText,
-  type SignatureLine,
 } from './format.ts';
 
 /** A line taken apart. */
@@ -65,8 +65,7 @@ const isEvent = (prefix: EventPrefix, body: EventBody): boolean =>
   typeof body.origin === 'string' &&
   (body.stream === 'config' || body.stream === 'local') &&
   Number.isSafeInteger(body.seq) &&
-  typeof body.hlc === 'string' &&
-  /^[0-9a-f]{12}\.[0-9a-f]{4}$/.test(body.hlc) &&
+  isHlc(body.hlc) &&
   typeof body.prev_hash === 'string' &&
   typeof body.entity === 'string' &&
   typeof body.type === 'string' &&
@@ -83,7 +82,12 @@ function isWhole(line: AuditLine): boolean {
         (line.forks === undefined || isForks(line.forks))
       );
     case 'left_out':
-      return Number.isSafeInteger(line.first_seq) && Array.isArray(line.hashes) && isChain(line);
+      return (
+        Number.isSafeInteger(line.first_seq) &&
+        Array.isArray(line.hashes) &&
+        isChain(line) &&
+        isWithheld(line)
+      );
     case 'signature':
       return (
         Number.isSafeInteger(line.seq) &&
@@ -92,13 +96,40 @@ function isWhole(line: AuditLine): boolean {
         isChain(line)
       );
     case 'trailer':
-      return Array.isArray(line.chains) && line.chains.every(isObject);
+      return (
+        Array.isArray(line.chains) &&
+        line.chains.every(isObject) &&
+        (line.extent === undefined || isExtent(line.extent))
+      );
     case 'seal':
       return typeof line.signature === 'string';
   }
 }
 
-function isFilter(value: unknown): boolean {
+const areTexts = (...values: readonly unknown[]): boolean => values.every((one) => typeof one === 'string');
+
+const isWithheld = ({ withheld: one, hashes }: LeftOutLine): boolean =>
+  one === undefined ||
+  (hashes.length === 1 &&
+    Number.isSafeInteger(one.position) &&
+    isHlc(one.hlc) &&
+    one.words.length === 3 &&
+    areTexts(one.type, one.actor.kind, one.actor.id ?? '', one.actor.address ?? '', ...one.words));
+
+/** May throw for content of another shape. */
+export const isExtent = ({ covers, late, late_count, unheard }: Extent): boolean =>
+  covers.every(
+    (one) =>
+      isChain(one) &&
+      [one.first_seq, one.last_seq].every(Number.isSafeInteger) &&
+      [one.prev_hash, one.last_hash].every(isHash) &&
+      [one.first_hlc ?? one.last_hlc, one.last_hlc].every(isHlc),
+  ) &&
+  Number.isSafeInteger(late_count) &&
+  late.every((one) => areTexts(one.text, one.origin, one.made_at, one.arrived_at)) &&
+  unheard.every((one) => areTexts(one.peer_id, one.name, one.last_heard_at ?? ''));
+
+export function isFilter(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const { since, until, types, actor } = value as Readonly<Record<string, unknown>>;
   const listed = types === null || (Array.isArray(types) && types.every((one) => typeof one === 'string'));
@@ -109,7 +140,9 @@ const isObject = (value: unknown): boolean => typeof value === 'object' && value
 const isForks = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && Object.values(value).every(Number.isSafeInteger);
 const isHash = (value: unknown): boolean => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value);
-const isChain = (line: LeftOutLine | SignatureLine): boolean =>
+const isHlc = (value: unknown): boolean =>
+  typeof value === 'string' && /^[0-9a-f]{12}\.[0-9a-f]{4}$/.test(value);
+const isChain = (line: Pick<LeftOutLine, 'origin' | 'stream'>): boolean =>
   typeof line.origin === 'string' && (line.stream === 'config' || line.stream === 'local');
 
 /** What a fault of a line begins with. */

@@ -1,45 +1,93 @@
-/** The events that the filter of an export selects. */
+/** The events that an export selects. */
 import type { Position } from '../brand.ts';
-import { endOfMs, formatHlc } from '../hlc.ts';
+import { GENESIS_HASH } from '../chain.ts';
+import { endOfMs, formatHlc, ZERO_HLC } from '../hlc.ts';
 import type { LogReader } from '../log/contract.ts';
+import { chainKey } from '../log/heads.ts';
 import { isPosition } from '../moment.ts';
-import type { AuditFilter, EventBody } from './format.ts';
+import { lateIn, type TimedLog } from '../two-times.ts';
+import { type AuditFilter, type ChainEnd, type Cover, type EventBody, emptyCover } from './format.ts';
 
 export type Place = 'before' | 'inside' | 'after';
 
+export interface Selection {
+  /** Takes every event of the log, in order. Along one chain places never go back, so the range has no holes. */
+  place(position: number, body: EventBody, hash: string): Place;
+  /** Whether a change was made before the period began. */
+  isLate(body: EventBody): boolean;
+  covers(): readonly Cover[];
+}
+
+/** Milliseconds since the epoch; undefined for a position or an open end. */
+export const boundMs = (bound: string | null): number | undefined =>
+  bound === null || isPosition(bound) ? undefined : Date.parse(bound);
+
 /**
- * Where an event stands in the range asked for. Along one chain places never go back, so a range of a chain has no holes. That is
- * why for local events a time means the position the log had come to then: what their clocks say may be ahead (`happenedAt`).
+ * Times select the changes that were made in the period, and the earlier ones that arrived in it. For local events a time means the
+ * position that the log had reached, because their clock readings may be ahead.
+ * @param after where the previous export ended. It replaces `since` for all but the local events of a host that is new to the series.
  */
-export function rangeOf(
+export function createSelection(
   { since, until }: AuditFilter,
-  log: Pick<LogReader, 'positionAt'>,
-): (position: number, body: EventBody) => Place {
-  const sinceMs = since === null || isPosition(since) ? undefined : Date.parse(since);
-  const untilMs = until === null || isPosition(until) ? undefined : Date.parse(until);
-  const first = since === null || sinceMs !== undefined ? 0 : Number(since);
+  log: TimedLog,
+  after?: readonly ChainEnd[],
+): Selection {
+  const [sinceMs, untilMs] = [boundMs(since), boundMs(until)];
+  const first = sinceMs === undefined ? Number(since) : log.positionAt(sinceMs - 1) + 1;
   const last = until === null || untilMs !== undefined ? Number.POSITIVE_INFINITY : Number(until);
+  const lastLocal = untilMs === undefined ? last : log.positionAt(untilMs);
   const firstHlc = sinceMs === undefined ? '' : formatHlc(sinceMs, 0);
   const lastHlc = untilMs === undefined ? '~' : endOfMs(untilMs);
-  const firstLocal = sinceMs === undefined ? first : log.positionAt(sinceMs - 1) + 1;
-  const lastLocal = untilMs === undefined ? last : log.positionAt(untilMs);
-  return (position, { stream, hlc }) => {
-    if (stream === 'local')
-      return position < firstLocal ? 'before' : position > lastLocal ? 'after' : 'inside';
-    return position < first || hlc < firstHlc
-      ? 'before'
-      : position > last || hlc > lastHlc
-        ? 'after'
-        : 'inside';
+  const late = sinceMs === undefined || after !== undefined ? [] : lateIn(log, sinceMs - 1, untilMs);
+  const ends = new Map(after?.map((end) => [chainKey(end.origin, end.stream), end]));
+  const covers = new Map([...ends].map(([key, end]) => [key, emptyCover(end)]));
+
+  function isBefore(
+    position: number,
+    { origin, stream, seq, hlc }: EventBody,
+    end: ChainEnd | undefined,
+  ): boolean {
+    // A restored host reuses the numbers of the events that it lost, but not their clock readings.
+    if (end !== undefined) return seq <= end.last_seq && hlc <= end.last_hlc;
+    if (stream === 'local' || sinceMs === undefined) return position < first;
+    if (after !== undefined || hlc >= firstHlc) return false;
+    return !late.some((run) => run.origin === origin && run.after < seq && seq <= run.until);
+  }
+
+  return {
+    place(position, body, hash) {
+      const { origin, stream, seq, hlc } = body;
+      const key = chainKey(origin, stream);
+      const end = ends.get(key);
+      const known = covers.get(key);
+      const reached = { origin, stream, last_seq: seq, last_hash: hash, last_hlc: hlc };
+      const begun = known !== undefined && known.first_hlc !== null;
+      if (!begun && isBefore(position, body, end)) {
+        if (end === undefined) covers.set(key, emptyCover(reached));
+        return 'before';
+      }
+      if (stream === 'local' ? position > lastLocal : position > last || hlc > lastHlc) {
+        if (known === undefined)
+          covers.set(
+            key,
+            emptyCover({ origin, stream, last_seq: 0, last_hash: GENESIS_HASH, last_hlc: ZERO_HLC }),
+          );
+        return 'after';
+      }
+      if (begun) Object.assign(known, reached);
+      else covers.set(key, { ...reached, first_seq: seq, prev_hash: body.prev_hash, first_hlc: hlc });
+      return 'inside';
+    },
+    isLate: ({ stream, hlc }) => stream === 'config' && hlc < firstHlc,
+    covers: () => [...covers.values()],
   };
 }
 
 export const fits = (
-  { type, actor }: EventBody,
-  types: ReadonlySet<string> | undefined,
-  wanted: string | null,
+  { type, actor }: Pick<EventBody, 'type' | 'actor'>,
+  { types, actor: wanted }: Pick<AuditFilter, 'types' | 'actor'>,
 ): boolean =>
-  (types === undefined || types.has(type)) &&
+  (types === null || types.includes(type)) &&
   (wanted === null || actor.id === wanted || (actor.id === null && actor.kind === wanted));
 
 /** Finds a license in the text of an event: as JSON, in a CSV cell, or quoted as the evidence of a fork. */

@@ -5,13 +5,16 @@ import { timeText } from '../hlc.ts';
 import type { Forks } from '../log/contract.ts';
 import type { Stream } from '../stream.ts';
 import { createShownChains, type ShownChain, unprovenText } from './chains.ts';
+import { Coverage } from './coverage.ts';
 import { csvEventCells, csvPlainCells } from './csv.ts';
 import {
   AUDIT_FORMAT,
   type ChainSpan,
   type ChangeReader,
+  type Cover,
   type EventBody,
   type EventPrefix,
+  type Extent,
   FIRST_LINK,
   type HeaderLine,
   type LeftOutLine,
@@ -45,6 +48,12 @@ export interface AuditReport {
   readonly leftOut: number;
   readonly signatures: number;
   readonly chains: readonly ChainSpan[];
+  /** The range, stated or derived from the lines. */
+  readonly covers: readonly Cover[];
+  /** Undefined for an export of v1.4 or v1.5. */
+  readonly extent: Extent | undefined;
+  /** The names that peers registered with. */
+  readonly names: ReadonlyMap<string, string>;
   readonly header: HeaderLine | undefined;
   /** The exporter signed the whole: nothing is missing at its end, and what is not in an event's hash is its statement. */
   readonly sealed: boolean;
@@ -92,7 +101,9 @@ class Verifier implements AuditVerifier {
   /** The link it must follow; undefined after a line that could not be read. */
   #link: string | undefined = FIRST_LINK;
   #header: HeaderLine | undefined;
-  #trailer: { readonly link: string } | undefined;
+  #coverage: Coverage | undefined;
+  readonly #names = new Map<string, string>();
+  #trailer: { readonly link: string; readonly extent: Extent | undefined } | undefined;
   #sealed = false;
   /** The kind of line that has ended the export; only a seal may follow a trailer. */
   #ended: 'trailer' | 'seal' | undefined;
@@ -153,6 +164,9 @@ class Verifier implements AuditVerifier {
       leftOut: this.#counts.left_out,
       signatures: this.#counts.signatures,
       chains: this.#chains.spans(),
+      covers: this.#trailer?.extent?.covers ?? this.#coverage?.derive(this.#chains.spans()) ?? [],
+      extent: this.#trailer?.extent,
+      names: this.#names,
       header: this.#header,
       sealed: this.#sealed,
       changesRecomputed: this.#changes !== undefined && this.#header?.complete === true,
@@ -258,6 +272,7 @@ class Verifier implements AuditVerifier {
   #takeHeader(header: HeaderLine): readonly string[] {
     if (this.#header !== undefined) return ['it is a second header'];
     this.#header = header;
+    this.#coverage = new Coverage(header);
     this.#keys = createAuditKeys(
       header.keys,
       this.#rootKeys.length > 0 ? this.#rootKeys : [header.keys[header.exporter] ?? ''],
@@ -291,6 +306,8 @@ class Verifier implements AuditVerifier {
     };
     if (chain.unproven === 0) chain.unproven = this.#rows.physical;
     this.#keys.note(body);
+    this.#coverage?.take(prefix, body);
+    if (body.type === 'peer.registered') this.#names.set(body.origin, String(body.data['name']));
     faults.push(...this.#changeFaults(prefix, body));
     return faults;
   }
@@ -312,6 +329,7 @@ class Verifier implements AuditVerifier {
   #takeLeftOut(line: LeftOutLine): readonly string[] {
     const faults: string[] = [];
     this.#counts.left_out += line.hashes.length;
+    if (line.withheld !== undefined) this.#coverage?.count(line, line.first_seq);
     const chain = this.#chain(line.origin, line.stream, line.first_seq, GENESIS_HASH);
     if (chain.certain && line.first_seq !== chain.head.seq + 1)
       faults.push(`it continues with event ${line.first_seq} where ${chain.head.seq + 1} is due`);
@@ -347,7 +365,8 @@ class Verifier implements AuditVerifier {
 
   #takeTrailer(trailer: TrailerLine, link: string): readonly string[] {
     const faults: string[] = [];
-    this.#trailer = { link };
+    const { extent } = trailer;
+    this.#trailer = { link, extent };
     this.#ended = 'trailer';
     for (const chain of this.#chains.all())
       if (chain.unproven > 0) faults.push(unprovenText(chain, 'no signature covers its end'));
@@ -374,7 +393,9 @@ class Verifier implements AuditVerifier {
     }
     for (const { origin, stream } of listed.values())
       faults.push(`the file has nothing of the ${stream} chain of ${origin} it speaks of`);
-    return faults;
+    // A line that is lost or altered has been named already.
+    const isIntact = this.#faultCount + faults.length === 0;
+    return isIntact && extent !== undefined ? (this.#coverage?.faults(extent.covers) ?? []) : faults;
   }
 
   /** A fork that the header made up would hide what its origin changed. */

@@ -150,13 +150,12 @@ function* lateFor(
   const losses = related && entity && runs.length > 0 ? yield* lossesOf(log, entity) : [];
   const isRelated = ({ id, data }: AnyEvent): boolean =>
     ('service_id' in data && data.service_id === entity) || losses.some((loss) => loss.id === id);
-  const wanted = types && new Set(types);
   return yield* tellLate(
     log,
     runs,
     directory.nameOf,
     (event) =>
-      fits({ ...event, data: {} }, wanted, actor) &&
+      fits(event, { types: types ?? null, actor }) &&
       (entity === undefined || event.entity === entity || (related === true && isRelated(event))),
   );
 }

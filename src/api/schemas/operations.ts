@@ -31,6 +31,14 @@ const health = { scope: 'none', bare: true, suspended: true, internal: true } as
 const peerOnly = { scope: 'peer', suspended: true, internal: true } as const;
 const staticFile = { scope: 'none', suspended: true, answers: {} } as const;
 const text = (description: string) => ({ schema: Type.String({ description }) });
+const auditFile = {
+  200: {
+    content: {
+      'application/x-ndjson': text('`arctic audit verify` reads it.'),
+      'text/csv': text('RFC 4180, in UTF-8.'),
+    },
+  },
+};
 
 /** Every operation of the API. Authorisation, the OpenAPI document, api.md and the CLI's types all come from here. */
 export const OPERATIONS = {
@@ -461,14 +469,15 @@ export const OPERATIONS = {
     lane: 'export',
     summary: 'Export the history with its proof',
     scope: 'audit.read',
-    answers: {
-      200: {
-        content: {
-          'application/x-ndjson': text('`arctic audit verify` reads it.'),
-          'text/csv': text('RFC 4180, in UTF-8.'),
-        },
-      },
-    },
+    answers: auditFile,
+  },
+  'POST /v1/audit': {
+    id: 'continueAudit',
+    lane: 'export',
+    summary: 'Export the history from the end of an earlier export',
+    scope: 'audit.read',
+    transient: true,
+    answers: auditFile,
   },
   'GET /v1/reconcilers': {
     id: 'listReconcilers',

@@ -1,6 +1,6 @@
 /** The events of the timeline: counted, listed and exported. */
 import type { Static } from 'typebox';
-import { spreadsheetRow } from '../../../events/audit/report.ts';
+import { spreadsheetRow } from '../../../events/audit/report-rows.ts';
 import type { Position } from '../../../events/brand.ts';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';

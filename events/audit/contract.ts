@@ -1,0 +1,25 @@
+import type { Position } from '../brand.ts';
+import type { NameOf } from '../describe.ts';
+import type { Signer } from '../ed25519.ts';
+import type { LogReader } from '../log/contract.ts';
+import type { Period } from '../period.ts';
+import type { Work } from '../slices.ts';
+import type { ExtentLog, ExtentOptions } from './extent.ts';
+import type { AuditFilter, EventBody } from './format.ts';
+
+export type AuditSource = ExtentLog & Pick<LogReader, 'rows' | 'forks'>;
+
+/** The knowledge of the projections that an annotated report adds to its events. */
+export interface Annotator {
+  /** One remark for each conflict that a write lost. Called right after the `ChangeReader` has taken the event. */
+  conflictsOf(event: EventBody, position: Position, nameOf: NameOf): readonly string[];
+  periodsIn(range: Pick<AuditFilter, 'since' | 'until'>): Work<readonly Period[]>;
+}
+
+export interface AuditOptions extends ExtentOptions {
+  readonly format: 'jsonl' | 'csv' | 'report';
+  /** Signs as the exporter; without it the export is not sealed. */
+  readonly seal?: Pick<Signer, 'sign'> | undefined;
+  /** Makes a report an annotated one. */
+  readonly annotator?: Annotator | undefined;
+}

@@ -1,0 +1,36 @@
+/** The files that the releases wrote (fixtures/audit) still verify. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { releasedFiles } from '../../../fixtures/audit/make.ts';
+import { RELEASES } from '../../../ops/lab/release.ts';
+import { createHome } from './run-cli.ts';
+
+t.setTimeout(120_000);
+
+for (const release of RELEASES)
+  t.test(release, async (t) => {
+    const home = createHome();
+    t.teardown(() => home.remove());
+    const files = releasedFiles(release);
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(home.directory, name), text);
+    const verify = async (...words: string[]) => {
+      const line = words.map((word) => (word.startsWith('--') ? word : join(home.directory, word)));
+      return JSON.parse((await home.run(['audit', 'verify', '--json', ...line])).stdout);
+    };
+    for (const name of Object.keys(files)) {
+      const full = name.replace(/-.*/, '-all.jsonl');
+      const verdict = await verify(name, ...(name.endsWith('.report') ? ['--against', full] : []));
+      t.same([verdict.faults, verdict.sealed], [[], true], name);
+      if (name === full) t.ok(verdict.changes_recomputed, `${name}: before and after are still recomputed`);
+    }
+    t.same((await verify('calm-second.jsonl', 'calm-first.jsonl')).series_faults, [], 'they form a series');
+    t.match((await verify('calm-second.jsonl', 'calm-all.csv')).series_faults, [/^overlap/]);
+    if (release === '1.4.0') return;
+    for (const log of ['calm', 'forked'])
+      t.same(
+        (await verify(`${log}-all.report`, '--against', `${log}-safe.jsonl`)).faults,
+        [],
+        `${log}, without the license`,
+      );
+  });
