@@ -9,8 +9,13 @@ import type { ArcticError } from '../../events/errors.ts';
 import type { AppendContext, Log } from '../../events/log/contract.ts';
 import { createRateLimit } from './rate-limit.ts';
 
-/** Refused by a scope, the lock, the license or the state. A malformed request or a wrong id was no attempt that could succeed. */
-const REFUSED = new Set([403, 409, 422]);
+/** The change was not allowed. A request that is malformed, or at odds with the state, is its sender's mistake and is not recorded. */
+const NOT_ALLOWED: ReadonlySet<ArcticError['code']> = new Set([
+  'FORBIDDEN',
+  'CLUSTER_LOCKED',
+  'LICENSE_READ_ONLY',
+  'CANNOT_REVOKE_CURRENT',
+] as const);
 /** Refused changes of one credential: ten at once, then ten an hour. */
 const REFUSALS = { burst: 10, perSecond: 10 / 3_600, maxKeys: 10_000 } as const;
 /** Failed sign-ins of one credential for one reason: one a minute. */
@@ -100,10 +105,10 @@ export function createRefusals(deps: {
   });
 
   return {
-    noteRefusal(request, { code, status }) {
+    noteRefusal(request, { code }) {
       const { method } = request;
       const client = request.caller?.clientId;
-      if (client == null || method === 'GET' || method === 'HEAD' || !REFUSED.has(status)) return;
+      if (client == null || method === 'GET' || method === 'HEAD' || !NOT_ALLOWED.has(code)) return;
       const data = { method, path: pathOf(request), code, attempts: 1 };
       note(client, {
         event: { type: 'credential.refused', entity: client, data },

@@ -84,7 +84,10 @@ t.test(
         const { head } = log;
         const answer = await send(method, path.replace(':id', id).replace(':peer', peer), { token, raw });
         if (answer.status >= 500) throw new Error(`${method} ${path} ${raw}: ${answer.text}`);
-        if (answer.status >= 400 && log.head !== head)
+        if (
+          answer.status >= 400 &&
+          log.read({ after: head }).some(({ type }) => type !== 'credential.refused')
+        )
           throw new Error(`${method} ${path} ${raw} changed the log`);
         // A lock that was taken would hide everything behind it.
         if (path === '/v1/cluster/lock' && answer.status === 201) {
