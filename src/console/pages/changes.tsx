@@ -45,7 +45,12 @@ export function ChangesPage() {
   const { api, place, pulse } = useSession();
   const { from, at, host } = place;
   const { data, error, stale } = useLoad([from, at, host], at ?? pulse.head, async () => {
-    const compare = (query: Query) => api.get('/v1/timeline/difference', query, { host });
+    // A position means nothing without its host, so both are loaded together.
+    const peer = host ?? (await api.get('/v1/timeline/head')).peer_id;
+    const compare = async (query: Query) => ({
+      ...(await api.get('/v1/timeline/difference', query, { host })),
+      peer,
+    });
     if (from === undefined) return compare({ from: at ?? '1h' });
     // The marks may have crossed. "Undo" must still lead back in time.
     const found = await compare({ from, to: at });
@@ -89,10 +94,10 @@ export function ChangesPage() {
           --diff-with.
         </Empty>
       )}
-      {untilNow && data.total > 0 && data.from.position > 0 && pulse.peerId && (
+      {untilNow && data.total > 0 && data.from.position > 0 && (
         <Copyable
           label="Restore all services and routes"
-          text={`arctic compose rollback --to ${data.from.position} --peer ${shellWord(pulse.peerId)}`}
+          text={`arctic compose rollback --to ${data.from.position} --peer ${shellWord(data.peer)}`}
         />
       )}
     </div>

@@ -145,6 +145,12 @@ t.test('the keyboard alone', async (t) => {
   await page.keyboard.press('Enter');
 });
 
+t.test('the offered rollback names the position that is shown, and its host', async (t) => {
+  await page.evaluate("location.hash = '#/changes?from=12'");
+  t.match(await sees('main', /Restore all/), /arctic compose rollback --to 12 --peer peer_\w{26}/);
+  await page.evaluate("location.hash = '#/map'");
+});
+
 t.test('every page: wide and light, narrow and dark', async (t) => {
   await deleteRoutingRule();
   const pages = {
