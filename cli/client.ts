@@ -4,7 +4,7 @@ import type { AnswerTo, ItemOf } from './answers.ts';
 import type { Cache } from './cache.ts';
 import type { Config, ConfigCluster } from './config.ts';
 import { type Answer, type Exchange, type Request, secured, Unreachable } from './exchange.ts';
-import { connectionFailure, type Failure, Refusal } from './failure.ts';
+import { connectionFailure, type Failure, Refusal, usageFailure } from './failure.ts';
 import { isRow } from './fields.ts';
 import { startProgress } from './progress.ts';
 import { clusterOfIdentity, type Endpoint, type Target } from './target.ts';
@@ -24,6 +24,8 @@ export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** Statuses besides 2xx that are an answer and no refusal. */
   readonly accept?: readonly number[];
+  /** Shortens the timeout. */
+  readonly timeoutMs?: number;
 }
 
 type Send<Method extends string> = <Path extends string>(
@@ -59,6 +61,11 @@ export interface Client {
   ): AsyncIterable<ItemOf<Page<Path>[Key]>>;
   /** The bytes of an endless answer; a stream that breaks is a connection failure. With a body the request is a POST. */
   open(path: string, options?: CallOptions): Promise<AsyncIterable<Uint8Array>>;
+  /**
+   * A client for another member, through the agent that answered last. It ends with this one.
+   * @throws Failure with a recovery token, which must not leave its host
+   */
+  member(peerId: string): Client;
   /** The agent that answered last. */
   readonly endpoint: () => Endpoint;
   /** The cluster of the configuration the requests speak for. */
@@ -295,6 +302,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return {
       method,
       path: withQuery(path, call.query),
+      timeoutMs: call.timeoutMs,
       headers: {
         ...headersOf(call.headers ?? {}, call.direct !== true),
         ...proof,
@@ -417,6 +425,14 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       if ('status' in answer)
         throw explain401(refusal(answer.status, parseBody(answer, answered.base), answered.base));
       return unbroken(answer);
+    },
+    member(forwardTo) {
+      if (authority.kind === 'recovery')
+        throw usageFailure('a recovery token is valid on one host only; use a credential');
+      return createClient(
+        { ...options, forwardTo, target: { cluster, endpoints: [answered], unknown: false } },
+        deps,
+      );
     },
     endpoint: () => answered,
     cluster: () => cluster,

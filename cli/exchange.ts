@@ -14,6 +14,8 @@ export interface Request {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
+  /** Shortens the timeout of the exchange. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface Answer {
@@ -131,6 +133,9 @@ export function createExchange(
   const { terminal, clock } = deps;
   const connector = openConnector(Math.min(CONNECT_MS, options.timeoutMs), options.trusting);
 
+  const timeoutOf = ({ timeoutMs = options.timeoutMs }: Request): number =>
+    Math.min(timeoutMs, options.timeoutMs);
+
   const traceRequest = (request: Request) => {
     if (!options.trace) return;
     terminal.note(`> ${request.method} ${request.base}${request.path}`);
@@ -190,7 +195,7 @@ export function createExchange(
       return result;
     } catch (error) {
       done();
-      const failure = unreachable(request.base, error, options.timeoutMs);
+      const failure = unreachable(request.base, error, timeoutOf(request));
       log(`failed (${failure.reason})`);
       throw failure;
     }
@@ -199,7 +204,7 @@ export function createExchange(
   return {
     send: (request) =>
       observed(request, async () => {
-        const answer = await readWhole(await start(request, AbortSignal.timeout(options.timeoutMs)));
+        const answer = await readWhole(await start(request, AbortSignal.timeout(timeoutOf(request))));
         return { status: answer.status, result: answer };
       }),
     open: (request) =>

@@ -149,8 +149,10 @@ export class Carriage {
 
     if (this.#gap !== undefined) return lapse(this.#gap, null, { traffic: 'unknown' });
     if (hasDeparted) return lapse('entry_removed');
-    if (this.#guardLifted && on_failure === 'reject') return lapse('guard_lifted');
-    if (this.#stopped !== undefined) return lapse('agent_stopped', this.#stopped);
+    if (this.#stopped !== undefined)
+      return this.#guardLifted && on_failure === 'reject'
+        ? lapse('guard_lifted')
+        : lapse('agent_stopped', this.#stopped);
     const failure = failureOf('firewall', 'tproxy', 'network');
     if (!this.#applied.has('firewall'))
       return failure === undefined ? lapse('agent_starting') : lapse('pass_failed', failure);

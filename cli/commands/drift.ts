@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { utcText } from '../../events/moment.ts';
-import type { Answer, ItemOf } from '../answers.ts';
+import { isPosition, utcText } from '../../events/moment.ts';
+import type { DriftOfAll } from '../../src/api/schemas/members.ts';
+import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -9,6 +11,7 @@ import { actorText } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { readBound } from '../filters.ts';
+import { askMembers, membersAmong, type Reply } from '../members.ts';
 import { notePastEnd, readMoment } from '../moment.ts';
 import { entry, programText, repairText } from '../story.ts';
 import { printable } from '../terminal.ts';
@@ -101,62 +104,90 @@ function describe(answer: Drift, { style, columns }: Context['output']): string 
   return `${lines.length === 0 ? 'No reconciler reports.' : lines.join('\n')}\n`;
 }
 
-/** `heading` stands before what people read. */
+function describeThen(answer: DriftThen, { style }: Context['output']): string {
+  const lines = [`At ${showTime(answer, 'at')} (position ${show(answer, 'position')}):`];
+  for (const row of answer.reconcilers) {
+    const state = show(row, 'state');
+    const paint =
+      state === 'matched'
+        ? style.green
+        : state === 'drifted' || state === 'failed'
+          ? style.red
+          : style.yellow;
+    const by = state === 'drifted' ? programText(row.by) : '';
+    lines.push(
+      `${show(row, 'reconciler')}: ${paint(state)}${by === '' ? '' : `, by ${by}`}`,
+      `  ${said(row, 'text')}`,
+    );
+    for (const one of row.differences)
+      lines.push(
+        `  ${said(one, 'item')}: desired ${sideText(one, 'desired')}, observed ${sideText(one, 'observed')}`,
+      );
+    const { until } = row;
+    if (until)
+      lines.push(
+        style.dim(
+          `  ${state === 'matched' ? 'until' : 'ended'} ${showTime(until, 'time')} (${show(until, 'event_id')})`,
+        ),
+      );
+  }
+  return `${lines.join('\n')}\n`;
+}
+
+interface Question {
+  readonly query: { readonly at: string } | { readonly since: string | undefined };
+  /** Undefined: every member is asked. Otherwise the name for a host that is too old to give its own. */
+  readonly host: string | undefined;
+}
+
+const describeHost = (name: string, answer: Drift | DriftThen, { output }: Context): string =>
+  `${output.style.bold(entry(`Host ${name}`, output.columns, ''))}\n${'at' in answer ? describeThen(answer, output) : describe(answer, output)}`;
+
+/** A member without differences and repairs takes one line. */
+function describeMember({ name, answer, error }: Reply<Drift | DriftThen>, context: Context): string {
+  const line = (text: string) => `${entry(`Host ${name}: ${text}`, context.output.columns, '')}\n`;
+  if (answer === null) return context.output.style.yellow(line(`unknown: ${error}`));
+  if (answer.drift || ('repaired_count' in answer && answer.repaired_count > 0))
+    return describeHost(name, answer, context).replace(/\n+(?=.)/g, '\n  ');
+  return line('at' in answer ? 'matched' : 'no difference');
+}
+
+/** Gives the exit code. `heading` stands before the text for people. */
 async function look(
   context: Context,
   client: Client,
-  since: string | undefined,
+  { query, host }: Question,
   heading = '',
-): Promise<boolean> {
-  const answer = (await client.get('/v1/drift', { query: { since } })) as Drift;
-  await context.output.either(answer, () => `${heading}${describe(answer, context.output)}`);
-  return answer.reconcilers.some((row) => row.differences.length > 0);
-}
-
-async function lookBack(context: Context, client: Client, at: string): Promise<boolean> {
-  const answer = (await client.get('/v1/drift', { query: { at } })) as DriftThen;
-  notePastEnd(context, at, answer);
-  const { style } = context.output;
-  await context.output.either(answer, () => {
-    const lines = [`At ${showTime(answer, 'at')} (position ${show(answer, 'position')}):`];
-    for (const row of answer.reconcilers) {
-      const state = show(row, 'state');
-      const paint =
-        state === 'matched'
-          ? style.green
-          : state === 'drifted' || state === 'failed'
-            ? style.red
-            : style.yellow;
-      const by = state === 'drifted' ? programText(row.by) : '';
-      lines.push(
-        `${show(row, 'reconciler')}: ${paint(state)}${by === '' ? '' : `, by ${by}`}`,
-        `  ${said(row, 'text')}`,
-      );
-      for (const one of row.differences)
-        lines.push(
-          `  ${said(one, 'item')}: desired ${sideText(one, 'desired')}, observed ${sideText(one, 'observed')}`,
-        );
-      const { until } = row;
-      if (until)
-        lines.push(
-          style.dim(
-            `  ${state === 'matched' ? 'until' : 'ended'} ${showTime(until, 'time')} (${show(until, 'event_id')})`,
-          ),
-        );
-    }
-    return `${lines.join('\n')}\n`;
-  });
-  return answer.drift;
+): Promise<number> {
+  const ask = (one: Client) => one.get('/v1/drift', { query });
+  if (host !== undefined) {
+    const answer = await ask(client);
+    if ('at' in query) notePastEnd(context, query.at, answer as DriftThen);
+    await context.output.either(
+      answer,
+      () => `${heading}${describeHost(answer.host ?? host, answer, context)}`,
+    );
+    return answer.drift ? EXIT.different : EXIT.success;
+  }
+  const { peers } = await client.get('/v1/cluster/status');
+  const members = await askMembers(client, membersAmong(peers), ask);
+  const drift = members.some(({ answer }) => answer?.drift);
+  const complete = members.every(({ answer }) => answer !== null);
+  await context.output.either(
+    { drift, complete, members } satisfies Immutable<Static<typeof DriftOfAll>>,
+    () => `${heading}${members.map((one) => describeMember(one, context)).join('')}`,
+  );
+  return drift ? EXIT.different : complete ? EXIT.success : EXIT.connection;
 }
 
 /** Goes on whatever happens to the agent: who watches wants to see it come back. */
-async function watch(context: Context, client: Client, since: string | undefined): Promise<never> {
+async function watch(context: Context, client: Client, question: Question): Promise<never> {
   /** An outage is told once, however long it lasts. */
   let silent = false;
   for (;;) {
     await sleep(WATCH_MS);
     try {
-      await look(context, client, since, `\n${utcText(context.clock.now())}\n`);
+      await look(context, client, question, `\n${utcText(context.clock.now())}\n`);
       silent = false;
     } catch (error) {
       if (!(error instanceof Failure) || error.exit !== EXIT.connection) throw error;
@@ -174,8 +205,15 @@ export const drift: Run = async (context, input) => {
   if (given !== undefined && since !== undefined)
     throw usageFailure('give either --at or --since, not both.');
   const at = given === undefined ? undefined : readMoment(context, given, 'at');
+  const all = input.flag('all');
+  if (all && isPosition(at ?? since ?? ''))
+    throw usageFailure('a position belongs to the log of one host; with --all give a time.');
   const client = await context.hostClient();
-  const differs = at === undefined ? await look(context, client, since) : await lookBack(context, client, at);
-  if (input.flag('watch')) return watch(context, client, since);
-  return differs ? EXIT.different : EXIT.success;
+  const { peerName, base } = client.endpoint();
+  const question = {
+    query: at === undefined ? { since } : { at },
+    host: all ? undefined : (input.text('peer') ?? peerName ?? base),
+  };
+  const exit = await look(context, client, question);
+  return input.flag('watch') ? watch(context, client, question) : exit;
 };

@@ -3,6 +3,7 @@ import { momentText, utcText } from '../../events/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { accessSources, allEvents, type JoinedHistory, periodLines, withEntries } from '../entry-history.ts';
 import { usageFailure } from '../failure.ts';
 import { emptyHint, type Range, rangeText, readRange, unknownName } from '../filters.ts';
 import type { Input } from '../input.ts';
@@ -26,7 +27,10 @@ function rangeOf(context: Context, input: Input): Range {
 const endText = (event: ItemOf<History['events']>): string =>
   `${utcText(event.effective_at ?? event.time)} by ${authorText(event)}${event.effective_at ? ` (made ${utcText(event.time)})` : ''}`;
 
-function lateLines({ late, network }: History, columns: number | undefined): readonly string[] {
+function lateLines(
+  { late, network }: Pick<History, 'late' | 'network'>,
+  columns: number | undefined,
+): readonly string[] {
   if (!late) return [];
   const named = late.count + late.unexamined === 0 ? null : { ...late, joined_at: null };
   const title =
@@ -39,7 +43,7 @@ function lateLines({ late, network }: History, columns: number | undefined): rea
   return [...lateSection(named, title, columns), ...(joined ? [entry(joined, columns, '')] : [])];
 }
 
-function accessLines({ access }: History, columns: number | undefined): readonly string[] {
+function accessLines({ access }: JoinedHistory, columns: number | undefined): readonly string[] {
   if (access.length === 0) return ['  Nobody: no route led to this network.'];
   return access.flatMap((one) => [
     entry(
@@ -51,8 +55,11 @@ function accessLines({ access }: History, columns: number | undefined): readonly
   ]);
 }
 
-function describe(answer: History, range: Range, { output: { columns, style } }: Context): string {
-  const { host, network, matches, events } = answer;
+function describe(answer: JoinedHistory, events: History['events'], range: Range, context: Context): string {
+  const { columns, style } = context.output;
+  const { network, matches } = answer;
+  const sources = accessSources(answer);
+  const host = sources.map(({ name }) => name).join(', ');
   const heading = (text: string) => style.bold(entry(text, columns, ''));
   const things = [
     ...new Set(
@@ -73,7 +80,8 @@ function describe(answer: History, range: Range, { output: { columns, style } }:
     ...(events.length === 0
       ? [`  No events.${emptyHint(range)}`]
       : events.map((event) => entry(lifeLine(event), columns))),
-    ...lateLines(answer, columns),
+    ...(network === null ? [answer] : sources).flatMap(({ late }) => lateLines({ late, network }, columns)),
+    ...periodLines(answer, context),
     '',
   ].join('\n');
 }
@@ -81,16 +89,17 @@ function describe(answer: History, range: Range, { output: { columns, style } }:
 export const history: Run = async (context, input) => {
   const range = rangeOf(context, input);
   const client = await context.hostClient();
-  const answer = await client.get('/v1/history', {
-    query: { of: input.arg(0), ...range, limit: input.number('limit') },
-  });
+  const query = { of: input.arg(0), ...range, limit: input.number('limit') };
+  const answer = await withEntries(context, client, query, await client.get('/v1/history', { query }));
+  const events = allEvents(answer, query.limit);
   const unknown = answer.network === null && answer.matches.length === 0;
-  await context.output.either(answer, () => (unknown ? '' : describe(answer, range, context)));
+  await context.output.either(answer, () => (unknown ? '' : describe(answer, events, range, context)));
   if (unknown) context.terminal.note(`Note: ${unknownName(input.arg(0), 'entity', answer)}`);
   if (answer.network !== null) noteUndated(context, answer, range.until ?? range.since);
   for (const [shown, all, what] of [
     [answer.access.length, answer.access_count, 'periods of access'],
     [answer.events.length, answer.event_count, 'events'],
+    [answer.periods.length, answer.period_count, 'periods not carried'],
   ] as const)
     if (shown < all)
       context.terminal.note(

@@ -3,6 +3,7 @@ import type { BriefService, Service } from '../answers.ts';
 import { briefServices } from '../brief-services.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { askEntries, type Checked, checkedWord } from '../entry-states.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
@@ -10,7 +11,8 @@ import { rememberNames } from '../known-names.ts';
 import { type Column, fold } from '../output.ts';
 import { noteLookalike, peerId, peerNames, serviceId } from '../resolve.ts';
 import { flagLetters, givenSettings, settingLines } from '../service-settings.ts';
-import { paintStatus, readStatus, statusWord } from '../service-status.ts';
+import { paintStatus, readStatus } from '../service-status.ts';
+import { printable } from '../terminal.ts';
 import { flowEffect, routeColumns } from './routes.ts';
 
 type Names = ReadonlyMap<string, string>;
@@ -18,7 +20,7 @@ type Names = ReadonlyMap<string, string>;
 const nameOf = (names: Names, row: BriefService, field: keyof BriefService): string =>
   names.get(show(row, field)) ?? show(row, field);
 
-const columns = (rows: readonly BriefService[], names: Names): readonly Column<BriefService>[] => [
+const columns = (rows: readonly BriefService[], names: Names): readonly Column<Checked<BriefService>>[] => [
   idColumn(rows),
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 4 },
   { title: 'SOURCE', value: (row) => nameOf(names, row, 'source_peer_id'), shrinkTo: 6 },
@@ -27,7 +29,7 @@ const columns = (rows: readonly BriefService[], names: Names): readonly Column<B
   { title: 'FLAGS', value: flagLetters },
   {
     title: 'STATUS',
-    value: statusWord,
+    value: checkedWord,
     paint: paintStatus,
   },
 ];
@@ -50,12 +52,8 @@ export const list: Run = async (context, input) => {
       'service',
       rows.map((row) => show(row, 'name')),
     );
-  const human = context.output.format === 'table' && rows.length > 0;
-  await context.output.table(
-    rows,
-    columns(rows, human ? await peerNames(client) : new Map()),
-    'No services.',
-  );
+  const checked = await askEntries<BriefService>(context, client, rows);
+  await context.output.table(checked.rows, columns(rows, checked.names), 'No services.');
   return EXIT.success;
 };
 
@@ -134,7 +132,13 @@ function tunnelTo(row: Service): readonly (readonly [string, string])[] {
 const MOST_ROUTES = 20;
 
 /** The settings, the live state, a line for each reconciler, and the routes. */
-function describe(row: Service, names: Names, { output, terminal }: Context): string {
+function describe(
+  own: Service & Partial<Checked<Service>>,
+  names: Names,
+  { output, terminal }: Context,
+): string {
+  const far = own.entry?.is_local === false ? own.entry : undefined;
+  const row = { ...own, ...far?.state };
   const fields: (readonly [string, string])[] = [
     ['ID', show(row, 'id')],
     ...settingLines(row, names),
@@ -142,6 +146,8 @@ function describe(row: Service, names: Names, { output, terminal }: Context): st
     ...carriedBy(row),
     ...tunnelTo(row),
   ];
+  if (far?.error)
+    fields.push(['Carried By', printable(`unknown: no answer from the entry, ${far.name}: ${far.error}`)]);
   if (row.requires_interface)
     fields.push(
       ['Interface', show(row, 'interface_name')],
@@ -149,16 +155,19 @@ function describe(row: Service, names: Names, { output, terminal }: Context): st
       ['Interface IPv6', show(row, 'interface_ipv6_cidr')],
     );
   fields.push(['Created', showTime(row, 'created_at')], ['Updated', showTime(row, 'updated_at')]);
-  const status = readStatus(row.status);
-  const lines = status.map(
-    ({ reconciler, state, reason }) =>
-      `  ${reconciler}: ${paintStatus(state, output.style)}${reasonText(reason, output.columns, reconciler.length + state.length)}\n`,
-  );
+  const section = (title: string, { status }: Pick<Service, 'status'>): string => {
+    const lines = readStatus(status).map(
+      ({ reconciler, state, reason }) =>
+        `  ${reconciler}: ${paintStatus(state, output.style)}${reasonText(reason, output.columns, reconciler.length + state.length)}\n`,
+    );
+    return `\n${output.style.bold(printable(title))}\n${lines.join('') || '  -\n'}`;
+  };
   const routes = terminal.stdoutIsTerminal ? row.routes.slice(0, MOST_ROUTES) : row.routes;
   const more = row.routes.length - routes.length;
   return [
     output.renderFields(fields),
-    `\n${output.style.bold('Status:')}\n${lines.length === 0 ? '  -\n' : lines.join('')}`,
+    far?.state ? section(`Status at the entry, ${far.name}:`, far.state) : '',
+    section(far ? 'Status on the asked host:' : 'Status:', own),
     `\n${output.style.bold('Routes:')}\n`,
     routes.length === 0 ? '  none\n' : output.renderTable(routes, routeColumns),
     more === 0 ? '' : `${more} more in 'arctic routes list --service ${row.id}'\n`,
@@ -168,9 +177,10 @@ function describe(row: Service, names: Names, { output, terminal }: Context): st
 export const get: Run = async (context, input) => {
   const client = await context.client();
   const id = await serviceId(input.arg(0), client);
-  const row = await client.get(`/v1/services/${encodeURIComponent(id)}`);
-  const names: Names = context.output.format === 'table' ? await peerNames(client) : new Map();
-  await context.output.either(row, () => describe(row, names, context));
+  const { rows, names } = await askEntries(context, client, [
+    await client.get(`/v1/services/${encodeURIComponent(id)}`),
+  ]);
+  for (const row of rows) await context.output.either(row, () => describe(row, names, context));
   return EXIT.success;
 };
 

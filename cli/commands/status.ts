@@ -1,18 +1,33 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { utcText } from '../../events/moment.ts';
+import { isPosition, utcText } from '../../events/moment.ts';
+import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../brief-services.ts';
+import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
+import { checkedWord, joinEntries } from '../entry-states.ts';
 import { remarksText } from '../event-line.ts';
-import { Refusal } from '../failure.ts';
+import { Refusal, usageFailure } from '../failure.ts';
 import { readBound } from '../filters.ts';
+import { askMembers, membersAmong, type Reply } from '../members.ts';
 import { statusWord } from '../service-status.ts';
 import { carriageText, entry, repairText } from '../story.ts';
 
 type Cluster = Answer<'GET /v1/cluster/status'>;
+type Activity = Answer<'GET /v1/activity'>;
+
+/** The answers of one host. */
+interface Report {
+  readonly cluster: Cluster;
+  readonly services: readonly BriefService[] | Refusal;
+  readonly activity: Activity | Refusal;
+}
+
+/** The asked host, and with --all every other member. */
+type Hosts = readonly Reply<Report>[];
 
 interface Section {
   readonly title: string;
@@ -42,34 +57,105 @@ const refused = (title: string, { message }: Refusal): Section => ({
   more: 'status | less',
 });
 
-function peerSection({ peers }: Cluster): Section {
-  const others = peers.filter(({ is_local, state }) => !is_local && state !== 'left' && state !== 'removed');
-  const entries = ['unreachable', 'pending', 'active'].flatMap((state) => {
-    const names = others.filter((peer) => peer.state === state).map(({ name }) => name);
+/** One line for each state that occurs: `active: london, rome`. */
+const grouped = <T extends { readonly name: string }>(
+  all: readonly T[],
+  states: readonly string[],
+  stateOf: (one: T) => string,
+): readonly string[] =>
+  states.flatMap((state) => {
+    const names = all.filter((one) => stateOf(one) === state).map(({ name }) => name);
     const shown = `${names.slice(0, 6).join(', ')}${names.length > 6 ? ` and ${names.length - 6} more` : ''}`;
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
+
+function peerSection({ peers }: Cluster): Section {
+  const others = peers.filter(({ is_local }) => !is_local);
+  const entries = grouped(others, ['unreachable', 'pending', 'active'], ({ state }) => state);
   return { title: 'Peers', entries, more: 'peers list' };
 }
 
-function serviceSection(services: readonly BriefService[], { peers, peer_id }: Cluster): Section {
+function serviceSection(services: readonly BriefService[], { peers }: Cluster, hosts: Hosts): Section {
   const name = (id: string): string => peers.find((peer) => peer.id === id)?.name ?? id;
-  const rank = (one: BriefService): number =>
-    statusWord(one) !== 'applied' ? 0 : one.source_peer_id === peer_id ? 1 : 2;
-  const entries = services
-    .toSorted((a, b) => rank(a) - rank(b))
+  const replies = hosts.map(({ answer, error, ...member }): Reply<readonly BriefService[]> => {
+    if (answer === null) return { ...member, answer, error };
+    const { services } = answer;
+    return services instanceof Refusal
+      ? { ...member, answer: null, error: services.message }
+      : { ...member, answer: services, error: null };
+  });
+  const asked = new Set(hosts.map(({ peer_id }) => peer_id));
+  const entries = joinEntries(services, replies)
     .map((one) => {
       const source = name(one.source_peer_id);
-      const way = rank(one) < 2 ? carriageText(one) : `state: ask --peer ${source}`;
-      return `${one.name}: ${source} -> ${name(one.target_peer_id)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`;
-    });
+      const { state } = one.entry;
+      const isAsked = asked.has(one.source_peer_id);
+      const isWell = (isAsked ? checkedWord(one) : statusWord(one)) === 'applied';
+      const way =
+        state || statusWord(one) !== 'applied'
+          ? carriageText(state && statusWord(one) !== 'failed' ? { ...one, ...state } : one)
+          : isAsked
+            ? `state unknown: no answer from ${source}`
+            : `state: ask --peer ${source}, or --all`;
+      return {
+        rank: isWell ? 2 - Number(isAsked) : 0,
+        text: `${one.name}: ${source} -> ${name(one.target_peer_id)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`,
+      };
+    })
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ text }) => text);
   return { title: 'Services', entries, more: 'services list' };
 }
 
-function activitySections(activity: Answer<'GET /v1/activity'>, now: number): readonly Section[] {
+/** With several hosts, each entry names its own. */
+const labelOf = (hosts: Hosts, name: string): string => (hosts.length > 1 ? `on ${name}: ` : '');
+
+const problemsOf = ({ cluster }: Report) => cluster.conditions.filter(({ severity }) => severity !== 'info');
+
+function problemSection(hosts: Hosts): Section {
+  const silent = hosts.flatMap(({ name, error }) =>
+    error === null ? [] : `no answer from ${name}: ${error}`,
+  );
+  const found = hosts.flatMap(({ name, answer }) =>
+    (answer === null ? [] : problemsOf(answer)).map(
+      ({ severity, text }) => `${severity}: ${labelOf(hosts, name)}${text}`,
+    ),
+  );
+  return {
+    title: 'Problems',
+    entries: [...silent, ...found],
+    more: hosts.length > 1 ? 'status --all | less' : 'doctor',
+  };
+}
+
+function hostSection(hosts: Hosts): Section {
+  const stateOf = ({ answer }: Hosts[number]): string =>
+    answer === null ? 'no answer' : problemsOf(answer).length > 0 ? 'with problems' : 'well';
+  return {
+    title: 'Members',
+    entries: grouped(hosts, ['no answer', 'with problems', 'well'], stateOf),
+    more: 'peers list',
+  };
+}
+
+function activitySections(activity: Activity, hosts: Hosts, now: number): readonly Section[] {
   const short = (time: string): string =>
     utcText(time).replace(utcText(now).slice(0, 11), '').replace(' UTC', '');
   const since = `since ${short(activity.since)} UTC`;
+  const [repairs, unread] = [[] as { time: string; text: string }[], [] as string[]];
+  let count = 0;
+  for (const { name, answer } of hosts) {
+    const label = labelOf(hosts, name);
+    if (answer === null) unread.push(`${label}unknown`);
+    else if (answer.activity instanceof Refusal)
+      unread.push(`${label}not available: ${answer.activity.message}`);
+    else {
+      count += answer.activity.repaired_count;
+      for (const one of answer.activity.repaired)
+        repairs.push({ time: one.found_at, text: `${label}${repairText(one)}` });
+    }
+  }
+  if (hosts.length > 1) repairs.sort((a, b) => b.time.localeCompare(a.time));
   return [
     {
       title: `Changes ${since}`,
@@ -83,9 +169,9 @@ function activitySections(activity: Answer<'GET /v1/activity'>, now: number): re
     },
     {
       title: `Drift repaired ${since}`,
-      entries: activity.repaired.map((one) => `${short(one.found_at)} ${repairText(one)}`),
-      count: activity.repaired_count,
-      more: 'drift',
+      entries: [...repairs.map(({ time, text }) => `${short(time)} ${text}`), ...unread],
+      count: count + unread.length,
+      more: hosts.length > 1 ? 'drift --all' : 'drift',
     },
   ];
 }
@@ -119,39 +205,54 @@ function layOut(head: string, sections: readonly Section[], { output: { columns,
   return `${[top, ...lines].join('\n')}\n`;
 }
 
-export const status: Run = async (context, input) => {
-  const since = readBound(context, input, 'since');
-  const client = await context.hostClient();
+async function reportOf(client: Client, since: string | undefined): Promise<Report> {
   const cluster = await client.get('/v1/cluster/status');
   const [services, activity] = await Promise.all([
     orRefusal(briefServices(client)),
     orRefusal(client.get('/v1/activity', { query: { since } })),
   ]);
-  const answer: Immutable<Static<typeof Status>> = {
-    cluster,
-    services: services instanceof Refusal ? null : services,
-    activity: activity instanceof Refusal ? null : activity,
-  };
+  return { cluster, services, activity };
+}
+
+const asJson = ({ cluster, services, activity }: Report): Immutable<Static<typeof Status>> => ({
+  cluster,
+  services: services instanceof Refusal ? null : services,
+  activity: activity instanceof Refusal ? null : activity,
+});
+
+export const status: Run = async (context, input) => {
+  const since = readBound(context, input, 'since');
+  const all = input.flag('all');
+  if (all && isPosition(since ?? ''))
+    throw usageFailure('a position belongs to the log of one host; with --all give a time.');
+  const client = await context.hostClient();
+  const own = await reportOf(client, since);
+  const { cluster, services, activity } = own;
+  const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
+  const hosts = await askMembers(client, members, async (far, { is_local }) =>
+    is_local ? own : reportOf(far, since),
+  );
+  const answers: Immutable<Static<typeof StatusOfAll>['members']> = hosts.map((one) => ({
+    ...one,
+    answer: one.answer && asJson(one.answer),
+  }));
   const now = context.clock.now();
   const host = cluster.peers.find(({ is_local }) => is_local);
-  const problems = cluster.conditions.filter(({ severity }) => severity !== 'info');
-  await context.output.either(answer, () =>
+  await context.output.either({ ...asJson(own), ...(all && { members: answers }) }, () =>
     layOut(
       `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`,
       [
-        {
-          title: 'Problems',
-          entries: problems.map(({ severity, text }) => `${severity}: ${text}`),
-          more: 'doctor',
-        },
-        peerSection(cluster),
-        services instanceof Refusal ? refused('Services', services) : serviceSection(services, cluster),
+        problemSection(hosts),
+        all ? hostSection(hosts) : peerSection(cluster),
+        services instanceof Refusal
+          ? refused('Services', services)
+          : serviceSection(services, cluster, hosts),
         ...(activity instanceof Refusal
           ? [refused('Changes and drift', activity)]
-          : activitySections(activity, now)),
+          : activitySections(activity, hosts, now)),
       ],
       context,
     ),
   );
-  return EXIT.success;
+  return hosts.every(({ error }) => error === null) ? EXIT.success : EXIT.connection;
 };

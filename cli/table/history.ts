@@ -30,6 +30,12 @@ export const EFFECTIVE: Flag = {
   type: 'boolean',
   summary: 'Select changes by when they took effect on the asked host, not by when they were made.',
 };
+export const ALL_MEMBERS: Flag = {
+  name: 'all',
+  type: 'boolean',
+  summary: 'Ask every member. Exit code 4 if one gives no answer.',
+};
+
 export const RECENT: Flag = { ...SINCE, summary: 'Look back to this position or time (default 1h).' };
 const ACTOR: Flag = {
   name: 'actor',
@@ -240,6 +246,7 @@ export const DRIFT: Group = {
         'service. Then lists the repairs of the last hour. With --at it reads from the log whether everything matched ' +
         `at a past time. ${TIMES}`,
       flags: [
+        ALL_MEMBERS,
         RECENT,
         { name: 'watch', type: 'boolean', summary: 'Look again every two seconds until interrupted.' },
         {
@@ -252,12 +259,18 @@ export const DRIFT: Group = {
       examples: [
         { line: 'arctic drift', says: 'look once' },
         {
+          line: 'arctic drift --all',
+          says: 'on every member; a difference outranks a silent member in the exit code',
+        },
+        {
           line: 'arctic drift --at 2026-03-01T12:00:00Z',
           says: 'did the kernel match back then, and who changed it',
         },
         { line: 'arctic drift --json', says: 'for a monitoring script' },
       ],
-      json: { anyOf: [{ api: 'Drift' }, { api: 'DriftThen' }, { lines: { api: 'Drift' } }] },
+      json: {
+        anyOf: [{ api: 'Drift' }, { api: 'DriftThen' }, { api: 'DriftOfAll' }, { lines: { api: 'Drift' } }],
+      },
       load: async () => (await import('../commands/drift.ts')).drift,
     },
   ],

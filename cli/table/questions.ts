@@ -1,5 +1,5 @@
 import type { Group } from '../command.ts';
-import { RECENT, SINCE, TIMES, UNTIL } from './history.ts';
+import { ALL_MEMBERS, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
 
 export const STATUS: Group = {
   name: 'status',
@@ -12,12 +12,13 @@ export const STATUS: Group = {
         'The first command of an incident: problems, peers, services, the changes of the last hour with their authors, ' +
         "and repaired drift. At a terminal the answer fits one screen; a pipe gets more. 'arctic doctor' adds checks " +
         `of the host and the remedies. ${TIMES}`,
-      flags: [RECENT],
+      flags: [ALL_MEMBERS, RECENT],
       examples: [
         { line: 'arctic status', says: 'this host' },
+        { line: 'arctic status --all', says: 'the whole cluster' },
         { line: 'arctic status --peer london --since yesterday', says: 'another host, further back' },
       ],
-      json: { api: 'Status' },
+      json: { anyOf: [{ api: 'Status' }, { api: 'StatusOfAll' }] },
       load: async () => (await import('../commands/status.ts')).status,
     },
   ],
@@ -67,7 +68,8 @@ export const HISTORY: Group = {
       summary: 'Tell who changed a service, route, peer, credential or network, and when.',
       description:
         'Tells the changes of one thing in sentences, also after its deletion. For a network it first lists who could ' +
-        `reach it through Arctic, and who allowed that. ${TIMES}`,
+        'reach it through Arctic, and who allowed that. For a service or network it asks the entries, and lists each ' +
+        `period in which traffic went unencrypted, was refused or was not observed. ${TIMES}`,
       args: [
         {
           name: 'THING',
@@ -90,13 +92,13 @@ export const HISTORY: Group = {
         },
       ],
       examples: [
-        { line: 'arctic history web', says: 'a service and its routes' },
+        { line: 'arctic history web', says: 'a service, its routes, and when it was not carried' },
         {
           line: 'arctic history 10.1.0.0/16 --at 2026-12-03',
           says: 'who could reach a network that day, and who allowed it',
         },
       ],
-      json: { api: 'History' },
+      json: { api: 'ClusterHistory' },
       load: async () => (await import('../commands/history.ts')).history,
     },
   ],

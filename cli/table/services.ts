@@ -41,8 +41,8 @@ export const SERVICES: Group = {
       summary: 'List the services.',
       description:
         'Lists the services. FLAGS: I own interface, T fully transparent, Q bandwidth limit. STATUS comes ' +
-        'from the queried agent: applied, pending or failed; while the target is unreachable, direct (not ' +
-        "encrypted) or refused. 'services get' gives the reason. A narrow terminal shows names without ids; " +
+        "from the service's entry: applied, pending or failed; while the target is unreachable, direct (not " +
+        "encrypted) or refused; unknown if the entry does not answer. 'services get' gives the reason. A narrow terminal shows names without ids; " +
         'every command accepts names.',
       flags: [
         {
@@ -69,16 +69,16 @@ export const SERVICES: Group = {
         { line: 'arctic services list', says: 'all services' },
         { line: 'arctic services list --source-peer london --json', says: 'those that start in London' },
       ],
-      json: { api: 'Service', list: true },
+      json: { api: 'CheckedService', list: true },
       load: async () => (await import('../commands/services.ts')).list,
     },
     {
       name: 'services get',
       aliases: ['services show'],
-      summary: 'Show one service, its routes and the state of each reconciler.',
+      summary: 'Show one service, its routes and its state at its entry.',
       args: [SERVICE],
       examples: [{ line: 'arctic services get web', says: 'settings, routes and status of one service' }],
-      json: { api: 'Service' },
+      json: { api: 'CheckedService' },
       load: async () => (await import('../commands/services.ts')).get,
     },
     {

@@ -164,9 +164,11 @@ const HISTORY: readonly JsonRun[] = [
   { command: 'replay', argv: put('--verify') },
   { command: 'replay', argv: put('--rebuild') },
   { command: 'status' },
+  { command: 'status', argv: put('--all') },
   { command: 'which', argv: put('10.0.0.1', '--at', '1') },
   { command: 'history', argv: put('0.0.0.0/0') },
   { command: 'drift' },
+  { command: 'drift', argv: put('--all') },
   { command: 'drift', argv: () => ['--at', new Date().toISOString()] },
   { command: 'backup', argv: file('exit.tar.gz'), host: 'exit' },
   {

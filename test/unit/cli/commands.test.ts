@@ -83,6 +83,7 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
         ? { body: { services: [service], next_cursor: 'more' } }
         : { body: { services: [{ ...service, name: 'a-rather-long-service-name' }], next_cursor: null } },
     [`GET /v1/services/${SERVICE}`]: { body: service },
+    'GET /v1/cluster/identity': { body: { peer_id: LOCAL } },
   });
   writeConfig(home, [api.url]);
 
@@ -103,7 +104,9 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
   t.match(piped.stdout, 'a-rather-long-service-name', 'nothing is cut in a pipe');
 
   const json = await home.run(['services', 'list', '--json']);
-  t.same((JSON.parse(json.stdout) as unknown[])[0], service, 'the pages as one array');
+  const [{ entry, ...first }] = JSON.parse(json.stdout);
+  t.same(first, service, 'the pages as one array');
+  t.match(entry, { name: 'london', is_local: true, state: { status: service.status } });
   const routes = await home.run(['routes', 'list', '--service', SERVICE, '-o', 'yaml']);
   t.same(parse(routes.stdout), service.routes);
   t.equal(api.asked.filter((one) => one.path === '/v1/oauth/token').length, 1, 'one token for all of them');

@@ -206,7 +206,8 @@ t.test('drift exits 7 when the kernel differs, and says since when', async (t) =
   t.equal(result.code, 7);
   t.equal(
     result.stdout,
-    `firewall: 3 differences
+    `Host london
+firewall: 3 differences
   since: 2026-11-23 05:52:34 UTC, by nft (pid 42) (evt_1)
   table 0
     desired:  present

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { createHarness } from '../api/harness.ts';
+import { agentStarted } from '../events/given-log.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(180_000);
@@ -38,6 +39,17 @@ t.test('questions about the past', async (t) => {
   await good('peers update zurich --name zürich');
   const team = await json('credentials create --name network-team');
   const night = await json('credentials create');
+  agent.log.append(
+    [
+      agentStarted,
+      {
+        type: 'reconcile.applied',
+        entity: 'reconciler:firewall',
+        data: { reconciler: 'firewall', digest: 'a'.repeat(64), position: 1, changes: 1 },
+      },
+    ],
+    { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' },
+  );
   await good('services create --name web --target-peer london');
   await good('routes add --service web --priority 100 --dest-cidr 10.2.0.0/16');
   await nextDayAs(team);
@@ -57,6 +69,9 @@ t.test('questions about the past', async (t) => {
   2026-03-01 12:00:00 UTC  service web created: sydney -> london over tcp (${by('sydney-admin')})
   2026-03-01 12:00:00 UTC  route 1 added to web: anywhere -> 10.2.0.0/16, priority 100 (${by('sydney-admin')})
   2026-03-03 12:00:00 UTC  service web changed: target peer from london to zürich (${by('=night;@shift')})
+
+Periods not carried
+  None at sydney.
 `,
     );
     t.equal(
@@ -80,7 +95,10 @@ t.test('questions about the past', async (t) => {
       /^History of route lab\/1\n.*\n.*route 1 added.*\n.*service lab deleted/,
     );
     t.match(await good('history london'), /^History of peer london\n.*peer london admitted/);
-    t.match(await run('history web -n 1'), { stdout: /^.*\n.*changed.*\n$/, stderr: 'newest 1 of 3 events' });
+    t.match(await run('history web -n 1'), {
+      stdout: /^.*\n.*changed.*\n\n/,
+      stderr: 'newest 1 of 3 events',
+    });
     t.match(await run('history WEB'), { code: 0, stderr: "Did you mean 'web'?" });
     t.match(await run('history 10.2.0.1/16'), { code: 2, stderr: 'the network is 10.2.0.0/16' });
   });

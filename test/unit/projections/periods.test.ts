@@ -215,7 +215,7 @@ t.test('outages, a stop, a suspension and the removal of the exit follow on_fail
     '40-50 refused exit_down',
     '50-55 refused agent_stopped',
     '55-60 direct guard_lifted',
-    '60-61 direct guard_lifted',
+    '60-61 direct agent_starting',
     '70-80 refused exit_down',
     '80-90 refused license_suspended',
     '100- refused exit_removed',

@@ -1,0 +1,79 @@
+/** Asks other members a question through the agent at hand, which forwards it. */
+import type { Client } from './client.ts';
+import type { Context } from './context.ts';
+import { Unreachable } from './exchange.ts';
+import { Failure } from './failure.ts';
+import { printable } from './terminal.ts';
+
+export interface Member {
+  readonly peer_id: string;
+  readonly name: string;
+  /** The client already speaks to this one. */
+  readonly is_local: boolean;
+}
+
+export type Reply<T> = Member &
+  ({ readonly answer: T; readonly error: null } | { readonly answer: null; readonly error: string });
+
+/** A TLS connection and one request over a satellite link take 2.4 s. */
+const SILENT_MS = 4_000;
+/** Bounds the connections of the forwarding agent. */
+const AT_ONCE = 64;
+
+function reasonOf({ cause, message }: Failure): string {
+  if (cause instanceof Unreachable) return cause.reason;
+  return message.replace(/^peer \S+ \(.*\) could not be reached/, 'not reachable').replace(/\.$/, '');
+}
+
+/**
+ * A cheap request finds a silent member within seconds. The question itself has the usual timeout, because a long log is no silence.
+ * The replies are in the order of `members`.
+ */
+export async function askMembers<T>(
+  client: Client,
+  members: readonly Member[],
+  ask: (client: Client, member: Member) => Promise<T>,
+): Promise<readonly Reply<T>[]> {
+  async function replyOf(member: Member): Promise<Reply<T>> {
+    try {
+      const far = member.is_local ? client : client.member(member.peer_id);
+      if (!member.is_local) await far.get('/v1/cluster/identity', { open: true, timeoutMs: SILENT_MS });
+      return { ...member, answer: await ask(far, member), error: null };
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      return { ...member, answer: null, error: reasonOf(error) };
+    }
+  }
+  const replies: Reply<T>[] = [];
+  const waiting = members.entries();
+  await Promise.all(
+    Array.from({ length: AT_ONCE }, async () => {
+      for (const [index, member] of waiting) replies[index] = await replyOf(member);
+    }),
+  );
+  return replies;
+}
+
+/** The peers that have not left and were not removed, the asked host first. */
+export const membersAmong = (
+  peers: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly is_local: boolean;
+    readonly state: string;
+  }[],
+): readonly Member[] =>
+  peers
+    .filter(({ state, is_local }) => is_local || (state !== 'left' && state !== 'removed'))
+    .map(({ id, name, is_local }) => ({ peer_id: id, name, is_local }))
+    .sort((a, b) => Number(b.is_local) - Number(a.is_local));
+
+/** `lacking`: the part of the answer that only these members have. */
+export function noteSilent(
+  { terminal }: Context,
+  replies: readonly Pick<Reply<unknown>, 'name' | 'error'>[],
+  lacking: string,
+): void {
+  for (const { name, error } of replies)
+    if (error !== null) terminal.note(printable(`Note: ${lacking} ${name} is unknown: ${error}.`));
+}
