@@ -27,12 +27,13 @@ async function arctic(host: number, ...words: string[]): Promise<string> {
     .replaceAll(/, from [\d.]+/g, '')
     .replaceAll(/event \d+/g, 'event N');
 }
-const agree = (hosts = members.map((_, index) => index)) =>
+const agree = () =>
   eventually(
     'the same state on each host',
     async () => {
-      const states = await Promise.all(hosts.map((host) => call(host, 'GET', '/v1/cluster/status')));
-      return new Set(states.map((one) => one.projection_digest)).size === 1;
+      const states = await Promise.all(members.map((_, host) => call(host, 'GET', '/v1/cluster/status')));
+      const isActive = states.flatMap(({ peers }) => peers).every(({ state }) => state === 'active');
+      return isActive && new Set(states.map((one) => one.projection_digest)).size === 1;
     },
     90_000,
   );
@@ -99,7 +100,7 @@ t.test('replay and events list select by either time, and name the difference', 
   t.match(byEffect, /id: 2 -> 4294967298\n.*rome-admin.*\(route\.added /);
   const copy = ['--db', join(member(SYDNEY).agent.dataDir, 'arctic.db')];
   t.equal(await arctic(SYDNEY, ...diff, ...copy), byMaking, 'a database file answers alike');
-  const list = ['events', 'list', '--entity', 'payroll', '--since', during];
+  const list = ['events', 'list', '--entity', 'payroll', '--origin', 'rome', '--since', during];
   t.match(
     await arctic(SYDNEY, ...list),
     /^No events since TIME\.\nNote: .*\n {2}route 1 of payroll deleted [^\n]*\n$/,
