@@ -1,3 +1,4 @@
+import { isPosition } from '../moment.ts';
 import {
   type AuditLine,
   EVENT_FIELD,
@@ -79,6 +80,7 @@ function isWhole(line: AuditLine): boolean {
         isObject(line.keys) &&
         isFilter(line.filter) &&
         typeof line.exporter === 'string' &&
+        isTime(line.exported_at) &&
         (line.forks === undefined || isForks(line.forks))
       );
     case 'left_out':
@@ -129,11 +131,16 @@ export const isExtent = ({ covers, late, late_count, unheard }: Extent): boolean
   late.every((one) => areTexts(one.text, one.origin, one.made_at, one.arrived_at)) &&
   unheard.every((one) => areTexts(one.peer_id, one.name, one.last_heard_at ?? ''));
 
+const isTime = (value: unknown): boolean => typeof value === 'string' && !Number.isNaN(Date.parse(value));
+
+const isBound = (value: unknown): boolean =>
+  value === null || isTime(value) || (typeof value === 'string' && isPosition(value));
+
 export function isFilter(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const { since, until, types, actor } = value as Readonly<Record<string, unknown>>;
   const listed = types === null || (Array.isArray(types) && types.every((one) => typeof one === 'string'));
-  return listed && [since, until, actor].every((one) => one === null || typeof one === 'string');
+  return listed && [since, until].every(isBound) && (actor === null || typeof actor === 'string');
 }
 
 const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null;

@@ -22,8 +22,10 @@ import { Annotations, summaryRows } from './report-summary.ts';
 
 /** Stands between the sentence of an event and a remark on it. */
 export const MARK = ' -- ';
+/** Characters handed over at once: some forty rows, whose remarks take a few milliseconds to look up. */
+const PIECE = 12 * 1024;
 
-/** The text of a report, one piece for each page of the log. Without `annotator` it is the report that v1.5.0 writes. */
+/** The text of a report, in pieces. Without `annotator` it is the report that v1.5.0 writes. */
 export function* exportReport(
   log: AuditSource,
   changes: ChangeReader,
@@ -61,6 +63,9 @@ export function* exportReport(
         remarks.length === 0
           ? spreadsheetRow(cellsOf(row))
           : annotation({ ...row, Event: [row.Event, ...remarks].join(MARK) });
+      if (piece.length < PIECE) continue;
+      yield piece;
+      piece = '';
     }
     yield piece;
   }
