@@ -2,6 +2,8 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
+import { Compile } from 'typebox/compile';
+import { AUDITED_SERIES } from '../../../cli/json/history.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { openLog } from '../../../events/log/log.ts';
 import { atOnce } from '../../../events/slices.ts';
@@ -219,7 +221,10 @@ t.test('exports and reports across a partition', async (t) => {
       code: 0,
       stdout: /2 events of its period, which arrived after it was written/,
     });
-    await good('audit verify ./2.csv ./1.csv --against ./all.jsonl');
+    for (const files of ['./2.csv ./1.csv --against ./all.jsonl', './1.jsonl ./2.jsonl']) {
+      const verdict = JSON.parse((await good(`audit verify ${files} --json`)).stdout);
+      t.same([...Compile(AUDITED_SERIES).Errors(verdict)], [], 'the JSON is as published');
+    }
     t.match(await run('audit verify ./report.csv ./2.csv --against ./all.jsonl'), {
       code: 1,
       stdout: 'overlap',
