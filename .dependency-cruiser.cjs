@@ -46,6 +46,9 @@ const ROOMS = {
 /** Composition roots: the agent with its process, and the two short jobs done in its place while it does not run. */
 const AGENT = '^src/(agent/(agent|binaries|process)|host/(cleanup|inspection))\\.ts$';
 const AGENT_COMMAND = '^cli/commands/agent\\.ts$';
+/** The API's questions on a copied database, and the one file that loads them. */
+const OFFLINE = '^src/api/offline\\.ts$';
+const OFFLINE_USER = '^cli/offline-exchange\\.ts$';
 const ADDON = '^src/native/addon\\.ts$';
 
 const within = (place) => (place.endsWith('.ts') ? `^${place.replaceAll('.', '\\.')}$` : `^${place}/`);
@@ -64,7 +67,7 @@ const SLICES = 'events/slices.ts';
 
 const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
   const from = { path: within(room) };
-  const open = [room, SLICES, ...allowed].map(within).concat(room === 'cli' ? [AGENT] : []);
+  const open = [room, SLICES, ...allowed].map(within).concat(room === 'cli' ? [AGENT, OFFLINE] : []);
   return [
     {
       name: `room-${room.replace('/', '-')}`,
@@ -100,6 +103,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^cli/', pathNot: AGENT_COMMAND },
       to: { path: AGENT },
+    },
+    {
+      name: 'one-file-reads-offline',
+      comment: "the API's handlers are loaded only for --db, through cli/offline-exchange.ts",
+      severity: 'error',
+      from: { path: '^cli/', pathNot: OFFLINE_USER },
+      to: { path: OFFLINE },
     },
     {
       name: 'agent-command-imports-dynamically',

@@ -78,6 +78,8 @@ export type Authority =
   | { readonly kind: 'token'; readonly token: string }
   /** `again` reads the file it came from, since each start of an agent writes another; empty for a pipe, which gives it once. */
   | { readonly kind: 'recovery'; readonly token: string; readonly again: (() => string) | undefined }
+  /** The answers come from a database, which asks for no credentials. */
+  | { readonly kind: 'file' }
   /** Client credentials of the cluster in the configuration, if it has any. */
   | { readonly kind: 'cluster' };
 
@@ -427,6 +429,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       return unbroken(answer);
     },
     member(forwardTo) {
+      if (authority.kind === 'file') throw usageFailure('the file holds the log of another host');
       if (authority.kind === 'recovery')
         throw usageFailure('a recovery token is valid on one host only; use a credential');
       return createClient(

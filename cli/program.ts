@@ -4,7 +4,7 @@ import { type ErrorDetail, EXIT } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
 import { flagsOf, namesOf, parseArguments } from './arguments.ts';
 import type { Command, Group } from './command.ts';
-import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
+import { type Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
 import type { Flag } from './flag.ts';
 import { commandHelp, groupHelp, mainHelp, overview } from './help.ts';
 import { createInput, repetitionNotes } from './input.ts';
@@ -93,29 +93,32 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
   }
   const { command } = parsed;
   const { args, options } = dispatch(command, parsed.line, version);
-  const input = createInput(command.name, flagsOf(command), args, options);
   for (const note of repetitionNotes(flagsOf(command), options)) terminal.note(note);
-  const [{ createContext }, run] = await Promise.all([import('./session.ts'), command.load()]);
-  const context = await createContext(input, {
-    env,
-    terminal,
-    clock: systemClock,
-    version,
-    standalone: command.standalone === true,
-    completionScript: async (shell) =>
-      (await import('./completion-script.ts')).completionScript(shell, GROUPS),
-    manPage: async () => (await import('./man-page.ts')).manPage(GROUPS, version, readBuild().date),
-  });
-  try {
-    return await run(context, input);
-  } catch (error) {
-    // What to do about the log of an agent is no advice about a copy.
-    if (options['db'] !== undefined && error instanceof Error && 'brief' in error)
-      throw new Failure(toFailure(error).exit, String(error.brief));
-    throw error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;
-  } finally {
-    await context.close();
-  }
+  const run = async (values: Dispatch['options']): Promise<number> => {
+    const input = createInput(command.name, flagsOf(command), args, values);
+    const [{ createContext }, body] = await Promise.all([import('./session.ts'), command.load()]);
+    const context = await createContext(input, {
+      env,
+      terminal,
+      clock: systemClock,
+      version,
+      standalone: command.standalone === true,
+      database: values['db'] === undefined ? undefined : input.text('db'),
+      completionScript: async (shell) =>
+        (await import('./completion-script.ts')).completionScript(shell, GROUPS),
+      manPage: async () => (await import('./man-page.ts')).manPage(GROUPS, version, readBuild().date),
+    });
+    try {
+      return await body(context, input);
+    } catch (error) {
+      throw error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;
+    } finally {
+      await context.close();
+    }
+  };
+  return options['db'] === undefined
+    ? run(options)
+    : (await import('./database-flag.ts')).withDatabase(options, run);
 }
 
 /** A refusal of the API with the flags that were typed in the place of the fields they became. */

@@ -24,6 +24,8 @@ interface Surroundings {
   readonly version: string;
   /** The command works without the configuration. */
   readonly standalone: boolean;
+  /** The value of `--db`. */
+  readonly database: string | undefined;
   readonly completionScript: Context['completionScript'];
   readonly manPage: Context['manPage'];
 }
@@ -148,7 +150,30 @@ export async function createContext(input: Input, around: Surroundings): Promise
   };
 
   const shared = new Map<Reach, Promise<Client>>();
+  const openDatabase = async (file: string): Promise<Client> => {
+    for (const flag of ['peer', 'url'])
+      if (input.text(flag) !== undefined) throw usageFailure(`--db reads a file; leave out --${flag}.`);
+    const [{ createClient }, { openOfflineExchange }] = await Promise.all([
+      import('./client.ts'),
+      import('./offline-exchange.ts'),
+    ]);
+    const exchange = await openOfflineExchange(file, { terminal, clock });
+    const endpoints = [{ base: file, peerId: undefined, peerName: undefined }];
+    const client = createClient(
+      {
+        target: { cluster: undefined, endpoints, unknown: false },
+        config: await config(),
+        authority: { kind: 'file' },
+        forwardTo: undefined,
+        version,
+      },
+      { exchange, cache: openCache(cachePath(path)), clock, terminal, onSecured },
+    );
+    clients.push(client);
+    return client;
+  };
   const connectShared = async (reach: Reach): Promise<Client> => {
+    if (around.database !== undefined) return openDatabase(around.database);
     const peer = input.text('peer');
     if (peer === undefined) return connect(url, { reach });
     const { resolvePeer } = await import('./resolve.ts');

@@ -62,7 +62,7 @@ function lastEventText(event: Difference['last_event']): string | undefined {
 const sideText = <R extends object>(row: R, side: keyof R): string =>
   row[side] === null ? 'nothing' : said(row, side);
 
-function describe(answer: Drift, { style, columns }: Context['output']): string {
+function describe(answer: Drift, { style }: Context['output']): string {
   const lines: string[] = [];
   for (const row of answer.reconcilers) {
     const differences = row.differences;
@@ -87,9 +87,14 @@ function describe(answer: Drift, { style, columns }: Context['output']): string 
       if (last !== undefined) lines.push(style.dim(`    last event: ${last}`));
     }
   }
+  return `${lines.length === 0 ? 'No reconciler reports.' : lines.join('\n')}\n`;
+}
+
+function describeRepairs(answer: Drift | DriftThen, { style, columns }: Context['output']): string {
   // An agent of version 1.4 reports no repairs.
-  const { repaired = [], repaired_count: all = 0 } = answer;
-  if (all > 0) lines.push('', style.yellow(`Repaired since ${utcText(answer.repaired_since)}:`));
+  const { repaired = [], repaired_count: all = 0, repaired_since: since } = answer;
+  if (all === 0 || since === undefined) return '';
+  const lines = ['', style.yellow(`Repaired since ${utcText(since)}:`)];
   for (const one of repaired) {
     const took = Date.parse(one.repaired_at) - Date.parse(one.found_at);
     lines.push(
@@ -101,7 +106,7 @@ function describe(answer: Drift, { style, columns }: Context['output']): string 
   }
   if (all > repaired.length)
     lines.push(`  ... and ${all - repaired.length} more: arctic events list --type drift.found`);
-  return `${lines.length === 0 ? 'No reconciler reports.' : lines.join('\n')}\n`;
+  return `${lines.join('\n')}\n`;
 }
 
 function describeThen(answer: DriftThen, { style }: Context['output']): string {
@@ -141,13 +146,13 @@ interface Question {
 }
 
 const describeHost = (name: string, answer: Drift | DriftThen, { output }: Context): string =>
-  `${output.style.bold(entry(`Host ${name}`, output.columns, ''))}\n${'at' in answer ? describeThen(answer, output) : describe(answer, output)}`;
+  `${output.style.bold(entry(`Host ${name}`, output.columns, ''))}\n${'at' in answer ? describeThen(answer, output) : describe(answer, output)}${describeRepairs(answer, output)}`;
 
 /** A member without differences and repairs takes one line. */
 function describeMember({ name, answer, error }: Reply<Drift | DriftThen>, context: Context): string {
   const line = (text: string) => `${entry(`Host ${name}: ${text}`, context.output.columns, '')}\n`;
   if (answer === null) return context.output.style.yellow(line(`unknown: ${error}`));
-  if (answer.drift || ('repaired_count' in answer && answer.repaired_count > 0))
+  if (answer.drift || (answer.repaired_count ?? 0) > 0)
     return describeHost(name, answer, context).replace(/\n+(?=.)/g, '\n  ');
   return line('at' in answer ? 'matched' : 'no difference');
 }
@@ -206,6 +211,8 @@ export const drift: Run = async (context, input) => {
     throw usageFailure('give either --at or --since, not both.');
   const at = given === undefined ? undefined : readMoment(context, given, 'at');
   const all = input.flag('all');
+  if (input.text('db') !== undefined && (all || input.flag('watch')))
+    throw usageFailure(`--db reads a file; leave out --${all ? 'all' : 'watch'}.`);
   if (all && isPosition(at ?? since ?? ''))
     throw usageFailure('a position belongs to the log of one host; with --all give a time.');
   const client = await context.hostClient();

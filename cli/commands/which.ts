@@ -19,6 +19,7 @@ const REASONS = {
 function describe(
   { host, address, from, at, past, late, period, now, service, local }: Which,
   time: number,
+  isLive: boolean,
   columns: number | undefined,
 ): string {
   const { route, others, other_count } = past ?? now;
@@ -49,7 +50,7 @@ function describe(
       `This is the state that ${host} had then. By when changes were made, the answer differs in:`,
       columns,
     ),
-    heading(`Now: ${way}`),
+    ...(isLive ? [heading(`Now: ${way}`)] : []),
     '',
   ].join('\n');
 }
@@ -58,7 +59,9 @@ export const which: Run = async (context, input) => {
   const query = { address: input.arg(0), from: input.text('from'), at: readBound(context, input, 'at') };
   const client = await context.hostClient();
   const answer = await client.get('/v1/which', { query });
-  await context.output.either(answer, () => describe(answer, context.clock.now(), context.output.columns));
+  await context.output.either(answer, () =>
+    describe(answer, context.clock.now(), input.text('db') === undefined, context.output.columns),
+  );
   noteUndated(context, answer, query.at);
   return EXIT.success;
 };

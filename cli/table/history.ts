@@ -1,12 +1,12 @@
 import { PROJECTION_NAMES } from '../../projections/projection-names.ts';
 import type { Flag, Group } from '../command.ts';
 
-const DB: Flag = {
+export const DB: Flag = {
   name: 'db',
   type: 'text',
   value: 'FILE',
   summary:
-    'Read this database (a copy of arctic.db, with arctic.db-wal beside it) instead of asking an agent.',
+    'Read this backup, or this copy of arctic.db with arctic.db-wal beside it, instead of asking an agent.',
   completes: 'file',
 };
 
@@ -88,6 +88,7 @@ export const EVENTS: Group = {
           value: 'N',
           summary: 'At most this many (default: all).',
         },
+        DB,
       ],
       examples: [
         { line: 'arctic events list --entity web --since 2h', says: 'recent events of a service' },
@@ -101,6 +102,7 @@ export const EVENTS: Group = {
       aliases: ['events show'],
       summary: 'Show one event in full.',
       args: [{ name: 'EVENT', required: true, summary: 'Position in the log, or event id (evt_...).' }],
+      flags: [DB],
       examples: [
         { line: 'arctic events get 4711', says: "the event at a position of 'arctic events list'" },
         {
@@ -255,6 +257,7 @@ export const DRIFT: Group = {
           value: 'WHEN',
           summary: 'Whether kernel and engines matched at this position or time.',
         },
+        DB,
       ],
       examples: [
         { line: 'arctic drift', says: 'look once' },
@@ -330,7 +333,7 @@ export const AUDIT: Group = {
           name: 'key',
           type: 'text',
           value: 'FILE',
-          summary: 'With --db: seal with this peer.key.',
+          summary: 'With --db: seal with this peer.key. A backup brings its own.',
           completes: 'file',
         },
       ],

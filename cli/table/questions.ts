@@ -1,5 +1,5 @@
 import type { Group } from '../command.ts';
-import { ALL_MEMBERS, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
+import { ALL_MEMBERS, DB, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
 
 export const STATUS: Group = {
   name: 'status',
@@ -48,6 +48,7 @@ export const WHICH: Group = {
           value: 'WHEN',
           summary: 'Use the routes that were in force on the host at this position or time.',
         },
+        DB,
       ],
       examples: [
         { line: 'arctic which 10.2.0.10', says: 'where this traffic goes' },
@@ -90,6 +91,7 @@ export const HISTORY: Group = {
           value: 'N',
           summary: 'Only the newest N entries (default 200).',
         },
+        DB,
       ],
       examples: [
         { line: 'arctic history web', says: 'a service, its routes, and when it was not carried' },

@@ -9,8 +9,10 @@ import type {
 } from 'fastify';
 import type { ClientId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
+import type { Log, LogReader } from '../../events/log/contract.ts';
 import { atOnce, type Work } from '../../events/slices.ts';
 import type { Directory } from '../../projections/directory.ts';
+import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
 import type { CommandRequest } from '../commands/execute.ts';
 import type { Scope } from '../commands/scopes.ts';
@@ -62,6 +64,12 @@ export interface ApiContext extends ApiDeps {
   readonly refusals: Refusals;
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
+}
+
+/** All that the questions about the past need. A copied database has it too (offline.ts). */
+export interface LogContext extends Pick<ApiContext, 'clock' | 'views' | 'directory'> {
+  readonly log: LogReader & Pick<Log, 'indexed'>;
+  readonly projections: Pick<Projections, 'history' | 'explainConflict' | 'contestedFields'>;
 }
 
 export const actorOf = (caller: Caller): Actor => ({

@@ -10,7 +10,7 @@ import { inSlices } from '../../events/slices.ts';
 import { endOf, lateIn, startOf } from '../../events/two-times.ts';
 import { expectTypes } from '../../events/wanted-types.ts';
 import { lossesOf } from '../../projections/losses.ts';
-import type { ApiContext, App, Caller } from './context.ts';
+import type { App, Caller, LogContext } from './context.ts';
 import { readEvents, type Selection } from './event-pages.ts';
 import type { EventRows } from './event-rows.ts';
 import type { EventStreams } from './event-stream.ts';
@@ -47,7 +47,7 @@ const ListQuery = Type.Object(
 );
 const EventParams = Type.Object({ id: EventIdField }, { additionalProperties: false });
 
-export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, streams: EventStreams): void {
+export function eventEndpoints(app: App, context: LogContext, rows: EventRows, streams?: EventStreams): void {
   const { log, views, clock } = context;
   /** A stream outlives the request that was let in, so who reads it is looked at again and again. */
   const mayGoOn = ({ clientId, expiresAt }: Caller): boolean =>
@@ -57,7 +57,7 @@ export function eventEndpoints(app: App, context: ApiContext, rows: EventRows, s
   app.get('/v1/events', { schema: { querystring: ListQuery } }, async (request, reply) => {
     const { query } = request;
     const filter = await filterOf(query, context);
-    if (request.method === 'GET' && wantsEventStream(request.headers.accept)) {
+    if (streams && request.method === 'GET' && wantsEventStream(request.headers.accept)) {
       const resumed = request.headers['last-event-id'];
       return streams.serve(reply, filter, resumeFrom(resumed, filter.after), {
         mayGoOn: () => mayGoOn(request.caller),
@@ -117,7 +117,7 @@ function resumeFrom(lastEventId: string | string[] | undefined, after: number | 
 
 async function filterOf(
   query: Type.Static<typeof ListQuery>,
-  { log, clock, directory }: ApiContext,
+  { log, clock, directory }: LogContext,
 ): Promise<Selection> {
   const types = query.type?.split(',');
   if (types !== undefined) expectTypes(types, log);
@@ -140,7 +140,7 @@ async function filterOf(
 function* lateFor(
   query: Type.Static<typeof ListQuery>,
   filter: Selection,
-  { log, clock, directory }: ApiContext,
+  { log, clock, directory }: LogContext,
 ) {
   const { since, until } = momentsIn(query, clock.now());
   const { types, actor = null, origin, entity, related } = filter;
@@ -160,7 +160,7 @@ function* lateFor(
   );
 }
 
-async function originOf(given: string, directory: ApiContext['directory']): Promise<PeerId> {
+async function originOf(given: string, directory: LogContext['directory']): Promise<PeerId> {
   const id = await directory.idOf(given, 'origin');
   if (isId(id) && id.startsWith('peer_')) return id as PeerId;
   throw new ArcticError('INVALID_REQUEST', `origin must be the name or id of a peer, not '${given}'.`, [

@@ -14,7 +14,7 @@ import type { Contested } from '../../projections/remarks.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import { routingAt, routingOf } from '../../projections/routing.ts';
 import type { Views } from '../../projections/views.ts';
-import type { ApiContext, App } from './context.ts';
+import type { ApiContext, App, LogContext } from './context.ts';
 import { clientGone } from './http/client-gone.ts';
 import { Moment, momentIn, recentIn } from './moment.ts';
 import { serviceResource } from './resources.ts';
@@ -55,11 +55,11 @@ const WhichQuery = Type.Object(
 );
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
-/** The questions of an incident or an audit, each answered in one request. */
-export function questionEndpoints(app: App, context: ApiContext): void {
-  const { log, views, directory, clock, identity, projections } = context;
+/** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
+export function questionEndpoints(app: App, context: LogContext, agent?: ApiContext): void {
+  const { log, views, directory, clock, projections } = context;
   const { nameOf } = directory;
-  const host = () => nameOf(identity.peerId) ?? identity.peerId;
+  const host = () => nameOf(log.origin) ?? log.origin;
   const contested: Contested = (event) => projections.contestedFields(event);
   const moment = (given: string | undefined, parameter: string) =>
     given === undefined ? undefined : momentIn(given, parameter, clock.now());
@@ -102,12 +102,12 @@ export function questionEndpoints(app: App, context: ApiContext): void {
     const client = query.from === undefined ? undefined : addressIn(query.from, 'from');
     if (client !== undefined && familyOf(client) !== familyOf(destination))
       throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
-    const at = moment(query.at, 'at');
+    const at = moment(query.at, 'at') ?? (agent ? undefined : { position: log.head });
     const until = at && momentText(at, 'last');
     const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
     const lookUpIn = (state: Views) =>
       inSlices(
-        lookUpRoute(state, identity.peerId, { destination, source: client }, context.networks()),
+        lookUpRoute(state, log.origin, { destination, source: client }, agent?.networks() ?? []),
         source.history.signal,
       );
     if (at !== undefined) await log.indexed();
@@ -126,7 +126,7 @@ export function questionEndpoints(app: App, context: ApiContext): void {
       ...then,
       period: period ? namedPeriod(log, nameOf, period) : null,
       now: routingOf(source, found, head, contested),
-      service: found.winner ? brief(serviceResource(context, found.winner.service)) : null,
+      service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
     };
   });

@@ -165,13 +165,13 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     clusterEndpoints(routes, context);
     eventEndpoints(routes, context, rows, streams);
     replayEndpoints(routes, context);
-    driftEndpoints(routes, context);
+    driftEndpoints(routes, context, deps.reconcilers);
     trafficEndpoints(routes, context);
     auditEndpoints(routes, context);
     timelineEndpoints(routes, context, sampler);
     consoleEndpoints(routes, context);
     consoleLinkEndpoints(routes, context);
-    questionEndpoints(routes, context);
+    questionEndpoints(routes, context, context);
     peerSideEndpoints(routes, context);
     openApiEndpoints(routes, options.version, described);
   });

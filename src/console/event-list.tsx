@@ -112,7 +112,7 @@ export function EventList({
         <button type="button" onClick={() => save('/v1/timeline/export', filter, 'arctic-events.csv')}>
           Export CSV
         </button>
-        {!only && api.may('admin') && (
+        {!only && api.may('audit.read') && (
           <button
             type="button"
             title="All events of this period, without the license, for 'arctic audit verify'"

@@ -164,6 +164,7 @@ const HISTORY: readonly JsonRun[] = [
   { command: 'replay', argv: put('--verify') },
   { command: 'replay', argv: put('--rebuild') },
   { command: 'status' },
+  { command: 'console' },
   { command: 'status', argv: put('--all') },
   { command: 'which', argv: put('10.0.0.1', '--at', '1') },
   { command: 'history', argv: put('0.0.0.0/0') },

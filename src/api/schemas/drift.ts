@@ -110,6 +110,8 @@ export const DriftThen = Type.Object(
     at: Time,
     position: Type.Integer({ minimum: 0, description: 'The newest event of this log by then.' }),
     drift: Type.Boolean(),
+    // Only `arctic drift --db` gives these, for the end of the file.
+    ...Type.Partial(Type.Object({ repaired_since: Time, ...RepairedFields })).properties,
     reconcilers: Type.Array(
       Type.Object(
         {

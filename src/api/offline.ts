@@ -1,0 +1,79 @@
+/** The API's questions about the past, answered from a database without an agent. Nothing listens, and nothing is written. */
+import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
+import Fastify from 'fastify';
+import type { Clock } from '../../events/clock.ts';
+import { ArcticError } from '../../events/errors.ts';
+import { LogError } from '../../events/log/errors.ts';
+import { openLogReader } from '../../events/log/log.ts';
+import { createDirectory } from '../../projections/directory.ts';
+import { contestedFields, explainConflict } from '../../projections/explain.ts';
+import { foldAt } from '../../projections/past.ts';
+import type { LogContext } from './context.ts';
+import { driftEndpoints } from './drift.ts';
+import { errorBody } from './error-answers.ts';
+import { createEventRows } from './event-rows.ts';
+import { eventEndpoints } from './events.ts';
+import { questionEndpoints } from './questions.ts';
+import { validatorCompiler } from './validation.ts';
+
+export interface OfflineApi {
+  readonly host: string;
+  readonly position: number;
+  /** When the last event was recorded, ms since the epoch; undefined for an empty log. */
+  readonly endedAt: number | undefined;
+  /** Rejects if the log is damaged. */
+  get(url: string): Promise<{ readonly status: number; readonly text: string }>;
+  close(): Promise<void>;
+}
+
+/** Folds the whole log first. Throws LogError. */
+export async function openOfflineApi(path: string, clock: Clock): Promise<OfflineApi> {
+  const reader = openLogReader({ path });
+  // An agent may be writing to the file, so the head is read once.
+  const log = { ...reader, indexed: async () => {} };
+  const { fold: views } = await foldAt(log, { position: log.head }).catch((error: unknown) => {
+    reader.close();
+    throw error;
+  });
+  const context: LogContext = {
+    log,
+    views,
+    clock,
+    directory: createDirectory(log, views),
+    projections: {
+      history: log,
+      explainConflict: (event) => explainConflict(views, event),
+      contestedFields: (event) => contestedFields(views, event),
+    },
+  };
+
+  const app = Fastify().withTypeProvider<TypeBoxTypeProvider>();
+  let fault: unknown;
+  app.setValidatorCompiler(validatorCompiler);
+  app.setErrorHandler((error, _, reply) => {
+    if (error instanceof ArcticError && !(error instanceof LogError))
+      return reply.code(error.status).send(errorBody(error));
+    fault = error;
+    return reply.code(500).send();
+  });
+  eventEndpoints(app, context, createEventRows(context));
+  questionEndpoints(app, context);
+  driftEndpoints(app, context);
+  // Commands read only names from these two lists.
+  app.get('/v1/peers', () => ({
+    peers: views.peers.list().map(({ id, name, membership }) => ({ id, name, state: membership })),
+  }));
+  app.get('/v1/services', () => ({ services: views.services.list().map(({ id, name }) => ({ id, name })) }));
+
+  return {
+    host: context.directory.nameOf(log.origin) ?? log.origin,
+    position: log.head,
+    endedAt: log.recordedAt(log.head),
+    async get(url) {
+      const { statusCode, body } = await app.inject(url);
+      if (fault !== undefined) throw fault;
+      return { status: statusCode, text: body };
+    },
+    close: () => app.close().finally(() => reader.close()),
+  };
+}
