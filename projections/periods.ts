@@ -81,7 +81,9 @@ function* runs(log: PeriodLog, after: Position): Pages {
   const gapBefore = (end: AnyEvent | undefined): Step[] => {
     const gap = gapBetween(log, begin, end);
     if (gap === undefined) return [];
-    const reached = Math.min(log.positionAt(gap.from), (end?.position ?? Number.POSITIVE_INFINITY) - 1);
+    const last = (end === undefined ? log.head : end.position - 1) as Position;
+    // Most gaps hold no event, which spares the search.
+    const reached = (log.recordedAt(last) ?? 0) <= gap.from ? last : Math.min(last, log.positionAt(gap.from));
     // Behind the damped events of that position.
     const position = (Math.max(reached, begin?.position ?? 0) + 0.9999) as Position;
     return [{ position, ms: gap.from, gap }];

@@ -62,6 +62,11 @@ export function createFailover(deps: FailoverDeps): Recurring & { readonly detou
 
   function review(): void {
     const { entries } = projections.desired('tproxy');
+    const refusing = new Set(
+      projections
+        .desired('firewall')
+        .services.flatMap((one) => (one.on_failure === 'reject' ? one.service_id : [])),
+    );
     const tcpReasons = outages.review();
     const tunnelReason = tunnels.review(new Set(entries.flatMap(exitsOfEntry)));
     const since = isoTime(clock.now());
@@ -83,7 +88,10 @@ export function createFailover(deps: FailoverDeps): Recurring & { readonly detou
           if (outage !== undefined) known.set(keyOf(plane, exit), outage);
         }
       const used = detours.current().get(service_id);
-      const paths = choosePaths(exits, used, (plane, exit) => known.get(keyOf(plane, exit)));
+      const chosen = choosePaths(exits, used, (plane, exit) => known.get(keyOf(plane, exit)));
+      // A service with `reject` is never bypassed, so it is carried as soon as its exit answers.
+      const isBack = refusing.has(service_id) && outages.answers(chosen.tcp.exit);
+      const paths = isBack ? { ...chosen, tcp: { ...chosen.tcp, fault: null } } : chosen;
       events.push(...switches(service_id, exits[0], used, paths));
       if (isDetour(paths.tcp) || isDetour(paths.tunnel)) next.set(service_id, paths);
     }

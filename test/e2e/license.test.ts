@@ -172,6 +172,13 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     t.equal(replaced.status, 200, replaced.text);
     await inState('valid');
     await eventually('the rules are back', redirected);
+    const { services } = (await call('GET', '/v1/services')).json<{ services: { id: string }[] }>();
+    const history = await call('GET', `/v1/history?of=${services[0]?.id}`);
+    const { periods } = history.json<{ periods: { cause: string }[] }>();
+    t.match(
+      periods.find(({ cause }) => cause === 'license_suspended'),
+      { traffic: 'direct', until: String },
+    );
     const third = await call('POST', '/v1/services', serviceBody('third'));
     t.equal(third.status, 201, `the wider caps count: ${third.text}`);
     await eventually('and the other agent has it', async () =>

@@ -13,6 +13,8 @@ export interface OutagesDependencies {
 export interface Outages {
   /** Call once a second. For each service that enters here, the fault of each exit; null if it can take connections. */
   review(): ReadonlyMap<string, Readonly<Record<string, string | null>>>;
+  /** As of the last review the peer takes connections, although it may not be trusted yet. */
+  answers(peerId: string): boolean;
 }
 
 /**
@@ -98,6 +100,7 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
   }
 
   return {
+    answers: (peerId) => peers.get(peerId)?.answersSince !== undefined,
     review() {
       const { entries, peers: known } = engine.configured();
       const { carriers } = engine.stats();

@@ -29,7 +29,7 @@ function createWorld({ answersProbes = true } = {}) {
   const projections = createProjections({ localPeer: here }, { log, clock });
   projections.start();
 
-  const down = { tcp: new Set<string>(), udp: new Set<string>() };
+  const down = { tcp: new Set<string>(), udp: new Set<string>(), answering: new Set<string>() };
   const heardAt = new Map<PeerId, number>();
   const answers = new Map<string, number>();
   const line = { probes: 0, passesOneIn: 1 };
@@ -54,6 +54,7 @@ function createWorld({ answersProbes = true } = {}) {
     clock,
     projections,
     outages: {
+      answers: (exit) => down.answering.has(exit),
       review: () =>
         new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
     },
@@ -100,7 +101,21 @@ t.test('an unreachable exit is bypassed, its tunnel only once that is silent too
   await clock.advance(5_000);
   t.strictSame(bypassed(), { tcp: [], udp: [] });
   t.equal(desired.digest('firewall'), digest);
-  t.strictSame(events, ['service.reachable', 'service.reachable', 'tunnel.resumed']);
+  // TCP is back before the tunnel has given its three answers.
+  const [back, silent, up] = ['service.reachable', 'service.tunnel_down', 'service.tunnel_up'];
+  t.strictSame(events, [back, silent, back, silent, up, up, 'tunnel.resumed']);
+});
+
+t.test('a service with reject is back once its exit answers, while the bypass is still held', async (t) => {
+  const { clock, web, mail, down, events, stateOf, bypassed } = createWorld();
+  down.tcp.add(paris);
+  await clock.advance(2_000);
+  down.answering.add(paris);
+  await clock.advance(2_000);
+  t.strictSame([stateOf(mail)?.paths?.tcp.fault, bypassed().tcp], [null, [web]]);
+  down.answering.clear();
+  await clock.advance(2_000);
+  t.strictSame(events.slice(2), ['service.reachable', 'service.unreachable']);
 });
 
 t.test('heavy loss is no outage, but a block in one direction is', async (t) => {
@@ -110,7 +125,11 @@ t.test('heavy loss is no outage, but a block in one direction is', async (t) => 
   t.strictSame(events, []);
   line.passesOneIn = Number.POSITIVE_INFINITY;
   await clock.advance(11_000);
-  t.strictSame(events, ['tunnel.passed_by'], 'although the exit is still heard');
+  t.strictSame(
+    events,
+    ['service.tunnel_down', 'service.tunnel_down', 'tunnel.passed_by'],
+    'although the exit is still heard',
+  );
 });
 
 t.test('the tunnel to an exit that answers no probes may lose two keepalives', async (t) => {
