@@ -1,10 +1,10 @@
 /** The changes, partitions, stops and kills from which a seed makes its schedule. */
 import type { Fate, Host, Service, Site } from './site.ts';
 
-/** An answer may differ from the witness this close to a change of the witness's notes. */
-export const MARGIN_MS = 1_000;
+/** An answer may differ from the witness this close to a change of the witness's notes: the entry reviews its exits once a second. */
+export const MARGIN_MS = 1_500;
 /** Each state lasts long enough to have moments outside the margins. */
-const STEADY_MS = 2 * MARGIN_MS + 1_000;
+const STEADY_MS = 2 * MARGIN_MS + 500;
 
 /** A stretch of time in which the test disturbed a host. */
 export interface Disturbance {

@@ -61,7 +61,7 @@ export async function createSite(t: Test, program: readonly string[] = arcticCom
   const server = spawn('server', 'serve');
   await eventually('the server starts', async () => server.output().includes('ready'));
   const client = spawn('client', 'watch', ...services.map(({ address }) => address));
-  /** The connections to a service, each with the time at which it began. */
+  /** The connections to a service, each with the time of its answer, or else of its beginning. */
   const notes = ({ address }: Service) =>
     [...client.output().matchAll(/^(\d+) (\S+) (\S+)\n/gm)]
       .filter((note) => note[2] === address)

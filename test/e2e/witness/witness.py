@@ -17,13 +17,15 @@ def serve():
 
 
 def probe(address):
-    began = int(time.time() * 1000)
+    noted = time.time()
     try:
         with socket.create_connection((address, PORT), 2) as connection:
             seen = connection.recv(64).decode()
+        # A connection may have waited for a link, so the time of its answer counts.
+        noted = time.time()
     except OSError:
         seen = ''
-    sys.stdout.write(f'{began} {address} {seen or "-"}\n')
+    sys.stdout.write(f'{int(noted * 1000)} {address} {seen or "-"}\n')
     sys.stdout.flush()
 
 
