@@ -92,18 +92,23 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
     return { status: answer.statusCode, text: await answer.body.text() };
   };
   const stateOf = async (of: Member) => {
-    const { log_head, projection_digest, peers } = (await call(of, 'GET', '/v1/cluster/status')).json<{
-      log_head: number;
+    const { projection_digest, peers } = (await call(of, 'GET', '/v1/cluster/status')).json<{
       projection_digest: string;
       peers: { state: string; reason: string | null }[];
     }>();
-    return { log_head, projection_digest, peers: peers.map(({ state, reason }) => ({ state, reason })) };
+    const { events } = (await call(of, 'GET', '/v1/events?limit=1000')).json<{
+      events: { type: string }[];
+    }>();
+    // The relay passes only the API's port, so the services fail and are bypassed in their own time.
+    const types = events
+      .map(({ type }) => type)
+      .filter((type) => !/^(reconcile\.applied|service\.unreachable|tunnel\.passed_by)$/.test(type));
+    return { types, projection_digest, peers: peers.map(({ state, reason }) => ({ state, reason })) };
   };
   await eventually(
     'the exit has every change',
     async () => (await stateOf(entry)).projection_digest === (await stateOf(exit)).projection_digest,
   );
-  // The passes for the last service must be in the log first.
   for (const member of [entry, exit]) await call(member, 'POST', '/v1/cluster/sync');
   const before = [await stateOf(entry), await stateOf(exit)];
   const memory = memoryOf(entry.agent.process.pid);

@@ -223,11 +223,18 @@ clusters:
         client_id: 'cli_01JD0000000000000000000000',
         client_secret: 'sec_wrong',
       });
-      let status = 0;
+      const ask = () => world.agent('exit').request('POST', '/v1/oauth/token', { body: form });
       // Bounded by the burst of the rate limit.
-      for (let tries = 0; status !== 429 && tries < 500; tries++)
-        ({ status } = await world.agent('exit').request('POST', '/v1/oauth/token', { body: form }));
-      return world.arctic('exit', ['peers', 'list', '--config', config, '--trace']);
+      for (let tries = 0; tries < 500 && (await ask()).status !== 429; ) tries += 1;
+      // The bucket gains a token each second, and the command may need longer to start.
+      for (let round = 1; ; round += 1) {
+        let running = true;
+        const command = world.arctic('exit', ['peers', 'list', '--config', config, '--trace']).finally(() => {
+          running = false;
+        });
+        while (running) await ask().then(() => sleep(20));
+        if ((await command).stderr.includes('RATE_LIMITED') || round === 5) return command;
+      }
     },
     says: /too many token requests; try again in \d+ s\./,
   },
