@@ -55,7 +55,9 @@ function spread(places: number, card: Size, { width, height }: Size, extra: numb
     }
     next -= length;
   }
-  return cards;
+  // An odd number of cards leaves the right end of the ring empty.
+  const shift = Math.round((width / 2 + rx - Math.max(...cards.map(({ x }) => x))) / 2);
+  return cards.map((one) => ({ ...one, x: one.x + shift }));
 }
 
 export interface Ring extends Size {
