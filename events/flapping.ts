@@ -3,7 +3,7 @@ import type { EventId, Position } from './brand.ts';
 import type { EventData } from './catalogue.ts';
 import type { AnyEvent } from './envelope.ts';
 import { formatHlc } from './hlc.ts';
-import type { Log, LogReader } from './log/contract.ts';
+import type { LogReader } from './log/contract.ts';
 
 /** The entity of the `flapping.*` events, and the key of the open summary in the log's `meta` table. */
 export const FLAPPING = 'flapping';
@@ -15,7 +15,7 @@ export interface Summary {
   readonly data: EventData['flapping.summarised'];
 }
 
-export type DampedLog = Pick<LogReader, 'origin' | 'pages' | 'recordedAt'> & Partial<Pick<Log, 'meta'>>;
+export type DampedLog = Pick<LogReader, 'origin' | 'pages' | 'recordedAt' | 'meta'>;
 
 export interface DampedFilter {
   readonly entity?: string;

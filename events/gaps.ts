@@ -1,10 +1,11 @@
 /** The stretches of time about which a host's log says nothing reliable. */
 import type { Position } from './brand.ts';
 import type { AnyEvent } from './envelope.ts';
+import { type DampedLog, openSummary } from './flapping.ts';
 import type { Log, LogReader } from './log/contract.ts';
 
 /** Only the log of a running agent has `writes`. The end of any other log is the end of its record. */
-export type RunLog = Pick<LogReader, 'head' | 'pages' | 'recordedAt'> & Partial<Pick<Log, 'writes'>>;
+export type RunLog = DampedLog & Pick<LogReader, 'head'> & Partial<Pick<Log, 'writes'>>;
 
 export interface Gap {
   readonly cause: 'agent_crashed' | 'log_restored' | 'log_stalled' | 'log_ended';
@@ -28,7 +29,7 @@ export const isRunning = (boundary: AnyEvent | undefined): boolean =>
 
 /** The last time at which the events up to a position prove a running agent. */
 export function lastSignOfLife(log: RunLog, until: Position): number {
-  let damped = 0;
+  let damped = (until === log.head && openSummary(log)?.data.occurrences.at(-1)?.at_ms) || 0;
   for (const page of log.pages({ until, limit: 2 }, { reverse: true }))
     for (const event of page) {
       // The next start appends the summary that a crash left open, and the guard is lifted without an agent.

@@ -162,6 +162,7 @@ export interface LogReader {
    */
   positionAt(timeMs: number): Position;
   latestSnapshot(name: string): Snapshot | undefined;
+  readonly meta?: { get(key: string): string | undefined };
   close(): void;
 }
 

@@ -101,6 +101,7 @@ export function openLogReader(options: { readonly path: string; readonly verify?
         return headPosition(queries);
       },
       ...createReads(queries, path),
+      meta: { get: (key) => metaOf(queries, key) },
       close: () => db.close(),
     };
   } catch (error) {
@@ -311,7 +312,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
     subscribe: (listener, preparing) => subscribers.add(store.position as Position, listener, preparing),
     subscribeFrom: (after, listener) => subscribers.follow(after, listener),
     meta: {
-      get: (key) => queries.get<[string]>('SELECT value FROM meta WHERE key = ?', key)?.[0],
+      get: (key) => metaOf(queries, key),
       set: (key, value) => durably(() => void putMeta.run(key, value)),
     },
     snapshots: {
@@ -381,6 +382,9 @@ function expectIdentity(queries: RowQueries, options: LogOptions, origin: PeerId
       'Put back the peer.key that was used with it, or remove the database and bootstrap again',
   );
 }
+
+const metaOf = (queries: RowQueries, key: string): string | undefined =>
+  queries.get<[string]>('SELECT value FROM meta WHERE key = ?', key)?.[0];
 
 const headPosition = (queries: RowQueries): Position =>
   (queries.get<[number | null]>('SELECT max(position) FROM events')?.[0] ?? 0) as Position;

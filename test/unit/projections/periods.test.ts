@@ -295,7 +295,7 @@ t.test('a failed pass concerns the services that it names', async (t) => {
 });
 
 t.test('each damped outage is a period, also the one that a crash leaves open', async (t) => {
-  const { log, at, kill, start, periods, checkMoments } = createEntry(t);
+  const { log, path, at, kill, start, periods, checkMoments } = createEntry(t);
   const due: string[] = [];
   for (const begin of [0, 3_000])
     for (let second = begin + 60; second <= begin + 900; second += 60) {
@@ -305,6 +305,9 @@ t.test('each damped outage is a period, also the one that a crash leaves open', 
     }
   await at(3_965, ...DOWN);
   await kill(3_975);
+  const copy = openLogReader({ path });
+  t.teardown(() => copy.close());
+  t.same(periods(WEB, copy), [...due, '3965- unknown log_ended'], 'a copy has the open summary too');
   await start(4_000);
   await at(4_000, pass());
   t.same(periods(WEB), [...due, '3965-3970 direct exit_down', '3970-4000 unknown agent_crashed']);
