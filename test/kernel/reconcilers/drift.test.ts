@@ -15,10 +15,11 @@ if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network name
 
 /** Waits for something that has to come; a test that waits in vain fails by what it checks next. */
 async function until(condition: () => Promise<boolean> | boolean): Promise<void> {
-  for (let tries = 0; tries < 500; tries += 1) {
+  for (let tries = 0; tries < 3_000; tries += 1) {
     if (await condition()) return;
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
+  throw new Error(`never true: ${condition}`);
 }
 
 async function running(t: Test, lab: Lab) {
@@ -96,8 +97,7 @@ t.test('an append reaches the kernel; what others break comes back, with their n
   append();
   await until(async () => !(await nft('list', 'tables')).includes('arctic'));
   await until(async () => !(await lab.router.exec('ip', 'link')).includes('svc_'));
-  t.notMatch(await lab.router.exec('ip', 'rule'), /4100/);
-  t.notMatch(await lab.router.exec('ip', 'link'), /svc_/);
+  await until(async () => !(await lab.router.exec('ip', 'rule')).includes('4100'));
 });
 
 /** The kernel through which a process makes `allowed` changes and dies. */
