@@ -19,7 +19,7 @@ import {
   setCtLabel,
   storeCtMark,
 } from '../../kernel/nft/expressions.ts';
-import { isOriginal, isReply, matchCtKind, matchSyn, notAnError } from './packets.ts';
+import { errorToAnswerer, isOriginal, isReply, matchCtKind, matchSyn, notAnError } from './packets.ts';
 
 /** Operators number their labels from 0. */
 const [OPENER, ANSWERER] = [126, 127];
@@ -64,6 +64,12 @@ export const toLabelledEnd = (then: NftExpression): readonly NftRule[] => [
     expressions: [...matchCtState('related'), ...toAnswerer, then],
   },
 ];
+
+/** Such an error returns the way that the quoted answer came. Through a tunnel, another site would send it on unencrypted. */
+export const errorToDirectAnswerer = (then: readonly NftExpression[]): NftRule => ({
+  comment: 'an error for the server of a carried opener',
+  expressions: [...errorToAnswerer, ...matchCtLabel(OPENER), ...then],
+});
 
 /** A conntrack entry that is older than the guard has no room for labels, so the marks of the capture count too. */
 export const toMarkedEnd = (then: NftExpression): readonly NftRule[] => [

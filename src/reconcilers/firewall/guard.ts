@@ -36,7 +36,13 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
-import { labelSender, releaseSender, toLabelledEnd, toMarkedEnd } from './carried-ends.ts';
+import {
+  errorToDirectAnswerer,
+  labelSender,
+  releaseSender,
+  toLabelledEnd,
+  toMarkedEnd,
+} from './carried-ends.ts';
 import { BEHIND_FILTERS, base } from './hooks.ts';
 import {
   checkClients,
@@ -145,6 +151,7 @@ const checkRules = ({ hasInterfaces, hasLabels, isExit }: Shape): readonly NftRu
   ...toMarkedEnd(forbid),
   { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
   { comment: 'answers to a direct connection', expressions: [...isReply, accept] },
+  ...(hasLabels ? [errorToDirectAnswerer([accept])] : []),
   { comment: 'other protocols', expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('on_link')] },
   {
     comment: 'direct connections of this host',
@@ -235,6 +242,7 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
     base: base('filter', 'postrouting', BEFORE_MANGLE),
     rules: [
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
+      ...(shape.hasLabels ? [errorToDirectAnswerer([...matchOutputInterface(DEVICES), drop])] : []),
       { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },

@@ -154,6 +154,12 @@ export const isReply: readonly NftExpression[] = [loadCt('direction'), compare('
 /** Conntrack gives an ICMP error the entry of the flow that it quotes, so an error must not change that entry. */
 export const notAnError = matchCtState('new', 'established');
 export const sentByThisHost: readonly NftExpression[] = [loadMeta('iif'), compare('==', hostWord(0))];
+/** An ICMP error of this host about an answer. It quotes that answer, and is addressed to the server. */
+export const errorToAnswerer: readonly NftExpression[] = [
+  ...sentByThisHost,
+  ...matchCtState('related'),
+  ...isOriginal,
+];
 
 /**
  * A mark of this kind whose number is looked up again behind other programs' filters, which may have set bits in it (Suricata sets

@@ -29,6 +29,7 @@ import { BEHIND_FILTERS, BEHIND_NAT, base, PRIORITY } from '../firewall/hooks.ts
 import {
   accept,
   cameDirectly,
+  errorToAnswerer,
   INTERFACES,
   interfacesMap,
   isOriginal,
@@ -266,6 +267,11 @@ const outputChain = (hasResting: boolean): NftChain => ({
     { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
     ...answers(markSent),
+    {
+      // A wide route to the client's site may cover the server, and that site would send the quote back unencrypted.
+      comment: 'errors to the server of what came out of a tunnel',
+      expressions: [...errorToAnswerer, ...cameByTunnel, accept],
+    },
     ...staysOnLink,
     classify,
     ...pastResting(hasResting),

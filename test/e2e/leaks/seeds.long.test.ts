@@ -7,5 +7,5 @@ t.test('the search finds the leaks of 1.5.0', { timeout: 900_000 }, async (t) =>
 });
 testSeeds(
   t,
-  Array.from({ length: 24 }, (_, at) => 3 + at),
+  Array.from({ length: 26 }, (_, at) => 1 + at),
 );
