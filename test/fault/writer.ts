@@ -30,7 +30,8 @@ const open = (): Log =>
       clock: systemClock,
       random: systemRandom,
       onError: (error) => {
-        throw error;
+        // The log then writes without its thread, and an agent only reports this.
+        if (!String(error).includes('could not start the write thread')) throw error;
       },
     },
   );
