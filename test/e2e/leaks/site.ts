@@ -116,9 +116,12 @@ export async function createSite(t: Test, shape: Shape, program: readonly string
   function startTraffic(host: Host): void {
     const isBound = host === 'client' || shape.routes === 'pair' || shape.routes === 'source';
     const sources = isBound ? ADDRESSES[host] : ['0.0.0.0', '::'];
+    // After a flush, the server's answers to a masqueraded client reach the exit's own socket. A stream back would be the exit's
+    // own traffic, which a wide route back rightly has the entry deliver, across the line.
+    const others = host === 'exit' ? ADDRESSES.server.map((one) => `!${one}`) : [];
     traffic[host] =
       host === 'server' || host === 'exit'
-        ? spawn(host, 'serve', ...ADDRESSES[host])
+        ? spawn(host, 'serve', ...ADDRESSES[host], ...others)
         : spawn(host, 'ask', ...DESTINATIONS.map((one, at) => `${sources[at % 2]},${one}`));
   }
   for (const host of [...SERVERS, ...SENDERS]) startTraffic(host);

@@ -1,6 +1,6 @@
 """Traffic whose every payload holds a marker, and a capture that looks for it.
 
-serve ADDRESS...           streams to every client, asked or not; SIGUSR1 ends the streams from another port
+serve ADDRESS... !OTHER... streams to every client but OTHER, asked or not; SIGUSR1 ends the streams from another port
 ask SOURCE,DESTINATION...  keeps a flow of each protocol alive, and prints the flows that were answered
 capture DEVICE...          prints each packet that holds the marker
 """
@@ -31,7 +31,8 @@ def drain(call, *args):
     return results
 
 
-def serve(addresses):
+def serve(words):
+    addresses, others = [one for one in words if one[0] != '!'], [one[1:] for one in words if one[0] == '!']
     listeners = [make(one, socket.SOCK_STREAM, port=STREAM) for one in addresses]
     for s in listeners: s.listen()
     asked = [make('::', socket.SOCK_DGRAM, port=ANY_ADDRESS)]
@@ -47,7 +48,8 @@ def serve(addresses):
             attempt(c.recv, 1 << 16, socket.MSG_DONTWAIT)
             attempt(c.send, MARKER * 4, socket.MSG_DONTWAIT)
         for s, answering in pairs:
-            for _, peer in drain(s.recvfrom, 9000): peers[answering, peer] = tick
+            for _, peer in drain(s.recvfrom, 9000):
+                if peer[0].removeprefix('::ffff:') not in others: peers[answering, peer] = tick
         peers = {key: heard for key, heard in peers.items() if tick - heard < 100}
         if signals and signals.pop(): peers = {key: heard for key, heard in peers.items() if key[0] in asked}
         for s, peer in peers: attempt(s.sendto, MARKER * (4, 120, 270)[tick % 3], peer)
