@@ -14,6 +14,7 @@ const ROOMS = {
   'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines'],
   'src/kernel': ['src/native'],
   'src/engines': ['src/kernel', 'src/native'],
+  'src/line-test': ['events', 'src/kernel', 'src/native'],
   'src/native': ['src/installation.ts'],
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],

@@ -24,6 +24,7 @@ import {
   InvitationUsed,
 } from './catalogue/invitation.ts';
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
+import { ServiceLineTested } from './catalogue/line-test.ts';
 import {
   AgentCrashed,
   AgentStarted,
@@ -206,6 +207,12 @@ export const CATALOGUE = {
     1,
     ServiceExitChanged,
     'This host switched a service to another of its exits.',
+  ),
+  'service.line_tested': row(
+    'local',
+    1,
+    ServiceLineTested,
+    'This host measured the line to the exit of a service.',
   ),
   'tunnel.passed_by': row(
     'local',

@@ -1,6 +1,7 @@
 import type { EventData, EventType } from './catalogue.ts';
 import { CATALOGUE, isKnownType } from './catalogue.ts';
 import type { Actor, AnyEvent } from './envelope.ts';
+import { figuresText } from './line-test.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
@@ -135,6 +136,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.tunnel_up': (_, entity, name) => `tunnel of service ${name(entity)} up again`,
   'service.exit_changed': (d, entity, name) =>
     `${d.plane === 'tcp' ? 'TCP' : 'non-TCP traffic'} of service ${name(entity)} switched to exit ${name(d.peer_id)}${d.reason === null ? '' : `: ${d.reason}`}`,
+  'service.line_tested': (d, entity, name) =>
+    `line of service ${name(entity)} to ${name(d.exit_peer_id)} tested: ${figuresText(d)}`,
   'tunnel.passed_by': (_, entity, name) =>
     `tunnel to ${name(entity)} silent: non-TCP traffic goes directly, not encrypted`,
   'tunnel.resumed': (_, entity, name) => `tunnel to ${name(entity)} in use again`,

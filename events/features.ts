@@ -12,6 +12,7 @@ export const FEATURES = {
   transactionParts: { since: '1.5.0', title: 'large changes that travel in parts' },
   inventories: { since: '1.6.0', title: 'listing a cluster before a merge' },
   auditScope: { since: '1.6.0', title: 'the scope audit.read' },
+  lineTests: { since: '1.6.0', title: 'line tests' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

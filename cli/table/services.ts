@@ -1,3 +1,4 @@
+import { BOUNDS } from '../../events/line-test.ts';
 import { SETTINGS } from '../../events/service-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
 import { RESET_FLOWS } from './routes.ts';
@@ -29,6 +30,9 @@ const SETTING_FLAGS = SETTINGS.map(
     ...(setting.kind === 'peer' || setting.kind === 'peers' ? { completes: 'peer' } : {}),
   }),
 );
+
+const rangeText = ({ minimum, maximum, default: usual }: (typeof BOUNDS)[keyof typeof BOUNDS]): string =>
+  `${minimum} to ${maximum} (default ${usual})`;
 
 export const SERVICES: Group = {
   name: 'services',
@@ -161,6 +165,40 @@ export const SERVICES: Group = {
       ],
       json: { api: 'FlowNow', list: true },
       load: async () => (await import('../commands/traffic.ts')).flows,
+    },
+    {
+      name: 'services test',
+      summary: 'Measure the line of a service, with and without Arctic.',
+      description:
+        'Measures round trip and loss between the entry and the exit in use. Then it fills the line four ' +
+        'times: a download and an upload with ordinary TCP, and both through the service. Ordinary TCP is one ' +
+        'direct connection with cubic and default buffers. The two agents need no other program or port. ' +
+        "'arctic history SERVICE' lists the results. The exit code is 6 if a transfer failed.",
+      args: [SERVICE],
+      flags: [
+        {
+          name: 'seconds',
+          type: 'integer',
+          value: 'N',
+          summary: `Time of each transfer, ${rangeText(BOUNDS.seconds)}.`,
+        },
+        {
+          name: 'megabytes',
+          type: 'integer',
+          value: 'N',
+          summary: `Data of all transfers together, ${rangeText(BOUNDS.megabytes)}.`,
+        },
+      ],
+      examples: [
+        { line: 'arctic services test web', says: 'about 45 s and at most 500 MB' },
+        { line: 'arctic services test web --megabytes 5000', says: 'for a line of 1 Gbit/s' },
+        {
+          line: 'arctic services test web --seconds 3 --megabytes 20 --json',
+          says: 'a short test of a metered line',
+        },
+      ],
+      json: { api: 'LineTest' },
+      load: async () => (await import('../commands/line-test.ts')).test,
     },
     {
       name: 'services delete',

@@ -8,6 +8,7 @@ import { isMember } from '../commands/peers.ts';
 import { hostFacts } from '../health/host.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
+import { createLineTester } from '../line-test/tester.ts';
 import { acknowledgedBytes } from '../native/acknowledged-bytes.ts';
 import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
@@ -41,6 +42,10 @@ export function wireApi(
   undo.add('forwarding', () => dispatcher.destroy());
   const logLevel = createLogLevel(logger, settings.logLevel, clock);
   const tls = settings.tls && { ...settings.tls };
+  const lineTester = createLineTester(
+    { addon: sockets.addon, ownMark: sockets.mark, clock, random, keys: gossip.keys, engine },
+    logger,
+  );
   const api = createApi(
     {
       host: settings.apiBind,
@@ -76,12 +81,14 @@ export function wireApi(
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),
       traffic: engine,
       tunnels: tunnel,
+      lineTester,
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),
       dispatcher,
       registry,
     },
   );
   const { server } = api.app;
+  server.on('connect', lineTester.onConnect);
   if (tls !== undefined && server instanceof TlsServer)
     undo.add(
       'certificate',

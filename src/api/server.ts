@@ -36,6 +36,7 @@ import { represent } from './http/representation.ts';
 import { allowWriteBack } from './http/write-back.ts';
 import { invitationEndpoints } from './invitations.ts';
 import { createLanes } from './lanes.ts';
+import { lineTestEndpoints } from './line-test.ts';
 import { metricEndpoints } from './metrics.ts';
 import { oauthEndpoints } from './oauth.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
@@ -159,6 +160,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     peerEndpoints(routes, context);
     invitationEndpoints(routes, context);
     serviceEndpoints(routes, context);
+    lineTestEndpoints(routes, context);
     routeEndpoints(routes, context);
     changeEndpoints(routes, context);
     credentialEndpoints(routes, context);

@@ -25,19 +25,24 @@ export interface MarkedConnectorOptions {
    * because what is said proves by itself who says it.
    */
   readonly knows?: (fingerprint: string) => boolean;
+  /** Sets the options of a socket before it connects, in place of the safe segment size. */
+  readonly prepare?: (fd: number) => void;
 }
 
 /** An undici connector. Addresses of a name are tried in the resolver's order. */
 export function createMarkedConnector(options: MarkedConnectorOptions): buildConnector.connector {
   return (target, callback) => {
-    dial(options, target).then(
+    dialMarked(options, target).then(
       (socket) => callback(null, socket),
       (error: unknown) => callback(error instanceof Error ? error : new Error(String(error)), null),
     );
   };
 }
 
-async function dial(options: MarkedConnectorOptions, target: buildConnector.Options): Promise<Socket> {
+export async function dialMarked(
+  options: MarkedConnectorOptions,
+  target: Pick<URL, 'protocol' | 'hostname' | 'port'>,
+): Promise<Socket> {
   const host = target.hostname.replace(/^\[|\]$/g, '');
   const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
   const addresses = isIP(host) === 0 ? await lookup(host, { all: true }) : [{ address: host }];
@@ -60,7 +65,8 @@ function open(options: MarkedConnectorOptions, address: string, port: number): P
         sourceAddress: isIPv6(address) ? '::' : '0.0.0.0',
         mark: options.mark,
       });
-      options.addon.setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, hostInt(SAFE_MSS));
+      if (options.prepare) options.prepare(fd);
+      else options.addon.setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, hostInt(SAFE_MSS));
       // `manualStart` keeps Node from reading before the socket is connected.
       const socket = new Socket({ fd, manualStart: true } as ConstructorParameters<typeof Socket>[0]);
       socket.setNoDelay(true);

@@ -8,6 +8,7 @@ export * from './fields.ts';
 export * from './health.ts';
 export * from './invitations.ts';
 export * from './license.ts';
+export { LineTest } from './line-test.ts';
 export * from './members.ts';
 export * from './oauth.ts';
 export * from './peers.ts';

@@ -8,6 +8,7 @@ import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, Readiness } from './health.ts';
 import { Admission, Invitation, NewInvitation } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
+import { LineTest } from './line-test.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { MergePreview, Peer, RemovedPeer } from './peers.ts';
@@ -230,6 +231,20 @@ export const OPERATIONS = {
     summary: 'Delete a service and its routes',
     scope: 'services.write',
     answers: { 204: Type.Null() },
+  },
+  'POST /v1/services/:id/test': {
+    id: 'testLine',
+    summary: 'Measure the line of a service, with ordinary TCP and through Arctic',
+    scope: 'services.write',
+    transient: true,
+    answers: {
+      200: {
+        content: {
+          'application/json': { schema: LineTest },
+          'text/event-stream': text('Server-sent events: `progress`, and at the end `result` or `error`.'),
+        },
+      },
+    },
   },
   'GET /v1/networks': {
     id: 'listNetworks',

@@ -219,6 +219,13 @@ export interface TproxyStats {
   readonly refused: { readonly connections: number; readonly carriers: number; readonly flows: number };
 }
 
+/** A flow between the two agents of a service, for a line test. Its owner closes `fd`, a local socket. */
+export interface TestFlow {
+  readonly fd: number;
+  readonly peerId: string;
+  readonly serviceId: string;
+}
+
 export interface TproxyEngine {
   /** Opens the transparent listeners (entry) and the carrier listener (exit). */
   start(): Promise<void>;
@@ -235,6 +242,10 @@ export interface TproxyEngine {
   carriage(serviceId: string, exit?: string): Carriage | undefined;
   /** Peers that should be reached over KCP and answer over TCP only, and the UDP port they were asked on. */
   silentOverKcp(): readonly { readonly peerId: string; readonly port: number }[];
+  /** Opens a flow to the agent of the exit in use; undefined for a service that does not enter here. Throws SystemCallError. */
+  openTestFlow(serviceId: string): TestFlow | undefined;
+  /** Sets the one receiver of the flows that entries open so. Without one they are closed. */
+  onTestFlow(receive: (flow: TestFlow) => void): void;
   /** Port of the local transparent listener that the firewall names in `tproxy to`. */
   readonly listenPort: number;
   /** Whether the engine serves the packet queue with the number `listenPort`, in which captured SYNs wait. */

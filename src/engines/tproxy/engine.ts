@@ -16,7 +16,14 @@ import type { KcpStats } from '../kcp/stats.ts';
 import { oncePerTick } from '../once-per-tick.ts';
 import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
 import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
-import type { CarrierKeys, OwnServices, TproxyConfig, TproxyEngine, TproxyStats } from './contract.ts';
+import type {
+  CarrierKeys,
+  OwnServices,
+  TestFlow,
+  TproxyConfig,
+  TproxyEngine,
+  TproxyStats,
+} from './contract.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
   type ChosenService,
@@ -95,6 +102,7 @@ export function createTproxyEngine(
   let holdsSyns = false;
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
+  let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
   const counters = oncePerTick(() => parseStats(slot === undefined ? '' : relay.relayStats(slot)));
   const selection = createSelection({
     clock,
@@ -164,6 +172,13 @@ export function createTproxyEngine(
     );
   }
 
+  function takeTestFlows(from: number): void {
+    for (const line of relay.relayTestFlows(from).split('\n').slice(0, -1)) {
+      const [fd, peerId = '', serviceId = ''] = line.split('\t');
+      receiveTestFlow({ fd: Number(fd), peerId, serviceId });
+    }
+  }
+
   function drainEvents(): void {
     if (slot === undefined) return;
     for (const line of relay.relayEvents(slot).split('\n')) {
@@ -171,6 +186,7 @@ export function createTproxyEngine(
       if (kind === 'session') handOver(subject);
       else if (kind === 'want') handOverCurrent(subject);
       else if (kind === 'flows') views.ready(Number(subject));
+      else if (kind === 'test') takeTestFlows(slot);
       else if (kind === 'path') pathKinds.review();
       else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
       else if (kind === 'hub') command(encodeOwnVerdict(subject, hubVerdict(subject, config, warnSeldom)));
@@ -368,6 +384,15 @@ export function createTproxyEngine(
       return { ...stats, services };
     },
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
+    openTestFlow(serviceId) {
+      const service = entries.get(serviceId);
+      if (service === undefined || slot === undefined) return undefined;
+      const fd = systemCall('socketpair', relay.relayOpenTestFlow(slot, service.mark));
+      return { fd, peerId: service.peerId, serviceId };
+    },
+    onTestFlow(receive) {
+      receiveTestFlow = receive;
+    },
     get holdsSyns() {
       return holdsSyns;
     },

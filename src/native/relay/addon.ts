@@ -17,6 +17,10 @@ export interface RelayAddon {
   relayStats(slot: number): string;
   /** The view of flows that the event `flows` announced with this token; once. */
   relayFlows(slot: number, token: number): string;
+  /** Enters the service of this mark with a flow of a line test; answers the caller's socket. */
+  relayOpenTestFlow(slot: number, mark: number): number;
+  /** The flows that the event `test` announced: lines of descriptor, peer and service. The caller owns the descriptors. */
+  relayTestFlows(slot: number): string;
   /** Joins the threads and closes their descriptors. */
   relayStop(slot: number): number;
 }

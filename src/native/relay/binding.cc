@@ -113,6 +113,21 @@ napi_value RelayFlows(napi_env env, napi_callback_info info) {
   return Text(env, relay == nullptr ? std::string() : relay->events().TakeSample(token));
 }
 
+napi_value RelayOpenTestFlow(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  Relay* relay = Find(args.Int(0));
+  const auto mark = static_cast<uint32_t>(args.Long(1));
+  if (!args.ok()) return nullptr;
+  return Number(env, relay == nullptr ? -EBADF : relay->OpenTestFlow(mark));
+}
+
+napi_value RelayTestFlows(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  Relay* relay = Find(args.Int(0));
+  if (!args.ok()) return nullptr;
+  return Text(env, relay == nullptr ? std::string() : relay->events().TakeTestFlows());
+}
+
 // Ends the threads and closes every descriptor.
 napi_value RelayStop(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
@@ -133,6 +148,8 @@ NAPI_MODULE_INIT() {
   arctic::Export(env, exports, "relayEvents", RelayEvents);
   arctic::Export(env, exports, "relayStats", RelayStats);
   arctic::Export(env, exports, "relayFlows", RelayFlows);
+  arctic::Export(env, exports, "relayOpenTestFlow", RelayOpenTestFlow);
+  arctic::Export(env, exports, "relayTestFlows", RelayTestFlows);
   arctic::Export(env, exports, "relayStop", RelayStop);
   return exports;
 }

@@ -9,6 +9,8 @@ namespace {
 constexpr size_t kMostEvents = 1024;
 // Complete samples that TypeScript has not taken.
 constexpr size_t kMostSamples = 8;
+// A line test opens one flow at a time.
+constexpr size_t kMostTestFlows = 8;
 
 }  // namespace
 
@@ -26,6 +28,24 @@ std::string Events::Drain() {
   const std::lock_guard lock(mutex_);
   std::string text;
   for (const std::string& line : std::exchange(lines_, {})) text += line + '\n';
+  if (!test_flows_.empty()) text += "test\n";
+  return text;
+}
+
+bool Events::AddTestFlow(Descriptor socket, const std::string& peer, const std::string& service) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (test_flows_.size() >= kMostTestFlows) return false;
+    test_flows_.emplace_back(std::move(socket), peer + '\t' + service);
+  }
+  signal_.Raise();
+  return true;
+}
+
+std::string Events::TakeTestFlows() {
+  const std::lock_guard lock(mutex_);
+  std::string text;
+  for (auto& [socket, names] : std::exchange(test_flows_, {})) text += std::to_string(socket.Release()) + '\t' + names + '\n';
   return text;
 }
 

@@ -29,6 +29,10 @@ class Events {
   // Each thread answers a SampleFlows once. The last answer emits `flows`.
   void AddToSample(uint32_t token, std::vector<Listed> flows);
   std::string TakeSample(uint32_t token);
+  // Keeps the agent's end of a line test's flow, and emits `test`. False if too many wait.
+  bool AddTestFlow(Descriptor socket, const std::string& peer, const std::string& service);
+  // Lines of descriptor, peer and service. The caller owns the descriptors.
+  std::string TakeTestFlows();
 
  private:
   struct Sample {
@@ -41,6 +45,7 @@ class Events {
   std::mutex mutex_, samples_mutex_;
   std::vector<std::string> lines_;
   std::map<uint32_t, Sample> samples_;
+  std::vector<std::pair<Descriptor, std::string>> test_flows_;
 };
 
 }  // namespace arctic::relay

@@ -72,7 +72,9 @@ void Exit::RefuseOpen(Link* link, const Open& open) {
 // Whether a service and route of this peer allow it.
 bool Exit::Allowed(const Link* link, const Open& open) const {
   const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
-  return state != nullptr && state->config->Allows(link->session->peer, open) && rules_.Allows(open);
+  if (state == nullptr) return false;
+  if (open.IsLineTest()) return state->config->peer == link->session->peer;
+  return state->config->Allows(link->session->peer, open) && rules_.Allows(open);
 }
 
 void Exit::Set(const SetRules& change) {
@@ -83,6 +85,10 @@ void Exit::Set(const SetRules& change) {
 // False while it has to wait: for a route that allows it, or for the verdict of this host.
 bool Exit::ServeOpen(Link* link, Open* given) {
   if (!Allowed(link, *given)) return false;
+  if (given->IsLineTest()) {
+    ServeTest(link, std::move(*given));
+    return true;
+  }
   const std::optional<int> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
   if (!verdict) return false;
   link->timer.Cancel();
@@ -131,6 +137,23 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   thread_.Watch(flow);
   thread_.After(&flow->timer, Micros(thread_.limits().connect_timeout), [this, flow] { flows_.Reset(flow, ETIMEDOUT); });
   return true;
+}
+
+// Joins the flow with the agent, which decides whether a test may run.
+void Exit::ServeTest(Link* link, Open open) {
+  link->timer.Cancel();
+  const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
+  int ends[2];
+  if (!OpenPair(ends)) return Refuse(link, errno);
+  Descriptor own(ends[0]);
+  const bool handed = thread_.events().AddTestFlow(Descriptor(ends[1]), link->session->peer, open.service);
+  if (!handed || !capacity_.AdmitFlow(*state, Side::kExit)) return Refuse(link, ENOBUFS);
+  Flow* flow = flows_.Begin(own.Release(), Side::kExit, this, state);
+  flow->open = std::move(open);
+  // The socket is writable at once, which FinishConnect takes for a connection.
+  flow->connecting = true;
+  flows_.Join(flow, link);
+  thread_.Watch(flow);
 }
 
 // Answers an OPEN with RESET, and waits for the entry to end its direction.

@@ -27,6 +27,7 @@ class Exit : public FlowOwner {
   void OnEnded(Flow* flow) override;
   bool Allowed(const Link* link, const Open& open) const;
   bool ServeOpen(Link* link, Open* open);
+  void ServeTest(Link* link, Open open);
   void RefuseOpen(Link* link, const Open& open);
   void Refuse(Link* link, int error);
   void SendOpened(Flow* flow);

@@ -52,6 +52,8 @@ void Flows::Attach(Flow* flow, Link* link) {
 void Flows::NoteOpened(Flow* flow) {
   flow->connected = true;
   flow->open_us = static_cast<uint64_t>(std::max<int64_t>(thread_.now() - flow->begun_at, 1));
+  // A line test says nothing about the destinations.
+  if (flow->open.IsLineTest()) return;
   ServiceCounters& counters = *flow->service->counters;
   const auto* bound = std::lower_bound(std::begin(kOpenBounds), std::end(kOpenBounds), flow->open_us);
   counters.opened[bound - std::begin(kOpenBounds)] += 1;
@@ -282,7 +284,9 @@ void Flows::Reset(Flow* flow, int error) {
     if (flow->dead) return;
     if (flow->received != Ended::kReset) {
       thread_.After(&flow->timer, kDiscardUs, [this, flow] {
-        if (flow->link != nullptr) links_.Close(flow->link, "the peer does not end a flow that was reset");
+        // Every transfer of a line test ends with the line full, which is worth no warning.
+        const char* reason = flow->open.IsLineTest() ? nullptr : "the peer does not end a flow that was reset";
+        if (flow->link != nullptr) links_.Close(flow->link, reason);
       });
     }
   }

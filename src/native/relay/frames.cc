@@ -61,6 +61,10 @@ bool IsServiceId(std::string_view text) {
   return true;
 }
 
+bool Open::IsLineTest() const {
+  return destination_port == 0 && source_port == 0 && destination.width == 4 && Load32(destination.bytes) == 0 && Load32(source.bytes) == 0;
+}
+
 bool DecodeOpen(const uint8_t* payload, size_t length, Open* open) {
   if (length < kOpenFixed) return false;
   const uint8_t family = payload[4];

@@ -63,6 +63,9 @@ struct Open {
   std::string service;
   Address destination, source;
   uint16_t destination_port = 0, source_port = 0;
+
+  // A flow between the two agents themselves (src/line-test). It has neither client nor destination, and nothing is dialed.
+  bool IsLineTest() const;
 };
 
 // False for an unknown type or a length the type does not allow; known before any payload is awaited.

@@ -52,6 +52,18 @@ void Relay::Stop() {
   loops_.clear();
 }
 
+int Relay::OpenTestFlow(uint32_t mark) {
+  if (!shared_->capacity.AdmitSocket()) return -ENOBUFS;
+  int ends[2];
+  if (!OpenPair(ends)) {
+    const int error = errno;
+    shared_->capacity.RemoveSocket();
+    return -error;
+  }
+  shared_->mail.Send(kFirstThread, Captured{Descriptor(ends[0]), mark, Open{}});
+  return ends[1];
+}
+
 void Relay::Post(Command command) {
   // The part of a command that is done once for all threads.
   const Overloaded prepare{

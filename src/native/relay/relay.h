@@ -27,6 +27,8 @@ class Relay {
   void Stop();
   // Each thread obeys the commands in order, at once.
   void Post(Command command);
+  // Enters the service of this mark with a flow of a line test. Answers the caller's end of it, or -errno.
+  int OpenTestFlow(uint32_t mark);
   Counters& counters();
   Events& events();
 

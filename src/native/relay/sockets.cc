@@ -28,6 +28,8 @@ void ResetAndClose(int fd) {
   close(fd);
 }
 
+bool OpenPair(int ends[2]) { return socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) == 0; }
+
 int PendingError(int fd) {
   int error = 0;
   socklen_t length = sizeof error;

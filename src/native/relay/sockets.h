@@ -43,6 +43,8 @@ void SetBuffer(int fd, int force, int ordinary, uint32_t bytes);
 // server that it has all the data. An orderly close clears this first.
 void SetResetOnClose(int fd, bool reset);
 void ResetAndClose(int fd);
+// Two connected local sockets, which have no address.
+bool OpenPair(int ends[2]);
 int PendingError(int fd);
 socklen_t ToSockaddr(const Address& address, uint16_t port, sockaddr_storage* out);
 void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port);

@@ -72,6 +72,7 @@ class Thread {
   const Limits& limits() const { return limits_; }
   void SetLimits(const Limits& limits) { limits_ = limits; }
   Counters& counters() { return counters_; }
+  Events& events() { return events_; }
   void Emit(std::string line) { events_.Emit(std::move(line)); }
   Timers* timers() { return &timers_; }
   void After(Timer* timer, int64_t us, std::function<void()> run) { timer->Set(&timers_, now_us_ + us, std::move(run)); }

@@ -8,6 +8,7 @@ import { Agent, request } from 'undici';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Actor } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { LINE_FIGURES } from '../../../fixtures/histories/samples.ts';
 import type {
   ApiDeps,
   ApiOptions,
@@ -255,6 +256,7 @@ export function createHarness(
       },
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
       traffic,
+      lineTester: { begin: async () => ({ measure: async () => LINE_FIGURES }), stop() {} },
       tunnels: listen.tunnels ?? { stats: () => ({ port: 51_840, peers: [] }) },
       setLogLevel: (_level, ms) => clock.now() + ms,
       dispatcher,

@@ -1,0 +1,75 @@
+import { EXIT } from '../../events/errors.ts';
+import { BOUNDS, DIRECTIONS, figureText, type Transfer, WAYS } from '../../events/line-test.ts';
+import type { Run } from '../command.ts';
+import type { Context } from '../context.ts';
+import { usageFailure } from '../failure.ts';
+import type { Input } from '../input.ts';
+import {
+  caveatsOf,
+  failuresOf,
+  type LineTest,
+  lineTestSummary,
+  runLineTest,
+  WAY_NAMES,
+} from '../line-test.ts';
+import { fold } from '../output.ts';
+import { serviceId } from '../resolve.ts';
+
+function bound(input: Input, name: keyof typeof BOUNDS): number {
+  const { minimum, maximum, default: usual } = BOUNDS[name];
+  const value = input.number(name) ?? usual;
+  if (value < minimum || value > maximum) throw usageFailure(`--${name} takes ${minimum} to ${maximum}.`);
+  return value;
+}
+
+const milliseconds = (ms: number | null): string => (ms === null ? '-' : `${figureText(ms)} ms`);
+
+const lossText = ({ loss }: LineTest): string =>
+  loss === null
+    ? '-'
+    : `${figureText(loss.download_percent)} % down, ${figureText(loss.upload_percent)} % up (of ${loss.packets} packets)`;
+
+function describe(result: LineTest, { output }: Context): string {
+  const rows = DIRECTIONS.flatMap((direction) =>
+    WAYS.map((way) => ({ direction, way, transfer: result[direction][way] })),
+  );
+  const cell =
+    (show: (transfer: Extract<Transfer, { mbps: number }>) => string, failed = '-') =>
+    ({ transfer }: (typeof rows)[number]) =>
+      'error' in transfer ? failed : show(transfer);
+  const paragraphs = [
+    'Ordinary TCP is one direct connection with default buffers, as a client has without Arctic. A download runs from the exit to the entry.',
+    ...(result.event_id === null ? ["The entry's log could not record this result; see its journal."] : []),
+    ...caveatsOf(result).slice(1),
+  ];
+  const folded = (text: string): string => (output.columns === undefined ? text : fold(text, output.width));
+  return [
+    output.renderFields([
+      ['Line', `${result.entry} -> ${result.exit} (service ${result.service})`],
+      ['Round Trip', milliseconds(result.round_trip_ms)],
+      ['Loss', lossText(result)],
+    ]),
+    output.renderTable(rows, [
+      { title: 'DIRECTION', value: ({ direction }) => direction },
+      {
+        title: 'BY',
+        value: ({ way, transfer }) =>
+          `${WAY_NAMES[way]}${'error' in transfer ? '' : ` (${transfer.transport})`}`,
+      },
+      { title: 'MBIT/S', align: 'right', value: cell(({ mbps }) => figureText(mbps), 'failed') },
+      { title: 'DELAY UNDER LOAD', align: 'right', value: cell(({ delay_ms }) => milliseconds(delay_ms)) },
+      { title: 'LIMIT', value: cell(({ limited_by }) => limited_by.replace('_', ' ')) },
+    ]),
+    ...paragraphs.map(folded),
+    '',
+    `${output.style.bold(folded(lineTestSummary(result)))}\n`,
+  ].join('\n');
+}
+
+export const test: Run = async (context, input) => {
+  const bounds = { seconds: bound(input, 'seconds'), megabytes: bound(input, 'megabytes') };
+  const client = await context.client();
+  const result = await runLineTest(context, client, await serviceId(input.arg(0), client), bounds);
+  await context.output.either(result, () => describe(result, context));
+  return failuresOf(result).length === 0 ? EXIT.success : EXIT.partial;
+};

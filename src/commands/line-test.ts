@@ -1,0 +1,33 @@
+import type { ServiceId } from '../../events/brand.ts';
+import { ArcticError } from '../../events/errors.ts';
+import type { LineFigures } from '../../events/line-test.ts';
+import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
+import type { ServiceState } from '../desired-state/contract.ts';
+import type { Decision } from './decision.ts';
+import { requireFeature } from './features.ts';
+import { isMember } from './peers.ts';
+
+const notRunning = ({ name }: ServiceView, reason: string | null) =>
+  new ArcticError('UNAVAILABLE', `cannot test service ${name}, because it does not run: ${reason}.`);
+
+/** The entry of a service, if it can run a line test. */
+export function requireTestEntry(views: Views, service: ServiceView): PeerView {
+  const entry = views.peers.get(service.source_peer_id);
+  if (entry === undefined || !isMember(entry)) throw notRunning(service, 'its entry is not a member');
+  requireFeature([entry], 'lineTests');
+  return entry;
+}
+
+/** The exit in use, if it can take part. `state` is that of the entry. */
+export function requireTestExit(views: Views, service: ServiceView, state: ServiceState): PeerView {
+  const exit = state.paths && views.peers.get(state.paths.tcp.exit);
+  if (exit === undefined) throw notRunning(service, state.status.tproxy.reason);
+  requireFeature([exit], 'lineTests');
+  return exit;
+}
+
+/** An observation: neither the cluster lock nor a read-only license holds it back. */
+export const decideRecordLineTest = (service: ServiceId, figures: LineFigures): Decision<null> => ({
+  events: [{ type: 'service.line_tested', entity: service, data: figures }],
+  result: null,
+});
