@@ -13,9 +13,7 @@ export function joinInstructions(
   invitation: { readonly token: string; readonly expires_at: string },
   width: number,
 ): string {
-  const text =
-    'Copy the license and its root.pub to the next host, and run this command there. ' +
-    `It works once, until ${showTime(invitation, 'expires_at')}.`;
+  const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.`;
   return `${fold(text, width)}\n\n  arctic setup --join ${shellWord(invitation.token)}\n`;
 }
 

@@ -10,21 +10,19 @@ interface Question<T> {
   readonly fallback?: T | undefined;
 }
 
+/** Returns the fault of an answer. */
+type Check = (text: string) => string | undefined | Promise<string | undefined>;
+
 export interface Asker {
-  /** `check` returns the fault of an answer. */
-  text(
-    question: Question<string> & {
-      readonly check: (text: string) => string | undefined | Promise<string | undefined>;
-    },
-  ): Promise<string>;
+  text(question: Question<string> & { readonly check: Check }): Promise<string>;
   choose(
     question: Question<string> & {
       readonly choices: readonly { readonly name: string; readonly value: string }[];
     },
   ): Promise<string>;
   confirm(question: Question<boolean>): Promise<boolean>;
-  /** Lines until they make a JSON document, or an empty one. */
-  document(question: Question<string>): Promise<string>;
+  /** Text that may have line breaks. Enter ends it; a `document` ends with an empty line. */
+  paste(question: Question<string> & { readonly check: Check; readonly document?: true }): Promise<string>;
 }
 
 /** The person pressed Esc. */
@@ -57,14 +55,14 @@ export async function withWayBack<T>(
       }
       return given[at++]?.answer as A;
     };
-  const { text, choose, confirm, document } = asker;
+  const { text, choose, confirm, paste } = asker;
   for (; ; at = 0) {
     try {
       return await series({
         text: remembering(text),
         choose: remembering(choose),
         confirm: remembering(confirm),
-        document: remembering(document),
+        paste: remembering(paste),
       });
     } catch (error) {
       if (!(error instanceof WentBack)) throw error;
@@ -85,6 +83,9 @@ function onEscape(listener: () => void): () => void {
 
 const INTERRUPTED = "interrupted; nothing more was changed. 'arctic setup' resumes here.";
 export const interrupted = (): Failure => new Failure(EXIT.general, INTERRUPTED);
+
+/** The longest summary fits. */
+const PAGE_ROWS = 14;
 
 const plain = (text: string): string => text;
 
@@ -112,8 +113,12 @@ export async function createAsker({ style, width }: Pick<Output, 'style' | 'widt
   const { createPromptModule } = await import('inquirer');
   const theme = style.bold('x') === 'x' ? { theme: PLAIN_THEME } : {};
 
-  async function ask<T>({ message, help, fallback }: Question<T>, kind: Record<string, unknown>): Promise<T> {
+  const explain = (help: string | undefined): void => {
     if (help !== undefined) process.stderr.write(`\n${style.dim(fold(help, width, '  '))}\n`);
+  };
+
+  async function ask<T>({ message, help, fallback }: Question<T>, kind: Record<string, unknown>): Promise<T> {
+    explain(help);
     const question = { ...kind, message, ...(fallback === undefined ? {} : { default: fallback }) };
     const back = new AbortController();
     const prompt = createPromptModule({ input: process.stdin, output: process.stderr, signal: back.signal });
@@ -150,45 +155,58 @@ export async function createAsker({ style, width }: Pick<Output, 'style' | 'widt
         type: 'input',
         validate: async (value: string) => (await question.check(value.trim())) ?? true,
       }).then((text) => text.trim()),
-    choose: (question) => ask(question, { type: 'select', choices: [...question.choices] }),
+    choose: (question) =>
+      ask(question, { type: 'select', choices: [...question.choices], pageSize: PAGE_ROWS }),
     confirm: (question) => ask(question, { type: 'confirm' }),
-    document({ message }) {
-      process.stderr.write(`? ${message}\n`);
-      const lines = createInterface({
-        input: process.stdin,
-        output: process.stderr,
-        terminal: true,
-        // It would stand in the middle of what is pasted, wherever a line is folded.
-        prompt: '',
-      });
-      return new Promise((resolve, reject) => {
-        let text = '';
-        let done = false;
-        let empty = 0;
-        const finish = () => {
-          done = true;
-          lines.close();
-          resolve(text);
-        };
-        lines.on('line', (line) => {
-          text += `${line}\n`;
-          empty = line.trim() === '' ? empty + 1 : 0;
-          // Some terminals double the line ends of what is pasted: within a document one empty line is no end.
-          const enough = text.trimStart().startsWith('{') ? 2 : 1;
-          if (text.trim() !== '' && (empty >= enough || isDocument(text))) finish();
-        });
-        lines.on('SIGINT', () => lines.close());
-        const stopListening = onEscape(() => {
-          reject(new WentBack());
-          lines.close();
-        });
-        lines.once('close', () => {
-          stopListening();
-          if (!done) reject(interrupted());
-        });
-      });
+    async paste({ message, help, check, document }) {
+      explain(help);
+      for (;;) {
+        process.stderr.write(`? ${message}\n`);
+        const text = await readPasted(document ? endsDocument : (all) => all.trim() !== '');
+        const fault = await check(text);
+        if (fault === undefined) return text;
+        process.stderr.write(`${style.red(fold(`! ${fault}`, width))}\n`);
+      }
     },
   };
+}
+
+/** The lines of one paste arrive within this time of each other. */
+const PASTE_GAP_MS = 150;
+
+/** Reads lines until they are complete and no more follow, so that the rest of a paste answers no other question. */
+function readPasted(isComplete: (text: string) => boolean): Promise<string> {
+  // A prompt would stand in the middle of what is pasted, wherever a line is folded.
+  const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: true, prompt: '' });
+  return new Promise((resolve, reject) => {
+    let text = '';
+    let timer: NodeJS.Timeout | undefined;
+    lines.on('line', (line) => {
+      text += `${line}\n`;
+      clearTimeout(timer);
+      timer = setTimeout(() => {
+        if (lines.line !== '' || !isComplete(text)) return;
+        resolve(text.trim());
+        lines.close();
+      }, PASTE_GAP_MS);
+    });
+    lines.on('SIGINT', () => lines.close());
+    const stopListening = onEscape(() => {
+      reject(new WentBack());
+      lines.close();
+    });
+    lines.once('close', () => {
+      clearTimeout(timer);
+      stopListening();
+      reject(interrupted());
+    });
+  });
+}
+
+/** Some terminals double the line ends of what is pasted: within a document one empty line is no end. */
+function endsDocument(text: string): boolean {
+  const isOpen = text.trimStart().startsWith('{') && !isDocument(text);
+  return (isOpen ? /\S\s*\n\s*\n\s*\n$/ : /\S\s*\n\s*\n$/).test(text);
 }
 
 function isDocument(text: string): boolean {

@@ -1,68 +1,46 @@
-import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
-import type { Random } from '../../events/clock.ts';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { schemeOf } from '../../events/endpoint.ts';
 import { EXIT } from '../../events/errors.ts';
-import { createIds } from '../../events/ids.ts';
-import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
-import { writePrivateFile } from '../../src/identity/private-file.ts';
-import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
 import { parseMember } from '../address.ts';
 import type { Answer, Peer, Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';
 import { proveWritable } from '../config-file.ts';
-import type { Context } from '../context.ts';
-import { Failure, toFailure } from '../failure.ts';
-import { isRow, show, textOf } from '../fields.ts';
+import { Failure, Refusal, toFailure } from '../failure.ts';
+import { show } from '../fields.ts';
 import { rememberPeers } from '../known-peers.ts';
 import { routeNotes } from '../local-networks.ts';
 import { saveOrPrint } from '../new-secret.ts';
 import { overallStatus, readStatus } from '../service-status.ts';
 import {
-  type Answers,
-  issuedLicense,
-  type LicenseAnswer,
+  type Joining,
+  type Plan,
   type ServiceAnswer,
   type Standing,
   settingsOf,
-  unrouted,
+  type Work,
 } from './answers.ts';
 import { startInBackground, untilTrue } from './background.ts';
 import { selfSign, tlsFiles } from './certificate.ts';
+import { freeName } from './checks.ts';
 import { installAgent, installFiles, RESTART_NOTE, systemctl, unitIsActive } from './install.ts';
+import { provideLicense } from './license.ts';
 import { UNIT_NAME } from './unit.ts';
 
-const YEAR_MS = 365 * 86_400_000;
 const START_LIMIT_MS = 30_000;
 const JOIN_LIMIT_MS = 30_000;
 const APPLY_LIMIT_MS = 30_000;
 
-export interface Work {
-  readonly context: Context;
-  readonly random: Random;
-  readonly url: string;
-  readonly configDir: string;
-  readonly dataDir: string;
-  /** What the agent is to be started with. */
-  readonly env: Readonly<Record<string, string | undefined>>;
-  /** Settings to write into arctic.env. */
-  readonly settings: Readonly<Record<string, string>>;
-  readonly unit: boolean;
-  /** Tells what was done, for the summary and for whoever watches. */
-  readonly did: (text: string) => void;
-}
-
 /** Every step looks first whether it was done already, so that a second run only does what is left. */
-export async function installHost(work: Work, answers: Answers): Promise<void> {
+export async function installHost(work: Work, plan: Plan): Promise<void> {
   const { context, settings, did } = work;
-  if (answers.tls === 'self-signed') {
-    const files = tlsFiles(answers.tls, work.configDir);
+  if (plan.tls === 'self-signed') {
+    const files = tlsFiles(plan.tls, work.configDir);
     if (selfSign(files, parseMember(work.env['ADVERTISE_ADDRESS'] ?? '')?.host))
-      did(
-        `made the certificate ${files.cert}; a CLI on another host trusts a copy of it with NODE_EXTRA_CA_CERTS=FILE`,
-      );
+      did(`made the certificate ${files.cert}`);
   }
-  const options = { root: '', settings: { ...settings, ...settingsOf(answers, work.configDir) } };
+  const options = { root: '', settings: { ...settings, ...settingsOf(plan, work.configDir) } };
   const steps = work.unit
     ? installAgent({ ...options, manPage: await context.manPage() })
     : installFiles(options);
@@ -70,58 +48,6 @@ export async function installHost(work: Work, answers: Answers): Promise<void> {
   if (changed.length > 0) did(`wrote ${changed.map(({ what }) => what).join(', ')}`);
   if (steps.some(({ done }) => done === 'updated') && (await unitIsActive()))
     context.terminal.note(RESTART_NOTE);
-  const { license } = answers;
-  if (license?.kind === 'issue') issue(work, license);
-  else if (license?.rootFile !== undefined) trustRoot(work, license.rootFile);
-}
-
-function trustRoot(work: Work, from: string): void {
-  const directory = join(work.configDir, 'trust-roots');
-  const to = join(directory, basename(from));
-  if (existsSync(to) && readFileSync(to, 'utf8') === readFileSync(from, 'utf8')) return;
-  mkdirSync(directory, { recursive: true, mode: 0o755 });
-  const free = existsSync(to) ? join(directory, `root-${Date.now()}.pub`) : to;
-  copyFileSync(from, free);
-  chmodSync(free, 0o644);
-  work.did(`trusts licenses signed by ${from} (${free})`);
-}
-
-function issue(work: Work, { customer, directory }: Extract<LicenseAnswer, { kind: 'issue' }>): void {
-  const { context, did } = work;
-  const keyPath = join(directory, 'root.key');
-  const publicPath = join(directory, 'root.pub');
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  if (!existsSync(keyPath)) {
-    writePrivateFile(keyPath, formatRootKey(createLicenseRoot(work.random)), { replace: false });
-    did(`made the license root ${keyPath}; keep it secret, and a copy of it offline`);
-  }
-  const root = parseRootKey(readFileSync(keyPath, 'utf8'), keyPath);
-  if (!existsSync(publicPath)) writeFileSync(publicPath, formatPublicRoot(root.publicKey), { mode: 0o644 });
-  trustRoot(work, publicPath);
-  const path = issuedLicense(work.configDir);
-  if (existsSync(path) && customerOf(path) === customer) return;
-  const license = issueLicense(
-    root,
-    {
-      customerId: customer,
-      maxNodes: 10,
-      maxServices: 100,
-      features: [],
-      expiresAt: context.clock.now() + YEAR_MS,
-    },
-    { clock: context.clock, ids: createIds({ clock: context.clock, random: work.random }) },
-  );
-  writePrivateFile(path, `${JSON.stringify(license, null, 2)}\n`, { replace: true });
-  did(`issued license ${license.license_id} for ${customer} (${path})`);
-}
-
-function customerOf(path: string): string | undefined {
-  try {
-    const found: unknown = JSON.parse(readFileSync(path, 'utf8'));
-    return isRow(found) ? textOf(found, 'customer_id') : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 export async function answers(client: Client): Promise<boolean> {
@@ -152,15 +78,15 @@ export async function startAgent(work: Work): Promise<void> {
 }
 
 /** Bootstraps, or makes credentials anew where a bootstrap was cut short before they were saved. */
-export async function makeMember(work: Work, name: string, licensePath: string | undefined): Promise<Client> {
+export async function makeMember(work: Work, plan: Plan): Promise<Client> {
+  const { name } = plan;
   const { context, url, did } = work;
   let client = await context.clientFor(url);
   const { status, body } = await client.call('GET', '/v1/cluster/identity', { open: true, accept: [412] });
   if (status === 412) {
-    if (licensePath === undefined) throw new TypeError('setup has no license');
-    const license = await readLicenseFile(context, licensePath);
+    const license = await readLicenseFile(context, provideLicense(work, plan));
     const { cluster } = await bootstrapAgent(context, { url, license, name, description: undefined });
-    did(`bootstrapped this host as ${name}, first in cluster ${cluster.cluster_id}`);
+    did(`bootstrapped this host as ${name}${plan.joining ? '' : `, first in cluster ${cluster.cluster_id}`}`);
     return context.clientFor(url);
   }
   const identity = body;
@@ -219,33 +145,42 @@ export async function peersOf(client: Client): Promise<readonly Peer[]> {
   return (await client.list('/v1/peers', 'peers')).filter(isMember);
 }
 
-/** Joins through a member, unless this host knows it already. */
-export async function joinCluster(
-  work: Work,
-  client: Client,
-  address: string,
-  invitation: string | undefined,
-): Promise<void> {
+/** Joins through a member, unless this host knows it already. Gives the member's id. */
+export async function joinCluster(work: Work, client: Client, { address, secret }: Joining): Promise<string> {
   const { context, did } = work;
-  const known = (await peersOf(client)).find((row) => row['address'] === address);
-  if (known === undefined) {
-    const added = await client
-      .post('/v1/peers', { body: { address, invitation_secret: invitation } })
+  let member = (await peersOf(client)).find((row) => row['address'] === address);
+  if (member === undefined) {
+    member = await client
+      .post('/v1/peers', { body: { address, invitation_secret: secret } })
       .catch((error: unknown) => {
+        if (error instanceof Refusal && error.code === 'LICENSE_MISMATCH') throw error;
         const { exit, message, details } = toFailure(error);
         const again = "'arctic setup' tries again, and --join takes another address or an invitation";
         throw new Failure(exit, `${message}; ${again}.`, details);
       });
-    const row = added;
-    did(`joined the cluster of ${show(row, 'name')} (${address})`);
+    did(`joined the cluster of ${member.name} (${address})`);
   }
+  const { id } = member;
   context.terminal.status('waiting for the cluster ...');
   await untilTrue('the joined peer did not become active', JOIN_LIMIT_MS, async () =>
-    (await peersOf(client)).some((row) => row['address'] === address && row['state'] === 'active'),
+    (await peersOf(client)).some((row) => row.id === id && row.state === 'active'),
   );
   context.terminal.status('');
   await nameApart(work, client);
   await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
+  return id;
+}
+
+/** An agent that was running or bootstrapped before has recorded another address. */
+export async function announceAddress({ did }: Work, client: Client, address: string): Promise<void> {
+  const self = (await peersOf(client)).find(({ is_local }) => is_local);
+  if (self === undefined || self.address === address) return;
+  const endpoints = [...new Set([`${schemeOf(self.endpoints)}://${address}`, ...self.endpoints])].slice(
+    0,
+    16,
+  );
+  await client.put(`/v1/peers/${self.id}`, { body: { address, endpoints } });
+  did(`changed the address of this peer to ${address}`);
 }
 
 export async function closeCluster({ did }: Work, client: Client): Promise<void> {
@@ -270,20 +205,13 @@ async function nameApart(work: Work, client: Client): Promise<void> {
   work.did(`called this peer ${free}, because the cluster has another ${name}`);
 }
 
-/** The name, or the first that goes on from it and is not taken. */
-export function freeName(name: string, taken: readonly string[]): string {
-  let free = name;
-  for (let number = 2; taken.includes(free); number += 1) free = `${name.slice(0, 58)}-${number}`;
-  return free;
-}
-
 /** What a running agent says of its own place; undefined before its bootstrap. */
 export async function standingOf(client: Client): Promise<Standing | undefined> {
   const { status } = await client.call('GET', '/v1/cluster/identity', { open: true, accept: [412] });
   if (status === 412) return undefined;
   const peers = await peersOf(client).catch(() => undefined);
   const self = peers?.find((row) => row['is_local'] === true);
-  return { name: self && show(self, 'name'), others: peers && peers.length - 1 };
+  return { name: self?.name, address: self?.address, others: peers && peers.length - 1 };
 }
 
 /** The same of an agent that does not run, by its log. */
@@ -299,7 +227,7 @@ export async function standingInLog(dataDir: string): Promise<Standing | undefin
     const { peers = [] } = (await replay(log, log.origin, undefined, 'peers')).state;
     const members = peers.filter(({ membership }) => membership === 'member');
     const self = members.find(({ id }) => id === log.origin);
-    return self && { name: self.name, others: members.length - 1 };
+    return self && { name: self.name, address: self.address, others: members.length - 1 };
   } finally {
     log.close();
   }
@@ -309,7 +237,7 @@ async function serviceNamed(client: Client, name: string): Promise<Service | und
   return (await client.list('/v1/services', 'services')).find((row) => row['name'] === name);
 }
 
-/** Makes the service and its route, each unless it is there, and waits until the host has applied them. */
+/** Makes the service and its route, each unless it is there. */
 export async function makeService(work: Work, client: Client, service: ServiceAnswer): Promise<Service> {
   const { context, did } = work;
   const { name, target, targetName } = service;
@@ -320,14 +248,26 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
     });
     did(`made service ${name} to ${targetName}`);
   }
-  const id = show(row, 'id');
-  const networks = unrouted(service, row['routes']);
+  const { id, routes } = row;
+  const networks = service.destination
+    .split(',')
+    .filter((cidr) => !routes.some(({ dest_cidr }) => dest_cidr === cidr));
   if (networks.length > 0) {
     const body = { routes: networks.map((dest_cidr) => ({ priority: 100, dest_cidr })) };
     const { route_ids } = await client.post(`/v1/services/${id}/routes`, { body });
     did(`routed ${networks.join(', ')} into ${service.existed ? `the existing service ${name}` : 'it'}`);
     for (const note of await routeNotes(client, id, route_ids)) context.terminal.note(note);
   }
+  return row;
+}
+
+/** Waits until both ends have applied the service. */
+export async function untilApplied(
+  { context }: Work,
+  client: Client,
+  id: string,
+  { name, target }: ServiceAnswer,
+): Promise<void> {
   context.terminal.status('waiting for the kernel ...');
   const state = async (forwarded?: string): Promise<string> => {
     const headers = forwarded === undefined ? {} : { 'x-arctic-peer': forwarded };
@@ -340,7 +280,6 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
     return (await state(target).catch((error: unknown) => fatal(error))) === 'applied';
   });
   context.terminal.status('');
-  return await client.get(`/v1/services/${id}`);
 }
 
 /** The other peer may not know the service yet: that is waited for. */

@@ -4,8 +4,9 @@ import { dirname, join } from 'node:path';
 import ipaddr from 'ipaddr.js';
 import { checkNetwork } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { type License, parseLicense, verifyLicense } from '../../src/identity/license.ts';
+import { isSignedBy, type License, parseLicense, verifyLicense } from '../../src/identity/license.ts';
 import { loadTrustRoots, parsePublicRoot, type TrustRoot } from '../../src/identity/trust-roots.ts';
+import type { Welcome } from '../../src/identity/welcome.ts';
 import { parseTyped } from '../address.ts';
 import { readBounded } from '../bounded-read.ts';
 import { systemReason } from '../failure.ts';
@@ -19,6 +20,13 @@ export const nameFault = (name: string): Fault =>
     : /\p{Cc}/u.test(name)
       ? 'A name has no control characters.'
       : undefined;
+
+/** The name, or the first that goes on from it and is not taken. */
+export function freeName(name: string, taken: readonly string[]): string {
+  let free = name;
+  for (let number = 2; taken.includes(free); number += 1) free = `${name.slice(0, 58)}-${number}`;
+  return free;
+}
 
 export const customerFault = (customer: string): Fault =>
   /^(cust_)?[A-Za-z0-9_-]{1,58}$/.test(customer)
@@ -48,14 +56,41 @@ export function insideFault(text: string, cidrs: string): Fault {
 export interface CheckedLicense {
   readonly license: License | undefined;
   readonly fault: Fault;
+  /** The key that verifies it, in base64. */
+  readonly root: string | undefined;
   /** The public root beside it that verifies it, though it is not trusted on this host yet. */
   readonly rootFile: string | undefined;
 }
 
-const readRoot = (path: string): TrustRoot => ({
-  name: path,
-  publicKey: parsePublicRoot(readBounded(path).toString(), path),
+export const isRootKey = (text: string): boolean => /^[A-Za-z0-9+/]{43}=$/.test(text);
+
+/** @param root the key in base64, or its file */
+export const readRoot = (root: string): TrustRoot => ({
+  name: root,
+  publicKey: parsePublicRoot(isRootKey(root) ? root : readBounded(root).toString(), root),
 });
+
+const keyOf = ({ publicKey }: TrustRoot): string => Buffer.from(publicKey).toString('base64');
+
+/** Undefined when the file holds none. */
+export function rootKeyIn(path: string): string | undefined {
+  try {
+    return keyOf(readRoot(path));
+  } catch {
+    return undefined;
+  }
+}
+
+/** The license and the key of the root that has signed it. @throws ArcticError */
+function verified(document: unknown, roots: readonly TrustRoot[]): { license: License; root: string } {
+  const license = verifyLicense(document, roots);
+  const [root = ''] = roots.filter((one) => isSignedBy(license, one)).map(keyOf);
+  return { license, root };
+}
+
+/** @throws ArcticError */
+export const welcomedLicense = ({ license, roots }: Welcome) =>
+  verified(license, roots.filter(isRootKey).map(readRoot));
 
 const faultOf = (error: unknown, path: string): string =>
   error instanceof ArcticError ? error.message : `cannot read ${path}: ${systemReason(error)}.`;
@@ -67,7 +102,12 @@ export function checkLicense(
   now: number,
   rootFile?: string,
 ): CheckedLicense {
-  const refuse = (fault: string): CheckedLicense => ({ license: undefined, fault, rootFile: undefined });
+  const refuse = (fault: string): CheckedLicense => ({
+    license: undefined,
+    fault,
+    root: undefined,
+    rootFile: undefined,
+  });
   let document: unknown;
   try {
     document = parseLicense(readBounded(path).toString(), path);
@@ -75,14 +115,14 @@ export function checkLicense(
     return refuse(faultOf(error, path));
   }
   try {
-    const license = verifyLicense(document, loadTrustRoots(trustDirectory));
-    return { license, fault: expiredFault(license, now), rootFile: undefined };
+    const { license, root } = verified(document, loadTrustRoots(trustDirectory));
+    return { license, root, fault: expiredFault(license, now), rootFile: undefined };
   } catch (error) {
     const beside = rootFile ?? join(dirname(path), 'root.pub');
     if (rootFile === undefined && !existsSync(beside)) return refuse(faultOf(error, trustDirectory));
     try {
-      const license = verifyLicense(document, [readRoot(beside)]);
-      return { license, fault: expiredFault(license, now), rootFile: beside };
+      const { license, root } = verified(document, [readRoot(beside)]);
+      return { license, root, fault: expiredFault(license, now), rootFile: beside };
     } catch (second) {
       return refuse(rootFile === undefined ? faultOf(error, trustDirectory) : faultOf(second, beside));
     }

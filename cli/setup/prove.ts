@@ -1,5 +1,9 @@
 import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseTyped } from '../address.ts';
 import { errorCode, systemReason } from '../failure.ts';
+import type { Work } from './answers.ts';
+import { withoutCredentials } from './member.ts';
 
 /** The TCP engine's counters of one service on its entry, from /metrics. */
 export interface FlowCounts {
@@ -38,7 +42,7 @@ export interface Spoken {
 const WAIT_MS = 5_000;
 
 /** Connects, says something that most servers answer, and counts what comes back. */
-export function speak(host: string, port: number): Promise<Spoken> {
+function speak(host: string, port: number): Promise<Spoken> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });
     let bytes = 0;
@@ -91,4 +95,37 @@ export function judge(
         ? `a connection to ${address} went through service ${service}: ${spoken.bytes} bytes came back.`
         : `a connection to ${address} went through service ${service}; the server accepted it and sent nothing.`,
   };
+}
+
+/** The engine counts a connection when it ends; so long is waited for that. */
+const COUNT_LIMIT_MS = 5_000;
+
+/** Makes one connection to a server behind the service. */
+export async function prove(
+  { context, url }: Work,
+  service: { readonly id: string; readonly name: string },
+  address: string,
+): Promise<Proof> {
+  const target = parseTyped(address);
+  if (target === undefined) throw new TypeError(`'${address}' was checked before`);
+  const count = () =>
+    withoutCredentials(context, async (exchange) => {
+      const { status, text } = await exchange.send({
+        method: 'GET',
+        base: url,
+        path: '/metrics',
+        headers: {},
+      });
+      return flowCounts(status === 200 ? text : '', service.id);
+    });
+  const before = await count();
+  context.terminal.status(`connecting to ${address} ...`);
+  const spoken = await speak(target.host, target.port);
+  let after = await count();
+  for (let waited = 0; after.connections === before.connections && waited < COUNT_LIMIT_MS; waited += 250) {
+    await sleep(250);
+    after = await count();
+  }
+  context.terminal.status('');
+  return judge(address, service.name, before, after, spoken);
 }

@@ -29,7 +29,7 @@ export function writeState(path: string, state: SetupState): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const text = JSON.stringify(
-      { format: FORMAT, started_at: state.startedAt, answers: { ...state.answers, invitation: undefined } },
+      { format: FORMAT, started_at: state.startedAt, answers: state.answers },
       null,
       2,
     );

@@ -8,10 +8,11 @@ export const SETUP: Group = {
       name: 'setup',
       summary: 'Set up this host as a peer, step by step.',
       description:
-        'Checks the host and asks for a license, a name, an interface, TLS and the cluster. After showing the plan it ' +
-        'installs and starts the agent, offers a service and tests it with a real connection. Esc returns to the ' +
-        'previous question, and an interrupted setup resumes. Every answer has a flag; with --yes nothing is asked. ' +
-        'Exit code 6 if only the test connection failed.',
+        'Checks the host, asks whether it is the first or joins, and shows a summary in which each default can be ' +
+        'changed. An invitation brings the license. Setup then starts the agent, makes a service, and ends with its ' +
+        'verdict and the next step. Esc returns to the previous question, and an interrupted setup resumes. Every ' +
+        'answer has a flag; with --yes nothing is asked. Exit code 6 if the host is set up but the service does not ' +
+        'work; with --yes only if a test that a flag asked for failed.',
       flags: [
         {
           name: 'license-file',
@@ -40,6 +41,18 @@ export const SETUP: Group = {
           summary:
             'Directory of the license root (the signing key), which is created if missing (default ~/arctic-root).',
           completes: 'directory',
+        },
+        {
+          name: 'license-expires',
+          type: 'text',
+          value: 'WHEN',
+          summary: 'End of a license that is issued here: a date, or a time from now (default 20 years).',
+        },
+        {
+          name: 'advertise-address',
+          type: 'text',
+          value: 'HOST[:PORT]',
+          summary: 'Address at which other peers reach this host, such as its public one behind NAT.',
         },
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name of this peer (default: its host name).' },
         {
@@ -72,8 +85,9 @@ export const SETUP: Group = {
         {
           name: 'join',
           type: 'text',
-          value: 'HOST:PORT',
-          summary: "Join the cluster of this member; also takes a token of 'arctic peers invite'.",
+          value: 'TOKEN',
+          summary:
+            "Join with a token of 'arctic peers invite', which brings the license; or through the member at HOST:PORT.",
         },
         {
           name: 'dest-cidr',
@@ -115,10 +129,16 @@ export const SETUP: Group = {
           summary:
             'Start the agent in the background instead of by a systemd unit (default where systemd does not run).',
         },
-        { name: 'restart', type: 'boolean', summary: 'Forget the answers of an interrupted setup.' },
+        {
+          name: 'restart',
+          type: 'boolean',
+          summary:
+            'Forget the answers of an interrupted setup. A host without peers also starts over if the cluster that it joins refuses its license.',
+        },
       ],
       examples: [
-        { line: 'arctic setup', says: 'ask for everything' },
+        { line: 'arctic setup', says: 'the first host' },
+        { line: 'arctic setup --join TOKEN', says: 'every further host' },
         {
           line: 'arctic setup --yes --license-file license.json --name sydney --join 198.51.100.7:8080',
           says: 'unattended',

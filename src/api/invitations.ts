@@ -3,6 +3,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { isoTime, timeText } from '../../events/hlc.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { InvitationView } from '../../projections/views.ts';
+import { requireLicense } from '../commands/gate.ts';
 import { invitationState } from '../commands/invitation-state.ts';
 import {
   decideAdmission,
@@ -10,20 +11,24 @@ import {
   decideRevokeInvitation,
   isClosed,
   requireInvitation,
+  requireValidInvitation,
 } from '../commands/invitations.ts';
 import { requirePeer } from '../commands/peers.ts';
 import { createInvitationSecret } from '../identity/invitation.ts';
 import { hashSecret } from '../identity/secrets.ts';
+import { createWelcomeDesk } from '../identity/welcome.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
-import { Admission, CreateInvitationBody, InvitationParams } from './schemas/invitations.ts';
+import { Admission, CreateInvitationBody, InvitationParams, WelcomeBody } from './schemas/invitations.ts';
 
 const DEFAULT_TTL_SECONDS = 86_400;
+/** A key and a sealed secret; the sender has proved nothing yet. */
+const WELCOME_BODY_BYTES = 1_024;
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
 export function invitationEndpoints(
   app: App,
-  { views, executor, identity, random, clock }: ApiContext,
+  { views, executor, identity, random, clock, logger, trustRoots }: ApiContext,
 ): void {
   const resource = (invitation: InvitationView) => ({
     id: invitation.id,
@@ -76,5 +81,29 @@ export function invitationEndpoints(
     const { id } = request.params;
     executor.execute(commandOf(request, id), (now, at) => decideRevokeInvitation(now, id, at));
     return resource(requireInvitation(views, id));
+  });
+
+  const desk = createWelcomeDesk(identity, random);
+
+  app.get('/v1/welcome', () => desk.key);
+
+  app.post('/v1/welcome', { bodyLimit: WELCOME_BODY_BYTES, schema: { body: WelcomeBody } }, (request) => {
+    const guest = desk.open(request.body);
+    if (guest === undefined)
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        "the request is not encrypted to this agent's key, which changes at every start; try again.",
+      );
+    const localPeer = identity.peerId;
+    const { id } = requireValidInvitation(views, hashSecret(guest.secret), { localPeer, now: clock.now() });
+    const { address } = request.caller;
+    const sealed = guest.seal({
+      license: requireLicense(views),
+      roots: trustRoots().map(({ publicKey }) => Buffer.from(publicKey).toString('base64')),
+      name: requirePeer(views, localPeer).name,
+      seen: address,
+    });
+    logger.info({ invitation: id, address }, 'gave the license to an invited host');
+    return { sealed };
   });
 }

@@ -58,6 +58,27 @@ export function decideRevokeInvitation(views: Views, id: string, context: Decisi
 
 const UNUSABLE = { used: 'was already used', revoked: 'was revoked', expired: 'has expired' } as const;
 
+/** Only its issuer accepts an invitation. */
+const issuedBy = (views: Views, issuer: PeerId, secretHash: string): InvitationView | undefined =>
+  views.admission().invitations.find((one) => one.issuer === issuer && one.secret_hash === secretHash);
+
+/** The invitation that entitles its holder to the license. CONFLICT tells a host that it may have joined already. */
+export function requireValidInvitation(
+  views: Views,
+  secretHash: string,
+  { localPeer, now }: Pick<DecisionContext, 'localPeer' | 'now'>,
+): InvitationView {
+  const remedy = "'arctic peers invite' on a member prints a new one.";
+  const invitation = issuedBy(views, localPeer, secretHash);
+  if (invitation === undefined) throw new ArcticError('FORBIDDEN', `the invitation is unknown; ${remedy}`);
+  const state = invitationState(views, invitation, now);
+  if (state === 'valid') return invitation;
+  throw new ArcticError(
+    state === 'used' ? 'CONFLICT' : 'FORBIDDEN',
+    `the invitation ${UNUSABLE[state]}; ${remedy}`,
+  );
+}
+
 /** Judges a host that asks to join by itself. The result is true when it has used an invitation. */
 export function decideUseInvitation(
   views: Views,
@@ -76,9 +97,7 @@ export function decideUseInvitation(
     if (isClosed(views)) throw notInvited('the cluster requires an invitation');
     return { events: [], result: false };
   }
-  const invitation = views
-    .admission()
-    .invitations.find((one) => one.issuer === context.localPeer && one.secret_hash === secretHash);
+  const invitation = issuedBy(views, context.localPeer, secretHash);
   if (invitation === undefined) throw notInvited('the invitation is unknown');
   const state = invitationState(views, invitation, context.now);
   if (state !== 'valid') throw notInvited(`invitation ${invitation.id} ${UNUSABLE[state]}`);

@@ -113,10 +113,7 @@ export function verifyLicense(document: unknown, roots: readonly TrustRoot[]): L
       'no trust root is installed on this host; copy the root.pub of the issuer to trust-roots/ in the configuration directory and try again.',
     );
   }
-  const { signature, ...rest } = license;
-  const message = signedBytes(rest);
-  const raw = Buffer.from(signature, 'base64');
-  if (!roots.some((root) => verifyPortable(root.publicKey, message, raw))) {
+  if (!roots.some((root) => isSignedBy(license, root))) {
     throw new ArcticError(
       'LICENSE_INVALID',
       `license ${license.license_id} is not signed by a trust root of this host (${roots.map((root) => root.name).join(', ')}); ` +
@@ -125,6 +122,9 @@ export function verifyLicense(document: unknown, roots: readonly TrustRoot[]): L
   }
   return license;
 }
+
+export const isSignedBy = ({ signature, ...rest }: License, root: TrustRoot): boolean =>
+  verifyPortable(root.publicKey, signedBytes(rest), Buffer.from(signature, 'base64'));
 
 /** The document in the text of a `license.json`, for `verifyLicense`. Throws LICENSE_INVALID that names the file. */
 export function parseLicense(text: string, path: string): unknown {

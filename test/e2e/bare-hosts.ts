@@ -10,12 +10,13 @@ export interface Host {
   readonly directory: string;
   readonly configDir: string;
   readonly statePath: string;
-  readonly env: Readonly<Record<string, string>>;
+  /** A test may change it between two runs. */
+  readonly env: Record<string, string>;
   /** A person who starts `arctic setup` there. */
   setup(...flags: string[]): Person;
 }
 
-function hostOf(t: Test, lab: Lab, name: string, directory = lab.host(name).directory): Host {
+export function hostOf(t: Test, lab: Lab, name: string, directory = lab.host(name).directory): Host {
   const host = lab.host(name);
   const env = {
     ...operatorEnvironment(host),

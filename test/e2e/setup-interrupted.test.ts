@@ -1,17 +1,15 @@
 /**
- * `arctic setup` as a person meets it at 80x24: at every question the screen is compared cell by cell, a wrong answer is given
- * where there is one, Ctrl-C ends it, and the next start goes on there.
+ * `arctic setup` off the usual way, at 80x24: changed defaults, wrong answers, Ctrl-C, NAT and the wrong license.
  *
  * ARCTIC_WRITE_SCREENS=1 writes the screens of fixtures/screens/ anew.
  */
 import {
-  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
-  statSync,
   writeFileSync,
 } from 'node:fs';
 import { hostname } from 'node:os';
@@ -19,48 +17,20 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { bareHosts } from './bare-hosts.ts';
-import { createIssuer } from './cluster.ts';
-import { COLUMNS, LINES, type Person } from './terminal.ts';
+import { type Operator, operate, SUMMARY, setUpFirst } from './usual-way.ts';
 
-t.setTimeout(600_000);
+t.setTimeout(900_000);
 
 const SCREENS = fileURLToPath(new URL('../../fixtures/screens/', import.meta.url));
-const PORT = 9_000;
 
-const typing = (text: string) => (person: Person) => {
-  person.type(text);
-  person.press('enter');
-};
-const enter = (person: Person): void => person.press('enter');
-
-interface Question {
-  /** Of its screen in fixtures/screens/. */
-  readonly screen: string;
-  readonly asks: RegExp;
-  /** Answers that will not do, and what is said to them. */
-  readonly wrong?: readonly (readonly [text: string, says: RegExp])[];
-  readonly act: (person: Person) => void;
-  /** Where a setup that was interrupted here begins again; here, unless said: one answer may take two questions. */
-  readonly again?: number;
-  /** Compared when it is the first thing asked: before, the screen tells what was done, with the numbers of processes. */
-  readonly resumed?: true;
-}
-
-/** What differs from one run to the next, cell for cell: what takes its place is as long. */
-const settled = (screen: string, place: string): string =>
-  screen
+/** Compares the screen from its last empty line before the question on. */
+async function compare(t: Test, name: string, person: Operator, place: string): Promise<void> {
+  const shown = await person.sees(/\(arrow keys, then Enter\)$/);
+  const screen = `${shown.slice(shown.lastIndexOf('\n\n', shown.lastIndexOf('\n? ')) + 2)}\n`
     .replaceAll(place, '#'.repeat(place.length))
-    .replace(/\d{4}-\d{2}-\d{2} \d{2}:\d{2}:\d{2} UTC/g, '####-##-## ##:##:## UTC')
-    // Which areas are well, and what the host is called, is up to the machine.
-    .replace(/^Host: [\s\S]*?(?=^(Esc |Resuming))/m, 'Host: {areas}\n')
-    .replace(`(${hostname().split('.')[0] ?? 'peer'})`, '({host})')
-    .trimEnd();
-
-function compare(t: Test, name: string, person: Person, place: string): void {
-  const shown = person.screen().split('\n');
-  t.ok(shown.length <= LINES && shown.every((line) => line.length <= COLUMNS), `${name} fits 80x24`);
+    .replace(/\d{4}-\d{2}-\d{2}/g, '####-##-##')
+    .replace(`Name       ${hostname().split('.')[0]}\n`, 'Name       {host}\n');
   const path = join(SCREENS, `${name}.txt`);
-  const screen = `${settled(person.screen(), place)}\n`;
   if (process.env['ARCTIC_WRITE_SCREENS'] === '1') {
     mkdirSync(SCREENS, { recursive: true });
     writeFileSync(path, screen);
@@ -68,159 +38,181 @@ function compare(t: Test, name: string, person: Person, place: string): void {
   t.equal(screen, readFileSync(path, 'utf8'), `the screen of ${name}`);
 }
 
+async function interrupt(t: Test, person: Operator, key: 'interrupt' | 'close' = 'interrupt'): Promise<void> {
+  person.press(key);
+  t.equal(await person.leaves(), 1);
+  t.match(person.screen(), /Error: interrupted; nothing more was changed\. 'arctic setup' resumes here\.$/);
+}
+
+/** Of one length on every machine, so that lines end where they ended when the screens were written. */
+function shortDirectory(t: Test): string {
+  const place = mkdtempSync('/tmp/as-');
+  t.teardown(() => rmSync(place, { recursive: true, force: true }));
+  return place;
+}
+
 t.test(
-  'at every question: its screen, a wrong answer, Ctrl-C, and on from there',
-  { timeout: 580_000 },
+  'changed defaults survive Ctrl-C, and a host that was made the first by mistake can still join',
   async (t) => {
-    // Of one length on every machine, so that lines end where they ended when the screens were written.
-    const place = mkdtempSync('/tmp/as-');
-    t.teardown(() => rmSync(place, { recursive: true, force: true }));
+    const place = shortDirectory(t);
     const { lab, entry, exit } = await bareHosts(t, place);
-    lab.spawn('server', [
-      process.execPath,
-      '-e',
-      `require('node:http').createServer((_, answer) => answer.end('hello')).listen(${PORT}, '::')`,
-    ]);
-    const issuer = createIssuer(join(lab.directory, 'issuer'));
-    const license = join(entry.directory, 'license.json');
-    const root = join(place, 'root-of-issuer.pub');
-    copyFileSync(join(lab.directory, 'issuer', 'root.pub'), root);
-    writeFileSync(license, JSON.stringify(issuer.issue({ customer: 'cust_acme' })));
-    const junk = join(entry.directory, 'junk.json');
-    writeFileSync(junk, '{"a":1}');
-    issuer.trustOn(exit.configDir);
-    copyFileSync(license, join(exit.directory, 'license.json'));
-    const flags = ['--license-file', join(exit.directory, 'license.json'), '--name', 'exit', '--first'];
-    const other = await lab.cli('exit', ['setup', '--no-unit', '--yes', ...flags], {
-      env: exit.env,
-      timeout: 60_000,
+    entry.env['HOME'] = place;
+
+    const gone = operate(entry.setup());
+    await gone.sees(/\? This host\n/);
+    await compare(t, '01-first-or-joining', gone, place);
+    await interrupt(t, gone, 'close');
+
+    const before = operate(entry.setup());
+    await before.choose(/\? This host\n/, /^joins/);
+    await before.sees(/\? Invitation, or/);
+    before.press('escape');
+    await before.choose(/peer:[\s\S]*\? This host\n/, /^is the first/);
+    await before.sees(SUMMARY);
+    await compare(t, '02-summary-first', before, place);
+    await before.choose(SUMMARY, /^Name/);
+    await before.answer(/\? Name of this peer/, 'x'.repeat(64));
+    await before.sees(/! A name has 1 to 63 characters/);
+    before.press('erase');
+    await before.answer(/\? Name of this peer/, 'entry');
+    await before.choose(SUMMARY, /^Expires/);
+    await before.answer(/\? The license ends/, '2099-01-31');
+    await before.choose(SUMMARY, /^API/);
+    await before.choose(/\? TLS for the API\n/, /^none/);
+    await before.sees(SUMMARY);
+    await interrupt(t, before);
+
+    const resumed = operate(entry.setup());
+    t.match(await resumed.sees(SUMMARY), /Name +entry\n.*API +plain HTTP\n.*Expires +2099-01-31\n/s);
+    await resumed.choose(SUMMARY, /^Go ahead/);
+    t.equal(await resumed.leaves(), 0, resumed.screen());
+    t.match(resumed.screen(), /lasts until 2099-01-31/);
+
+    // Both hosts now have a license for the same customer, each from its own root.
+    const { token } = await setUpFirst(exit);
+    const script = await lab.cli('entry', ['setup', '--no-unit', '--yes', '--join', token], {
+      env: entry.env,
+      check: false,
+      timeout: 120_000,
     });
-    t.equal(other.code, 0, other.stderr);
+    t.not(script.code, 0);
+    t.match(
+      script.stderr.replace(/\s+/g, ' '),
+      /license mismatch.* With --restart, setup moves its event log aside/,
+    );
 
-    const questions: readonly Question[] = [
-      { screen: '01-license', asks: /\? License\n/, act: enter },
-      {
-        screen: '02-license-file',
-        asks: /\? License file /,
-        wrong: [
-          ['/nowhere/license.json', /! cannot read \/nowhere\/license\.json: no such file/],
-          [junk, /! this is not a license/],
-        ],
-        act: typing(license),
-        again: 0,
-      },
-      {
-        screen: '03-public-root',
-        asks: /\? Public key of its issuer/,
-        wrong: [[license, /one Ed25519 public key in base64/]],
-        act: typing(root),
-        again: 0,
-      },
-      {
-        screen: '04-name',
-        asks: /\? Name of this peer \(/,
-        wrong: [['x'.repeat(64), /! A name has 1 to 63 characters/]],
-        act: typing('entry'),
-      },
-      { screen: '05-parent', asks: /\? Parent interface\n/, act: enter },
-      { screen: '06-tls', asks: /\? TLS for the API\n/, act: enter },
-      { screen: '07-cluster', asks: /\? Cluster\n/, act: (person) => person.press('down', 'enter') },
-      {
-        screen: '08-member',
-        asks: /\? Invitation, or/,
-        wrong: [
-          ['non sense', /! HOST:PORT, such as/],
-          ['10.91.2.2:1', /! no peer answers there: connection refused/],
-        ],
-        act: typing('10.91.2.2:8080'),
-        again: 6,
-      },
-      { screen: '09-go-ahead', asks: /Go ahead\? \(Y\/n\)/, act: enter },
-      { screen: '10-service', asks: /\? Make a first service/, act: enter, resumed: true },
-      {
-        screen: '11-network',
-        asks: /\? Network behind exit\n/,
-        act: (person) => person.press('up', 'enter'),
-        again: 9,
-      },
-      {
-        screen: '11-other-network',
-        asks: /\? Network behind exit, such/,
-        wrong: [
-          ['10.91.1.0/24', /! .* is this host's own network, on lan0/],
-          ['10.91.3.1/24', /! .*10\.91\.3\.0\/24/],
-          ['everything', /! .*is not a CIDR/],
-        ],
-        act: typing('10.91.3.0/24'),
-        again: 9,
-      },
-      { screen: '12-on-failure', asks: /\? While exit is unreachable\n/, act: enter, again: 9 },
-      {
-        screen: '13-prove',
-        asks: /\? Prove it with a connection/,
-        wrong: [
-          ['10.91.3.2', /! An IP address and a port, such as/],
-          ['10.99.0.1:80', /! 10\.99\.0\.1 is not in 10\.91\.3\.0\/24/],
-        ],
-        act: typing(`10.91.3.2:${PORT}`),
-      },
-    ];
-
-    let from = 0;
-    for (const [index, { screen, asks, wrong = [], again, resumed }] of questions.entries()) {
-      const person = entry.setup();
-      for (const before of questions.slice(from, index)) {
-        await person.sees(before.asks);
-        if (before.resumed) compare(t, before.screen, person, place);
-        before.act(person);
-      }
-      const shown = await person.sees(asks);
-      for (const earlier of questions.slice(0, from)) t.notMatch(shown, earlier.asks, 'not asked twice');
-      if (!resumed) compare(t, screen, person, place);
-      for (const [text, says] of wrong) {
-        person.press('erase');
-        person.type(text);
-        person.press('enter');
-        await person.sees(says);
-      }
-      person.press('interrupt');
-      t.equal(await person.leaves(), 1);
-      t.match(
-        person.screen(),
-        /Error: interrupted; nothing more was changed\. 'arctic setup' resumes here\./,
-      );
-      from = again ?? index;
-      if (!existsSync(entry.statePath)) continue;
-      t.equal(statSync(entry.statePath).mode & 0o777, 0o600);
-      t.notMatch(readFileSync(entry.statePath, 'utf8'), /sec_|seed|token/);
-    }
-    const last = entry.setup();
-    for (const { asks, act } of questions.slice(from)) {
-      await last.sees(asks);
-      act(last);
-    }
-    t.equal(await last.leaves(), 0, last.screen());
-    t.match(last.raw(), /Proved: a connection to 10\.91\.3\.2:9000 went through service entry-exit/);
+    const person = operate(entry.setup('--join', token, '--no-service'));
+    await person.choose(SUMMARY, /^Go ahead/);
+    await person.answer(/\? Start over with the cluster's license\?/);
+    t.equal(await person.leaves(120_000), 0, person.screen());
+    t.match(person.screen(), /^Ready: entry is one of 2 hosts in the cluster\./m);
+    const [aside = ''] = readdirSync(join(place, 'data')).filter((name) => name.startsWith('before-setup-'));
+    t.ok(existsSync(join(place, 'data', aside, 'arctic.db')), 'the old log is kept');
   },
 );
 
-t.test('an input that is closed, then a license that is pasted, after something that is none', async (t) => {
-  const { lab, entry } = await bareHosts(t);
-  const gone = entry.setup();
-  await gone.sees(/\? License\n/);
-  gone.press('close');
-  t.equal(await gone.leaves(), 1, gone.screen());
-  t.match(gone.screen(), /^Error: interrupted; nothing more was changed\./m);
-  const issuer = createIssuer(join(lab.directory, 'issuer'));
-  const person = entry.setup();
-  await person.sees(/\? License\n/);
-  person.press('down', 'enter');
-  await person.sees(/\? Paste the license, then an empty line:/);
-  person.type('this is no license\n\n');
-  await person.sees(/\? This is not a license: it is not JSON\.\n {2}Paste the license again/);
-  person.type(`${JSON.stringify(issuer.issue(), null, 2)}\n`.replaceAll('\n', '\n\n'));
-  await person.sees(/\? Public key of its issuer/);
-  t.equal(statSync(join(entry.configDir, 'license.json')).mode & 0o777, 0o600);
-  person.press('interrupt');
-  t.equal(await person.leaves(), 1);
+t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', async (t) => {
+  const place = shortDirectory(t);
+  const { lab, entry, exit } = await bareHosts(t, place);
+  for (const [name, host, own, other] of [
+    ['entry', entry, 1, 2],
+    ['exit', exit, 2, 1],
+  ] as const) {
+    delete host.env['ADVERTISE_ADDRESS'];
+    const [inside, outside] = [`10.91.2.${own}`, `203.0.113.${own}`];
+    await lab.exec(name, ['ip', 'route', 'add', `203.0.113.${other}`, 'via', `10.91.2.${other}`]);
+    await lab.exec(name, ['ip', 'route', 'add', 'unreachable', `10.91.2.${other}`]);
+    await lab.exec(name, [
+      'nft',
+      `table ip cloud {
+        chain in { type nat hook prerouting priority -100; ip daddr ${outside} dnat to ${inside}; }
+        chain out { type nat hook postrouting priority 100; oifname wan0 ip saddr ${inside} snat to ${outside}; }
+      }`,
+    ]);
+  }
+  exit.env['PARENT_INTERFACE'] = 'wan0';
+  const { token } = await setUpFirst(exit);
+  t.match(token, /@10\.91\.2\.2:8080$/);
+
+  const reach = async (person: Operator) => {
+    await person.sees(/No peer answers at 10\.91\.2\.2:8080/);
+    await person.answer(/\? Address of the inviting host/, '203.0.113.2');
+  };
+  const before = operate(entry.setup());
+  await before.choose(/\? This host\n/, /^joins/);
+  await before.answer(/\? Invitation, or/, token.slice(0, 40));
+  await before.answer(
+    /! the invitation is incomplete/,
+    `arctic setup --join ${token.slice(0, 30)}\r${token.slice(30)}`,
+  );
+  await reach(before);
+  await before.sees(/\? Address of this host\n/);
+  await compare(t, '03-nat', before, place);
+  await before.choose(/\? Address of this host\n/, /^203\.0\.113\.1:8080/);
+  await before.sees(SUMMARY);
+  await compare(t, '04-summary-joining', before, place);
+  await interrupt(t, before);
+  t.notMatch(readFileSync(entry.statePath, 'utf8'), /sec_|signature/);
+  t.notOk(
+    existsSync(join(entry.configDir, 'license.json')),
+    'the license is written only after the go-ahead',
+  );
+
+  const person = operate(entry.setup('--name', 'entry'));
+  await person.answer(/was not saved\. Paste it again\.\n\? Invitation, or/, token);
+  await reach(person);
+  await person.choose(SUMMARY, /^Go ahead/);
+  await person.sees(/\? Network behind exit\n/, 90_000);
+  await compare(t, '05-network', person, place);
+  await person.choose(/\? Network behind exit\n/, /^another network/);
+  await person.answer(/\? Network behind exit, such/, '10.91.1.0/24');
+  await person.sees(/! .* is this host's own network, on lan0/);
+  person.press('erase');
+  await person.answer(/\? Network behind exit, such/, '10.91.3.0/24');
+  t.equal(await person.leaves(120_000), 0, person.screen());
+  t.match(person.screen(), /^Ready: service entry-exit carries/m);
+  for (const [name, { env }] of [
+    ['entry', entry],
+    ['exit', exit],
+  ] as const) {
+    const peers: { address: string }[] = JSON.parse(
+      (await lab.cli(name, ['peers', 'list', '--json'], { env })).stdout,
+    );
+    t.same(peers.map(({ address }) => address).sort(), ['203.0.113.1:8080', '203.0.113.2:8080'], name);
+  }
 });
+
+t.test(
+  'without an invitation the license and its key can be pasted; a wrong one is refused in time',
+  async (t) => {
+    const { lab, entry, exit } = await bareHosts(t);
+    const run = (name: 'entry' | 'exit', line: string) =>
+      lab.cli(name, line.split(' '), { env: { entry, exit }[name].env, check: false, timeout: 120_000 });
+    t.equal((await run('exit', 'setup --no-unit --yes --customer acme --name exit')).code, 0);
+    const { token } = JSON.parse((await run('exit', 'peers invite --json')).stdout);
+    for (const [member, says] of [
+      [token, /exit would refuse this license/],
+      ['10.91.2.2', /no member would trust a new root key/],
+    ])
+      t.match(await run('entry', `setup --no-unit --yes --restart --customer acme --join ${member}`), {
+        code: 2,
+        stderr: says,
+      });
+    t.notOk(existsSync(join(entry.directory, 'data', 'arctic.db')));
+
+    const person = operate(entry.setup('--join', '10.91.2.2'));
+    t.notMatch(await person.sees(/\? License\n[\s\S]*arrow keys/), /issue a new/);
+    await person.choose(/\? License\n/, /^paste/);
+    await person.answer(/\? Paste the license/, 'this is no license\r');
+    const license = readFileSync(join(exit.configDir, 'license.json'), 'utf8');
+    await person.answer(
+      /! This is not a license: it is not JSON\.\n\? Paste/,
+      license.replaceAll('\n', '\r'),
+    );
+    const [, key] = readFileSync(join(exit.configDir, 'trust-roots', 'root.pub'), 'utf8').split('\n');
+    await person.answer(/\? Public key of its issuer, or its file \(root\.pub\)$/, key);
+    await person.choose(SUMMARY, /^Go ahead/);
+    await person.choose(/\? Network behind exit\n/, /^none/);
+    t.equal(await person.leaves(), 0, person.screen());
+  },
+);

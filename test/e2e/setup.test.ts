@@ -1,97 +1,39 @@
-import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { bareHosts } from './bare-hosts.ts';
-import { COLUMNS, type Person } from './terminal.ts';
+import { joinAndRoute, operate, SUMMARY, setUpFirst } from './usual-way.ts';
+
+t.setTimeout(600_000);
 
 const PORT = 9_000;
+const oneLine = (screen: string): string => screen.replace(/\s+/g, ' ');
 
-/** Counts what a person answers. */
-function counting(person: Person) {
-  let count = 0;
-  return {
-    get count() {
-      return count;
-    },
-    async answer(question: RegExp, text: string) {
-      await person.sees(question);
-      if (text !== '') person.type(text);
-      person.press('enter');
-      count += 1;
-    },
-    async choose(question: RegExp, downs: number) {
-      await person.sees(question);
-      for (let step = 0; step < downs; step++) person.press('down');
-      person.press('enter');
-      count += 1;
-    },
-  };
-}
-
-t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', async (t) => {
+t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   const { lab, entry, exit } = await bareHosts(t);
-  const began = performance.now();
   lab.spawn('server', [
     process.execPath,
     '-e',
     `require('node:http').createServer((_, answer) => answer.end('hello')).listen(${PORT}, '::')`,
   ]);
 
-  const first = exit.setup();
-  const atExit = counting(first);
-  await atExit.choose(/\? License\n> a license file/, 2);
-  await atExit.answer(/\? Customer id/, 'acme');
-  await atExit.answer(/\? Name of this peer \(/, 'exti');
-  await first.sees(/\? Parent interface\n/);
-  first.press('escape');
-  await atExit.answer(/\? Name of this peer \(exti\)/, 'exit');
-  await atExit.choose(/peer exit\n.*\? Parent interface\n> lan0/s, 1);
-  await atExit.choose(/\? TLS for the API\n> a self-signed/, 0);
-  await atExit.choose(/\? Cluster\n> a new one/, 0);
-  await atExit.answer(/\? Require an invitation/, '');
-  const plan = await first.sees(/Go ahead\? \(Y\/n\)/);
-  for (const line of [/License +issued for cust_acme/, /Bootstrap +as exit/, /Cluster +a new one/])
-    t.match(plan, line);
-  await atExit.answer(/Go ahead/, '');
-  t.equal(await first.leaves(), 0, first.screen());
-  t.match(first.screen(), /The same as cluster\.yaml:\n {2}version: v1\n/);
+  const { person: first, token } = await setUpFirst(exit);
+  const rootKey = join(exit.directory, 'home', 'arctic-root', 'root.key');
+  const license = JSON.parse(readFileSync(join(exit.configDir, 'license.json'), 'utf8'));
+  t.ok(Date.parse(license.expires_at) - Date.now() > 19 * 365 * 86_400_000, 'the license lasts');
+  for (const said of ['Ready: exit is the first', `lasts until ${license.expires_at.slice(0, 10)}`, rootKey])
+    t.match(oneLine(first.screen()), said);
+  t.equal(statSync(rootKey).mode & 0o777, 0o600);
   t.notOk(existsSync(exit.statePath), 'nothing is left to resume');
-  t.equal(statSync(join(exit.directory, 'home', 'arctic-root', 'root.key')).mode & 0o777, 0o600);
 
-  // The license and the public root go to the other host as an operator would carry them.
-  const carried = join(entry.directory, 'home', 'carried');
-  mkdirSync(carried);
-  copyFileSync(join(exit.configDir, 'license.json'), join(carried, 'license.json'));
-  copyFileSync(join(exit.directory, 'home', 'arctic-root', 'root.pub'), join(carried, 'root.pub'));
-
-  const invitation = /arctic setup --join (sec_\S+)/.exec(first.raw())?.[1] ?? '';
-  const second = entry.setup();
-  const atEntry = counting(second);
-  await atEntry.choose(/\? License\n> a license file/, 0);
-  await atEntry.answer(/\? License file/, '~/carried/license.json');
-  await atEntry.answer(/\? Name of this peer/, 'entry');
-  await atEntry.choose(/\? Parent interface\n/, 0);
-  await atEntry.choose(/\? TLS for the API\n/, 2);
-  await atEntry.choose(/\? Cluster\n/, 1);
-  await atEntry.answer(/\? Invitation, or/, invitation);
-  await atEntry.answer(/Go ahead/, '');
-  await atEntry.answer(/\? Make a first service/, '');
-  t.notMatch(readFileSync(entry.statePath, 'utf8'), /sec_/, 'the invitation is not saved');
-  await atEntry.choose(/\? Network behind exit\n> 10\.91\.3\.0\/24 {2}on its lan0/, 0);
-  await atEntry.choose(/\? While exit is unreachable\n/, 1);
-  await atEntry.answer(/\? Prove it with a connection/, `10.91.3.2:${PORT}`);
+  const second = await joinAndRoute(entry, token, '10.91.3.0/24', '--on-failure', 'reject');
   t.equal(await second.leaves(), 0, second.screen());
-  t.match(
-    second.raw().replace(/\r/g, ''),
-    /Proved: a connection to 10\.91\.3\.2:9000 went through service entry-exit: \d+ bytes\s+came back\./,
-  );
-  t.ok(atEntry.count <= 12 && atExit.count <= 12, `${atExit.count} and ${atEntry.count} answers`);
-  t.comment(
-    `two bare hosts to a proven connection: ${atExit.count} + ${atEntry.count} answers, ${((performance.now() - began) / 1_000).toFixed(1)} s`,
-  );
+  t.match(second.screen(), /^Ready: service entry-exit carries 10\.91\.3\.0\/24 to exit, encrypted\.$/m);
+  const questions = first.answers() + second.answers();
+  t.ok(questions <= 8, `${questions} questions`);
+  t.equal(statSync(join(entry.configDir, 'license.json')).mode & 0o777, 0o600);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: colours are what is looked for
   t.notMatch(second.raw(), /\u001b\[(3[0-7]|1|2)m/, 'NO_COLOR holds for every prompt');
-  for (const line of second.screen().split('\n')) t.ok(line.length <= COLUMNS);
 
   const invitations = await lab.cli('entry', ['peers', 'invitations'], { env: entry.env });
   t.match(invitations.stdout, /^inv_\w+ +used .* entry +exit-admin$/m);
@@ -104,6 +46,28 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
 
   const arctic = (line: string) =>
     lab.cli('entry', line.split(' '), { env: entry.env, check: false, timeout: 60_000 });
+  const repeated = await arctic(`setup --no-unit --yes --json --join ${token} --prove 10.91.3.2:${PORT}`);
+  t.match(JSON.parse(repeated.stdout), { did: { length: 0 }, proof: { proved: true } }, repeated.stderr);
+  t.same(Object.keys(JSON.parse(repeated.stdout)), ['did', 'commands', 'cluster_yaml', 'proof']);
+
+  await t.test('with TCP 61000 dropped, the last lines name the port', async (t) => {
+    const chain = 'add chain inet site input { type filter hook input priority 0; }';
+    await lab.exec('exit', [
+      'nft',
+      `add table inet site; ${chain}; add rule inet site input tcp dport 61000 drop`,
+    ]);
+    const person = operate(entry.setup('--prove', `10.91.3.2:${PORT}`));
+    await person.choose(SUMMARY, /^Go ahead/);
+    await person.choose(/\? Network behind exit\n/, /^10\.91\.3\.0\/24 +check service entry-exit/);
+    t.equal(await person.leaves(120_000), 6);
+    t.match(
+      oneLine(person.screen()),
+      /Failed: service entry-exit does not carry .* Cause: TCP 61000 of exit .* Fix: Open TCP 61000 .* is refused\. Then run 'arctic setup' again[^.]*\.$/,
+    );
+    t.notMatch(person.raw(), /Done|Ready|behind the exit/);
+    await lab.exec('exit', ['nft', 'delete table inet site']);
+  });
+
   const unproved = await arctic(
     'setup --no-unit --yes --dest-cidr 10.7.0.0/16,10.91.3.2/32 --dest-cidr fd07::/64 --prove 10.91.3.2:1',
   );
@@ -113,7 +77,7 @@ t.test('two bare hosts, by hand at 80x24, to a proven accelerated connection', a
   await arctic('services delete entry-exit --yes');
   const again = await lab.cli(
     'entry',
-    ['setup', '--no-unit', '--yes', '--json', '--license-file', join(carried, 'license.json')],
+    ['setup', '--no-unit', '--yes', '--json', '--license-file', join(entry.configDir, 'license.json')],
     { env: entry.env, check: false, timeout: 60_000 },
   );
   t.equal(again.code, 0, again.stderr);
@@ -147,6 +111,9 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
     ],
     [['--yes', '--customer', 'acme', '--tls-cert', '/nowhere', '--tls-key', 'x'], /--tls-cert: cannot read/],
     [['--yes', '--customer', 'acme', '--join', 'x:y'], /--join: HOST:PORT/],
+    [['--yes', '--customer', 'acme', '--license-expires', '2001-01-01'], /--license-expires: A future date/],
+    [['--yes', '--customer', 'acme', '--advertise-address', 'a b'], /--advertise-address: An IP address/],
+    [['--yes', '--join', `sec_${'a'.repeat(43)}@10.91.2.2:1`], /refused\. If that host has another address/],
     [['--yes', '--customer', 'acme', '--license-file', 'x'], /contradict each other/],
   ] as const) {
     rmSync(entry.statePath, { force: true });

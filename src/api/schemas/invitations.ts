@@ -1,5 +1,10 @@
 import { Type } from 'typebox';
-import { ClientIdField, InvitationIdField, PeerIdField } from '../../../events/catalogue/fields.ts';
+import {
+  ClientIdField,
+  InvitationIdField,
+  PeerIdField,
+  PublicKeyField,
+} from '../../../events/catalogue/fields.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 export const Admission = Type.Object(
@@ -44,3 +49,24 @@ export const CreateInvitationBody = Type.Object(
   strict,
 );
 export const InvitationParams = Type.Object({ id: InvitationIdField }, strict);
+
+const ExchangeKey = Type.String({ pattern: '^[A-Za-z0-9+/]{43}=$', description: 'X25519, in base64.' });
+export const WelcomeKey = Type.Object(
+  {
+    public_key: PublicKeyField,
+    exchange_key: ExchangeKey,
+    signature: Type.String({ description: "Of `exchange_key`, by the peer's key." }),
+  },
+  strict,
+);
+export const WelcomeBody = Type.Object(
+  {
+    exchange_key: ExchangeKey,
+    sealed: Type.String({ maxLength: 200, description: "The invitation's secret, encrypted." }),
+  },
+  strict,
+);
+export const SealedWelcome = Type.Object(
+  { sealed: Type.String({ description: 'The license and the trust roots, encrypted.' }) },
+  strict,
+);

@@ -6,7 +6,7 @@ import { Drift, DriftThen } from './drift.ts';
 import { EventList, EventWithOutcome } from './events.ts';
 import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, Readiness } from './health.ts';
-import { Admission, Invitation, NewInvitation } from './invitations.ts';
+import { Admission, Invitation, NewInvitation, SealedWelcome, WelcomeKey } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
@@ -184,6 +184,21 @@ export const OPERATIONS = {
     summary: 'Revoke an invitation',
     scope: 'peers.write',
     answers: { 200: Invitation },
+  },
+  'GET /v1/welcome': {
+    id: 'getWelcomeKey',
+    summary: "Read the key to which an invited host encrypts its invitation's secret",
+    scope: 'none',
+    internal: true,
+    answers: { 200: WelcomeKey },
+  },
+  'POST /v1/welcome': {
+    id: 'fetchWelcome',
+    summary: 'Fetch the license with an invitation, which stays valid',
+    scope: 'none',
+    internal: true,
+    transient: true,
+    answers: { 200: SealedWelcome },
   },
   'GET /v1/cluster/admission': {
     id: 'getAdmission',

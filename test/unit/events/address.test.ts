@@ -55,4 +55,10 @@ t.test('an invitation is split, and a damaged one is not taken for a host name',
   t.same(parseJoin(`${secret}@[fd00::1]:81`), { secret, address: '[fd00::1]:81' });
   for (const text of [secret, `${secret}@`, `${secret.slice(0, -1)}@gw:80`])
     t.equal(parseJoin(text), undefined);
+  for (const pasted of [
+    `  sudo arctic setup --join '${secret}@[fd00::1]:81' --name b`,
+    `It works once.\n\n  arctic setup --join ${secret}@[fd00::1]:8\r\n1\n`,
+    `${secret.slice(0, 20)} ${secret.slice(20)}@\\\n[fd00::1]:81`,
+  ])
+    t.same(parseJoin(pasted), { secret, address: '[fd00::1]:81' }, pasted);
 });

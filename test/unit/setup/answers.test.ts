@@ -4,9 +4,8 @@ import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
 import { parseMember, parseTyped } from '../../../cli/address.ts';
-import { clusterYaml, equivalentCommands, planLines } from '../../../cli/setup/answers.ts';
-import { freeName } from '../../../cli/setup/carry-out.ts';
-import { cidrFault, customerFault, insideFault, nameFault } from '../../../cli/setup/checks.ts';
+import { clusterYaml, equivalentCommands } from '../../../cli/setup/by-hand.ts';
+import { cidrFault, customerFault, freeName, insideFault, nameFault } from '../../../cli/setup/checks.ts';
 import { flowCounts, judge } from '../../../cli/setup/prove.ts';
 import { forgetState, readState, writeState } from '../../../cli/setup/state.ts';
 
@@ -54,23 +53,30 @@ t.test('the state file is private and goes on where it was', async (t) => {
 });
 
 t.test('the same by hand, and as a file', async (t) => {
-  const answers = {
-    license: { kind: 'issue', customer: 'cust_acme', directory: '/root/my roots' },
+  const plan = {
+    license: { kind: 'issue', customer: 'cust_acme', directory: '/root/my roots', expires: '90d' },
     name: 'entry',
     parent: 'eth0',
-    join: '10.0.0.2:8080',
-    service: { name: 'entry-exit', target: 'peer_2', targetName: 'exit', destination: '10.9.0.0/16' },
+    joining: { address: '10.0.0.2:8080' },
+    address: null,
+    tls: null,
+    closed: false,
+    onFailure: undefined,
   } as const;
-  t.same(equivalentCommands(answers, 'http://localhost:8080', '/etc/arctic', true), [
-    "arctic license root create --out '/root/my roots'",
-    "install -D -m 0644 '/root/my roots/root.pub' /etc/arctic/trust-roots/root.pub",
-    "arctic license issue --root '/root/my roots/root.key' --customer cust_acme > /etc/arctic/license.json",
-    'arctic agent install --set PARENT_INTERFACE=eth0',
-    'arctic bootstrap --url http://localhost:8080 --license-file /etc/arctic/license.json --name entry',
-    'arctic peers add 10.0.0.2:8080',
-    'arctic services create --name entry-exit --target-peer exit',
-    'arctic routes add --service entry-exit --priority 100 --dest-cidr 10.9.0.0/16',
-  ]);
+  const wanted = { name: 'entry-exit', target: 'peer_2', targetName: 'exit', destination: '10.9.0.0/16' };
+  t.same(
+    equivalentCommands(plan, wanted, { url: 'http://localhost:8080', configDir: '/etc/arctic', unit: true }),
+    [
+      "arctic license root create --out '/root/my roots'",
+      "install -D -m 0644 '/root/my roots/root.pub' /etc/arctic/trust-roots/root.pub",
+      "arctic license issue --root '/root/my roots/root.key' --customer cust_acme --expires 90d > /etc/arctic/license.json",
+      'arctic agent install --set PARENT_INTERFACE=eth0',
+      'arctic bootstrap --url http://localhost:8080 --license-file /etc/arctic/license.json --name entry',
+      'arctic peers add 10.0.0.2:8080',
+      'arctic services create --name entry-exit --target-peer exit',
+      'arctic routes add --service entry-exit --priority 100 --dest-cidr 10.9.0.0/16',
+    ],
+  );
   const rows = (
     [
       { name: 'entry', address: '10.0.0.1:8080', is_local: true, state: 'active' },
@@ -118,16 +124,6 @@ t.test('the same by hand, and as a file', async (t) => {
       },
     ],
   });
-  const where = { unit: true, configDir: '/etc/arctic', dataDir: '/opt/tillered' };
-  const plan = planLines({ ...where, answers, running: false, standing: undefined });
-  t.ok(plan.some((line) => line.includes('systemd unit')));
-  const again = planLines({
-    ...where,
-    answers: { parent: 'eth0' },
-    running: true,
-    standing: { name: 'entry', others: 2 },
-  });
-  t.same(again.slice(-2), ['Bootstrap       done already', 'Cluster         joined already, 3 peers']);
 });
 
 t.test('a connection proves a service only when the engine took it and it got through', async (t) => {

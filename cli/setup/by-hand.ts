@@ -1,0 +1,67 @@
+/** What setup did, as commands and as a compose file. Pure. */
+import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
+import { renderFile } from '../compose/export.ts';
+import { shellWord } from '../shell-word.ts';
+import { type Plan, pathOfLicense, type ServiceAnswer, settingsOf, type Work } from './answers.ts';
+import { isRootKey } from './checks.ts';
+
+/** The same by hand, one command a line. */
+export function equivalentCommands(
+  plan: Plan,
+  service: ServiceAnswer | null,
+  { url, configDir, unit }: Pick<Work, 'url' | 'configDir' | 'unit'>,
+): readonly string[] {
+  const { license, name, joining } = plan;
+  const commands: string[] = [];
+  if (license?.kind === 'issue') {
+    const { directory, customer, expires } = license;
+    commands.push(
+      `arctic license root create --out ${shellWord(directory)}`,
+      `install -D -m 0644 ${shellWord(`${directory}/root.pub`)} ${configDir}/trust-roots/root.pub`,
+      `arctic license issue --root ${shellWord(`${directory}/root.key`)} --customer ${shellWord(customer)} --expires ${shellWord(expires)} > ${shellWord(pathOfLicense(license, configDir))}`,
+    );
+  } else if (license?.kind === 'invited') {
+    commands.push(`# copy license.json and trust-roots/ of a member to ${configDir}`);
+  } else if (license?.rootFile !== undefined) {
+    const [root, to] = [shellWord(license.rootFile), `${configDir}/trust-roots/root.pub`];
+    commands.push(
+      `${isRootKey(license.rootFile) ? `echo ${root} | install -D -m 0644 /dev/stdin` : `install -D -m 0644 ${root}`} ${to}`,
+    );
+  }
+  const settings = Object.entries(settingsOf(plan, configDir)).map(
+    ([key, value]) => `${key}=${shellWord(value)}`,
+  );
+  commands.push(
+    unit ? `arctic agent install --set ${settings.join(' --set ')}` : `${settings.join(' ')} arctic agent &`,
+  );
+  if (license !== undefined)
+    commands.push(
+      `arctic bootstrap --url ${url} --license-file ${shellWord(pathOfLicense(license, configDir))} --name ${shellWord(name)}`,
+    );
+  if (joining)
+    commands.push(`arctic peers add ${joining.secret === undefined ? joining.address : 'INVITATION'}`);
+  if (plan.closed) commands.push('arctic cluster close');
+  if (service) {
+    const { name: serviceName, targetName, destination } = service;
+    const reject = service.onFailure === 'reject' ? ' --on-failure reject' : '';
+    if (!service.existed)
+      commands.push(
+        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${reject}`,
+      );
+    commands.push(
+      `arctic routes add --service ${shellWord(serviceName)} --priority 100 --dest-cidr ${destination}`,
+    );
+  }
+  return commands;
+}
+
+/** The cluster as a compose file (SPEC section 7), which has no place for a service that carries nothing. All rows are the agent's own. */
+export function clusterYaml(
+  peers: readonly PeerRow[],
+  all: readonly ServiceRow[],
+  license: string | undefined,
+): string {
+  const { members, services } = readState(peers, all);
+  const carrying = services.filter((one) => one.interface_enabled || one.routes.length > 0);
+  return renderFile({ license, peers: currentMembers(members), services: carrying });
+}

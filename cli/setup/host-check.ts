@@ -1,0 +1,51 @@
+import { EXIT } from '../../events/errors.ts';
+import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
+import { requireAgentSettings } from '../agent-settings.ts';
+import { inspect } from '../commands/agent.ts';
+import type { Context } from '../context.ts';
+import { clockSynchronised, installFacts, portFacts } from '../doctor/host-facts.ts';
+import { report } from '../doctor/report.ts';
+import { configurationFailure, Failure } from '../failure.ts';
+import { fold } from '../output.ts';
+
+/** Refuses a host on which the agent could not run, and says everything else that is worth knowing. */
+export async function checkHost(context: Context, running: boolean) {
+  if (process.platform !== 'linux')
+    throw configurationFailure(`the agent runs on Linux only, and this is ${process.platform}.`);
+  if (!hasNetAdmin())
+    throw new Failure(EXIT.authentication, 'setup needs root (CAP_NET_ADMIN): sudo arctic setup');
+  const read = requireAgentSettings(context.env, context.terminal.note);
+  const { settings } = read;
+  const inspected = await inspect({
+    parentInterface: settings.parentInterface,
+    ports: { api: settings.apiPort, carrier: settings.tproxyPort, tunnel: settings.tunnelPort },
+  });
+  const ports = portFacts(read, running);
+  const { unit: _unit, ...install } = installFacts(read);
+  const { areas, findings } = report(
+    {
+      now: context.clock.now(),
+      host: { ...hostFacts(read.dataDir), clockSynchronised: await clockSynchronised() },
+      // The parent interface is asked for.
+      kernel: { ...inspected.kernel, parentInterface: inspected.kernel.parentInterface ?? '' },
+      settings: { fault: read.fault, file: read.file },
+      // There is no unit to judge yet: making it is what setup is for.
+      install: { ...install, systemd: false, unit: undefined },
+      ...(ports === undefined ? {} : { ports }),
+    },
+    [],
+    [],
+  );
+  const looked = areas
+    .filter(({ state }) => state !== 'not checked')
+    .map(({ area, state }) => `${area} ${state === 'info' ? 'ok' : state}`);
+  context.terminal.note(fold(`Host: ${looked.join(', ')}.`, context.output.width));
+  for (const { text, remedy, severity } of findings)
+    if (severity !== 'info')
+      context.terminal.note(fold(`- ${text} Fix: ${remedy}`, context.output.width, '  '));
+  if (findings.some(({ severity }) => severity === 'critical'))
+    throw configurationFailure(
+      "this host is not ready for an agent; fix the above and run 'arctic setup' again.",
+    );
+  return { interfaces: inspected.interfaces, settings };
+}

@@ -1,0 +1,101 @@
+/** Whether this host is the first or joins, and through which member. */
+import { formatAddress, splitAddress } from '../../events/address.ts';
+import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../address.ts';
+import type { Answers, Joining } from './answers.ts';
+import type { Asker } from './ask.ts';
+import type { Fault } from './checks.ts';
+import type { Meeting, Target } from './member.ts';
+import { missing, refuseFlag, type World } from './world.ts';
+
+const formFault = (text: string): string =>
+  looksLikeInvitation(text) ? INCOMPLETE_INVITATION : 'HOST:PORT, such as 10.0.0.2:8080, or an invitation.';
+
+async function meet(world: World, target: Target, again = false): Promise<Meeting> {
+  const { standing } = world;
+  // A host with peers has its license, and may be repeating its own command.
+  const hasPeers = standing !== undefined && standing.others !== 0;
+  const meeting = await world.meet(hasPeers ? { address: target.address } : target, again);
+  // After a lost answer the member may have admitted this host; the handshake finds that out.
+  return standing !== undefined && meeting.fault?.kind === 'used' ? {} : meeting;
+}
+
+/** An invitation with a wrong address passes: the next question corrects the address. */
+async function targetFault(world: World, text: string, again = false): Promise<Fault> {
+  const target = parseJoin(text);
+  if (target === undefined) return formFault(text);
+  const { fault } = await meet(world, target, again);
+  return fault?.kind === 'address' && target.secret !== undefined ? undefined : fault?.text;
+}
+
+const sentence = (text: string): string => text.replace(/^[a-z]/, (first) => first.toUpperCase());
+
+/** The invitation pins the member's key, so it holds at any address. */
+async function askAddress(world: World, asker: Asker, target: Target, fault: string): Promise<Target> {
+  const read = (text: string): Target | undefined => {
+    if (looksLikeInvitation(text)) return parseJoin(text);
+    const member = parseMember(text, splitAddress(target.address).port);
+    return member && { ...target, address: formatAddress(member) };
+  };
+  const answer = await asker.text({
+    message: 'Address of the inviting host',
+    help: `${sentence(fault)} If that host is behind NAT, give its public address. Or open the port, and try again.`,
+    fallback: target.address,
+    check: async (text) => {
+      const other = read(text);
+      return other === undefined ? formFault(text) : (await meet(world, other, true)).fault?.text;
+    },
+  });
+  return read(answer) ?? target;
+}
+
+async function reach(world: World, text: string): Promise<Joining> {
+  let target: Target = parseJoin(text) ?? { address: text };
+  const { fault } = await meet(world, target);
+  if (fault !== undefined)
+    target = world.asker
+      ? await askAddress(world, world.asker, target, fault.text)
+      : refuseFlag('join', `${fault.text} If that host has another address, put it after the @.`);
+  return { ...target, welcome: (await meet(world, target)).welcome };
+}
+
+async function askInvitation(world: World, asker: Asker, why = ''): Promise<Joining> {
+  const text = await asker.paste({
+    message: 'Invitation, or HOST:PORT of a peer:',
+    help: why || "'arctic peers invite' on a member prints an invitation. You can paste the whole command.",
+    check: (text) => targetFault(world, text, true),
+  });
+  return reach(world, text);
+}
+
+/** Null: this is the first peer. */
+export async function askCluster(world: World, asker: Asker): Promise<Joining | null> {
+  const choice = await asker.choose({
+    message: 'This host',
+    help: 'The hosts of a cluster share one configuration and carry traffic for each other. Start with the host near the servers.',
+    choices: [
+      { name: 'is the first of a new cluster', value: 'first' },
+      { name: 'joins a cluster', value: 'join' },
+    ],
+  });
+  return choice === 'first' ? null : askInvitation(world, asker);
+}
+
+/** By the flags, else by an interrupted setup, else by asking. Null: this host joins nobody now. */
+export async function findCluster(world: World, saved: Answers): Promise<Joining | null> {
+  const { input, asker, standing } = world;
+  const given = input.text('join');
+  if (given !== undefined && input.flag('closed'))
+    refuseFlag('closed', "it applies to a new cluster; after --join, run 'arctic cluster close'.");
+  if (given === undefined) {
+    if (input.flag('first') || input.flag('closed') || standing?.others || saved.join === null) return null;
+    if (saved.join !== undefined && saved.invited)
+      return asker
+        ? askInvitation(world, asker, 'An invitation is a secret and was not saved. Paste it again.')
+        : missing('the invitation again', '--join TOKEN');
+  }
+  const text = given ?? saved.join ?? undefined;
+  if (text === undefined) return asker ? askCluster(world, asker) : null;
+  const fault = await targetFault(world, text);
+  if (fault === undefined) return reach(world, text);
+  return asker ? askInvitation(world, asker, sentence(fault)) : refuseFlag('join', fault);
+}

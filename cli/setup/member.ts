@@ -1,0 +1,100 @@
+/** The first contact with the member that this host joins through. It changes nothing on either side. */
+import { isIP } from 'node:net';
+import { systemRandom } from '../../events/clock.ts';
+import { askForWelcome, type SignedKey, type Welcome } from '../../src/identity/welcome.ts';
+import type { Context } from '../context.ts';
+import { createExchange, type Exchange, Unreachable } from '../exchange.ts';
+import { isRow, type Row, textOf } from '../fields.ts';
+import { printable } from '../terminal.ts';
+
+export interface Target {
+  /** HOST:PORT. */
+  readonly address: string;
+  /** Of its invitation. */
+  readonly secret?: string | undefined;
+}
+
+/** Without a welcome and a fault, a member answers and gives no license: it is too old, or there is no invitation. */
+export interface Meeting {
+  readonly welcome?: Welcome;
+  readonly fault?: {
+    /** `address`: another address may lead to the member. `used`: this host may be the one that used the invitation. */
+    readonly kind: 'address' | 'used' | 'refused';
+    readonly text: string;
+  };
+}
+
+/** For requests that need no trust in a certificate. Shows no progress: there may be a question on the screen. */
+export async function withoutCredentials<T>(
+  context: Context,
+  ask: (exchange: Exchange) => Promise<T>,
+): Promise<T> {
+  const exchange = createExchange(
+    { timeoutMs: 5_000, debug: false, trace: false, trusting: true },
+    { terminal: { ...context.terminal, status: () => {} }, clock: context.clock },
+  );
+  try {
+    return await ask(exchange);
+  } finally {
+    await exchange.close();
+  }
+}
+
+function rowOf(text: string): Row {
+  try {
+    const body: unknown = JSON.parse(text);
+    return isRow(body) ? body : {};
+  } catch {
+    return {};
+  }
+}
+
+const wrongAddress = (text: string): Meeting => ({ fault: { kind: 'address', text } });
+
+function refusal(address: string, body: Row): Meeting {
+  const [code, error] = [textOf(body, 'code'), textOf(body, 'error')];
+  if (code === 'NOT_BOOTSTRAPPED')
+    return wrongAddress(`the agent at ${address} is in no cluster yet: run 'arctic setup' there first.`);
+  if (code === undefined || error === undefined)
+    return wrongAddress(`${address} does not answer as an Arctic agent.`);
+  return { fault: { kind: code === 'CONFLICT' ? 'used' : 'refused', text: printable(error.slice(0, 300)) } };
+}
+
+async function meetAt(exchange: Exchange, base: string, { address, secret }: Target): Promise<Meeting> {
+  const send = async (body?: object) => {
+    const { status, text } = await exchange.send({
+      base,
+      path: '/v1/welcome',
+      ...(body === undefined
+        ? { method: 'GET', headers: {} }
+        : { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
+    });
+    return { status, body: rowOf(text) };
+  };
+  const key = await send();
+  if (key.status !== 200) return key.body['code'] === 'NOT_FOUND' ? {} : refusal(address, key.body);
+  if (secret === undefined) return {};
+  const asking = askForWelcome(secret, key.body as unknown as SignedKey, systemRandom);
+  const impostor = wrongAddress(`the agent at ${address} did not issue this invitation.`);
+  if (asking === undefined) return impostor;
+  const answer = await send(asking.request);
+  if (answer.status !== 200) return refusal(address, answer.body);
+  const welcome = asking.open(textOf(answer.body, 'sealed') ?? '');
+  if (welcome === undefined) return impostor;
+  return {
+    welcome: { ...welcome, name: printable(welcome.name), seen: isIP(welcome.seen) ? welcome.seen : '' },
+  };
+}
+
+/** Any certificate will do for the exchange: the invitation's pin identifies the member. */
+export async function meetMember(exchange: Exchange, target: Target): Promise<Meeting> {
+  try {
+    return await meetAt(exchange, `https://${target.address}`, target).catch((error: unknown) => {
+      if (!(error instanceof Unreachable) || error.neverSent) throw error;
+      return meetAt(exchange, `http://${target.address}`, target);
+    });
+  } catch (error) {
+    if (!(error instanceof Unreachable)) throw error;
+    return wrongAddress(`no peer answers at ${target.address}: ${printable(error.reason)}.`);
+  }
+}

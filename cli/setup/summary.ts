@@ -1,0 +1,124 @@
+/** The defaults of `arctic setup`, and the summary that shows them. Pure. */
+import { join } from 'node:path';
+import { formatAddress, splitAddress } from '../../events/address.ts';
+import { type Answers, expiryDate, type Joining, LIMITS, type Plan } from './answers.ts';
+import type { World } from './world.ts';
+
+const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
+
+const interfaceWith = ({ interfaces }: World, host: string | undefined) =>
+  interfaces.find(({ addresses }) => addresses.some((cidr) => hostOf(cidr) === host));
+
+/** A new certificate takes effect only in an agent that starts with it. */
+const mayChooseTls = ({ running, settings }: World): boolean => !running && settings.tls === undefined;
+
+/** A script gets the defaults that it always had. A person gets TLS, invitations, and the interface that leads to the member. */
+export function planOf(world: World, answers: Answers, joining: Joining | null): Plan {
+  const { standing, interfaces, hostName } = world;
+  const attended = world.asker !== undefined;
+  const advertised = splitAddress(world.settings.advertiseAddress ?? ':').host;
+  const seenOn = attended ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
+  const selfSigned = attended && standing === undefined && mayChooseTls(world) && world.canSelfSign;
+  return {
+    joining,
+    license: answers.license,
+    name: standing?.name ?? answers.name ?? hostName,
+    parent: answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '',
+    address: answers.address,
+    tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
+    closed:
+      joining === null && (answers.closed ?? (attended && (standing === undefined || standing.others === 0))),
+    onFailure: answers.onFailure,
+  };
+}
+
+/** The address that other peers will be given. */
+export function addressOf({ settings, interfaces, standing }: World, plan: Plan): string {
+  const hosts = [interfaces.find(({ name }) => name === plan.parent), ...interfaces]
+    .flatMap((one) =>
+      (one?.addresses ?? []).toSorted((a, b) => Number(a.includes(':')) - Number(b.includes(':'))),
+    )
+    .map(hostOf)
+    .filter((host) => !/^(169\.254\.|fe[89ab])/i.test(host));
+  const own = formatAddress({ host: hosts[0] ?? plan.name, port: settings.apiPort });
+  return plan.address ?? standing?.address ?? settings.advertiseAddress ?? own;
+}
+
+/** The member saw an address that this host does not have, and nobody has said which one to use. */
+export function isBehindNat(world: World, { joining, address }: Plan): boolean {
+  const seen = joining?.welcome?.seen;
+  if (!seen || address !== undefined || world.settings.advertiseAddress !== undefined) return false;
+  return !/^(127\.|::1$)/.test(seen) && interfaceWith(world, seen) === undefined;
+}
+
+export interface Line {
+  readonly key:
+    | 'join'
+    | 'name'
+    | 'parent'
+    | 'address'
+    | 'tls'
+    | 'closed'
+    | 'onFailure'
+    | 'license'
+    | 'expires'
+    | 'root';
+  readonly text: string;
+}
+
+const line = (key: Line['key'], title: string, value: string): Line => ({
+  key,
+  text: `${title.padEnd(11)}${value}`,
+});
+
+function licenseLines({ now, standing }: World, { license, joining }: Plan): readonly Line[] {
+  if (license?.kind === 'issue')
+    return [
+      line('license', 'License', `issued here to ${license.customer}, for ${LIMITS.maxNodes} hosts`),
+      line('expires', 'Expires', expiryDate(license, now)),
+      line('root', 'Root key', join(license.directory, 'root.key')),
+    ];
+  if (license?.kind === 'invited')
+    return [line('license', 'License', `from ${joining?.welcome?.name}, until ${license.until}`)];
+  if (license !== undefined) return [line('license', 'License', license.path)];
+  return joining !== null && standing?.others === 0
+    ? [line('license', 'License', 'the one installed here')]
+    : [];
+}
+
+/** A line for each answer that can still be changed. */
+export function summaryOf(world: World, plan: Plan): readonly Line[] {
+  const { standing, input } = world;
+  const { joining, tls } = plan;
+  const alone = !standing?.others;
+  const member = joining?.welcome ? `${joining.welcome.name} at ${joining.address}` : joining?.address;
+  const api =
+    tls === 'self-signed' ? 'HTTPS, with a self-signed certificate' : tls && `HTTPS, with ${tls.cert}`;
+  const address = addressOf(world, plan);
+  const exitDown =
+    plan.onFailure === 'reject' ? 'traffic is refused' : 'traffic goes directly, NOT encrypted';
+  const isFirst = alone && joining === null;
+  return [
+    (alone || joining) &&
+      line('join', 'Cluster', joining ? `join ${member}` : 'a new one, with this host as its first'),
+    standing === undefined && line('name', 'Name', plan.name),
+    line('parent', 'Interface', plan.parent),
+    line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
+    mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
+    isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
+    !isFirst &&
+      input.toggle('service') !== false &&
+      line('onFailure', 'Exit down', alone ? exitDown : `${exitDown} (for a new service)`),
+    ...licenseLines(world, plan),
+  ].filter((one): one is Line => Boolean(one));
+}
+
+/** What the plan does that only flags and settings change. */
+export function fixedFacts({ running, unit, settings }: World): string {
+  const agent = running
+    ? 'The agent runs already.'
+    : unit
+      ? 'The agent starts now and at every boot (arctic.service).'
+      : 'The agent starts in the background, and not at boot.';
+  return `${agent} Its settings are in ${settings.configDir}, its event log in ${settings.dataDir}.`;
+}

@@ -1,0 +1,112 @@
+/**
+ * How an invited host fetches the license before it has an identity of its own. The member signs an X25519 key; the new host checks
+ * the signer against the invitation's pin, and seals the secret to that key. Only these two can read the secret and the answer.
+ */
+import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
+import type { Random } from '../../events/clock.ts';
+import { verifyPortable } from '../../events/ed25519.ts';
+import type { Identity } from './contract.ts';
+import { isIssuedBy } from './invitation.ts';
+import { createEphemeral, type Ephemeral } from './key-schedule.ts';
+
+/** All fields of these two are base64. */
+export interface SignedKey {
+  readonly public_key: string;
+  readonly exchange_key: string;
+  readonly signature: string;
+}
+
+export interface SealedSecret {
+  readonly exchange_key: string;
+  readonly sealed: string;
+}
+
+/** What the holder of a valid invitation is told. */
+export interface Welcome {
+  readonly license: unknown;
+  /** The member's trust roots, in base64. */
+  readonly roots: readonly string[];
+  /** The member's name. */
+  readonly name: string;
+  /** The IP address that the request came from. */
+  readonly seen: string;
+}
+
+const NONCE = 12;
+const TAG = 16;
+
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+const bytesOf = (text: string): Buffer => Buffer.from(text, 'base64');
+const signedBytes = (key: Uint8Array): Buffer => Buffer.concat([Buffer.from('arctic v1 welcome key\0'), key]);
+
+/** One key a direction. Throws for a remote key that is malformed or of low order. */
+function keysOf(own: Ephemeral, remote: Uint8Array, side: 'member' | 'guest') {
+  const shared = own.agree(remote);
+  const salt = Buffer.concat(side === 'member' ? [own.publicKey, remote] : [remote, own.publicKey]);
+  const key = (label: string) =>
+    Buffer.from(hkdfSync('sha256', shared, salt, `arctic v1 welcome ${label}`, 32));
+  return { request: key('request'), answer: key('answer') };
+}
+
+/** The nonce is random, because a replayed request is answered under the same key. */
+function seal(key: Buffer, text: string, random: Random): string {
+  const nonce = random.bytes(NONCE);
+  const cipher = createCipheriv('aes-256-gcm', key, nonce);
+  return base64(Buffer.concat([nonce, cipher.update(text, 'utf8'), cipher.final(), cipher.getAuthTag()]));
+}
+
+function open(key: Buffer, sealed: string): string {
+  const bytes = bytesOf(sealed);
+  const cipher = createDecipheriv('aes-256-gcm', key, bytes.subarray(0, NONCE), { authTagLength: TAG });
+  cipher.setAuthTag(bytes.subarray(-TAG));
+  return Buffer.concat([cipher.update(bytes.subarray(NONCE, -TAG)), cipher.final()]).toString('utf8');
+}
+
+function unlessForged<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+/** The member's side. Its key lives in memory until the agent stops, so it keeps nothing for a stranger. */
+export function createWelcomeDesk(identity: Identity, random: Random) {
+  const own = createEphemeral(random.bytes(32));
+  const key: SignedKey = {
+    public_key: base64(identity.publicKey),
+    exchange_key: base64(own.publicKey),
+    signature: base64(identity.sign(signedBytes(own.publicKey))),
+  };
+  return {
+    key,
+    /** Undefined unless the request was sealed to this key. */
+    open: (request: SealedSecret) =>
+      unlessForged(() => {
+        const keys = keysOf(own, bytesOf(request.exchange_key), 'member');
+        return {
+          secret: open(keys.request, request.sealed),
+          seal: (welcome: Welcome) => seal(keys.answer, JSON.stringify(welcome), random),
+        };
+      }),
+  };
+}
+
+/** The new host's side. Undefined unless the member that the invitation pins has signed the key. */
+export const askForWelcome = (secret: string, key: SignedKey, random: Random) =>
+  unlessForged(() => {
+    const [signer, remote] = [bytesOf(key.public_key), bytesOf(key.exchange_key)];
+    if (!isIssuedBy(secret, signer) || !verifyPortable(signer, signedBytes(remote), bytesOf(key.signature)))
+      return undefined;
+    const own = createEphemeral(random.bytes(32));
+    const keys = keysOf(own, remote, 'guest');
+    const request: SealedSecret = {
+      exchange_key: base64(own.publicKey),
+      sealed: seal(keys.request, secret, random),
+    };
+    return {
+      request,
+      /** Undefined unless that member sealed it. */
+      open: (sealed: string) => unlessForged((): Welcome => JSON.parse(open(keys.answer, sealed))),
+    };
+  });
