@@ -96,6 +96,10 @@ export const inspectFirewall: typeof import('../../src/host/inspection.ts').insp
   ...given
 ) => (await import('../../src/host/inspection.ts')).inspectFirewall(...given);
 
+/** The same for the host's networks and routes. */
+export const inspectSite: typeof import('../../src/host/inspection.ts').inspectSite = async (...given) =>
+  (await import('../../src/host/inspection.ts')).inspectSite(...given);
+
 export type Inspection = Awaited<ReturnType<typeof inspect>>;
 
 /** Why this installation cannot run an agent. Undefined if its files are there and its code and binaries load. */

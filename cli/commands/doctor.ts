@@ -18,6 +18,7 @@ import {
   trustFacts,
 } from '../doctor/host-facts.ts';
 import { type PeerPorts, tryPeers } from '../doctor/peer-facts.ts';
+import { placementFacts } from '../doctor/placement-facts.ts';
 import { type Report, renderReport, report } from '../doctor/report.ts';
 import { servedCertificate } from '../doctor/served-certificate.ts';
 import { toFailure } from '../failure.ts';
@@ -144,6 +145,7 @@ export async function examine(
   }
   const api = ports?.find(({ setting }) => setting === 'API_PORT')?.port ?? 8080;
   facts = { ...facts, ...(await firewallFacts(client, facts, { ...peerPorts, api }, gaps)) };
+  facts = { ...facts, ...(await placementFacts(client, facts, gaps)) };
   return report(facts, reported, gaps);
 }
 

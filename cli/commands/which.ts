@@ -25,12 +25,14 @@ function describe(
   const { route, others, other_count } = past ?? now;
   const heading = (text: string) => entry(text, columns, '');
   const traffic = `${address}${from === null ? '' : ` from ${from}`} on ${host}${at === null ? '' : ` at ${momentLabel(at)}`}`;
+  // The agent cannot know the client's routes.
+  const condition = from === null ? '' : `if its packets reach ${host}, `;
   const fallback =
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${local ?? "the host's own routing applies"}`
-      : `${carriageText(service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+      : `${condition}${carriageText(service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
   return [
     heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
     ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),
@@ -41,7 +43,7 @@ function describe(
     ...(past?.route && period !== undefined
       ? [
           heading(
-            `Then: ${period ? `${lapseText(period)}; from ${periodSpan(period, time)}` : 'carried and encrypted'}`,
+            `Then: ${period ? `${lapseText(period)}; from ${periodSpan(period, time)}` : `${condition}carried and encrypted`}`,
           ),
         ]
       : []),

@@ -133,6 +133,7 @@ export async function askAgent(
             name: show(row, 'name'),
             fromHere: row.source_peer_id === self,
             toHere: namedExits(row).some((exit) => exit === self),
+            bypassable: row.source_peer_id === self && row.on_failure !== 'reject',
             routes: row.route_count,
             requiresInterface: row.requires_interface,
             limitMbps: row.bandwidth_limit_mbps,

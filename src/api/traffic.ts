@@ -31,7 +31,10 @@ function trafficNow(context: ApiContext) {
     services: Object.entries(services).flatMap(([id, sides]) =>
       (['entry', 'exit'] as const)
         .filter((side) => isOurSide(context, id, side) || sides[side].connections > 0)
-        .map((side) => sideOf(id, views.services.get(id as ServiceId)?.name ?? null, side, sides[side])),
+        .map((side) => ({
+          ...sideOf(id, views.services.get(id as ServiceId)?.name ?? null, side, sides[side]),
+          ...(side === 'entry' && { first_client: sides.firstClient ?? null }),
+        })),
     ),
     links: [...Object.entries(carriers).map(linksOf), ...Object.entries(kcp).filter(isUp).map(associationOf)],
     tunnels: tunnels.stats().peers.map(tunnelOf),

@@ -13,6 +13,7 @@ export interface Facts {
   readonly kernel?: KernelFacts;
   readonly bypassedRules?: readonly BypassedRule[];
   readonly ownPorts?: OwnPortFacts;
+  readonly placement?: PlacementFacts;
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -119,6 +120,45 @@ export interface FirewallObstacle {
   readonly refuses: 'captured connections' | 'traffic of tunnels' | 'replies to carried traffic';
   /** The command that lets it pass, and how it lasts. */
   readonly remedy: string;
+}
+
+/** This host's own route to a network or an address. */
+export interface Way {
+  readonly network: string;
+  /** The address that stands for the network. */
+  readonly address: string;
+  /** Undefined without a route. */
+  readonly device: string | undefined;
+  readonly gateway: string | undefined;
+  /** Of the device, if it is a bridge. */
+  readonly bridgePorts: readonly string[];
+  /** A probe was sent this way, and came back. */
+  readonly loops: boolean;
+}
+
+export interface Site {
+  /** The directly connected networks, without those of containers. */
+  readonly networks: readonly { readonly device: string; readonly address: string; readonly cidr: string }[];
+  readonly ways: readonly Way[];
+  /** `rp_filter` drops IPv4 packets from a source without a route. */
+  readonly checksSources: boolean;
+}
+
+export interface PlacedService {
+  readonly name: string;
+  readonly side: 'entry' | 'exit';
+  /** To the networks at its other end. */
+  readonly ways: readonly Way[];
+  /** Another host has made a connection through it. Only an entry can tell. */
+  readonly hasClient: boolean | undefined;
+}
+
+export interface PlacementFacts {
+  /** The parent interface. */
+  readonly device: string | undefined;
+  /** The peers that do not answer. */
+  readonly peers: readonly { readonly name: string; readonly way: Way }[];
+  readonly services: readonly PlacedService[];
 }
 
 export interface PortFacts {
@@ -257,6 +297,8 @@ export interface ServiceFacts {
   readonly fromHere: boolean;
   /** The agent asked is one of its exits. Only doctor tells. */
   readonly toHere?: boolean;
+  /** It enters here, and its traffic goes directly while its exits are down. Only doctor tells. */
+  readonly bypassable?: boolean;
   readonly routes: number;
   readonly requiresInterface: boolean;
   readonly limitMbps: number;

@@ -6,6 +6,7 @@ import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
+import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
 import type { Condition } from './contract.ts';
 
@@ -14,6 +15,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...HOST_CONDITIONS,
   ...AGENT_CONDITIONS,
   ...CLONE_CONDITIONS,
+  ...PLACEMENT_CONDITIONS,
   ...PEER_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,

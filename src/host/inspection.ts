@@ -1,11 +1,13 @@
 /** What `arctic doctor` and `arctic setup` learn of this host's kernel without an agent. Leaves nothing behind. */
 
 import { systemClock } from '../../events/clock.ts';
-import type { KernelFacts } from '../health/facts.ts';
-import type { KernelFeatures } from '../kernel/contract.ts';
+import type { KernelFacts, Site } from '../health/facts.ts';
+import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
+import { comesBack } from '../kernel/loop-probe.ts';
 import { defaultInterface } from './address.ts';
 import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
+import { type SiteOptions, surveySite } from './site.ts';
 
 export interface Inspection {
   readonly kernel: KernelFacts;
@@ -31,15 +33,21 @@ export const kernelFactsOf = (
 });
 
 /** Needs CAP_NET_ADMIN. */
-export async function inspectFirewall(options: SurveyOptions): Promise<Survey> {
+async function withKernel<T>(look: (kernel: Kernel) => Promise<T>): Promise<T> {
   const kernel = createKernel();
   await kernel.start();
   try {
-    return await surveyFirewall(options, { kernel, clock: systemClock });
+    return await look(kernel);
   } finally {
     await kernel.stop();
   }
 }
+
+export const inspectFirewall = (options: SurveyOptions): Promise<Survey> =>
+  withKernel((kernel) => surveyFirewall(options, { kernel, clock: systemClock }));
+
+export const inspectSite = (options: SiteOptions): Promise<Site> =>
+  withKernel((kernel) => surveySite(options, { kernel, comesBack }));
 
 /** Needs CAP_NET_ADMIN. */
 export async function inspectHost(options: {

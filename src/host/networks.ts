@@ -27,7 +27,7 @@ const LATER_MS = 5_000;
 const REST_FACTOR = 10;
 
 /** Not a single address, loopback or link-local. */
-const hasNeighbours = ({ family, cidr }: Address): boolean =>
+export const hasNeighbours = ({ family, cidr }: Address): boolean =>
   !cidr.endsWith(family === 'ipv4' ? '/32' : '/128') && !/^(127\.|169\.254\.|fe[89ab].:)/.test(cidr);
 
 export function createNetworkWatch({

@@ -29,6 +29,13 @@ export const SidesTraffic = Type.Object(
     mean_open_ms: Nullable(
       Type.Number({ description: 'Until the destination was connected; null before the first.' }),
     ),
+    first_client: Type.Optional(
+      Nullable(
+        Type.String({
+          description: 'On the entry: the first other host that connected since the agent started.',
+        }),
+      ),
+    ),
   },
   strict,
 );

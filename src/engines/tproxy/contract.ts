@@ -188,6 +188,8 @@ export interface TproxyStats {
         /** The last connection that a limit turned away: which (`the exit` for any limit there), and how long ago. */
         readonly full?: { readonly limit: string; readonly agoMs: number };
         readonly timeouts?: DialTimeouts;
+        /** The address of the first other host that connected through it. */
+        readonly firstClient?: string;
       }
     >
   >;

@@ -129,6 +129,8 @@ export function createTproxyEngine(
   const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
   /** By service: the last dial that timed out. */
   const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
+  /** By service: the first other host that connected through it. */
+  const firstClients = new Map<string, string>();
   /** Peers the relay has had a session of; it asks for the first of each. */
   const known = new Set<string>();
 
@@ -188,6 +190,7 @@ export function createTproxyEngine(
       else if (kind === 'flows') views.ready(Number(subject));
       else if (kind === 'test') takeTestFlows(slot);
       else if (kind === 'path') pathKinds.review();
+      else if (kind === 'client') firstClients.set(subject, rest[0] ?? '');
       else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
       else if (kind === 'hub') command(encodeOwnVerdict(subject, hubVerdict(subject, config, warnSeldom)));
       else if (kind !== '') {
@@ -361,6 +364,7 @@ export function createTproxyEngine(
       const services = { ...stats.services };
       for (const { serviceId, fullyTransparent } of [...config.entries, ...config.exits]) {
         const full = turnedAway.get(serviceId);
+        const firstClient = firstClients.get(serviceId);
         const sides: TproxyStats['services'][string] = services[serviceId] ?? {
           entry: NO_FLOWS,
           exit: NO_FLOWS,
@@ -378,6 +382,7 @@ export function createTproxyEngine(
               transparent: fullyTransparent,
             },
           }),
+          ...(firstClient && { firstClient }),
           ...(full && { full: { limit: full.limit, agoMs: clock.monotonic() - full.at } }),
         };
       }

@@ -184,7 +184,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       'License mismatch',
       'Invalid signature',
     ],
-    dependsOn: ['peer-name-unresolved', 'left-cluster'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
     detect: ofPeers((peer, facts) => {
       const { id, name, address, state, reason, tried } = peer;
       if (state !== 'unreachable') return undefined;
@@ -207,7 +207,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer has not completed a handshake yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
-    dependsOn: ['host-is-clone', 'peer-name-unresolved', 'left-cluster'],
+    dependsOn: ['host-is-clone', 'peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
     detect: ofPeers((peer, facts) => {
       const { name, address, state, reason } = peer;
       if (state !== 'pending') return undefined;
@@ -261,7 +261,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer is reached in one direction only, or only through other members.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
-    dependsOn: ['peer-name-unresolved'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
     detect: ofPeers((peer) => {
       const { name, address, state, reason, forkedAt } = peer;
       if (state !== 'active' || reason === null || forkedAt !== undefined) return undefined;
@@ -277,7 +277,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'Ports that the traffic between two peers needs are closed.',
     symptoms: ['Traffic is not being routed', 'Peers cannot communicate', 'High latency'],
-    dependsOn: ['peer-name-unresolved'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
     detect: ofPeers(({ name, address, closedPorts }) => {
       const closed = portsReason(closedPorts);
       return closed === null
@@ -296,7 +296,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "A peer's API does not answer this host.",
     symptoms: ['Peers cannot communicate'],
-    dependsOn: ['peer-name-unresolved', 'peer-unreachable'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-unreachable'],
     detect: ofPeers((peer, facts) => {
       const { name, address, scheme, tried } = peer;
       if (tried?.api === undefined || !tried.resolves) return undefined;

@@ -65,10 +65,10 @@ export function contenderFilter(address: string): Buffer {
 }
 
 /** struct sockaddr_ll: family, protocol (big-endian), interface index. */
-export function packetAddress(linkIndex: number): Buffer {
+export function packetAddress(linkIndex: number, ethertype = ETH_P_ARP): Buffer {
   const address = Buffer.alloc(20);
   writeHost16(address, AF_PACKET, 0);
-  address.writeUInt16BE(ETH_P_ARP, 2);
+  address.writeUInt16BE(ethertype, 2);
   hostInt(linkIndex).copy(address, 4);
   return address;
 }

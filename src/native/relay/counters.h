@@ -22,6 +22,8 @@ struct ServiceCounters {
       limiter_waits{0}, limiter_wait_us{0}, open_us{0};
   // Dials that timed out since a destination last answered.
   std::atomic<uint64_t> unanswered{0};
+  // Another host has connected through the service.
+  std::atomic<bool> has_client{false};
   std::atomic<uint64_t> opened[kOpenBuckets]{};
 };
 

@@ -87,6 +87,7 @@ void Entry::Take(Captured captured) {
     return mail_.Send(kFirstThread, std::move(captured));
   }
   if (service == nullptr) return RefuseStray(std::move(captured));
+  NoteClient(*service, open.source);
   const int fd = captured.socket.Release();
   if (Flow* flow = admission_ == nullptr ? nullptr : admission_->Take(open)) {
     flow->held = false;
@@ -106,6 +107,15 @@ void Entry::Take(Captured captured) {
   flow->readable = flow->writable = true;
   thread_.Watch(flow);
   Lease(flow);
+}
+
+void Entry::NoteClient(const ServiceState& service, const Address& source) {
+  if (service.counters->has_client || KeyOf(source) == own_source_) return;
+  if (own_host_.Has(source)) {
+    own_source_ = KeyOf(source);
+  } else if (!service.counters->has_client.exchange(true)) {
+    thread_.Emit("client\t" + service.config->id + '\t' + AddressText(source));
+  }
 }
 
 void Entry::Lease(Flow* flow) {

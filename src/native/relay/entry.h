@@ -33,6 +33,7 @@ class Entry : public FlowOwner {
   void OnReleased(Link* link) override { pool_.OnReleased(link); }
   void Take(Captured captured);
   bool NeedsFirstThread(const ServiceState* service, const Open& open);
+  void NoteClient(const ServiceState& service, const Address& source);
   void Lease(Flow* flow);
   void RefuseStray(Captured captured);
 
@@ -48,6 +49,8 @@ class Entry : public FlowOwner {
   // Only on the first thread, and only on a kernel with packet queues.
   std::unique_ptr<Admission> admission_;
   Pollable syns_{Pollable::Kind::kSyns};
+  // The last source that was this host's own. A host without clients need not ask the kernel for each connection.
+  std::string own_source_;
   bool stopped_ = false;
 };
 

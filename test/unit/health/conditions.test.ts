@@ -20,6 +20,7 @@ const NOW = Date.parse('2026-06-01T12:00:00Z');
 const WELL = {
   now: NOW,
   bypassedRules: [],
+  placement: { device: 'eth0', peers: [], services: [] },
   ownPorts: { undecided: [], tunnelled: [], unguarded: [] },
   host: {
     platform: 'linux',
@@ -165,8 +166,30 @@ const certificate = (change: object): Partial<Facts> => ({
 });
 const install = (change: object): Partial<Facts> => ({ install: { ...WELL.install, ...change } });
 
+const WAY = {
+  network: '10.2.0.0/24',
+  address: '10.2.0.254',
+  device: 'eth0',
+  gateway: '10.0.0.254',
+  bridgePorts: [],
+  loops: false,
+};
+const placed = (way: object, hasClient = true): Partial<Facts> => ({
+  placement: {
+    ...WELL.placement,
+    services: [{ name: SERVICE.name, side: 'entry', ways: [{ ...WAY, ...way }], hasClient }],
+  },
+});
+
 /** For each condition a change of the facts that brings it out. */
 const ILL: Readonly<Record<string, Partial<Facts>>> = {
+  'peer-routing-loop': {
+    placement: { ...WELL.placement, peers: [{ name: PEER.name, way: { ...WAY, loops: true } }] },
+  },
+  'service-routing-loop': placed({ loops: true }),
+  'service-network-unrouted': placed({ device: undefined, gateway: undefined }),
+  'service-bridged': placed({ bridgePorts: ['eth1', 'eth2'] }, false),
+  'service-unused': placed({}, false),
   'host-not-linux': host({ platform: 'darwin' }),
   'host-no-privilege': host({ netAdmin: false }),
   'host-disk-low': host({ freeBytes: 1024 }),
