@@ -1,0 +1,94 @@
+/** Where the entry stands in its site, and the step that brings the clients' packets to it. */
+import { BlockList, isIPv6 } from 'node:net';
+import type { Site } from '../../src/health/facts.ts';
+import { inspectSite } from '../commands/agent.ts';
+import { fold } from '../output.ts';
+
+export type { Site };
+export type Placement = 'gateway' | 'beside' | 'self';
+
+export const PLACEMENTS: Record<Placement, string> = {
+  gateway: "it is the clients' gateway",
+  beside: "it stands beside the router, in the clients' network",
+  self: 'it serves only its own programs',
+};
+
+const COLUMNS = 80;
+/** The step shares a screen of 24 lines with the verdict. */
+const MOST_ROUTES = 4;
+const PAGE = 'placement.md in the manual';
+
+const PRIVATE = new BlockList();
+PRIVATE.addSubnet('10.0.0.0', 8);
+PRIVATE.addSubnet('172.16.0.0', 12);
+PRIVATE.addSubnet('192.168.0.0', 16);
+PRIVATE.addSubnet('fc00::', 7, 'ipv6');
+
+export const readSite = (destinations: readonly string[]): Promise<Site> =>
+  inspectSite({ networks: destinations });
+
+type Network = Site['networks'][number];
+
+const isPrivate = ({ address }: Network): boolean =>
+  PRIVATE.check(address, isIPv6(address) ? 'ipv6' : 'ipv4');
+
+/** The networks on other interfaces than those that lead to the far networks. */
+const innerNetworks = ({ networks, ways }: Site): readonly Network[] =>
+  ways.every(({ device }) => device === undefined)
+    ? []
+    : networks.filter(({ device }) => !ways.some((way) => way.device === device));
+
+/** Forwarding is no evidence: the agent switches it on. */
+export function guessPlacement(site: Site): Placement {
+  if (innerNetworks(site).length > 0) return 'gateway';
+  return site.networks.some(isPrivate) ? 'beside' : 'self';
+}
+
+const sentences = (text: string): readonly string[] => fold(text, COLUMNS).split('\n');
+
+/** For each far network, the address of this host that the clients should use. A host with an inner network has its clients there. */
+function nextHops(site: Site, destinations: readonly string[]) {
+  const candidates = [...innerNetworks(site), ...site.networks];
+  return destinations.flatMap((destination) => {
+    const own = candidates.find(({ address }) => isIPv6(address) === destination.includes(':'));
+    return own ? [{ destination, own }] : [];
+  });
+}
+
+/** Commands start with two spaces. Pure. */
+export function clientStep(
+  site: Site,
+  placement: Placement,
+  { destinations }: { readonly destinations: readonly string[] },
+): readonly string[] {
+  if (placement === 'self')
+    return sentences(`Only programs on this host are carried. For other hosts, see ${PAGE}.`);
+  const hops = nextHops(site, destinations);
+  const [first] = hops;
+  const stranded = destinations.find((one) => !hops.some(({ destination }) => destination === one));
+  const warning = stranded
+    ? sentences(
+        `Clients have no next hop here: this host has no local network of the same IP version as ${stranded}.`,
+      )
+    : [];
+  if (first === undefined) return warning;
+  const { address, cidr } = first.own;
+  if (placement === 'gateway')
+    return [
+      ...sentences(`Clients need no change if this prints "via ${address}" there:`),
+      `  ip route get ${site.ways.find(({ network }) => network === first.destination)?.address}`,
+      ...warning,
+    ];
+  const more = hops.length - MOST_ROUTES;
+  return [
+    ...sentences(`Clients are not carried yet. On each client in ${cidr}, run as root:`),
+    ...hops
+      .slice(0, MOST_ROUTES)
+      .map(({ destination, own }) => `  ip route replace ${destination} via ${own.address}`),
+    ...sentences(
+      `${more > 0 ? `Add the other ${more} networks likewise. ` : ''}On the router, this route makes a loop. ` +
+        `To make it permanent, or to use DHCP or the router instead, see ${PAGE}.`,
+    ),
+    ...warning,
+  ];
+}

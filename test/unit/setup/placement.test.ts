@@ -1,0 +1,42 @@
+import t from 'tap';
+import { clientStep, guessPlacement } from '../../../cli/setup/placement.ts';
+
+const FAR = '10.2.0.0/24';
+const LAN = { device: 'eth1', address: '10.1.0.10', cidr: '10.1.0.0/24' };
+const LAN6 = { device: 'eth1', address: 'fd01::10', cidr: 'fd01::/64' };
+const PUBLIC = { device: 'eth0', address: '198.51.100.7', cidr: '198.51.100.0/24' };
+const site = (device: string | undefined, ...networks: (typeof LAN)[]) => ({
+  networks,
+  ways: [{ network: FAR, address: '10.2.0.254', device, gateway: undefined, bridgePorts: [], loops: false }],
+  checksSources: false,
+});
+const commands = (lines: readonly string[]) => lines.filter((line) => line.startsWith('  '));
+
+t.test('the guess follows the interfaces', async (t) => {
+  t.equal(guessPlacement(site('eth0', PUBLIC, LAN)), 'gateway');
+  t.equal(guessPlacement(site('eth1', LAN, LAN6)), 'beside');
+  t.equal(guessPlacement(site(undefined, LAN)), 'beside');
+  t.equal(guessPlacement(site('eth0', PUBLIC)), 'self');
+  t.equal(guessPlacement(site('eth0')), 'self');
+});
+
+t.test('the step names the address that clients reach, in the family of each network', async (t) => {
+  const destinations = [FAR, 'fd02::/64'];
+  t.same(commands(clientStep(site('eth0', PUBLIC, LAN, LAN6), 'beside', { destinations })), [
+    '  ip route replace 10.2.0.0/24 via 10.1.0.10',
+    '  ip route replace fd02::/64 via fd01::10',
+  ]);
+  t.match(
+    clientStep(site('eth1', LAN), 'beside', { destinations }).join(' '),
+    /no local network of the same IP version as fd02::\/64/,
+  );
+  t.same(commands(clientStep(site('eth1', LAN), 'self', { destinations })), []);
+});
+
+t.test('the step leaves half of the screen to the verdict', async (t) => {
+  const destinations = Array.from({ length: 30 }, (_, at) => `fd02:1111:2222:${at + 1000}::/64`);
+  for (const placement of ['gateway', 'beside', 'self'] as const) {
+    const lines = clientStep(site('eth1', LAN, LAN6), placement, { destinations: [FAR, ...destinations] });
+    t.ok(lines.length <= 12 && lines.every((line) => line.length <= 80), lines.join('\n'));
+  }
+});
