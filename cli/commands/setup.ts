@@ -1,6 +1,5 @@
 import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
 import { utcText } from '../../events/moment.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import { readAgentSettings, urlHere } from '../agent-settings.ts';
@@ -14,7 +13,7 @@ import type { Input } from '../input.ts';
 import { askNetworks } from '../local-networks.ts';
 import { fold } from '../output.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
-import { createAsker, interrupted, withWayBack } from '../setup/ask.ts';
+import { createAsker, interruptibly, withWayBack } from '../setup/ask.ts';
 import { clusterYaml, equivalentCommands } from '../setup/by-hand.ts';
 import {
   answers as agentAnswers,
@@ -29,16 +28,16 @@ import {
   startAgent,
 } from '../setup/carry-out.ts';
 import { canSelfSign } from '../setup/certificate.ts';
-import { findOutcome, licenseNotice, nextHost, paragraphs, renderVerdict } from '../setup/ending.ts';
+import { finish, say } from '../setup/ending.ts';
 import { checkHost } from '../setup/host-check.ts';
 import { agreeOnHost } from '../setup/interview.ts';
 import { trustIssuers } from '../setup/license.ts';
 import { type Meeting, meetMember, withoutCredentials } from '../setup/member.ts';
+import { findOutcome } from '../setup/outcome.ts';
 import { askService } from '../setup/service-interview.ts';
 import { setLogAside } from '../setup/start-over.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
 import { systemdRuns } from '../setup/systemd.ts';
-import { verdictOf } from '../setup/verdict.ts';
 import type { World } from '../setup/world.ts';
 import { printable } from '../terminal.ts';
 
@@ -112,20 +111,6 @@ function workOf(context: Context, { settings, unit }: World, plan: Plan, done: s
   };
 }
 
-/** Ctrl-C between two steps: what was done is done, and the next run does the rest. */
-async function interruptibly<T>(context: Context, steps: () => Promise<T>): Promise<T> {
-  const onInterrupt = () => {
-    context.terminal.note(`\nError: ${interrupted().message}`);
-    process.exit(EXIT.general);
-  };
-  process.on('SIGINT', onInterrupt);
-  try {
-    return await steps();
-  } finally {
-    process.off('SIGINT', onInterrupt);
-  }
-}
-
 /** Gives the id of the member that this host has joined through. */
 async function setUpHost(work: Work, plan: Plan): Promise<{ client: Client; member: string | undefined }> {
   const { clock } = work.context;
@@ -171,7 +156,7 @@ export const setup: Run = async (outer, input) => {
   const world = await lookAround(outer, input);
   const { terminal, output } = outer;
   const { asker, settings } = world;
-  const note = (text: string) => terminal.note(paragraphs(outer, text.split('\n')).trimEnd());
+  const note = (text: string, indent = '') => terminal.note(fold(printable(text), output.width, indent));
 
   const statePath = join(settings.configDir, 'setup.json');
   if (input.flag('restart')) forgetState(statePath);
@@ -202,32 +187,15 @@ export const setup: Run = async (outer, input) => {
   const around = { peers, networksOf, services: await services() };
   const wanted = await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan.onFailure));
   const outcome = await interruptibly(context, () => findOutcome(work, client, { peers, member, wanted }));
-  const verdict = verdictOf(outcome);
 
   const commands = equivalentCommands(plan, wanted, work);
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
   const yaml = clusterYaml(peers, await services(), licensePath);
-  // With --json, stdout has the result alone.
-  const say = (text: string) =>
-    output.format === 'table' ? terminal.data(text) : terminal.note(text.trimEnd());
-  if (output.format === 'table' && did.length > 0)
-    say(
-      `\nThe same by hand ('arctic compose export' gives it as a file):\n${commands.map((line) => `  ${line}\n`).join('')}`,
-    );
-
-  if (verdict.works)
-    say(
-      paragraphs(
-        context,
-        outcome.findings.flatMap(({ text, remedy }) => ['', `Warning: ${text} Fix: ${remedy}`]),
-      ),
-    );
-  say(`\n${renderVerdict(context, verdict)}${paragraphs(context, licenseNotice(plan, world))}`);
-  if (peers.length === 1) say(`\n${await nextHost(context, client, world)}`);
+  if (output.format === 'table' && did.length > 0) {
+    const title = "The same by hand ('arctic compose export' gives it as a file):";
+    say(context, `\n${[title, ...commands.map(printable)].join('\n  ')}\n`);
+  }
+  const exit = await finish(context, world, plan, client, outcome);
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
-
-  // A script that asked for no test keeps its exit code.
-  if (outcome.fault !== undefined) return EXIT.general;
-  const failed = asker === undefined ? outcome.proof?.proved === false : !verdict.works;
-  return failed ? EXIT.partial : EXIT.success;
+  return exit;
 };

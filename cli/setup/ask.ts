@@ -1,5 +1,6 @@
 import { createInterface, type Key } from 'node:readline';
 import { EXIT } from '../../events/errors.ts';
+import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
 import { fold, type Output } from '../output.ts';
 
@@ -82,7 +83,21 @@ function onEscape(listener: () => void): () => void {
 }
 
 const INTERRUPTED = "interrupted; nothing more was changed. 'arctic setup' resumes here.";
-export const interrupted = (): Failure => new Failure(EXIT.general, INTERRUPTED);
+const interrupted = (): Failure => new Failure(EXIT.general, INTERRUPTED);
+
+/** Ctrl-C between two steps: what was done is done, and the next run does the rest. */
+export async function interruptibly<T>(context: Context, steps: () => Promise<T>): Promise<T> {
+  const onInterrupt = () => {
+    context.terminal.note(`\nError: ${interrupted().message}`);
+    process.exit(EXIT.general);
+  };
+  process.on('SIGINT', onInterrupt);
+  try {
+    return await steps();
+  } finally {
+    process.off('SIGINT', onInterrupt);
+  }
+}
 
 /** The longest summary fits. */
 const PAGE_ROWS = 14;

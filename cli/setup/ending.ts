@@ -1,87 +1,80 @@
-/** The end of `arctic setup`: makes the service, finds out whether it works, and says so last. */
+/** The last questions of `arctic setup`, and its last screen: the next step and the verdict. */
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Finding } from '../../src/health/contract.ts';
-import type { Peer } from '../answers.ts';
+import { EXIT } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import type { Client } from '../client.ts';
-import { examine } from '../commands/doctor.ts';
 import { joinInstructions } from '../commands/invitations.ts';
-import { patiently } from '../compose/patience.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
+import { lineTestSummary, runLineTest } from '../line-test.ts';
 import { fold } from '../output.ts';
 import { printable } from '../terminal.ts';
-import { expiryDate, type Plan, type ServiceAnswer, type Work } from './answers.ts';
-import { makeService, untilApplied } from './carry-out.ts';
-import { prove } from './prove.ts';
-import { causesIn, concerning, type Outcome, type Verdict } from './verdict.ts';
+import { expiryDate, type Plan } from './answers.ts';
+import { interruptibly, withWayBack } from './ask.ts';
+import { awaitFirstClient } from './first-client.ts';
+import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite } from './placement.ts';
+import { type Made, type Outcome, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
 
-/** A new service is bypassed for a moment, until its first carrier is up. */
-const SECOND_LOOK_MS = 2_000;
-
-async function diagnose(context: Context, subjects: readonly string[]): Promise<readonly Finding[]> {
-  const look = async () => {
-    context.terminal.status('checking the way to the other host ...');
-    // Setup concerns this host, whatever --url names.
-    const { findings } = await examine({ ...context, url: undefined }, { full: false, forwarded: false });
-    context.terminal.status('');
-    return concerning(findings, subjects);
-  };
-  const first = await look();
-  return first.length === 0 ? first : sleep(SECOND_LOOK_MS).then(look);
-}
-
-/** Makes the service, if there is one, and gathers the facts of the verdict. */
-export async function findOutcome(
-  work: Work,
-  client: Client,
-  {
-    peers,
-    member,
-    wanted,
-  }: { peers: readonly Peer[]; member: string | undefined; wanted: ServiceAnswer | null },
-): Promise<Outcome & { readonly serviceId?: string }> {
-  const { context } = work;
-  const host = { name: peers.find(({ is_local }) => is_local)?.name ?? '', peers: peers.length };
-  if (wanted === null) {
-    const joined = peers.filter(({ id }) => id === member).map(({ name }) => name);
-    return { ...host, findings: joined.length === 0 ? [] : await diagnose(context, joined) };
-  }
-  const { id, name, on_failure } = await patiently(context.clock, () => makeService(work, client, wanted));
-  const fault = await patiently(context.clock, () => untilApplied(work, client, id, wanted)).then(
-    () => undefined,
-    toFailure,
-  );
-  const findings = await diagnose(context, [name, wanted.targetName]);
-  const tried =
-    wanted.prove && fault === undefined ? await prove(work, { id, name }, wanted.prove) : undefined;
-  const [cause] = causesIn(findings);
-  const destination = wanted.destination.replaceAll(',', ', ');
-  return {
-    ...host,
-    serviceId: id,
-    service: {
-      name,
-      exit: wanted.targetName,
-      destination,
-      onFailure: on_failure === 'reject' ? on_failure : 'direct',
-    },
-    findings,
-    proof: tried?.proved === false && cause ? { proved: false, text: cause.text } : tried,
-    fault: fault?.message,
-  };
-}
-
-export const paragraphs = ({ output }: Context, texts: readonly string[]): string =>
+const paragraphs = ({ output }: Context, texts: readonly string[]): string =>
   texts.map((text) => `${fold(printable(text), output.width)}\n`).join('');
 
-export function renderVerdict(context: Context, { works, headline, details }: Verdict): string {
-  const { green, red } = context.output.style;
-  return paragraphs(context, [headline, ...details]).replace(/^[^:]+:/, works ? green : red);
+/** With --json, stdout has the result alone. */
+export function say({ output, terminal }: Context, text: string): void {
+  if (output.format === 'table') terminal.data(text);
+  else if (text !== '') terminal.note(text.trimEnd());
 }
 
-export function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
+async function askPlacement({ input, asker }: World, guess: Placement): Promise<Placement> {
+  const chosen =
+    input.text('placement') ??
+    (await asker?.choose({
+      message: 'Where does this host stand?',
+      help: 'A client is carried only if its packets reach this host.',
+      choices: Object.entries(PLACEMENTS).map(([value, name]) => ({ name, value })),
+      fallback: guess,
+    }));
+  return (chosen ?? guess) as Placement;
+}
+
+async function askLineTest(
+  { input, asker }: World,
+  client: Client,
+  { exit, exitId }: Made,
+): Promise<boolean> {
+  const given = input.toggle('line-test');
+  if (given !== undefined || asker === undefined) return given === true;
+  const { peers } = await client.get('/v1/cluster/status');
+  if (!supports(peers.find(({ id }) => id === exitId)?.agent_version, 'lineTests')) return false;
+  return asker.confirm({
+    message: printable(`Measure the line to ${exit} now?`),
+    help: 'The test compares ordinary TCP with Arctic. It fills the line for about half a minute.',
+    fallback: true,
+  });
+}
+
+async function measure(context: Context, client: Client, { id }: Made): Promise<Outcome['line']> {
+  try {
+    const result = await interruptibly(context, () => runLineTest(context, client, id));
+    const carried = !('error' in result.download.arctic && 'error' in result.upload.arctic);
+    return { carried, text: lineTestSummary(result) };
+  } catch (error) {
+    return { text: `The line was not measured: ${toFailure(error).message}` };
+  }
+}
+
+/** For a service that works: where its clients are, and what it gains. */
+async function tryOut(context: Context, world: World, client: Client, service: Made) {
+  const site = await readSite(service.destinations);
+  const { placement, test } = await withWayBack(world.asker, async (asker) => ({
+    placement: await askPlacement({ ...world, asker }, guessPlacement(site)),
+    test: await askLineTest({ ...world, asker }, client, service),
+  }));
+  const line = test ? await measure(context, client, service) : undefined;
+  return { placement, line, step: clientStep(site, placement, service) };
+}
+
+function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
   if (license?.kind !== 'issue') return [];
   return [
     `The license lasts until ${expiryDate(license, now)}. Only the root key can renew it; keep it secret, and a copy offline: ${join(license.directory, 'root.key')}`,
@@ -89,8 +82,61 @@ export function licenseNotice({ license }: Plan, { now }: World): readonly strin
 }
 
 /** Only a person gets an invitation: the output of an unattended run often ends up in a build log. */
-export async function nextHost(context: Context, client: Client, { asker }: World): Promise<string> {
+async function nextHost(context: Context, client: Client, { asker }: World): Promise<string> {
   return asker === undefined
     ? paragraphs(context, ["Next: 'arctic peers invite' prints the command to run on another host."])
     : joinInstructions(await client.post('/v1/invitations', { body: {} }), context.output.width);
+}
+
+async function reportFirstClient(context: Context, client: Client, { id, name }: Made): Promise<boolean> {
+  const address = await awaitFirstClient(context, client, id);
+  const text = address
+    ? `Service ${name} has carried its first client, ${address}.`
+    : "No client has been carried yet. 'arctic traffic' shows when one is.";
+  say(context, paragraphs(context, [text]));
+  return address !== undefined;
+}
+
+/** Gives the exit code. */
+export async function finish(
+  context: Context,
+  world: World,
+  plan: Plan,
+  client: Client,
+  outcome: Outcome,
+): Promise<number> {
+  const { asker, input } = world;
+  const { service, findings } = outcome;
+  const { green, red } = context.output.style;
+  const tried =
+    service && verdictOf(outcome).works ? await tryOut(context, world, client, service) : undefined;
+  const { works, headline, details } = verdictOf({ ...outcome, line: tried?.line });
+
+  const sections = [
+    works
+      ? paragraphs(
+          context,
+          findings.map(({ text, remedy }) => `Warning: ${text} Fix: ${remedy}`),
+        )
+      : '',
+    works && tried ? tried.step.map((line) => `${line}\n`).join('') : '',
+    paragraphs(context, [headline, ...details, ...licenseNotice(plan, world)]).replace(
+      /^[^:]+:/,
+      works ? green : red,
+    ),
+    outcome.peers === 1 ? await nextHost(context, client, world) : '',
+  ];
+  for (const section of sections) if (section !== '') say(context, `\n${section}`);
+
+  const mustWait = input.flag('wait-for-client');
+  const waits = input.toggle('wait-for-client') ?? (asker !== undefined && tried?.placement !== 'self');
+  const hasClient =
+    works && service !== undefined && waits && (await reportFirstClient(context, client, service));
+
+  if (outcome.fault !== undefined) return EXIT.general;
+  const mustMeasure = input.flag('line-test');
+  const failedTest =
+    outcome.proof?.proved === false || (mustWait && !hasClient) || (mustMeasure && !tried?.line?.carried);
+  // A script that asked for no test keeps its exit code.
+  return failedTest || (asker !== undefined && !works) ? EXIT.partial : EXIT.success;
 }

@@ -178,7 +178,7 @@ export function agreeOnHost(
   outer: World,
   saved: Answers,
   save: (answers: Answers) => void,
-  note: (text: string) => void,
+  note: (text: string, indent?: string) => void,
 ): Promise<Plan> {
   let known = saved;
   const series = async (asker: Asker | undefined): Promise<Plan> => {
@@ -222,9 +222,9 @@ export function agreeOnHost(
           ? await enter(await askCluster(world, asker))
           : keep(await change(world, asker, plan, line.key));
     }
-    note(
-      ['The plan:', ...summaryOf(world, plan).map(({ text }) => `  ${text}`), fixedFacts(world)].join('\n'),
-    );
+    note('The plan:');
+    for (const text of [...summaryOf(world, plan).map((one) => one.text), fixedFacts(world)])
+      note(text, '  ');
     return plan;
   };
   return withWayBack(outer.asker, series, () => {

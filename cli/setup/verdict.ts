@@ -3,23 +3,27 @@ import type { Finding } from '../../src/health/contract.ts';
 import type { OnFailure } from './answers.ts';
 import type { Proof } from './prove.ts';
 
+export interface Made {
+  readonly id: string;
+  readonly name: string;
+  readonly exitId: string;
+  readonly exit: string;
+  readonly destinations: readonly string[];
+  readonly onFailure: OnFailure;
+}
+
 export interface Outcome {
   /** This host. */
   readonly name: string;
   readonly peers: number;
-  readonly service?:
-    | {
-        readonly name: string;
-        readonly exit: string;
-        readonly destination: string;
-        readonly onFailure: OnFailure;
-      }
-    | undefined;
+  readonly service?: Made | undefined;
   /** Those that `concerning` keeps. */
   readonly findings: readonly Finding[];
   readonly proof?: Proof | undefined;
   /** Why the service was not applied. */
   readonly fault?: string | undefined;
+  /** `carried` is false if a transfer through Arctic failed, and undefined if the test did not run. */
+  readonly line?: { readonly carried?: boolean; readonly text: string } | undefined;
 }
 
 export interface Verdict {
@@ -47,36 +51,47 @@ const MOST_CAUSES = 2;
 const whileDown = (onFailure: OnFailure): string =>
   onFailure === 'reject' ? 'is refused' : 'goes directly, NOT encrypted';
 
-export function verdictOf({ name, peers, service, findings, proof, fault }: Outcome): Verdict {
+/** At most three, so that a headline stays short. */
+const networksOf = ({ destinations: all }: Made): string =>
+  all.length > 3 ? `${all.length} networks` : all.join(', ');
+
+function failureOf({ name, service, findings, proof, fault, line }: Outcome): Verdict | undefined {
+  const headline = service
+    ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
+    : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
   const causes = causesIn(findings);
-  const unexplained = fault ?? (proof?.proved === false ? proof.text : undefined);
-  if (causes.length > 0 || unexplained !== undefined) {
-    const headline = service
-      ? `Failed: service ${service.name} does not carry ${service.destination} to ${service.exit}.`
-      : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
-    if (causes.length === 0)
-      return fault === undefined
-        ? { works: false, headline: `Not proved: ${unexplained}`, details: [] }
-        : { works: false, headline, details: [`Cause: ${fault}`] };
-    // A bypassed service is a consequence of whatever else was found.
-    const first = causes.filter(({ area }) => area !== 'services');
-    return {
-      works: false,
-      headline,
-      details: [
-        ...(first.length > 0 ? first : causes)
-          .slice(0, MOST_CAUSES)
-          .flatMap(({ text, remedy }) => [`Cause: ${text}`, `Fix: ${remedy}`]),
-        ...(service && causes.some(({ area }) => area === 'peers')
-          ? [`Until then, this traffic ${whileDown(service.onFailure)}.`]
-          : []),
-        "Then run 'arctic setup' again; it keeps what it has made.",
-      ],
-    };
+  if (causes.length === 0) {
+    const cause = fault ?? (line?.carried === false ? line.text : undefined);
+    if (cause !== undefined) return { works: false, headline, details: [`Cause: ${cause}`] };
+    return proof?.proved === false
+      ? { works: false, headline: `Not proved: ${proof.text}`, details: [] }
+      : undefined;
   }
+  // A bypassed service is a consequence of whatever else was found.
+  const first = causes.filter(({ area }) => area !== 'services');
+  const isCutOff = service !== undefined && causes.some(({ area }) => area === 'peers');
+  return {
+    works: false,
+    headline,
+    details: [
+      ...(first.length > 0 ? first : causes)
+        .slice(0, MOST_CAUSES)
+        .flatMap(({ text, remedy }) => [`Cause: ${text}`, `Fix: ${remedy}`]),
+      ...(isCutOff ? [`Until then, this traffic ${whileDown(service.onFailure)}.`] : []),
+      "Then run 'arctic setup' again; it keeps what it has made.",
+    ],
+  };
+}
+
+export function verdictOf(outcome: Outcome): Verdict {
+  const failure = failureOf(outcome);
+  if (failure !== undefined) return failure;
+  const { name, peers, service, findings, proof, line } = outcome;
   const count = findings.length;
   const warned =
-    count === 0 ? [] : [`'arctic doctor' has ${count === 1 ? 'a warning' : `${count} warnings`} for it.`];
+    count === 0
+      ? []
+      : [`Mind the ${count === 1 ? 'warning' : `${count} warnings`} above, or in 'arctic doctor'.`];
   if (service === undefined) {
     const place = peers === 1 ? 'the first host of its cluster' : `one of ${peers} hosts in the cluster`;
     return { works: true, headline: `Ready: ${name} is ${place}.`, details: warned };
@@ -85,8 +100,9 @@ export function verdictOf({ name, peers, service, findings, proof, fault }: Outc
     works: true,
     headline: proof
       ? `Proved: ${proof.text}`
-      : `Ready: service ${service.name} carries ${service.destination} to ${service.exit}, encrypted.`,
+      : `Ready: service ${service.name} carries ${networksOf(service)} to ${service.exit}, encrypted.`,
     details: [
+      ...(line ? [line.text] : []),
       `While ${service.exit} is unreachable, this traffic ${whileDown(service.onFailure)}.`,
       ...warned,
     ],

@@ -123,6 +123,25 @@ export const SETUP: Group = {
           summary: 'Prove the service with a connection to this address.',
         },
         {
+          name: 'placement',
+          type: 'text',
+          value: 'PLACE',
+          choices: ['gateway', 'beside', 'self'],
+          summary:
+            "This host is the clients' gateway, stands beside the router, or serves only itself (default: a guess).",
+        },
+        {
+          name: 'line-test',
+          type: 'boolean',
+          summary: "Measure the line, as 'arctic services test' does; --no-line-test skips the question.",
+        },
+        {
+          name: 'wait-for-client',
+          type: 'boolean',
+          summary:
+            "Wait up to ten minutes for another host's first connection; --no-wait-for-client does not wait on a terminal either.",
+        },
+        {
           name: 'unit',
           negated: true,
           type: 'boolean',

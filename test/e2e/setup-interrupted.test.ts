@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { bareHosts } from './bare-hosts.ts';
-import { type Operator, operate, SUMMARY, setUpFirst } from './usual-way.ts';
+import { type Operator, operate, placeAndTest, SUMMARY, setUpFirst } from './usual-way.ts';
 
 t.setTimeout(900_000);
 
@@ -169,7 +169,10 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   await person.sees(/! .* is this host's own network, on lan0/);
   person.press('erase');
   await person.answer(/\? Network behind exit, such/, '10.91.3.0/24');
-  t.equal(await person.leaves(120_000), 0, person.screen());
+  await placeAndTest(person, 'beside');
+  await person.answer(/Waiting for the first client/);
+  t.equal(await person.leaves(), 0, person.screen());
+  t.match(person.screen(), /\nNo client has been carried yet[^\n]*$/);
   t.match(person.screen(), /^Ready: service entry-exit carries/m);
   for (const [name, { env }] of [
     ['entry', entry],

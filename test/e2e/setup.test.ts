@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { bareHosts } from './bare-hosts.ts';
-import { joinAndRoute, operate, SUMMARY, setUpFirst } from './usual-way.ts';
+import { joinAndRoute, operate, placeAndTest, SUMMARY, setUpFirst } from './usual-way.ts';
 
 t.setTimeout(600_000);
 
@@ -27,7 +27,15 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   t.notOk(existsSync(exit.statePath), 'nothing is left to resume');
 
   const second = await joinAndRoute(entry, token, '10.91.3.0/24', '--on-failure', 'reject');
+  await placeAndTest(second, 'gateway');
+  await second.sees(/Waiting for the first client/);
+  await lab.exec('client', [
+    process.execPath,
+    '-e',
+    `fetch('http://10.91.3.2:${PORT}').then((one) => one.text())`,
+  ]);
   t.equal(await second.leaves(), 0, second.screen());
+  t.match(second.screen(), /^Clients need no change if .*first client, 10\.91\.1\.2\.$/ms);
   t.match(second.screen(), /^Ready: service entry-exit carries 10\.91\.3\.0\/24 to exit, encrypted\.$/m);
   const questions = first.answers() + second.answers();
   t.ok(questions <= 8, `${questions} questions`);

@@ -1,4 +1,5 @@
 /** The usual way through `arctic setup` on two hosts, as a person takes it at 80x24. */
+import { PLACEMENTS, type Placement } from '../../cli/setup/placement.ts';
 import type { Host } from './bare-hosts.ts';
 import type { Person } from './terminal.ts';
 
@@ -68,4 +69,15 @@ export async function joinAndRoute(
   await person.choose(SUMMARY, /^Go ahead/);
   await person.choose(/\? Network behind \S+\n/, new RegExp(`^${network} `));
   return person;
+}
+
+/** The last two questions. Gives the screen with the verdict; unless the host serves only itself, setup then waits for a client. */
+export async function placeAndTest(
+  person: Operator,
+  placement: Placement,
+  lineTest = false,
+): Promise<string> {
+  await person.choose(/\? Where does this host stand\?\n/, new RegExp(`^${PLACEMENTS[placement]}`));
+  await person.answer(/\? Measure the line/, lineTest ? 'y' : 'n');
+  return person.sees(/^While .* is unreachable, this traffic/m, 180_000);
 }

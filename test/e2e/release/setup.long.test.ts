@@ -13,10 +13,17 @@ const released = await releaseCommand('1.5.0');
 async function invitedBy(t: Test, program: readonly string[]) {
   const { lab, entry, exit } = await bareHosts(t);
   const run = (name: 'entry' | 'exit', arctic: readonly string[], line: string) =>
-    lab.exec(name, [...arctic, ...line.split(' ')], { env: { entry, exit }[name].env, check: false, timeout: 120_000 });
+    lab.exec(name, [...arctic, ...line.split(' ')], {
+      env: { entry, exit }[name].env,
+      check: false,
+      timeout: 120_000,
+    });
   await run('exit', program, 'setup --no-unit --yes --customer acme --name exit --closed --tls-self-signed');
   const { token } = JSON.parse((await run('exit', program, 'peers invite --json')).stdout);
-  const [license, root] = [join(exit.configDir, 'license.json'), join(exit.configDir, 'trust-roots', 'root.pub')];
+  const [license, root] = [
+    join(exit.configDir, 'license.json'),
+    join(exit.configDir, 'trust-roots', 'root.pub'),
+  ];
   return { entry, run, token, license, root };
 }
 

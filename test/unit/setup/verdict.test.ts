@@ -1,0 +1,58 @@
+import t from 'tap';
+import { concerning, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
+import type { Finding } from '../../../src/health/contract.ts';
+
+const finding = (area: Finding['area'], severity: Finding['severity'], subject?: string): Finding => ({
+  code: 'any',
+  area,
+  severity,
+  symptoms: [],
+  text: `${area} fault.`,
+  remedy: `Mend ${area}.`,
+  ...(subject === undefined ? {} : { subject }),
+});
+
+const service = { id: 'svc_1', name: 'web', exitId: 'peer_2', exit: 'london', destinations: ['10.2.0.0/24'] };
+const said = (more: Partial<Outcome>) => {
+  const outcome: Outcome = {
+    name: 'sydney',
+    peers: 2,
+    findings: [],
+    service: { ...service, onFailure: 'direct' },
+  };
+  const { works, headline, details } = verdictOf({ ...outcome, ...more });
+  return { works, text: [headline, ...details].join('\n') };
+};
+
+t.test('only findings in the way of the new service count', async (t) => {
+  const kept = [finding('peers', 'critical', 'london'), finding('reconcilers', 'critical', 'firewall')];
+  const others = [
+    finding('peers', 'critical', 'tokyo'),
+    finding('services', 'info', 'web'),
+    finding('API', 'warning'),
+    finding('clock', 'warning'),
+  ];
+  t.same(concerning([...others, ...kept], ['web', 'london']), kept);
+});
+
+t.test("doctor's cause outweighs its consequences", async (t) => {
+  const findings = [finding('services', 'critical', 'web'), finding('peers', 'critical', 'london')];
+  const { works, text } = said({ findings, proof: { proved: false, text: 'it failed behind the exit.' } });
+  t.equal(works, false);
+  t.match(text, /^Failed: .*\nCause: peers fault\.\nFix: Mend peers\.\n.*NOT encrypted/);
+  t.notMatch(text, /behind the exit|services fault/);
+});
+
+t.test('a failed test fails the verdict; a warning or a test that did not run does not', async (t) => {
+  t.same(said({ proof: { proved: false, text: 'refused.' } }), {
+    works: false,
+    text: 'Not proved: refused.',
+  });
+  t.match(said({ fault: 'not applied.' }), { works: false, text: /Cause: not applied\.$/ });
+  t.match(said({ line: { carried: false, text: 'reset.' } }), { works: false, text: /Cause: reset\.$/ });
+  t.match(said({ line: { text: 'Not measured.' } }), { works: true, text: /^Ready: .*\nNot measured\./ });
+  t.match(said({ findings: [finding('peers', 'warning', 'london')] }), {
+    works: true,
+    text: /Mind the warning/,
+  });
+});
