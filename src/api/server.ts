@@ -43,6 +43,7 @@ import { type Described, openApiEndpoints } from './openapi/document.ts';
 import { createPacing } from './pacing.ts';
 import { peerSideEndpoints } from './peer-side.ts';
 import { peerEndpoints } from './peers.ts';
+import { type SharedPort, screenPlain, sharePort } from './plain-http.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { questionEndpoints } from './questions.ts';
 import { createRefusals } from './refusals.ts';
@@ -99,7 +100,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
   const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });
   const sampler = sampleTraffic(context);
-  const app = createFastify(options, context);
+  const { app, sharedPort } = createFastify(options, context);
   const admit = createGatekeeper(context);
   const pace = createPacing();
   const putInLane = createLanes(context);
@@ -149,7 +150,10 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       logger.info(line, 'request');
     }
   });
-  app.addHook('preClose', async () => streams.close());
+  app.addHook('preClose', async () => {
+    sharedPort?.closeSilent();
+    streams.close();
+  });
 
   app.register(async (scope) => {
     const routes = scope.withTypeProvider<TypeBoxTypeProvider>();
@@ -195,7 +199,10 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     },
     async stop() {
       sampler.stop();
-      const cancel = clock.after(STOP_GRACE_MS, () => app.server.closeAllConnections());
+      const cancel = clock.after(STOP_GRACE_MS, () => {
+        app.server.closeAllConnections();
+        sharedPort?.closeAll();
+      });
       try {
         await app.close();
       } finally {
@@ -215,8 +222,12 @@ function startBetweenWrites(route: RouteOptions, writes: WriteQueue): void {
   };
 }
 
-function createFastify(options: ApiOptions, context: ApiContext): App {
+function createFastify(
+  options: ApiOptions,
+  context: ApiContext,
+): { app: App; sharedPort: SharedPort | undefined } {
   const { clock, ids, logger } = context;
+  let sharedPort: SharedPort | undefined;
   const app = Fastify({
     logger: false,
     trustProxy: options.trustedProxies.length > 0 && [...options.trustedProxies],
@@ -242,8 +253,9 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
           ? createHttpServer(limits, handler)
           : (createHttpsServer(
               { ...limits, ...options.tls, minVersion: 'TLSv1.2' },
-              handler,
+              screenPlain(handler),
             ) as unknown as Server);
+      if (options.tls !== undefined) sharedPort = sharePort(server, clock, HEADERS_TIMEOUT_MS);
       limitConnections(server, { clock, warn: (fields, text) => logger.warn(fields, text) });
       return server;
     },
@@ -267,7 +279,7 @@ function createFastify(options: ApiOptions, context: ApiContext): App {
     if (excess === undefined) parseJson(request, body as string, body.length < LONG_BODY ? done : later);
     else done(new ArcticError('INVALID_REQUEST', `the request body ${excess}, so nothing was changed.`));
   });
-  return app;
+  return { app, sharedPort };
 }
 
 /** Node leaves the socket to this listener. A half-close would let the client keep its connection, and its slot in a lane. */

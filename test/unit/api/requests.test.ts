@@ -145,11 +145,6 @@ t.test('over TLS, when the operator gives a certificate', async (t) => {
   const answer = await request(`https://127.0.0.1:${port}/livez`, { dispatcher });
   t.equal(answer.statusCode, 200);
   t.match(await answer.body.json(), { status: 'ok' });
-  await t.rejects(
-    request(`http://127.0.0.1:${port}/livez`),
-    { code: /UND_ERR_SOCKET|ECONNRESET/ },
-    'plain HTTP is not answered there',
-  );
 });
 
 /** A client that sends a byte of its body now and then, and never closes its side. */
