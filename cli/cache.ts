@@ -4,8 +4,8 @@ import { writeOwnFile } from './config-file.ts';
 
 /**
  * What the CLI remembers between two commands, beside the configuration and as private as it: access tokens until they
- * expire, and the endpoint that answered last. Losing it costs a request; so a file that cannot be read or written is
- * no error.
+ * expire, the endpoint that answered last, and the fingerprints of the members. Losing it costs a request; so a file that
+ * cannot be read or written is no error.
  */
 export interface Cache {
   token(clientId: string, now: number): string | undefined;
@@ -13,6 +13,8 @@ export interface Cache {
   dropToken(clientId: string): void;
   goodEndpoint(clusterId: string, now: number): string | undefined;
   keepGoodEndpoint(clusterId: string, url: string | undefined, now: number): void;
+  certificates(clusterId: string): readonly string[];
+  keepCertificates(clusterId: string, fingerprints: readonly string[]): void;
 }
 
 /** After this the default peer is tried first again. */
@@ -21,13 +23,14 @@ const GOOD_FOR_MS = 60_000;
 interface Content {
   tokens: Record<string, { access_token: string; expires_at: number }>;
   endpoints: Record<string, { url: string; at: number }>;
+  certificates: Record<string, readonly string[]>;
 }
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 function read(path: string): Content {
-  const content: Content = { tokens: {}, endpoints: {} };
+  const content: Content = { tokens: {}, endpoints: {}, certificates: {} };
   let parsed: unknown;
   try {
     parsed = JSON.parse(readFileSync(path, 'utf8'));
@@ -41,6 +44,8 @@ function read(path: string): Content {
   for (const [id, row] of Object.entries(isRecord(parsed['endpoints']) ? parsed['endpoints'] : {}))
     if (isRecord(row) && typeof row['url'] === 'string' && typeof row['at'] === 'number')
       content.endpoints[id] = { url: row['url'], at: row['at'] };
+  for (const [id, row] of Object.entries(isRecord(parsed['certificates']) ? parsed['certificates'] : {}))
+    if (Array.isArray(row)) content.certificates[id] = row.map(String);
   return content;
 }
 
@@ -66,7 +71,16 @@ export function openCache(path: string): Cache {
     const row = load().endpoints[clusterId];
     return row !== undefined && now - row.at < GOOD_FOR_MS && row.at <= now ? row.url : undefined;
   };
+  const certificates: Cache['certificates'] = (clusterId) => load().certificates[clusterId] ?? [];
   return {
+    certificates,
+    keepCertificates(clusterId, fingerprints) {
+      if (String(certificates(clusterId)) === String(fingerprints)) return;
+      change((next) => {
+        if (fingerprints.length === 0) delete next.certificates[clusterId];
+        else next.certificates[clusterId] = fingerprints;
+      });
+    },
     token(clientId, now) {
       const row = load().tokens[clientId];
       return row !== undefined && row.expires_at > now ? row.access_token : undefined;

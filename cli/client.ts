@@ -7,8 +7,9 @@ import { type Answer, type Exchange, type Request, secured, Unreachable } from '
 import { connectionFailure, type Failure, Refusal, usageFailure } from './failure.ts';
 import { isRow } from './fields.ts';
 import { startProgress } from './progress.ts';
-import { clusterOfIdentity, type Endpoint, type Target } from './target.ts';
+import { clusterOfIdentity, type Endpoint, isExposed, type Target } from './target.ts';
 import type { Terminal } from './terminal.ts';
+import { isThisHost } from './this-host.ts';
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -168,7 +169,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
    * Asks one endpoint. One that hangs up may have been given a certificate since it was written down; if it speaks TLS, it has
    * understood nothing of what was sent.
    */
-  const ask = async <T>(endpoint: Endpoint, run: (base: string) => Promise<T>) => {
+  const ask = async <T>(listed: Endpoint, run: (base: string) => Promise<T>) => {
+    const endpoint =
+      cluster?.tls_only && isExposed(listed.base) ? { ...listed, base: secured(listed.base) } : listed;
     try {
       return { endpoint, result: await run(endpoint.base) };
     } catch (error) {
@@ -196,7 +199,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         return answer.result;
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
-        if (!error.neverSent && !repeatable) throw error.toFailure();
+        if (error.changed || (!error.neverSent && !repeatable)) throw error.toFailure();
         failed ??= error;
         waitedMs = clock.monotonic() - began;
       }
@@ -330,9 +333,10 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
 
   /** A refusal for want of credentials, `why` in one sentence, with the way to some. */
   const withoutCredentials = ({ status, code, details }: Refusal, why: string): Failure => {
-    const remedy =
-      "Create credentials as root on its host: 'arctic credentials create --update-config --recovery-token-file " +
-      "/etc/arctic/recovery.token', or use a configuration that has them (--config FILE).";
+    const remedy = isThisHost(answered.base)
+      ? "Create credentials as root on its host: 'arctic credentials create --update-config --recovery-token-file " +
+        `/etc/arctic/recovery.token', or log in with one: 'arctic login ${answered.base} --client-id ID'.`
+      : `Run 'arctic credentials create --name NAME' on a member, then here: 'arctic login ${answered.base} --client-id ID'.`;
     return new Refusal(status, code, `${why} ${remedy}`, details);
   };
 

@@ -1,6 +1,6 @@
-import { mkdirSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { writePrivateFile } from '../src/identity/private-file.ts';
 import { readBounded } from './bounded-read.ts';
 import { type Config, EMPTY_CONFIG } from './config.ts';
@@ -127,6 +127,14 @@ function keepOldVersions(path: string, retention: number): void {
     }
   }
   writeOwnFile(`${path}.1`, current);
+}
+
+/** Deletes the earlier versions of a file that hold this text. */
+export function dropOldVersions(path: string, holding: string): void {
+  for (const name of readdirSync(dirname(path))) {
+    const old = join(dirname(path), name);
+    if (/^(.*)\.\d+$/.exec(name)?.[1] === basename(path) && contentOf(old)?.includes(holding)) rmSync(old);
+  }
 }
 
 /**

@@ -2,6 +2,7 @@ import { isCollection, isMap, isScalar, LineCounter, type Node, parseDocument } 
 import type { Config, ConfigCluster, ConfigPeer, Preferences } from './config.ts';
 import { parseDuration } from './duration.ts';
 import { configurationFailure } from './failure.ts';
+import { parseFingerprint } from './trust.ts';
 import { PORTABLE } from './yaml-writer.ts';
 
 /** Reads values out of a YAML document and refuses with file and line. */
@@ -69,6 +70,26 @@ function readPeer(reader: Reader, node: Node, field: string): ConfigPeer {
   };
 }
 
+/** The fields that `arctic login` adds. */
+function readLogin(
+  reader: Reader,
+  map: Map<string, Node | null>,
+  field: string,
+): Pick<ConfigCluster, 'certificates' | 'tls_only'> {
+  const pins = [...reader.map(map.get('certificates'), `${field}.certificates`, null)].map(([url, node]) => [
+    url,
+    parseFingerprint(reader.optionalText(node, `${field}.certificates`) ?? '') ??
+      reader.refuse(node, `${field}.certificates must give a SHA-256 fingerprint for each URL`),
+  ]);
+  const tlsOnly = reader.optionalText(map.get('tls_only'), `${field}.tls_only`);
+  if (tlsOnly !== undefined && tlsOnly !== 'true' && tlsOnly !== 'false')
+    reader.refuse(map.get('tls_only'), `${field}.tls_only must be true or false`);
+  return {
+    ...(map.has('certificates') ? { certificates: Object.fromEntries(pins) } : {}),
+    ...(tlsOnly === undefined ? {} : { tls_only: tlsOnly === 'true' }),
+  };
+}
+
 function readCluster(reader: Reader, node: Node | null, id: string): ConfigCluster {
   const field = `clusters.${id}`;
   const map = reader.map(node, field, node);
@@ -84,6 +105,7 @@ function readCluster(reader: Reader, node: Node | null, id: string): ConfigClust
     default_peer:
       reader.optionalText(map.get('default_peer'), `${field}.default_peer`) ?? peers[0]?.peer_id ?? '',
     name: reader.optionalText(map.get('name'), `${field}.name`) ?? id,
+    ...readLogin(reader, map, field),
   };
 }
 

@@ -14,6 +14,10 @@ export interface ConfigCluster {
   /** Peer id that is asked first. */
   readonly default_peer: string;
   readonly name: string;
+  /** Fingerprints that `arctic login` pinned, by URL. They stand here because v1.5 drops unknown fields of a peer. */
+  readonly certificates?: Readonly<Record<string, string>>;
+  /** The login was over TLS, so no secret goes to another host without it. */
+  readonly tls_only?: boolean;
 }
 
 export interface Preferences {

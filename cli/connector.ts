@@ -5,14 +5,16 @@ import {
   request as requestHttp,
 } from 'node:http';
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { lookupAnyFamily } from './lookup.ts';
-import { isThisHost } from './this-host.ts';
+import { Distrust, type Trust } from './trust.ts';
 
 /** One request as it goes out. */
 export interface Outgoing {
   readonly method: string;
-  readonly url: string;
+  readonly base: string;
+  readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | undefined;
   readonly signal: AbortSignal | undefined;
@@ -35,27 +37,35 @@ const LATENESS = {
 } as const;
 type Lateness = keyof typeof LATENESS;
 
-/**
- * @param connectTimeoutMs longest wait for a connection
- * @param trusting whatever certificate is shown is taken, because nothing secret is said
- */
-export function openConnector(connectTimeoutMs: number, trusting = false): Connector {
+/** @param connectTimeoutMs longest wait for a connection */
+export function openConnector(connectTimeoutMs: number, trust: Trust): Connector {
   const plain = new HttpAgent({ keepAlive: true });
-  const secure = new HttpsAgent({ keepAlive: true });
+  // `verify` decides. A resumed session would show it no certificate.
+  const secure = new HttpsAgent({ keepAlive: true, rejectUnauthorized: false, maxCachedSessions: 0 });
 
-  const start = ({ method, url, headers, body, signal }: Outgoing): ClientRequest => {
-    const isSecure = url.startsWith('https:');
+  const start = ({ method, base, path, headers, body, signal }: Outgoing): ClientRequest => {
+    const isSecure = base.startsWith('https:');
     const length = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };
     const options = {
       method,
-      headers: { ...headers, ...length },
+      // By this name an agent with TLS knows to hang up on a plain probe, instead of answering it.
+      headers: { 'user-agent': 'arctic-cli', ...headers, ...length },
       lookup: lookupAnyFamily,
       agent: isSecure ? secure : plain,
-      // Nobody stands between this host and itself, and few certificates hold 'localhost'.
-      ...(isSecure && (trusting || isThisHost(url)) ? { rejectUnauthorized: false } : {}),
       ...(signal === undefined ? {} : { signal }),
     };
-    return isSecure ? requestHttps(url, options) : requestHttp(url, options);
+    return (isSecure ? requestHttps : requestHttp)(base + path, options);
+  };
+
+  const verify = async (socket: Socket, base: string): Promise<void> => {
+    if (!(socket instanceof TLSSocket)) return;
+    const shown = {
+      base,
+      fingerprint: socket.getPeerCertificate().fingerprint256,
+      fault: socket.authorized ? undefined : String(socket.authorizationError),
+    };
+    const verdict = await trust(shown);
+    if (verdict !== 'trusted') throw new Distrust(shown, verdict);
   };
 
   return {
@@ -71,13 +81,17 @@ export function openConnector(connectTimeoutMs: number, trusting = false): Conne
             ms,
           );
         };
-        const connected = () => {
-          late = 'HEADERS_TIMEOUT';
-          waitFor(outgoing.headersTimeoutMs);
-        };
         waitFor(connectTimeoutMs);
         sent.once('socket', (socket) => {
-          const ready = outgoing.url.startsWith('https:') ? 'secureConnect' : 'connect';
+          const connected = () => {
+            late = 'HEADERS_TIMEOUT';
+            waitFor(outgoing.headersTimeoutMs);
+            // Node writes nothing, not even the headers, before `end`.
+            verify(socket, outgoing.base)
+              .then(() => sent.end(outgoing.body))
+              .catch((error: Error) => sent.destroy(error));
+          };
+          const ready = socket instanceof TLSSocket ? 'secureConnect' : 'connect';
           if (socket.connecting) {
             socket.once('lookup', () => {
               late = 'CONNECT_TIMEOUT';
@@ -94,7 +108,6 @@ export function openConnector(connectTimeoutMs: number, trusting = false): Conne
           clearTimeout(timer);
           reject(error);
         });
-        sent.end(outgoing.body);
       }),
     close() {
       plain.destroy();

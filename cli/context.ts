@@ -1,8 +1,9 @@
 import type { Clock } from '../events/clock.ts';
 import type { Client } from './client.ts';
-import type { Config } from './config.ts';
+import type { Config, ConfigCluster } from './config.ts';
 import type { Output } from './output.ts';
 import type { Terminal } from './terminal.ts';
+import type { Trust } from './trust.ts';
 
 /** What a command gets to work with. The client and the configuration are made when first asked for. */
 export interface Context {
@@ -25,6 +26,10 @@ export interface Context {
   hostClient(defaultTimeoutMs?: number): Promise<Client>;
   /** A client for one address, with no regard to `--url` and `--peer`. */
   clientFor(url: string, config?: Config): Promise<Client>;
+  /** A client for an entry that is not saved yet. It uses that entry's credential, whatever token the environment has. */
+  clientAs(cluster: ConfigCluster): Promise<Client>;
+  /** Judges certificates as the clients do, for a request outside of them. */
+  readonly trust: Trust;
   /** The value of --url or ARCTIC_URL. */
   readonly url: string | undefined;
   /**

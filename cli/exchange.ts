@@ -5,6 +5,7 @@ import { connectionFailure, errorCode, type Failure } from './failure.ts';
 import { maskBody, maskHeader } from './masking.ts';
 import { startProgress } from './progress.ts';
 import type { Terminal } from './terminal.ts';
+import { Distrust, judgeCertificate, type Trust } from './trust.ts';
 
 /** One HTTP request to one agent. */
 export interface Request {
@@ -37,6 +38,8 @@ export interface ExchangeOptions {
   readonly trace: boolean;
   /** Any certificate will do, because nothing secret is said. */
   readonly trusting?: boolean;
+  /** By default the system's authorities decide. */
+  readonly trust?: Trust;
 }
 
 /** Longest wait for a connection: an agent on the far side of the world answers in well under this. */
@@ -53,8 +56,6 @@ const reasons: Readonly<Record<string, string>> = {
   ETIMEDOUT: 'connection timeout',
   CONNECT_TIMEOUT: 'connection timeout',
   HEADERS_TIMEOUT: 'no answer in time',
-  ERR_SSL_WRONG_VERSION_NUMBER: 'it does not speak TLS; try http://',
-  EPROTO: 'it does not speak TLS; try http://',
   ERR_INVALID_URL: 'the URL is not valid',
 };
 
@@ -72,9 +73,7 @@ const NEVER_SENT = new Set([
 /** What a port that speaks TLS does with plain HTTP, among others. */
 const HUNG_UP = new Set(['ECONNRESET', 'EPIPE']);
 
-/** The certificate that was shown is not trusted here (tls.TLSSocket, "X509 certificate error codes"). */
-const isDistrust = (code: string): boolean =>
-  /SELF_SIGNED|^UNABLE_TO_|^CERT_|^ERR_TLS_CERT_ALTNAME_INVALID$/.test(code);
+const NO_TLS = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG', 'EPROTO']);
 
 /** What went wrong between this host and an agent. */
 export class Unreachable extends Error {
@@ -85,6 +84,9 @@ export class Unreachable extends Error {
   readonly hungUp: boolean;
   /** Somebody answers there whose certificate is not trusted. */
   readonly distrusted: boolean;
+  /** It is not the pinned one. */
+  readonly changed: boolean;
+  readonly lacksTls: boolean;
 
   constructor(base: string, reason: string, neverSent: boolean, options: ErrorOptions) {
     super(`${base}: ${reason}`, options);
@@ -94,7 +96,9 @@ export class Unreachable extends Error {
     this.reason = reason;
     this.neverSent = neverSent;
     this.hungUp = base.startsWith('http:') && (HUNG_UP.has(code) || code.startsWith('HPE_'));
-    this.distrusted = isDistrust(code);
+    this.distrusted = options.cause instanceof Distrust;
+    this.changed = options.cause instanceof Distrust && options.cause.changed;
+    this.lacksTls = NO_TLS.has(code);
   }
 
   toFailure(): Failure {
@@ -104,10 +108,15 @@ export class Unreachable extends Error {
     return connectionFailure(`cannot reach the agent at ${this.base}: ${this.reason}. ${remedy}`, this);
   }
 
-  /** What to do about a certificate that is not trusted; undefined where that is not the matter. */
+  /** What to do about a certificate that is missing or not trusted; undefined where that is not the matter. */
   get trustRemedy(): string | undefined {
+    const login = (base: string) => `'arctic login ${base}'`;
+    if (this.lacksTls)
+      return `If the agent has no certificate, run ${login(this.base.replace(/^https:/, 'http:'))}.`;
+    if (this.changed)
+      return `No secret was sent. If the certificate was replaced on purpose, run ${login(this.base)} and compare the fingerprint.`;
     return this.distrusted
-      ? 'Trust it, or its authority, with NODE_EXTRA_CA_CERTS=FILE, and use a name or address that the certificate lists.'
+      ? `Run ${login(this.base)} to check and pin it, or trust its authority with NODE_EXTRA_CA_CERTS=FILE.`
       : undefined;
   }
 }
@@ -122,8 +131,10 @@ function unreachable(base: string, error: unknown, timeoutMs: number): Unreachab
     ? `no answer within ${timeoutMs} ms`
     : code.startsWith('HPE_')
       ? 'it does not speak HTTP'
-      : (reasons[code] ?? (error instanceof Error ? error.message : String(error)));
-  return new Unreachable(base, reason, NEVER_SENT.has(code) || isDistrust(code), { cause: error });
+      : NO_TLS.has(code)
+        ? 'it does not speak TLS; try http://'
+        : (reasons[code] ?? (error instanceof Error ? error.message : String(error)));
+  return new Unreachable(base, reason, NEVER_SENT.has(code) || error instanceof Distrust, { cause: error });
 }
 
 export function createExchange(
@@ -131,7 +142,8 @@ export function createExchange(
   deps: { terminal: Terminal; clock: Clock },
 ): Exchange {
   const { terminal, clock } = deps;
-  const connector = openConnector(Math.min(CONNECT_MS, options.timeoutMs), options.trusting);
+  const trust: Trust = options.trusting ? () => 'trusted' : (options.trust ?? judgeCertificate);
+  const connector = openConnector(Math.min(CONNECT_MS, options.timeoutMs), trust);
 
   const timeoutOf = ({ timeoutMs = options.timeoutMs }: Request): number =>
     Math.min(timeoutMs, options.timeoutMs);
@@ -158,7 +170,8 @@ export function createExchange(
   const start = (request: Request, signal: AbortSignal | undefined): Promise<IncomingMessage> =>
     connector.request({
       method: request.method,
-      url: request.base + request.path,
+      base: request.base,
+      path: request.path,
       headers: request.headers,
       body: request.body,
       signal,

@@ -4,6 +4,7 @@ import type { Config, ConfigPeer } from './config.ts';
 import type { Context } from './context.ts';
 import { secured } from './exchange.ts';
 import { show } from './fields.ts';
+import { rememberCertificates } from './known-certificates.ts';
 import { rememberNames } from './known-names.ts';
 
 const PRESENT = new Set(['active', 'pending', 'unreachable']);
@@ -46,6 +47,7 @@ export async function rememberPeers(context: Context, client: Client, rows: read
     'peer',
     rows.flatMap((row) => (PRESENT.has(row.state) ? [show(row, 'name')] : [])),
   );
+  rememberCertificates(context.configPath, client, rows);
   const cluster = client.cluster();
   if (cluster === undefined) return;
   const [key, saved] =

@@ -9,6 +9,7 @@ import type { Context } from './context.ts';
 import { parseTimeout } from './duration.ts';
 import { Failure, systemReason, usageFailure } from './failure.ts';
 import type { Input } from './input.ts';
+import { createKnownCertificates } from './known-certificates.ts';
 import { rememberNames } from './known-names.ts';
 import { createOutput, type Format } from './output.ts';
 import { createStyle } from './style.ts';
@@ -102,9 +103,20 @@ export async function createContext(input: Input, around: Surroundings): Promise
     return urlHere(readAgentSettings(env).settings);
   };
 
+  const certificates = createKnownCertificates({
+    configPath: path,
+    config,
+    connect: () => connect(undefined, { authority: { kind: 'cluster' } }),
+  });
+
   const connect = async (
     to: string | undefined,
-    how: { readonly reach?: Reach; readonly forwardTo?: string; readonly using?: Config | undefined } = {},
+    how: {
+      readonly reach?: Reach;
+      readonly forwardTo?: string;
+      readonly using?: Config | undefined;
+      readonly authority?: Authority;
+    } = {},
   ): Promise<Client> => {
     const [{ createClient }, { createExchange }] = await Promise.all([
       import('./client.ts'),
@@ -119,6 +131,10 @@ export async function createContext(input: Input, around: Surroundings): Promise
           (preferred === undefined ? defaultTimeoutMs : parseTimeout(preferred, 'preferences.timeout')),
         debug: input.flag('debug'),
         trace: input.flag('trace'),
+        trust: certificates[to === undefined ? 'stored' : 'asking'](
+          () => client.cluster()?.cluster_id,
+          how.using,
+        ),
       },
       { terminal, clock },
     );
@@ -127,8 +143,8 @@ export async function createContext(input: Input, around: Surroundings): Promise
     const target = chooseTarget(current, asked, how.reach ?? 'cluster', (id) =>
       cache.goodEndpoint(id, clock.now()),
     );
-    const authority = readAuthority(input, env, warn);
-    const client = createClient(
+    const authority = how.authority ?? readAuthority(input, env, warn);
+    const client: Client = createClient(
       { target, config: current, authority, forwardTo: how.forwardTo, version },
       { exchange, cache, clock, terminal, onSecured },
     );
@@ -212,6 +228,15 @@ export async function createContext(input: Input, around: Surroundings): Promise
       return sharedClient('host');
     },
     clientFor: (to, using) => connect(to, { using }),
+    clientAs(cluster) {
+      const using = {
+        current_cluster: cluster.cluster_id,
+        clusters: { [cluster.cluster_id]: cluster },
+        preferences: {},
+      };
+      return connect(undefined, { using, authority: { kind: 'cluster' } });
+    },
+    trust: certificates.asking(),
     url,
     async confirm(question) {
       if (input.flag('yes')) return;

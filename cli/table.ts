@@ -8,6 +8,7 @@ import { AUDIT, DRIFT, EVENTS, REPLAY } from './table/history.ts';
 import { LICENSE } from './table/license.ts';
 import { COMPLETION, CONFIG, DOCTOR, HEALTH, VERSION } from './table/local.ts';
 import { LOG } from './table/log.ts';
+import { LOGIN, LOGOUT } from './table/login.ts';
 import { PEERS } from './table/peers.ts';
 import { HISTORY, STATUS, WHICH } from './table/questions.ts';
 import { BACKUP, DEBUG, RESTORE } from './table/rescue.ts';
@@ -30,6 +31,8 @@ export const GROUPS: readonly Group[] = [
   COMPOSE,
   LICENSE,
   CREDENTIALS,
+  LOGIN,
+  LOGOUT,
   EVENTS,
   REPLAY,
   DRIFT,

@@ -1,6 +1,7 @@
 import { hasValidAddress } from '../events/address.ts';
 import type { Config, ConfigCluster } from './config.ts';
 import { usageFailure } from './failure.ts';
+import { isThisHost } from './this-host.ts';
 
 export interface Endpoint {
   readonly base: string;
@@ -34,6 +35,9 @@ export function normaliseUrl(text: string, name: string): string {
     throw usageFailure(`${name} must not hold credentials; use --token or the configuration.`);
   return baseOf(url);
 }
+
+/** Whether the network can read and change what is sent there. */
+export const isExposed = (base: string): boolean => base.startsWith('http:') && !isThisHost(base);
 
 const sameUrl = (a: string, b: string): boolean =>
   URL.canParse(a) && URL.canParse(b) && baseOf(new URL(a)) === baseOf(new URL(b));
@@ -79,11 +83,15 @@ function ordered(cluster: ConfigCluster, reach: Reach, lastGood: string | undefi
  */
 export function chooseTarget(
   config: Config,
-  url: string | undefined,
+  given: string | undefined,
   reach: Reach,
   lastGood: (clusterId: string) => string | undefined,
 ): Target {
-  if (url !== undefined) {
+  if (given !== undefined) {
+    // An address that is known only with TLS is not tried without it: anybody could answer there.
+    const secure = given.replace(/^http:/, 'https:');
+    const upgrades = isExposed(given) && !clusterOf(config, given) && clusterOf(config, secure) !== undefined;
+    const url = upgrades ? secure : given;
     const cluster = clusterOf(config, url);
     const peer = cluster === undefined ? undefined : peerOf(cluster, url);
     return {

@@ -20,8 +20,8 @@ export interface Terminal {
   note(text: string): void;
   /** One line that is replaced by the next; nothing without a terminal. */
   status(text: string): void;
-  /** Asks on stderr; the answer without its line end, or undefined when the input ended. */
-  ask(question: string): Promise<string | undefined>;
+  /** Asks on stderr; the answer without its line end, or undefined when the input ended. `hidden`: it is not echoed. */
+  ask(question: string, options?: { readonly hidden?: boolean }): Promise<string | undefined>;
   /** All of stdin as text. Throws when there is more. */
   readAll(mostBytes?: number): Promise<string>;
 }
@@ -79,14 +79,19 @@ export function processTerminal(env: Environment): Terminal {
       process.stderr.write(text.slice(0, (process.stderr.columns || 80) - 1));
       statusShown = true;
     },
-    ask(question) {
+    ask(question, { hidden = false } = {}) {
       clearStatus();
-      const lines = createInterface({ input: process.stdin, output: process.stderr });
+      // As a terminal, readline turns the echo off; without an output it writes none of its own.
+      const lines = createInterface({
+        input: process.stdin,
+        ...(hidden ? { terminal: true } : { output: process.stderr }),
+      });
+      if (hidden) process.stderr.write(question);
       return new Promise((resolve) => {
         let answered = false;
         lines.once('close', () => {
           // Ctrl-C or the end of the input leaves the cursor behind the question.
-          if (!answered) process.stderr.write('\n');
+          if (!answered || hidden) process.stderr.write('\n');
           resolve(undefined);
         });
         lines.question(question, (answer) => {

@@ -114,12 +114,14 @@ export async function bootstrapAgent(
   });
   const clusterId = required(answer, 'cluster_id');
   const peerId = required(answer, 'peer_id');
+  // It differs from `url` where the agent turned out to speak TLS.
+  const { base } = client.endpoint();
   const fresh: ConfigCluster = {
     cluster_id: clusterId,
     customer_id: textOf(license, 'customer_id') ?? '',
     client_id: required(answer, 'client_id'),
     client_secret: required(answer, 'client_secret'),
-    peers: [{ peer_id: peerId, name: name ?? peerId, endpoints: [url] }],
+    peers: [{ peer_id: peerId, name: name ?? peerId, endpoints: [base] }],
     default_peer: peerId,
     name: name ?? clusterId,
   };
@@ -130,7 +132,7 @@ export async function bootstrapAgent(
       clusters: { ...current.clusters, [clusterId]: cluster },
     }));
   await saveOrPrint(context, fresh, () => save(fresh));
-  const described = await describePeer(context, url, fresh, config);
+  const described = await describePeer(context, base, fresh, config);
   if (described !== fresh) await save(described);
   const { client_secret: _secret, ...shown } = answer;
   return { answer: shown, cluster: described };

@@ -1,7 +1,9 @@
 import { EXIT } from '../../events/errors.ts';
 import { didYouMean } from '../../events/suggest.ts';
+import { cachePath, openCache } from '../cache.ts';
 import type { Run } from '../command.ts';
 import type { Config, ConfigCluster } from '../config.ts';
+import { dropOldVersions } from '../config-file.ts';
 import { configurationFailure, usageFailure } from '../failure.ts';
 import { maskValue } from '../masking.ts';
 import { currentCluster } from '../target.ts';
@@ -92,5 +94,32 @@ export const deletePeer: Run = async (context, input) => {
     }),
   );
   await context.output.either({ deleted: peer.peer_id }, () => `Peer ${peer.name} forgotten.\n`);
+  return EXIT.success;
+};
+
+export const logout: Run = async (context, input) => {
+  const config = await context.config();
+  const wanted = input.optionalArg(0);
+  const key = wanted === undefined ? config.current_cluster : findCluster(config, wanted);
+  const cluster = key === undefined ? undefined : config.clusters[key];
+  if (cluster === undefined)
+    throw configurationFailure(
+      "there is no current cluster to log out of; 'arctic config view' shows the clusters.",
+    );
+  const { cluster_id, client_id, name } = cluster;
+  await context.confirm(`Forget cluster ${name} and the secret of ${client_id}?`);
+  await context.changeConfig(({ current_cluster, clusters, preferences }) => ({
+    ...(current_cluster === undefined || current_cluster === key ? {} : { current_cluster }),
+    clusters: Object.fromEntries(Object.entries(clusters).filter(([id]) => id !== key)),
+    preferences,
+  }));
+  dropOldVersions(context.configPath, client_id);
+  const cache = openCache(cachePath(context.configPath));
+  cache.dropToken(client_id);
+  cache.keepCertificates(cluster_id, []);
+  await context.output.either({ cluster_id, client_id }, () => `Logged out of ${name}.\n`);
+  context.terminal.note(
+    `The credential stays valid. To end it, run on a member:\n  arctic credentials revoke ${client_id}`,
+  );
   return EXIT.success;
 };

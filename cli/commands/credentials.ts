@@ -9,9 +9,11 @@ import type { Context } from '../context.ts';
 import { ago } from '../duration.ts';
 import { configurationFailure } from '../failure.ts';
 import { show, showTime, textOf } from '../fields.ts';
+import { loginLine } from '../login-line.ts';
 import { saveOrPrint } from '../new-secret.ts';
 import type { Column } from '../output.ts';
 import { credentialId } from '../resolve.ts';
+import { printable } from '../terminal.ts';
 
 const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credentials'>['credentials']>>[] => [
   { title: 'CLIENT ID', value: (row) => show(row, 'client_id') },
@@ -63,6 +65,9 @@ export const create: Run = async (context, input) => {
     ['Scopes', show(row, 'scopes')],
   ]);
   context.terminal.note('The secret is shown this once; only its hash is kept.');
+  context.terminal.note(
+    `To use it on another machine, run there:\n  ${printable(await loginLine(client, row.client_id))}`,
+  );
   return EXIT.success;
 };
 

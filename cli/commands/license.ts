@@ -1,8 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
 import type { License } from '../answers.ts';
 import type { Run } from '../command.ts';
-import { Refusal } from '../failure.ts';
+import { Unreachable } from '../exchange.ts';
+import { Failure, Refusal } from '../failure.ts';
 import { show, showTime, textOf } from '../fields.ts';
+import { meetAgent } from '../stranger.ts';
 import { readLicenseFile } from './bootstrap.ts';
 
 /** `2027-01-01 00:00:00 UTC (in 40 days)`. */
@@ -45,7 +47,7 @@ const fieldsOf = (row: License, now: number): (readonly [string, string])[] => [
   ['Features', show(row, 'features')],
 ];
 
-export const status: Run = async (context) => {
+export const status: Run = async (context, input) => {
   const client = await context.client();
   try {
     const row = await client.get('/v1/license');
@@ -53,14 +55,20 @@ export const status: Run = async (context) => {
     return EXIT.success;
   } catch (error) {
     // An agent of another cluster: what anyone may know is enough to compare licenses.
-    if (!(error instanceof Refusal) || error.status !== 401 || client.cluster() !== undefined) throw error;
-    const row = await client.get('/v1/cluster/identity', { open: true });
+    if (!(error instanceof Failure) || client.cluster() !== undefined) throw error;
+    const { cause } = error;
+    const unverified = cause instanceof Unreachable && cause.distrusted && !cause.changed;
+    if (!unverified && !(error instanceof Refusal && error.status === 401)) throw error;
+    const base = unverified ? cause.base : client.endpoint().base;
+    const row = unverified
+      ? (await meetAgent(context, input, base)).identity
+      : await client.get('/v1/cluster/identity', { open: true });
     await context.output.fields({ license_id: row.license_id, cluster_id: row.cluster_id }, [
       ['License ID', show(row, 'license_id')],
       ['Cluster ID', show(row, 'cluster_id')],
     ]);
     context.terminal.note(
-      `Note: the configuration has no credentials for ${client.endpoint().base}, so only its public identity is shown.`,
+      `Note: the configuration has no credentials for ${base}, so only its public identity is shown.${unverified ? ' Its certificate was not verified.' : ''}`,
     );
     return EXIT.success;
   }

@@ -45,6 +45,7 @@ function fieldsOf(row: Peer): readonly (readonly [string, string])[] {
     ...(typeof row.reason === 'string' ? [['Reason', row.reason] as const] : []),
     ...(closed === null ? [] : [['Ports', closed] as const]),
     ['Last Seen', row.is_local ? 'local' : showTime(row, 'last_seen_at')],
+    ...(row.certificate ? [['Certificate', show(row, 'certificate')] as const] : []),
     ['Created', showTime(row, 'created_at')],
     ['Version', show(row, 'version')],
   ];

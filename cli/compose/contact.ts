@@ -61,9 +61,9 @@ export function createContacts(exchange: Exchange, version: string): Contacts {
       return await askUrl(base);
     } catch (error) {
       if (!(error instanceof Unreachable)) throw error;
-      const reason = error.distrusted
-        ? `${error.reason}, which NODE_EXTRA_CA_CERTS=FILE makes trusted here`
-        : error.reason;
+      // A host without a cluster has no credential to log in with.
+      const way = error.changed ? '' : ', or set NODE_EXTRA_CA_CERTS=FILE';
+      const reason = error.distrusted ? `${error.reason} (run 'arctic login ${base}'${way})` : error.reason;
       return { base, contact: { kind: 'unreachable', reason }, fault: error };
     }
   };

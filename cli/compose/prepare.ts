@@ -46,7 +46,7 @@ export function openContacts(context: Context, input: Input) {
   const given = input.text('timeout');
   const timeoutMs = given === undefined ? ASK_MS : parseTimeout(given, '--timeout');
   const exchange = createExchange(
-    { timeoutMs, debug: input.flag('debug'), trace: input.flag('trace') },
+    { timeoutMs, debug: input.flag('debug'), trace: input.flag('trace'), trust: context.trust },
     { terminal: context.terminal, clock: context.clock },
   );
   return { contacts: createContacts(exchange, context.version), close: () => exchange.close() };

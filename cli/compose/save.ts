@@ -29,7 +29,7 @@ export const saveCluster = (context: Context, entry: ConfigCluster): Promise<Con
   context.changeConfig((config) => withCluster(config, entry, true));
 
 /** Replaces the cluster's entry, also one under the id that it had before a merge. */
-function withCluster(config: Config, entry: ConfigCluster, makeCurrent: boolean): Config {
+export function withCluster(config: Config, entry: ConfigCluster, makeCurrent: boolean): Config {
   const mine = (one: ConfigCluster) =>
     one.cluster_id === entry.cluster_id ||
     (one.client_id === entry.client_id && one.peers.some(({ peer_id }) => peer_id === entry.default_peer));
@@ -41,7 +41,7 @@ function withCluster(config: Config, entry: ConfigCluster, makeCurrent: boolean)
     ...(makeCurrent || wasCurrent ? { current_cluster: entry.cluster_id } : {}),
     clusters: {
       ...Object.fromEntries(others),
-      [entry.cluster_id]: { ...entry, name: old?.[1].name ?? entry.name },
+      [entry.cluster_id]: { ...old?.[1], ...entry, name: old?.[1].name ?? entry.name },
     },
   };
 }

@@ -134,7 +134,7 @@ async function newestEvents(client: Client): Promise<unknown> {
 
 async function metrics(context: Context, client: Client): Promise<string> {
   const exchange = createExchange(
-    { timeoutMs: 10_000, debug: false, trace: false },
+    { timeoutMs: 10_000, debug: false, trace: false, trust: context.trust },
     { terminal: context.terminal, clock: context.clock },
   );
   try {

@@ -30,6 +30,8 @@ export const CONFIG = Type.Object(
           ),
           default_peer: PeerIdField,
           name: Type.String(),
+          certificates: Type.Optional(Type.Record(Type.String(), Type.String())),
+          tls_only: Type.Optional(Type.Boolean()),
         },
         strict,
       ),

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { isoTime } from '../../events/hlc.ts';
 import { addedValues } from '../../events/service-settings.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
@@ -14,6 +15,9 @@ import { lazyList } from './http/json.ts';
 import type { TunnelSide } from './ports.ts';
 
 type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
+
+const ownFingerprint = ({ options: { tls } }: ApiContext): string | null =>
+  tls === undefined ? null : new X509Certificate(tls.cert).fingerprint256;
 
 /** Resources as SPEC section 4 has them: what the log says, joined with what this host observes. */
 export function peerResource(context: ApiContext, peer: PeerView) {
@@ -34,6 +38,11 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     last_seen_at: isLocal ? isoTime(context.clock.now()) : observed.last_seen_at,
     created_at: peer.created_at,
     version: peer.version,
+    certificate: isLocal
+      ? ownFingerprint(context)
+      : peer.membership === 'member'
+        ? observed.certificate
+        : null,
     heard_by: isLocal ? [peer.id] : (observed.heard_by ?? null),
   };
 }

@@ -232,6 +232,8 @@ const HOST: readonly JsonRun[] = [
   },
   { command: 'config rename', argv: put('entry', 'production') },
   { command: 'config delete-peer', argv: put('exit', '--yes') },
+  { command: 'login', argv: put('localhost') },
+  { command: 'logout', argv: put('--yes') },
 ];
 
 export const JSON_RUNS: readonly JsonRun[] = [

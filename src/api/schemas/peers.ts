@@ -54,6 +54,10 @@ export const Peer = Type.Object(
     last_seen_at: Nullable(Time),
     created_at: Time,
     version: Version,
+    certificate: Nullable(Type.String(), {
+      description:
+        "SHA-256 fingerprint of its API's certificate. Null: it has none, is no member, or has not been heard yet.",
+    }),
     heard_by: Nullable(Type.Array(PeerIdField), {
       description:
         'The queried agent if it hears the peer, else the members that do. Null: some member has not answered.',

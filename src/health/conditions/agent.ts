@@ -194,14 +194,14 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'API',
     summary: 'The certificate of the API is self-signed.',
-    symptoms: [],
+    symptoms: ['The API has a certificate'],
     dependsOn: [],
     detect: certificate(({ selfSigned }) =>
       selfSigned
         ? {
             text: 'the certificate of the API is self-signed: HTTPS clients must be configured to trust it.',
             remedy:
-              'Give clients on other hosts the certificate (NODE_EXTRA_CA_CERTS=FILE), or use one of an authority they trust. Members trust it automatically.',
+              "On other machines, 'arctic login HOST' pins it. Give other clients the certificate, or use one of an authority they trust. Members trust it automatically.",
           }
         : undefined,
     ),

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { openConnector } from '../../../cli/connector.ts';
 import { Unreachable } from '../../../cli/exchange.ts';
+import { Distrust } from '../../../cli/trust.ts';
 import { startFakeApi } from './fake-api.ts';
 import { createHome } from './run-cli.ts';
 import { LOCAL, OTHER, scene, writeConfig } from './scene.ts';
@@ -30,12 +31,13 @@ t.test('a name server that is silent is not taken for a silent agent', async (t)
   t.teardown(() => {
     dns.lookup = lookup;
   });
-  const connector = openConnector(50);
+  const connector = openConnector(50, () => 'unknown');
   t.teardown(() => connector.close());
   const ask = (host: string) =>
     connector.request({
       method: 'GET',
-      url: `http://${host}:9/`,
+      base: `http://${host}:9`,
+      path: '/',
       headers: {},
       body: undefined,
       signal: undefined,
@@ -103,9 +105,10 @@ t.test('an agent that was given a certificate is asked over TLS from then on', a
 });
 
 t.test('a certificate that is not trusted is said to be that, with the remedy', (t) => {
-  const cause = Object.assign(new Error('self-signed certificate'), { code: 'DEPTH_ZERO_SELF_SIGNED_CERT' });
+  const shown = { base: 'https://h2:8080', fingerprint: '', fault: 'DEPTH_ZERO_SELF_SIGNED_CERT' };
+  const cause = new Distrust(shown, 'unknown');
   const { message } = new Unreachable('https://h2:8080', cause.message, true, { cause }).toFailure();
-  t.match(message, /h2:8080: self-signed certificate\. Trust it.* NODE_EXTRA_CA_CERTS=FILE/);
+  t.match(message, /is self-signed\. Run 'arctic login https:\/\/h2:8080'.* NODE_EXTRA_CA_CERTS=FILE/);
   t.end();
 });
 
@@ -174,7 +177,7 @@ t.test('who has no credentials for an agent is told where to get them', async (t
     'GET /v1/services': { status: 401, body: { error: 'this needs a token.', code: 'UNAUTHORIZED' } },
   });
   const refused = await home.run(['services', 'list', '--url', api.url]);
-  t.match(refused, { code: 5, stderr: /asks for credentials.* --recovery-token-file.*--config FILE/ });
+  t.match(refused, { code: 5, stderr: /asks for credentials.* --recovery-token-file.*arctic login/ });
 });
 
 t.test('a remembered token that is refused is replaced once', async (t) => {

@@ -1,0 +1,78 @@
+import type { Group } from '../command.ts';
+
+export const LOGIN: Group = {
+  name: 'login',
+  summary: 'Use a cluster from this machine, with your own credential.',
+  commands: [
+    {
+      name: 'login',
+      summary: 'Check a credential with an agent, and save it here.',
+      description:
+        "Needs no root and no agent on this machine. 'arctic credentials create' on a member prints the whole command. " +
+        'A certificate that the system does not trust is shown, confirmed and pinned before the secret is sent. The ' +
+        'secret is read from a hidden prompt, from stdin or from a file. Without --client-id a saved credential is ' +
+        'kept, so that a new certificate needs only the URL.',
+      args: [{ name: 'URL', required: true, summary: 'The agent: HOST, HOST:PORT or a URL.' }],
+      flags: [
+        { name: 'client-id', type: 'text', value: 'ID', summary: 'The credential (cli_...).' },
+        {
+          name: 'secret-file',
+          type: 'text',
+          value: 'FILE',
+          summary: 'Read the secret from this file.',
+          completes: 'file',
+        },
+        {
+          name: 'credentials-file',
+          type: 'text',
+          value: 'FILE',
+          summary: "Read both from the output of 'credentials create --json'.",
+          completes: 'file',
+        },
+        {
+          name: 'fingerprint',
+          type: 'text',
+          value: 'SHA256',
+          summary: 'Accept only this certificate, without a question. --yes accepts no certificate.',
+        },
+      ],
+      examples: [
+        {
+          line: 'arctic login 10.2.0.10',
+          says: 'asks about the certificate, then for the ID and the secret',
+        },
+        {
+          line: 'arctic login 10.2.0.10 --credentials-file ci.json --fingerprint "$FINGERPRINT"',
+          says: 'in a script',
+        },
+      ],
+      json: { schema: async () => (await import('../json/login.ts')).LOGGED_IN },
+      load: async () => (await import('../commands/login.ts')).login,
+    },
+  ],
+};
+
+export const LOGOUT: Group = {
+  name: 'logout',
+  summary: 'Forget a cluster and its credential on this machine.',
+  commands: [
+    {
+      name: 'logout',
+      summary: 'Forget a cluster and its credential on this machine.',
+      description:
+        'Deletes the secret, its token and the pins, and the backups of the configuration that hold the credential. The ' +
+        "credential stays valid until 'arctic credentials revoke'.",
+      args: [
+        {
+          name: 'CLUSTER',
+          required: false,
+          summary: 'Id or name (default: the current cluster).',
+          completes: 'cluster',
+        },
+      ],
+      examples: [{ line: 'arctic logout', says: 'forget the current cluster' }],
+      json: { schema: async () => (await import('../json/login.ts')).LOGGED_OUT },
+      load: async () => (await import('../commands/config.ts')).logout,
+    },
+  ],
+};

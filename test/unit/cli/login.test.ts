@@ -1,0 +1,191 @@
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import type { ConfigCluster } from '../../../cli/config.ts';
+import { chooseTarget } from '../../../cli/target.ts';
+import { judgeCertificate, parseFingerprint } from '../../../cli/trust.ts';
+import { startFakeApi } from './fake-api.ts';
+import { createHome } from './run-cli.ts';
+import { CLUSTER, LOCAL, peers, SECRET, ULID, writeConfig } from './scene.ts';
+
+const certificate = (name: string) => join(import.meta.dirname, '../api/tls', `${name}.crt`);
+const [SERVED = '', ANOTHER = ''] = ['test', 'renewed'].map(
+  (name) => new X509Certificate(readFileSync(certificate(name))).fingerprint256,
+);
+const ID = `cli_${ULID}`;
+
+async function laptop(t: Test, scheme = 'https') {
+  const home = createHome();
+  const api = await startFakeApi(
+    {
+      'GET /v1/cluster/identity': {
+        body: { peer_id: LOCAL, cluster_id: CLUSTER, license_id: `lic_${ULID}` },
+      },
+      'GET /v1/license': { body: { customer_id: 'cust_acme' } },
+      'GET /v1/peers': { body: { peers, next_cursor: null } },
+    },
+    scheme,
+  );
+  t.teardown(async () => {
+    await api.close();
+    home.remove();
+  });
+  return {
+    home,
+    api,
+    login: ['login', api.url, '--client-id', ID],
+    config: () => readFileSync(home.configPath, 'utf8'),
+    /** Only the public identity was asked for, and no file was written. */
+    untouched: () =>
+      api.asked.every(({ path }) => path === '/v1/cluster/identity') && !existsSync(home.configPath),
+  };
+}
+
+t.test('no secret is sent before the certificate is accepted', async (t) => {
+  const { home, login, untouched } = await laptop(t);
+  const stdin = SECRET;
+  t.match(await home.run([...login, '--yes'], { stdin }), { code: 2, stderr: /--fingerprint/ });
+  t.match(await home.run([...login, '--fingerprint', ANOTHER], { stdin }), { code: 4, stderr: SERVED });
+  t.match(await home.run([...login, '--fingerprint', 'AB:CD'], { stdin }), { code: 2 });
+  for (const answers of [['n', SECRET], ['', SECRET], []])
+    t.match(await home.run(login, { answers }), { code: 1, stderr: SERVED.slice(0, 48) });
+  t.ok(untouched());
+});
+
+t.test('a fingerprint demands TLS', async (t) => {
+  const { home, login, untouched } = await laptop(t, 'http');
+  t.match(await home.run([...login, '--fingerprint', SERVED], { stdin: SECRET }), {
+    code: 4,
+    stderr: /does not speak TLS/,
+  });
+  t.ok(untouched());
+});
+
+t.test('the secret comes from a prompt, stdin or a file, and is never shown', async (t) => {
+  const { home, api, login, config } = await laptop(t);
+  const [text, json] = [join(home.directory, 'secret'), join(home.directory, 'credential.json')];
+  writeFileSync(text, `${SECRET}\r\n`, { mode: 0o600 });
+  writeFileSync(json, JSON.stringify({ client_id: ID, client_secret: SECRET }), { mode: 0o600 });
+  const pinned = ['--fingerprint', SERVED, '--trace'];
+  for (const [argv, options] of [
+    [['login', api.url], { answers: ['y', ID, SECRET] }],
+    [[...login, ...pinned], { stdin: `${SECRET}\n`, env: { ARCTIC_TOKEN: 'other' } }],
+    [[...login, ...pinned, '--secret-file', text], {}],
+    [['login', api.url, ...pinned, '--credentials-file', json], {}],
+  ] as const) {
+    api.asked.length = 0;
+    const outcome = await home.run(argv, options);
+    t.match(outcome, { code: 0, stdout: /Logged in to london/ });
+    t.notMatch(outcome.stdout + outcome.stderr, SECRET);
+    t.match(
+      api.asked[1],
+      { path: '/v1/oauth/token', body: new RegExp(`${SECRET}$`) },
+      'no cached token stands in',
+    );
+  }
+  t.match(config(), SERVED);
+  t.equal(statSync(home.configPath).mode & 0o777, 0o600);
+  for (const wrong of [
+    ['--secret', SECRET],
+    ['--secret-file', SECRET],
+    ['--client-id', SECRET],
+  ]) {
+    const outcome = await home.run([...login, ...pinned, ...wrong], { stdin: SECRET });
+    t.equal(outcome.code, 2);
+    t.notMatch(outcome.stderr, SECRET);
+  }
+});
+
+t.test('a refused credential changes nothing', async (t) => {
+  const { home, api, login, config } = await laptop(t);
+  writeConfig(home, [api.url]);
+  const before = config();
+  api.replies['POST /v1/oauth/token'] = {
+    status: 401,
+    body: { error: 'invalid_client', code: 'UNAUTHORIZED' },
+  };
+  t.match(await home.run([...login, '--fingerprint', SERVED], { stdin: 'wrong' }), {
+    code: 5,
+    stderr: /Nothing was saved/,
+  });
+  t.equal(config(), before);
+});
+
+t.test('a credential of few scopes logs in, and keeps the name and the comments of the file', async (t) => {
+  const { home, api, login, config } = await laptop(t);
+  writeConfig(home, ['https://127.0.0.1:9']);
+  for (const path of ['license', 'peers'])
+    api.replies[`GET /v1/${path}`] = { status: 403, body: { error: 'no.', code: 'FORBIDDEN' } };
+  t.match(await home.run([...login, '--fingerprint', SERVED], { stdin: SECRET }), { code: 0 });
+  t.match(
+    config(),
+    new RegExp(`# kept comment.*- ${api.url}\\s+- https://127.0.0.1:9.*name: production`, 's'),
+  );
+});
+
+t.test('a changed certificate gets no request, until a new login', async (t) => {
+  const { home, api, login, config } = await laptop(t);
+  await home.run([...login, '--fingerprint', SERVED], { stdin: SECRET });
+  writeFileSync(home.configPath, config().replace(SERVED, ANOTHER));
+  api.asked.length = 0;
+  for (const more of [[], ['--url', api.url], ['--token', 'x']])
+    t.match(await home.run(['peers', 'list', ...more]), { code: 4, stderr: /has changed.*arctic login/ });
+  t.same(api.asked, []);
+  t.match(await home.run(['login', api.url], { answers: ['y'] }), {
+    code: 0,
+    stderr: /Warning: .* has changed/,
+  });
+  t.match(await home.run(['peers', 'list']), { code: 0 });
+});
+
+t.test('a certificate that the system trusts needs no question and no pin', async (t) => {
+  const { home, login, config } = await laptop(t);
+  const system = { NODE_OPTIONS: '--use-openssl-ca', SSL_CERT_FILE: certificate('test') };
+  t.match(await home.spawn(login, { stdin: SECRET, env: system }), { code: 0 });
+  t.notMatch(config(), SERVED);
+  t.match(await home.spawn(login, { stdin: SECRET, env: { NODE_EXTRA_CA_CERTS: certificate('test') } }), {
+    code: 0,
+  });
+  t.match(config(), SERVED, 'the next shell may lack the variable');
+});
+
+const base = 'https://agent.example:8080';
+const cluster: ConfigCluster = {
+  cluster_id: CLUSTER,
+  customer_id: '',
+  client_id: ID,
+  client_secret: SECRET,
+  peers: [{ peer_id: LOCAL, name: 'london', endpoints: [base] }],
+  default_peer: LOCAL,
+  name: 'london',
+};
+
+t.test('a pin outranks the word of members', async (t) => {
+  const shown = { base, fingerprint: SERVED, fault: 'DEPTH_ZERO_SELF_SIGNED_CERT' };
+  const pinned = (url: string, pin: string) => [{ ...cluster, certificates: { [url]: pin } }];
+  t.equal(judgeCertificate(shown), 'unknown');
+  t.equal(judgeCertificate({ ...shown, base: 'https://127.example.org' }), 'unknown');
+  t.equal(judgeCertificate(shown, [cluster], [SERVED]), 'trusted');
+  t.equal(judgeCertificate(shown, pinned('https://other-name.example', SERVED)), 'trusted');
+  t.equal(judgeCertificate(shown, pinned(base, ANOTHER), [SERVED]), 'changed');
+  t.equal(judgeCertificate({ ...shown, fault: undefined }, pinned(base, ANOTHER)), 'trusted');
+});
+
+t.test('an address that is known with TLS is not probed in plain', async (t) => {
+  const config = { clusters: { [CLUSTER]: cluster }, preferences: {} };
+  t.match(
+    chooseTarget(config, 'http://agent.example:8080', 'cluster', () => undefined),
+    { endpoints: [{ base }], unknown: false },
+  );
+});
+
+t.test('a fingerprint is read as tools print it', async (t) => {
+  for (const text of [
+    `sha256 Fingerprint=${SERVED}`,
+    SERVED.replaceAll(':', ' '),
+    `SHA256:${SERVED.replaceAll(':', '').toLowerCase()}`,
+  ])
+    t.equal(parseFingerprint(text), SERVED);
+  t.equal(parseFingerprint(SERVED.slice(3)), undefined);
+});
