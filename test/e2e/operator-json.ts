@@ -138,10 +138,25 @@ const LICENSE_AND_CREDENTIALS: readonly JsonRun[] = [
   {
     command: 'credentials create',
     argv: put('--scopes', 'peers.read'),
-    keep: ({ client_id }: Named, memory) => {
-      memory['client'] = client_id;
+    keep: (made: Named, memory) => {
+      memory['client'] = made.client_id;
+      memory['credential'] = JSON.stringify(made);
     },
   },
+  {
+    command: 'login',
+    argv({ credential = '' }, world) {
+      writeFileSync(at(world, 'credential.json'), credential, { mode: 0o600 });
+      return [
+        'localhost',
+        '--credentials-file',
+        at(world, 'credential.json'),
+        '--config',
+        at(world, 'laptop.yaml'),
+      ];
+    },
+  },
+  { command: 'logout', argv: (_, world) => ['--yes', '--config', at(world, 'laptop.yaml')] },
   { command: 'credentials rename', argv: ({ client = '' }) => [client, 'monitoring'] },
   { command: 'credentials list' },
   { command: 'credentials revoke', argv: ({ client = '' }) => [client, '--yes'] },
@@ -232,8 +247,6 @@ const HOST: readonly JsonRun[] = [
   },
   { command: 'config rename', argv: put('entry', 'production') },
   { command: 'config delete-peer', argv: put('exit', '--yes') },
-  { command: 'login', argv: put('localhost') },
-  { command: 'logout', argv: put('--yes') },
 ];
 
 export const JSON_RUNS: readonly JsonRun[] = [
