@@ -20,6 +20,14 @@ const DEBIAN = join(ROOT, 'ops/package/debian');
 
 const epochOf = (tree: Tree): number => Date.parse(tree.date) / 1_000;
 
+const read = (name: string): string => readFileSync(join(DEBIAN, name), 'utf8');
+
+const changelogOf = (tree: Tree): string =>
+  read('changelog')
+    .replace('@VERSION@', tree.version)
+    .replace('@MAINTAINER@', /^Maintainer: (.*)$/m.exec(read('control'))?.[1] ?? '')
+    .replace('@DATE@', new Date(tree.date).toUTCString().replace('GMT', '+0000'));
+
 export const releaseName = (tree: Tree): string => `arctic-${tree.version}-linux-${tree.architecture}`;
 
 export function packTarball(tree: Tree, output: string, compression: Compression): string {
@@ -48,6 +56,8 @@ function stageFiles(tree: Tree, stage: string): void {
   share('zsh/vendor-completions/_arctic', completionScript('zsh', GROUPS));
   share('fish/vendor_completions.d/arctic.fish', completionScript('fish', GROUPS));
   share('doc/arctic/copyright', readFileSync(join(tree.directory, 'LICENSES.txt')));
+  share('doc/arctic/changelog.gz', gzipSync(changelogOf(tree), { level: 9 }));
+  share('lintian/overrides/arctic', read('lintian-overrides'));
   for (const page of filesOf(join(ROOT, 'ops/docs')).filter((file) => file.endsWith('.md')))
     share(`doc/arctic/${page}`, readFileSync(join(ROOT, 'ops/docs', page)));
 }
@@ -59,7 +69,6 @@ function stageControl(tree: Tree, stage: string): void {
       .update(readFileSync(join(stage, file)))
       .digest('hex');
   const kibibytes = files.reduce((sum, file) => sum + Math.ceil(statSync(join(stage, file)).size / 1024), 0);
-  const read = (name: string) => readFileSync(join(DEBIAN, name), 'utf8');
   const control = read('control')
     .replace('@VERSION@', tree.version)
     .replace('@ARCHITECTURE@', ARCHITECTURES[tree.architecture].debian)

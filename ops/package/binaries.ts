@@ -1,7 +1,7 @@
 /** The machine code of a package: the official Node, and the add-ons compiled for it on the oldest supported Debian. */
 import { createHash } from 'node:crypto';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { debianRoot, runInRoot } from './debian-root.ts';
 import { cached, filesOf, ROOT, run, sha256 } from './steps.ts';
 
@@ -101,6 +101,14 @@ function compile(name: string, project: string, architecture: Architecture): str
   });
 }
 
+/** A copy of the programs in a cache entry without their symbol tables. The entry keeps them, for reading a core dump. */
+function stripped(directory: string, architecture: Architecture, files = '*.node'): string {
+  const script = `cd /from; for file in ${files}; do ${ARCHITECTURES[architecture].triplet}-strip --strip-unneeded -o /to/\${file##*/} $file; done`;
+  return cached('stripped', [basename(directory), script], (to) => {
+    runInRoot(compilerRoot(), script, { '/from': directory, '/to': to });
+  });
+}
+
 /** For tests: the package's Node, with add-ons from this host's compiler. Unoptimised, SQLite compiles a minute sooner. */
 export function hostBinaries(): Binaries {
   const architecture = process.arch === 'arm64' ? 'arm64' : 'x64';
@@ -132,7 +140,10 @@ export function releaseBinaries(architecture: Architecture): Binaries {
   const [, gcc = ''] = runInRoot(root, 'dpkg-query --show libatomic1').trim().split('\t');
   return {
     architecture,
-    runtime: [join(node, 'bin/node'), join(root, ARCHITECTURES[architecture].libraries, 'libatomic.so.1')],
+    runtime: [
+      join(stripped(node, architecture, 'bin/node'), 'node'),
+      join(root, ARCHITECTURES[architecture].libraries, 'libatomic.so.1'),
+    ],
     components: [
       {
         name: 'node',
@@ -151,7 +162,10 @@ export function releaseBinaries(architecture: Architecture): Binaries {
         ),
       },
     ],
-    sqlite: compile('sqlite', join(ROOT, 'node_modules/better-sqlite3'), architecture),
-    addons: compile('add-ons', join(ROOT, 'src/native'), architecture),
+    sqlite: stripped(
+      compile('sqlite', join(ROOT, 'node_modules/better-sqlite3'), architecture),
+      architecture,
+    ),
+    addons: stripped(compile('add-ons', join(ROOT, 'src/native'), architecture), architecture),
   };
 }

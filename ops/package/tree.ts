@@ -36,7 +36,8 @@ export function assembleTree(directory: string, binaries: Binaries): Tree {
   for (const path of UNBUNDLED) copy(path, /^(package\.json|lib\/.*|[^/]+\.js)$/);
   copy('node_modules/better-sqlite3/build/Release', /^better_sqlite3\.node$/, binaries.sqlite);
   copy('src/native/build/Release', /^\w+\.node$/, binaries.addons);
-  for (const file of binaries.runtime) write(`runtime/${basename(file)}`, readFileSync(file), 0o755);
+  for (const file of binaries.runtime)
+    write(`runtime/${basename(file)}`, readFileSync(file), /\.so\.\d+$/.test(file) ? 0o644 : 0o755);
   write('bin/arctic', readFileSync(join(ROOT, 'ops/package/arctic.sh')), 0o755);
   write('package.json', `${JSON.stringify({ name: 'arctic', version, type: 'module' }, null, 2)}\n`);
   const sizes = filesOf(directory).map((file) => [file, statSync(join(directory, file)).size]);
