@@ -11,6 +11,9 @@ interface Parsed {
   readonly length: number;
 }
 
+/** What a text is to name; it only chooses the advice. */
+type Use = 'network' | 'interface';
+
 const NAMES = { ipv4: 'IPv4', ipv6: 'IPv6' } as const;
 
 export const familyOf = (cidr: Cidr): Family => (cidr.includes(':') ? 'ipv6' : 'ipv4');
@@ -43,7 +46,7 @@ export function checkNetwork(text: string): Checked {
 
 /** The address of an interface with its prefix length, in canonical form. */
 export function checkInterface(text: string, family: Family): Checked {
-  const parsed = parse(text);
+  const parsed = parse(text, 'interface');
   if ('fault' in parsed) return parsed;
   if (parsed.family !== family)
     return { fault: `${text} is ${NAMES[parsed.family]}, but an ${NAMES[family]} address is wanted here` };
@@ -102,11 +105,33 @@ function isShortest(text: string): boolean {
   return gap < 0 ? missing === 0 && least === 2 : missing >= least;
 }
 
+/** The prefix length of a netmask, or of a router's wildcard mask. Undefined if its bits are not contiguous. */
+function lengthOfMask(mask: string): number | undefined {
+  const bits = ipaddr
+    .parse(mask)
+    .toByteArray()
+    .map((byte) => byte.toString(2).padStart(8, '0'))
+    .join('');
+  // Zeros alone are /0 as a netmask and /32 as a wildcard; the netmask wins.
+  return (/^(1*)0*$/.exec(bits) ?? /^(0*)1*$/.exec(bits))?.[1]?.length;
+}
+
+/** Advice for an address without a prefix length. One that ends in zeros most likely means a network. */
+function lengthAdvice(bytes: readonly number[], use: Use): string {
+  const [address, bits] = [format(bytes), bytes.length * 8];
+  const link = bits === 32 ? 24 : 64;
+  if (use === 'interface') return `add that of its link, such as ${address}/${link}`;
+  const single = `for this one address write ${address}/${bits}`;
+  const used = 8 * (bytes.findLastIndex((byte) => byte !== 0) + 1);
+  if (used > link) return single;
+  return `for a network write ${address}/${used === 0 ? 0 : link} or its real length, and ${single}`;
+}
+
 /** Four decimal parts without leading zeros; no zone; no IPv4 inside IPv6 that would hide its family. */
-function parse(text: string): Parsed | { readonly fault: string } {
+function parse(text: string, use: Use = 'network'): Parsed | { readonly fault: string } {
   const plain = parseIpv4(text);
   if (plain !== undefined) return plain;
-  const [address = '', digits, more] = text.split('/');
+  const [address = '', digits, more] = text.split(/\/| (?=\d+\.)/);
   const isV4 = ipaddr.IPv4.isValidFourPartDecimal(address) && !/(^|\.)0\d/.test(address);
   const isV6 = address.includes(':') && !address.includes('%') && ipaddr.IPv6.isValid(address);
   if (!isV4 && !isV6)
@@ -114,10 +139,14 @@ function parse(text: string): Parsed | { readonly fault: string } {
   const family: Family = isV4 ? 'ipv4' : 'ipv6';
   const bytes = ipaddr.parse(address).toByteArray();
   const bits = bytes.length * 8;
-  if (digits === undefined)
-    return {
-      fault: `${text} lacks a prefix length; for this one address write ${format(bytes)}/${bits}`,
-    };
+  if (digits === undefined) return { fault: `${text} lacks a prefix length; ${lengthAdvice(bytes, use)}` };
+  if (isV4 && more === undefined && ipaddr.IPv4.isValidFourPartDecimal(digits)) {
+    const length = lengthOfMask(digits);
+    if (length === undefined)
+      return { fault: `${text} has a netmask with gaps; write a prefix length, such as /24` };
+    const meant = format(use === 'network' ? masked(bytes, length) : bytes);
+    return { fault: `${text} has a netmask instead of a prefix length; write ${meant}/${length}` };
+  }
   const length = Number(digits);
   if (more !== undefined || !/^(0|[1-9]\d{0,2})$/.test(digits) || length > bits)
     return { fault: `${text} has a wrong prefix length; ${NAMES[family]} takes 0 to ${bits}` };

@@ -55,18 +55,31 @@ export function calendarSpan(text: string): Span | undefined {
   return first < 0 ? undefined : { first, last: first + length - 1 };
 }
 
+const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
+
+/** The journal's `Dec 25 10:53:00` has no year, so it is the latest such day. A host's zone may be a day ahead of UTC. */
+function withYear(text: string, now: number): string {
+  const [, name = '', day = '', rest] = /^([a-z]{3}) +(\d\d?)( .*|)$/i.exec(text) ?? [];
+  const month = MONTHS.indexOf(name.toLowerCase()) + 1;
+  if (month === 0) return text;
+  const latest = isoTime(now + DAY_MS);
+  const date = `${String(month).padStart(2, '0')}-${day.padStart(2, '0')}`;
+  return `${Number(latest.slice(0, 4)) - (date > latest.slice(5, 10) ? 1 : 0)}-${date}${rest}`;
+}
+
 /**
  * The time that a person typed. A day, minute or second is meant whole, so `--until yesterday` includes that day. A duration counts
  * back from `now`, and a time of day is today's. Without a zone a time is UTC: the answer must not depend on where it is typed.
  */
 export function spanOf(typed: string, now: number): Span | undefined {
   const text = typed.trim();
-  const back = /^now$/i.test(text) ? 0 : durationOf(text.replace(/ ago$/, ''));
+  const back = /^now$/i.test(text) ? 0 : durationOf(text.replace(/^-| ago$/, ''));
   if (back !== undefined) return { first: Math.max(0, now - back), last: Math.max(0, now - back) };
   if (/^@\d{1,11}$/.test(text)) return calendarSpan(utcText(Number(text.slice(1)) * 1_000));
   const dayOf = (ms: number): string => isoTime(ms).slice(0, 10);
   return calendarSpan(
-    text
+    withYear(text.replace(/^(mon|tue|wed|thu|fri|sat|sun) /i, ''), now)
+      .replace(/(:\d\d(?:\.\d+)?) ?([+-]\d\d):?(\d\d)$/, '$1$2:$3')
       .replace(/^(?=\d\d?:)/, 'today ')
       .replace(/^today/i, dayOf(now))
       .replace(/^yesterday/i, dayOf(now - DAY_MS))

@@ -25,6 +25,8 @@ export interface Mapping {
 /** A reader that goes on after a fault would bury the first one under its consequences. */
 export const MOST_FAULTS = 20;
 
+const UNQUOTE = '; remove the quotes, which make it text';
+
 /** Takes typed values out of a parsed YAML document and collects what does not fit, with its place. */
 export class Reader {
   readonly faults: Fault[] = [];
@@ -116,8 +118,8 @@ export class Reader {
     const found = this.#scalar(from, key, what);
     if (found === undefined) return undefined;
     const { at } = found;
-    const value =
-      found.filled && /^[+-]?\d+(\.\d+)?$/.test(String(found.value)) ? Number(found.value) : found.value;
+    const digits = typeof found.value === 'string' && /^[+-]?\d+(\.\d+)?$/.test(found.value);
+    const value = digits && found.filled ? Number(found.value) : found.value;
     const fits =
       typeof value === 'number' &&
       Number.isFinite(value) &&
@@ -126,7 +128,10 @@ export class Reader {
       (!bounds.whole || Number.isInteger(value));
     if (fits) return { value, at };
     const kind = bounds.whole ? 'a whole number' : 'a number';
-    return this.refuse(at, `${what}.${key} must be ${kind} from ${bounds.min} to ${bounds.max}`);
+    return this.refuse(
+      at,
+      `${what}.${key} must be ${kind} from ${bounds.min} to ${bounds.max}${digits && !found.filled ? UNQUOTE : ''}`,
+    );
   }
 
   boolean(from: Mapping, key: string, what: string): Placed<boolean> | undefined {
@@ -134,8 +139,9 @@ export class Reader {
     if (found === undefined) return undefined;
     const { value, at, filled } = found;
     if (typeof value === 'boolean') return { value, at };
-    if (filled && (value === 'true' || value === 'false')) return { value: value === 'true', at };
-    return this.refuse(at, `${what}.${key} must be true or false`);
+    const word = value === 'true' || value === 'false';
+    if (filled && word) return { value: value === 'true', at };
+    return this.refuse(at, `${what}.${key} must be true or false${word ? UNQUOTE : ''}`);
   }
 
   choice<C extends string>(

@@ -164,3 +164,23 @@ t.test('the fold takes the same IPv6 addresses as that of v1.4, which asks the U
       numbers.slice(0, most + 1),
     );
 });
+
+t.test('a netmask or a missing prefix length gets the CIDR that was meant', async (t) => {
+  for (const [text, advice] of [
+    ['192.168.7.0/255.255.255.0', 'write 192.168.7.0/24'],
+    ['192.168.7.9 255.255.252.0', 'write 192.168.4.0/22'],
+    ['10.1.0.0 0.0.255.255', 'write 10.1.0.0/16'],
+    ['0.0.0.0/0.0.0.0', 'write 0.0.0.0/0'],
+    ['10.1.0.0/255.0.255.0', 'a netmask with gaps'],
+    [
+      '192.168.8.0',
+      'for a network write 192.168.8.0/24 or its real length, and for this one address write 192.168.8.0/32',
+    ],
+    ['192.168.8.1', 'length; for this one address write 192.168.8.1/32'],
+    ['2001:db8:1::', 'for a network write 2001:db8:1::/64'],
+    ['0.0.0.0', 'for a network write 0.0.0.0/0'],
+  ] as const)
+    t.match(refusal(() => networkCidr(text, '')).message, advice, text);
+  for (const text of ['10.1.0.5', '10.1.0.5/255.255.255.0'])
+    t.match(refusal(() => interfaceCidr(text, 'ipv4', '')).message, ' 10.1.0.5/24', text);
+});
