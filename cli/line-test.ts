@@ -1,4 +1,5 @@
 /** Runs a line test for `services test` and the wizard, and puts its result into words. */
+import { isDeepStrictEqual } from 'node:util';
 import { FEATURES } from '../events/features.ts';
 import {
   BOUNDS,
@@ -98,9 +99,9 @@ export const failuresOf = (result: LineTest): readonly string[] => [
       DIRECTIONS.flatMap((direction) => {
         const transfer = result[direction][way];
         if (!('error' in transfer)) return [];
-        const both = DIRECTIONS.every((one) => 'error' in result[one][way]);
+        const both = isDeepStrictEqual(result.download[way], result.upload[way]);
         return printable(
-          `The ${both ? 'test' : direction} with ${WAY_NAMES[way]} failed: ${transfer.error}.`,
+          `${both ? 'Both transfers' : `The ${direction}`} with ${WAY_NAMES[way]} failed: ${transfer.error}.`,
         );
       }),
     ),
@@ -119,24 +120,22 @@ function comparison(result: LineTest, direction: Direction): readonly string[] {
 /** The verdict in one sentence. */
 function verdictText(result: LineTest): string {
   const compared = DIRECTIONS.flatMap((direction) => comparison(result, direction)).join(', and ');
-  if (compared === '') return 'The test could not compare Arctic with ordinary TCP.';
+  if (compared === '') return 'The gain is unknown.';
   return `${result.verdict === 'no_gain' ? 'Arctic gains nothing here:' : 'Through Arctic,'} ${compared}.`;
 }
 
 const LIMITS = {
   bandwidth_limit: "The service's bandwidth limit held Arctic back.",
   cpu: 'The CPU of entry or exit, not the line, limited a transfer.',
-  bytes: 'The byte bound ended a transfer early, so its rate may be off. Raise --megabytes.',
+  bytes: "The byte bound ended a transfer early; raise it with 'arctic services test --megabytes N'.",
 } as const;
 
-/** The limits other than the line that the transfers met, one sentence each. */
-const limitsOf = (result: LineTest): readonly string[] => [
-  ...new Set(
-    DIRECTIONS.flatMap((direction) => WAYS.map((way) => result[direction][way])).flatMap((transfer) =>
-      'error' in transfer || transfer.limited_by === 'line' ? [] : LIMITS[transfer.limited_by],
-    ),
-  ),
-];
+function limitsOf(result: LineTest): readonly string[] {
+  const transfers = DIRECTIONS.flatMap((direction) => WAYS.map((way) => result[direction][way]));
+  return Object.entries(LIMITS).flatMap(([limit, text]) =>
+    transfers.some((one) => 'limited_by' in one && one.limited_by === limit) ? text : [],
+  );
+}
 
 /** The sentences that qualify the verdict, the weightiest first. */
 export const caveatsOf = (result: LineTest): readonly string[] => [

@@ -20,7 +20,7 @@ export interface Bounds {
 /** The defaults let each transfer run its full time at up to 100 Mbit/s. */
 export const BOUNDS = {
   seconds: { minimum: 1, default: 10, maximum: 30 },
-  megabytes: { minimum: 1, default: 500, maximum: 20_000 },
+  megabytes: { minimum: 4, default: 500, maximum: 20_000 },
 } as const;
 
 /** The time that each step may take beyond its transfer. A TLS connection over a satellite link takes 3 s, and a lost SYN 1 s more. */
@@ -52,7 +52,7 @@ export const rounded = (value: number): number => Number(value.toPrecision(3));
 export const figureText = (value: number): string =>
   String(value >= 10 ? Math.round(value) : Number(value.toPrecision(2)));
 
-export const LIMITS_IN_WORDS = {
+const LIMITS_IN_WORDS = {
   bandwidth_limit: "the service's bandwidth limit",
   cpu: 'the CPU',
   bytes: 'the byte bound',

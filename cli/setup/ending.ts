@@ -48,7 +48,7 @@ async function askLineTest(
   if (!supports(peers.find(({ id }) => id === exitId)?.agent_version, 'lineTests')) return false;
   return asker.confirm({
     message: printable(`Measure the line to ${exit} now?`),
-    help: 'The test compares ordinary TCP with Arctic. It fills the line for about half a minute.',
+    help: 'The test compares ordinary TCP with Arctic. It fills the line for 40 s.',
     fallback: true,
   });
 }

@@ -1,7 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
-import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { BOUNDS, gainOf, type LineFigures, verdictOf } from '../../events/line-test.ts';
 import { calling } from '../../events/slices.ts';
@@ -102,7 +101,9 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
       const exit = requireTestExit(views, service, context.serviceState(service));
       const { seconds = BOUNDS.seconds.default, megabytes = BOUNDS.megabytes.default } = request.body;
       const bounds = { seconds, megabytes };
-      const endpoints = [...new Set([...exit.endpoints, `${schemeOf(exit.endpoints)}://${exit.address}`])];
+      const scheme = peerSide.observed(exit.id).certificate === null ? 'http' : 'https';
+      // The relay dials the host of the address, so that is the line to compare with.
+      const endpoints = [...new Set([`${scheme}://${exit.address}`, ...exit.endpoints])];
       const test = await lineTester.begin({
         serviceId: service.id,
         exit: { id: exit.id, name: exit.name, endpoints },

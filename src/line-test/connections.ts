@@ -60,14 +60,18 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
   /** The one that has answered comes first. */
   let endpoints = exit.endpoints;
 
-  async function dialApi(prepare: (fd: number) => void): Promise<Socket> {
+  async function dialApi(prepare: (fd: number) => void, own: (socket: Socket) => Channel): Promise<Channel> {
+    const options = { addon, mark: host.ownMark, timeoutMs: DIAL_MS, prepare };
     let first: unknown;
     for (const endpoint of endpoints) {
       try {
-        const options = { addon, mark: host.ownMark, timeoutMs: DIAL_MS, prepare };
-        const socket = await dialMarked(options, new URL(endpoint));
+        const channel = own(await dialMarked(options, new URL(endpoint)));
+        const session = keys.current(exit.id);
+        if (session === undefined)
+          throw new Fault(`${exit.name} has not completed a handshake with the entry`);
+        await greetExit(channel, session, random);
         endpoints = [endpoint];
-        return socket;
+        return channel;
       } catch (error) {
         first ??= error;
         if (closed) break;
@@ -91,12 +95,7 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
     const prepare = (fd: number): void => {
       congestion = tune(addon, fd, job);
     };
-    const channel = own(way === 'arctic' ? enterRelay() : await dialApi(prepare));
-    if (way === 'ordinary') {
-      const session = keys.current(exit.id);
-      if (session === undefined) throw new Fault(`${exit.name} has not completed a handshake with the entry`);
-      await greetExit(channel, session, random);
-    }
+    const channel = way === 'arctic' ? own(enterRelay()) : await dialApi(prepare, own);
     channel.send({ test, service: serviceId, job, ...bounds } satisfies Hello);
     const welcome = await receive(channel, Welcome);
     if ('congestion' in welcome)
@@ -123,6 +122,7 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
         if (closed) return close();
         closers.add(close);
         connect(way, job, (socket) => {
+          channel?.close();
           channel = createChannel(socket, clock);
           if (failed) channel.close();
           return channel;
@@ -134,7 +134,8 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
     explain(way, error) {
       if (error instanceof Fault) return error.message;
       if (way === 'ordinary') return `the API port of ${exit.name} (${endpoints[0]}): ${causeOf(error)}`;
-      return order.relayFault() ?? `the carrier port of ${exit.name} (TPROXY_PORT): ${causeOf(error)}`;
+      const port = engine.configured().peers.find(({ peerId }) => peerId === exit.id)?.port;
+      return order.relayFault() ?? `the relay's link to port ${port} of ${exit.name}: ${causeOf(error)}`;
     },
     close() {
       closed = true;

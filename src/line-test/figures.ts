@@ -5,7 +5,7 @@ import type { Counters, Sample } from './messages.ts';
 /** The share of a transfer that is left out: slow start, and the excess that cubic then takes some seconds to lose. */
 export const WARM_UP = 1 / 3;
 /** A thread that works for this share of the time is the bottleneck. */
-const BUSY = 0.85;
+const BUSY = 0.8;
 /** Of the service's bandwidth limit. */
 const AT_LIMIT = 0.9;
 
@@ -19,7 +19,7 @@ export function median(values: readonly number[]): number | null {
 
 export function mbpsOf(samples: readonly Sample[]): number {
   const last = samples.at(-1);
-  const first = last && samples.findLast(({ ms }) => ms <= last.ms * WARM_UP);
+  const first = samples.findLast(({ ms }) => ms <= (last?.ms ?? 0) * WARM_UP) ?? samples[0];
   if (last === undefined || first === undefined || last.ms <= first.ms) return 0;
   return rounded((Math.max(0, last.bytes - first.bytes) * 8) / (last.ms - first.ms) / 1_000);
 }

@@ -25,7 +25,7 @@ function proofOf(session: CarrierSession, own: boolean, nonces: string): string 
 
 function requireProof(given: string, wanted: string): void {
   if (!/^[0-9a-f]{64}$/.test(given) || !timingSafeEqual(Buffer.from(given), Buffer.from(wanted)))
-    throw new Stranger();
+    throw new Stranger('no proof of the session');
 }
 
 const nonceOf = (random: Random): string => Buffer.from(random.bytes(16)).toString('hex');
@@ -53,7 +53,7 @@ export async function admitEntry(
   const session = keys.byId(id);
   if (session === undefined) {
     channel.socket.write('HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\nConnection: close\r\n\r\n');
-    throw new Stranger();
+    throw new Stranger('no proof of the session');
   }
   const nonce = nonceOf(random);
   const proof = proofOf(session, true, `exit ${theirs} ${nonce}`);

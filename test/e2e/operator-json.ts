@@ -85,7 +85,7 @@ const SERVICES: readonly JsonRun[] = [
   { command: 'services list' },
   { command: 'services top', argv: put('--interval', '1') },
   { command: 'services flows', argv: put('web') },
-  { command: 'services test', argv: put('web', '--seconds', '1', '--megabytes', '1') },
+  { command: 'services test', argv: put('web', '--megabytes', '4') },
 ];
 
 const COMPOSE: readonly JsonRun[] = [
