@@ -140,6 +140,30 @@ void Destinations(World* world) {
   }
 }
 
+// The flow of a line test needs a service of that peer, but no route. It ends in the agent, and no other flow without a port does.
+void LineTests(World* world) {
+  const auto send = [world](End* end, const char* service, uint8_t first_byte) {
+    Open open;
+    open.flow = 1;
+    open.service = service;
+    open.destination.bytes[0] = first_byte;
+    uint8_t payload[kMaxOpen];
+    Require(end->Shake(world->carriers) && end->Send(FrameType::kOpen, payload, EncodeOpen(open, payload)), "OPEN");
+  };
+  End foreign, addressed, own;
+  send(&foreign, "foreign", 0);
+  send(&addressed, "svc", 127);
+  Require(Refused(&foreign, EACCES), "a test of another peer's service");
+  Require(Refused(&addressed, EACCES), "a destination without a port");
+  Require(world->relay.events().TakeTestFlows().empty(), "the agent gets neither");
+  send(&own, "narrow", 0);
+  std::string line;
+  World::Soon([&] { return !(line = world->relay.events().TakeTestFlows()).empty(); }, "the agent gets the test");
+  Require(line.substr(line.find('\t')) == "\tpeer\tnarrow\n", "with its peer and service");
+  Require(!world->Dialed(0), "nobody is dialed");
+  close(std::stoi(line));
+}
+
 Address Ip(const char* text) {
   Address address;
   address.width = strchr(text, ':') == nullptr ? 4 : 16;
@@ -336,5 +360,7 @@ int main() {
   Floods(&world);
   Links(&world);
   Sessions(&world);
+  World fresh;
+  LineTests(&fresh);
   printf("refused\n");
 }
