@@ -91,7 +91,9 @@ t.test('a laptop logs in, and every command works until the certificate changes'
   t.match(await laptop('status'), { code: 0 });
 
   await start('entry', { plain: true });
-  for (const command of ['status', `status --url http://${near}`])
+  // At this address the identity answers in plain, and names the laptop's cluster.
+  const unlisted = lab.host('entry').interfaces.find(({ name }) => name === 'lan0')?.ipv4;
+  for (const command of ['status', `status --url http://${near}`, `status --url ${unlisted}`])
     t.match(await laptop(command), { code: 4, stderr: /does not speak TLS.*arctic login http:/ }, command);
   t.match(await laptop(`login ${near}`), { code: 2, stderr: /has no TLS.*--yes/s });
   t.match(await laptop(`login ${near} --yes`), { code: 0, stderr: /has no TLS/ });
