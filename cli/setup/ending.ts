@@ -92,7 +92,7 @@ async function reportFirstClient(context: Context, client: Client, { id, name }:
   const address = await awaitFirstClient(context, client, id);
   const text = address
     ? `Service ${name} has carried its first client, ${address}.`
-    : "No client has been carried yet. 'arctic traffic' shows when one is.";
+    : "No client has been carried yet. 'arctic doctor' looks for the cause.";
   say(context, paragraphs(context, [text]));
   return address !== undefined;
 }

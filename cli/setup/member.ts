@@ -30,7 +30,7 @@ export async function withoutCredentials<T>(
   ask: (exchange: Exchange) => Promise<T>,
 ): Promise<T> {
   const exchange = createExchange(
-    { timeoutMs: 5_000, debug: false, trace: false, trusting: true },
+    { timeoutMs: 10_000, debug: false, trace: false, trusting: true },
     { terminal: { ...context.terminal, status: () => {} }, clock: context.clock },
   );
   try {
@@ -61,23 +61,27 @@ function refusal(address: string, body: Row): Meeting {
 }
 
 async function meetAt(exchange: Exchange, base: string, { address, secret }: Target): Promise<Meeting> {
-  const send = async (body?: object) => {
+  const send = async (path: string, body?: object) => {
     const { status, text } = await exchange.send({
       base,
-      path: '/v1/welcome',
+      path,
       ...(body === undefined
         ? { method: 'GET', headers: {} }
         : { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
     });
     return { status, body: rowOf(text) };
   };
-  const key = await send();
-  if (key.status !== 200) return key.body['code'] === 'NOT_FOUND' ? {} : refusal(address, key.body);
+  const key = await send('/v1/welcome');
+  if (key.body['code'] === 'NOT_FOUND') {
+    const { body } = await send('/v1/cluster/identity');
+    return body['code'] === 'NOT_BOOTSTRAPPED' ? refusal(address, body) : {};
+  }
+  if (key.status !== 200) return refusal(address, key.body);
   if (secret === undefined) return {};
   const asking = askForWelcome(secret, key.body as unknown as SignedKey, systemRandom);
   const impostor = wrongAddress(`the agent at ${address} did not issue this invitation.`);
   if (asking === undefined) return impostor;
-  const answer = await send(asking.request);
+  const answer = await send('/v1/welcome', asking.request);
   if (answer.status !== 200) return refusal(address, answer.body);
   const welcome = asking.open(textOf(answer.body, 'sealed') ?? '');
   if (welcome === undefined) return impostor;

@@ -22,12 +22,12 @@ function backgroundAgent(dataDir: string): number | undefined {
 }
 
 /** Stops the agent, and moves its log and key to a directory beside them. */
-export async function setLogAside({ context, dataDir, did }: Work): Promise<void> {
+export async function setLogAside({ context, dataDir, unit, did }: Work): Promise<void> {
   const pid = backgroundAgent(dataDir);
   if (pid !== undefined) {
     process.kill(pid, 'SIGTERM');
     await untilTrue('the agent does not stop', STOP_LIMIT_MS, async () => backgroundAgent(dataDir) !== pid);
-  } else if (await unitIsActive()) await systemctl('stop', UNIT_NAME);
+  } else if (unit && (await unitIsActive())) await systemctl('stop', UNIT_NAME);
   else
     throw configurationFailure(
       `setup did not start this agent and cannot stop it. Stop it, move ${join(dataDir, 'arctic.db')}* away, and run setup again.`,
