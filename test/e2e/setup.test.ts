@@ -132,3 +132,18 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
   }
   t.notOk(existsSync(join(entry.directory, 'data', 'arctic.db')));
 });
+
+t.test('unattended: the token alone joins, also with an agent that runs already', async (t) => {
+  const { lab, entry, exit } = await bareHosts(t);
+  const run = (name: 'entry' | 'exit', line: string) =>
+    lab.cli(name, line.split(' '), { env: { entry, exit }[name].env, timeout: 120_000 });
+  await run('exit', 'setup --no-unit --yes --customer acme --name exit --closed');
+  const { token } = JSON.parse((await run('exit', 'peers invite --json')).stdout);
+  await lab.startAgent('entry');
+  const flags = `--join ${token} --name entry --advertise-address 10.91.1.1 --dest-cidr 10.91.3.0/24`;
+  const { stdout, stderr } = await run('entry', `setup --no-unit --yes ${flags}`);
+  t.match(stdout, /^Ready: service entry-exit/m, stderr);
+  t.notMatch(stdout + stderr, 'sec_');
+  const peers: { address: string }[] = JSON.parse((await run('exit', 'peers list --json')).stdout);
+  t.same(peers.map(({ address }) => address).sort(), ['10.91.1.1:8080', '10.91.2.2:8080']);
+});
