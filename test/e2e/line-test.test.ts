@@ -47,8 +47,9 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       rows.flatMap(({ counter }) => (counter ? [[counter.name, counter.bytes / 1e6]] : [])),
     );
   }
+  // Without UDP, where the agents' port probes come and go.
   const listeners = async () =>
-    Promise.all(['entry', 'exit'].map((host) => sh(host, "ss -Hlntux | awk '{ print $1, $5 }' | sort")));
+    Promise.all(['entry', 'exit'].map((host) => sh(host, "ss -Hlntx | awk '{ print $1, $5 }' | sort")));
   const events = async () => JSON.parse(await call('GET', '/v1/events?type=service.line_tested')).events;
   const transfers = ({ download, upload }: LineTest) =>
     [download.ordinary, upload.ordinary, download.arctic, upload.arctic] as const;
@@ -136,7 +137,11 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
       'out tcp sport 8080 meta length > 1400 drop',
       'in tcp dport 8080 tcp flags & psh == psh meta length < 100 numgen inc mod 19 == 0 drop',
     );
-    const running = call('POST', `${service}/test`, { seconds: 2, megabytes: 4 });
+    const running = entry.agent.request('POST', `${service}/test`, {
+      token: entry.token,
+      body: { seconds: 2, megabytes: 4 },
+      timeout: 120_000,
+    });
     const sockets = await within('the download stalls', async () => {
       const text = await sh('exit', 'ss -Htin sport = :8080');
       return /^ESTAB +\d+ +\d{5,} .*\n.*/m.exec(text)?.[0] ?? false;
@@ -144,7 +149,7 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
     t.match(sockets, /\bcubic\b/);
     await t.rejects(call('POST', `${service}/test`), /409.*another line test/);
     t.same(await listeners(), before, 'no new socket listens');
-    const result: LineTest = JSON.parse(await running);
+    const result: LineTest = (await running).json();
     t.match(transfers(result), [
       { error: /API port of exit.*no answer in time|closed/ },
       ...Array(3).fill({ mbps: Number }),
