@@ -9,7 +9,7 @@ export type Placement = 'gateway' | 'beside' | 'self';
 
 export const PLACEMENTS: Record<Placement, string> = {
   gateway: "it is the clients' gateway",
-  beside: "it stands beside the router, in the clients' network",
+  beside: "it stands beside the clients' router",
   self: 'it serves only its own programs',
 };
 
