@@ -92,6 +92,16 @@ interface HostAccess {
   http(host: string, address: string, port: number): Promise<ApiClient>;
 }
 
+/** An agent that has just started refuses changes until it has tried its peers, for 15 s at most. */
+export async function onceSettled<T>(ask: () => Promise<T>, refusalOf: (answer: T) => string): Promise<T> {
+  const deadline = Date.now() + 30_000;
+  for (;;) {
+    const answer = await ask();
+    if (!/has\sjust\sstarted\sand\scompares/.test(refusalOf(answer)) || Date.now() > deadline) return answer;
+    await sleep(50);
+  }
+}
+
 /** Starts an agent and waits for /livez. Rejects with the end of its log when it ends first or takes over 30 s. */
 export async function startLabAgent(
   lab: HostAccess,
@@ -125,8 +135,13 @@ export async function startLabAgent(
     apiPort,
     url: `http://127.0.0.1:${apiPort}`,
     address,
-    request: async (method, path, request) =>
-      (await lab.http(host.name, '127.0.0.1', apiPort)).request(method, path, request),
+    async request(method, path, request) {
+      const client = await lab.http(host.name, '127.0.0.1', apiPort);
+      return onceSettled(
+        () => client.request(method, path, request),
+        ({ status, text }) => (status === 503 ? text : ''),
+      );
+    },
     client: () => lab.http(host.name, '127.0.0.1', apiPort),
     stop: () => process.stop(),
     kill: (signal) => process.kill(signal),

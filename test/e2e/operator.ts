@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { onceSettled } from '../../ops/lab/agent.ts';
 import type { Lab } from '../../ops/lab/lab.ts';
 import type { TestCluster } from './cluster.ts';
 
@@ -19,5 +20,8 @@ export function operator(cluster: Pick<TestCluster, 'lab' | 'member'>, index: nu
     ARCTIC_TOKEN: token,
   };
   return (...argv: string[]): ReturnType<Lab['cli']> =>
-    lab.cli(agent.host.name, argv, { env, check: false, timeout: 60_000 });
+    onceSettled(
+      () => lab.cli(agent.host.name, argv, { env, check: false, timeout: 60_000 }),
+      ({ code, stderr }) => (code === 0 ? '' : stderr),
+    );
 }

@@ -21,8 +21,10 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   const rootKey = join(exit.directory, 'home', 'arctic-root', 'root.key');
   const license = JSON.parse(readFileSync(join(exit.configDir, 'license.json'), 'utf8'));
   t.ok(Date.parse(license.expires_at) - Date.now() > 19 * 365 * 86_400_000, 'the license lasts');
-  for (const said of ['Ready: exit is the first', `lasts until ${license.expires_at.slice(0, 10)}`, rootKey])
+  for (const said of ['Ready: exit is the first', `lasts until ${license.expires_at.slice(0, 10)}`])
     t.match(oneLine(first.screen()), said);
+  // The terminal breaks a path that is longer than a line.
+  t.match(first.screen().replace(/\s/g, ''), `offline:${rootKey}`);
   t.equal(statSync(rootKey).mode & 0o777, 0o600);
   t.notOk(existsSync(exit.statePath), 'nothing is left to resume');
 
