@@ -142,7 +142,11 @@ export async function restoreParameters(
   memory: SysctlMemory,
 ): Promise<void> {
   if (keptKeys(memory).length === 0) return;
-  await forgetOtherBoot(kernel, memory);
+  // In a container, the unit and a shell may see different boot ids. A reboot would have reset this parameter.
+  const isThisBoot =
+    keptKeys(memory).includes(RTT_MEMORY.key) &&
+    (await kernel.sysctl.read(RTT_MEMORY.key)) === RTT_MEMORY.value;
+  if (!isThisBoot) await forgetOtherBoot(kernel, memory);
   const isNeeded = await othersForward(kernel);
   for (const key of keptKeys(memory).reverse()) {
     const before = memory.get(memoryKey(key)) ?? '';

@@ -67,6 +67,28 @@ t.test('what the kernel sets along with forwarding is put back too', async (t) =
   await set();
   await restoreParameters(kernel, memory);
   t.equal(await kernel.sysctl.read(FORWARDING), '1', 'a host that started as a router stays one');
+
+  const boot = async () => {
+    await kernel.sysctl.write(FORWARDING, '0');
+    await kernel.sysctl.write('net.ipv4.tcp_min_rtt_wlen', '300');
+    await set();
+    kept.set('iptun.boot', 'another');
+  };
+  await boot();
+  await restoreParameters(kernel, memory);
+  t.equal(
+    await kernel.sysctl.read(FORWARDING),
+    '0',
+    'a shell in a container sees another boot id than the unit',
+  );
+  await boot();
+  await kernel.sysctl.write('net.ipv4.tcp_min_rtt_wlen', '300');
+  await restoreParameters(kernel, memory);
+  t.equal(
+    await kernel.sysctl.read(FORWARDING),
+    '1',
+    'the agent has not run since the host started as a router',
+  );
 });
 
 t.test('signs that another program relies on forwarding', async (t) => {
