@@ -13,6 +13,7 @@ export const FEATURES = {
   inventories: { since: '1.6.0', title: 'listing a cluster before a merge' },
   auditScope: { since: '1.6.0', title: 'the scope audit.read' },
   lineTests: { since: '1.6.0', title: 'line tests' },
+  resumption: { since: '1.6.0', title: 'connections that outlive their link' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

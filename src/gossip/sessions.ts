@@ -31,7 +31,6 @@ export type RetireReason = 'renewed' | 'removed';
 export type RetireListener = (sessionId: string, reason: RetireReason, peerId: string) => void;
 
 export interface CarrierKey extends CarrierSession {
-  /** Version of the peer's agent, for `supports`. */
   readonly version: string;
 }
 

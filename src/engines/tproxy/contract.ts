@@ -102,6 +102,8 @@ export interface CarrierSession {
   readonly key: Uint8Array;
   /** True when this host initiated the handshake: gives each direction its own key. */
   readonly initiator: boolean;
+  /** Version of the peer's agent, for `supports`. */
+  readonly version?: string;
 }
 
 export interface FlowCounters {
@@ -139,6 +141,12 @@ export interface FlowDetail {
   readonly openMs: number;
   /** Dials that timed out since a destination last answered. */
   readonly unanswered: number;
+  /** Flows that have lost their link and wait for another now. */
+  readonly suspended: number;
+  /** How often a flow has continued on another link. */
+  readonly resumed: number;
+  /** Flows that were reset in place of that: the wait was over, the far side had lost them, or their data was not retained. */
+  readonly notResumed: number;
 }
 
 /** One flow as it is now. */
@@ -157,6 +165,14 @@ export interface FlowView {
   readonly reused: boolean;
   readonly limiterWaits: number;
   readonly limiterWaitMs: number;
+  /** How long the flow has been `waiting` since it lost its link; null for any other flow. */
+  readonly suspendedMs: number | null;
+  /** How often it has continued on another link. */
+  readonly resumes: number;
+  /** Whether it would outlive its link now, as far as this host knows. */
+  readonly resumable: boolean;
+  /** Sent, and kept until the peer acknowledges them. */
+  readonly retainedBytes: number;
   /**
    * Of the link under it, in this host's sending direction, since the link was made; over KCP of the association that all
    * flows to that peer share. Null without one.
@@ -217,6 +233,8 @@ export interface TproxyStats {
   >;
   /** Peers of services with transport `kcp` or `auto` from here. */
   readonly kcp: Readonly<Record<string, KcpStats>>;
+  /** Memory for the data that resumed flows send again, and how often a flow had to drop some for lack of it. */
+  readonly retained: { readonly bytes: number; readonly budget: number; readonly overflows: number };
   /** What belongs to no service: connections nobody redirected, carriers without a session, flows no rule allows. */
   readonly refused: { readonly connections: number; readonly carriers: number; readonly flows: number };
 }
@@ -229,10 +247,20 @@ export interface TestFlow {
 }
 
 export interface TproxyEngine {
-  /** Opens the transparent listeners (entry) and the carrier listener (exit). */
-  start(): Promise<void>;
+  /**
+   * Opens the transparent listeners (entry) and the carrier listener (exit). `parcel` is the descriptor that `handOver` gave the
+   * agent before. The engine empties and closes it, and then takes no link before `adopt`. An unreadable parcel's flows are reset.
+   */
+  start(parcel?: number): Promise<void>;
+  /** Continues the flows of the parcel whose services are configured now, and resets the others. Without a parcel it does nothing. */
+  adopt(): void;
   /** Drains for at most `graceMs`, then resets what is left. */
   stop(graceMs?: number): Promise<void>;
+  /**
+   * As `stop`, but resumable flows go into a parcel: a local socket that holds their connections and data, the carrier listeners,
+   * and no key. Answers its descriptor, or undefined if no flow is left. Closing the last copy resets the flows at both ends.
+   */
+  handOver(graceMs?: number): Promise<number | undefined>;
   /** Replaces the configuration at once; established flows of services that remain go on. */
   configure(config: TproxyConfig): void;
   /** What is configured now, for comparison by the reconciler. */

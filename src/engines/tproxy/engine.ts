@@ -334,6 +334,11 @@ export function createTproxyEngine(
       known.clear();
       relay.relayStop(ended);
     },
+    adopt: () => undefined,
+    async handOver(graceMs) {
+      await this.stop(graceMs);
+      return undefined;
+    },
     configure(wanted) {
       // Comes first: a malformed route throws, and then nothing has changed.
       sendRules(wanted);

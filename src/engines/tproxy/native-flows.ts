@@ -67,6 +67,10 @@ export function parseFlows(text: string): readonly FlowView[] {
         reused: number(11) === 1,
         limiterWaits: number(12),
         limiterWaitMs: number(13) / 1_000,
+        suspendedMs: word(22) === '' ? null : number(22) / 1_000,
+        resumes: number(23),
+        resumable: number(24) === 1,
+        retainedBytes: number(25),
         path:
           number(14) === 0
             ? null

@@ -21,6 +21,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
   const kcp: Record<string, KcpStats> = {};
   let congestionControl = 'unknown';
   let refused: TproxyStats['refused'] = { connections: 0, carriers: 0, flows: 0 };
+  let retained: TproxyStats['retained'] = { bytes: 0, budget: 0, overflows: 0 };
   let flows = 0;
   const threads: TproxyStats['threads'][number][] = [];
   for (const line of text.split('\n')) {
@@ -32,6 +33,9 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
       case 'refused':
         refused = { connections: number(0), carriers: number(1), flows: number(2) };
+        break;
+      case 'retained':
+        retained = { bytes: number(0), budget: number(1), overflows: number(2) };
         break;
       case 'flows':
         flows = number(0);
@@ -57,6 +61,9 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
             openMs: number(12) / 1_000,
             opened: BUCKETS.map((bucket) => number(13 + bucket)),
             unanswered: number(14 + OPEN_BOUNDS.length),
+            suspended: number(15 + OPEN_BOUNDS.length),
+            resumed: number(16 + OPEN_BOUNDS.length),
+            notResumed: number(17 + OPEN_BOUNDS.length),
           },
         };
         break;
@@ -83,5 +90,5 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
     }
   }
-  return { congestionControl, services, carriers, kcp, refused, flows, threads };
+  return { congestionControl, services, carriers, kcp, retained, refused, flows, threads };
 }

@@ -54,6 +54,10 @@ export interface RelayOptions {
   readonly flowIdleTimeout?: number;
   /** Milliseconds after which a client or server that answers nothing, not even probes, is reset. Default 90,000; 0: no probes. */
   readonly keepalive?: number;
+  /** Milliseconds that a flow waits for another link after it has lost its own. Default 300,000; 0: it is reset. */
+  readonly resumeTimeout?: number;
+  /** Bytes that all flows together retain until the peer acknowledges them. Default a 16th of the host's memory, at most 1 GiB. */
+  readonly resumeBudget?: number;
   /** Accepted carriers that have not proved themselves yet. Default 512. */
   readonly mostHandshakes?: number;
   /** Of them those from one address. Default 256: a busy acceptor has yet to read the proof of many that a dialer is through with. */
@@ -108,6 +112,8 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
     unread: Math.min(options.unread ?? Math.floor(totalmem() / 32), 2 ** 32 - 1),
     flowIdleTimeout: options.flowIdleTimeout ?? 0,
     keepalive: options.keepalive ?? 90_000,
+    resumeTimeout: options.resumeTimeout ?? 300_000,
+    resumeBudget: options.resumeBudget ?? Math.min(Math.floor(totalmem() / 16), 2 ** 30),
     mostHandshakes: options.mostHandshakes ?? 512,
     mostSourceHandshakes: options.mostSourceHandshakes ?? 256,
     renewalGrace: options.renewalGrace ?? 5_000,

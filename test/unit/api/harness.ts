@@ -206,7 +206,7 @@ export function createHarness(
   };
 
   const traffic: TrafficSide = {
-    stats: () => ({ services: {}, carriers: {}, kcp: {} }),
+    stats: () => ({ services: {}, carriers: {}, kcp: {}, retained: { bytes: 0, budget: 0, overflows: 0 } }),
     flows: async () => [],
     carriage: () => undefined,
     silentOverKcp: () => [],

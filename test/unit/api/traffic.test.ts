@@ -17,6 +17,10 @@ const flow = {
   reused: true,
   limiterWaits: 2,
   limiterWaitMs: 4.5,
+  suspendedMs: null,
+  resumes: 0,
+  resumable: true,
+  retainedBytes: 0,
   path: {
     transport: 'tcp',
     loss: 0.01,
@@ -93,6 +97,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
   const { admin, send, admit } = createHarness(t, {
     traffic: {
       stats: () => ({
+        retained: { bytes: 0, budget: 0, overflows: 0 },
         services: {
           [service]: {
             entry: {
@@ -101,6 +106,9 @@ t.test('traffic names services and sides; what the fallback does not measure is 
                 reused: 2,
                 timedOut: 0,
                 unanswered: 0,
+                suspended: 0,
+                resumed: 0,
+                notResumed: 0,
                 limiterWaits: 0,
                 limiterWaitMs: 0,
                 opened: [0, 2, 0, 1],

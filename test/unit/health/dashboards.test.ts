@@ -16,7 +16,15 @@ async function exported(t: Parameters<typeof createHarness>[0]): Promise<Readonl
   collectDefaultMetrics({ register: registry });
   const refused = { connections: 0, carriers: 0, flows: 0 };
   const idle = {
-    stats: () => ({ services: {}, carriers: {}, kcp: {}, refused, threads: [], congestionControl: 'bbr' }),
+    stats: () => ({
+      services: {},
+      carriers: {},
+      kcp: {},
+      retained: { bytes: 0, budget: 0, overflows: 0 },
+      refused,
+      threads: [],
+      congestionControl: 'bbr',
+    }),
   };
   registerTproxyMetrics(registry, idle, (id) => id);
   const agent = createHarness(t);

@@ -9,6 +9,7 @@ t.test('operators see refusals without a service, and the load of each thread', 
     services: {},
     carriers: {},
     kcp: {},
+    retained: { bytes: 0, budget: 0, overflows: 0 },
     threads: [
       { busyMs: 0, flows: 0 },
       { busyMs: 1_500, flows: 7 },
