@@ -38,6 +38,7 @@ export function assembleTree(directory: string, binaries: Binaries): Tree {
   copy('src/native/build/Release', /^\w+\.node$/, binaries.addons);
   for (const file of binaries.runtime)
     write(`runtime/${basename(file)}`, readFileSync(file), /\.so\.\d+$/.test(file) ? 0o644 : 0o755);
+  write('LICENSE', readFileSync(join(ROOT, 'LICENSE')));
   write('bin/arctic', readFileSync(join(ROOT, 'ops/package/arctic.sh')), 0o755);
   write('package.json', `${JSON.stringify({ name: 'arctic', version, type: 'module' }, null, 2)}\n`);
   const sizes = filesOf(directory).map((file) => [file, statSync(join(directory, file)).size]);

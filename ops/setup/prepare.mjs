@@ -1,4 +1,4 @@
-// Takes a clean clone to where it can check, build, test or show itself: `prepare.mjs check|build|test|demo`.
+// Takes a clean clone to where it can check, build, test or show itself: `prepare.mjs check|lint|build|test|demo`.
 // npm runs two more modes: `bundle` before it packs, and `binaries` on the host that installs the packed result.
 // Plain JavaScript on Node built-ins only, because node_modules may not exist yet. Each step first looks whether it is
 // needed, so a second run does nothing and takes a fraction of a second. Nothing depends on install scripts.

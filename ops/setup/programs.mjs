@@ -58,6 +58,22 @@ const PACKAGES = {
     zypper: 'iptables',
     apk: 'iptables',
   },
+  'clang-format': {
+    apt: 'clang-format',
+    dnf: 'clang-tools-extra',
+    pacman: 'clang',
+    zypper: 'clang-tools',
+    apk: 'clang-extra-tools',
+  },
+  cppcheck: { apt: 'cppcheck', dnf: 'cppcheck', pacman: 'cppcheck', zypper: 'cppcheck', apk: 'cppcheck' },
+  shellcheck: {
+    apt: 'shellcheck',
+    dnf: 'ShellCheck',
+    pacman: 'shellcheck',
+    zypper: 'ShellCheck',
+    apk: 'shellcheck',
+  },
+  shfmt: { apt: 'shfmt', dnf: 'shfmt', pacman: 'shfmt', zypper: 'shfmt', apk: 'shfmt' },
   curl: { apt: 'curl', dnf: 'curl', pacman: 'curl', zypper: 'curl', apk: 'curl' },
   unshare: {
     apt: 'util-linux',
@@ -81,6 +97,7 @@ const LAB = ['ip', 'nft', 'curl', 'unshare', 'nsenter'];
 /** Programs each mode needs. `check` reads sources only. */
 export const PROGRAMS_OF_MODE = {
   check: [],
+  lint: ['clang-format', 'cppcheck', 'shellcheck', 'shfmt'],
   bundle: [],
   binaries: [],
   build: COMPILER,

@@ -2,7 +2,9 @@
 import { CHECKS, ROOT } from './checks.ts';
 
 for (const check of CHECKS) {
-  const { passed, report } = await check.run(ROOT);
-  process.stdout.write(passed ? `ok    ${check.name}: ${report}\n` : `FAIL  ${check.name}\n${report}\n`);
+  const { passed, skipped, report } = await check.run(ROOT);
+  process.stdout.write(
+    passed ? `${skipped ? 'skip' : 'ok  '}  ${check.name}: ${report}\n` : `FAIL  ${check.name}\n${report}\n`,
+  );
   if (!passed) process.exitCode = 1;
 }

@@ -5,11 +5,14 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { deadExports } from './dead-exports.ts';
 import { idleAssertions } from './idle-assertions.ts';
+import { checkOtherLanguages } from './other-languages.ts';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
 export interface CheckResult {
   readonly passed: boolean;
+  /** The check found no fault, but this host lacks a program that it needs. */
+  readonly skipped?: boolean;
   /** One line for a passed check, everything found for a failed one. */
   readonly report: string;
 }
@@ -223,5 +226,10 @@ const assertions: Check = {
   },
 };
 
-export const CHECKS: readonly Check[] = [types, style, dependencies, exported, assertions];
+const otherLanguages: Check = {
+  name: 'C++, shell and scripts',
+  run: async (root) => checkOtherLanguages(root),
+};
+
+export const CHECKS: readonly Check[] = [types, style, otherLanguages, dependencies, exported, assertions];
 export { dependencies as checkDependencies, style as checkStyle, types as checkTypes };

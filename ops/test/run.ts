@@ -111,11 +111,12 @@ function reportFile(report: FileReport): void {
 async function runChecks(): Promise<void> {
   for (const check of CHECKS) {
     const at = Date.now();
-    const { passed, report } = await check.run(ROOT);
-    countOne(passed);
+    const { passed, skipped, report } = await check.run(ROOT);
+    if (skipped) total.skipped += 1;
+    else countOne(passed);
     say(
       passed
-        ? `ok    ${check.name}: ${report} (${seconds(Date.now() - at)})`
+        ? `${skipped ? 'skip' : 'ok  '}  ${check.name}: ${report} (${seconds(Date.now() - at)})`
         : `FAIL  ${check.name}\n${indent(report)}`,
     );
   }
