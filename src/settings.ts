@@ -27,6 +27,10 @@ export interface Settings {
   readonly tproxyIdleSeconds: number;
   /** Seconds after which a client or server that answers nothing, not even probes, is reset; 0 sends no probes. */
   readonly tproxyKeepaliveSeconds: number;
+  /** Seconds that a connection waits for another link after it has lost its own; 0: it is reset. */
+  readonly tproxyResumeSeconds: number;
+  /** Megabytes (10^6 bytes) that all connections together retain for that; undefined: by the host's memory. */
+  readonly tproxyResumeMegabytes: number | undefined;
   /** Threads of the TCP engine; undefined: by the host's CPUs. */
   readonly relayThreads: number | undefined;
   readonly dataDir: string;
@@ -71,6 +75,8 @@ export const SETTING_NAMES = [
   'TPROXY_SERVICE_CONNECTIONS',
   'TPROXY_IDLE_SECONDS',
   'TPROXY_KEEPALIVE_SECONDS',
+  'TPROXY_RESUME_SECONDS',
+  'TPROXY_RESUME_MEGABYTES',
   'RELAY_THREADS',
   'DATA_DIR',
   'CONFIG_DIR',
@@ -199,6 +205,8 @@ export function readSettings(env: Environment, isHere = true): Settings {
     tproxyServiceConnections: integer(env, 'TPROXY_SERVICE_CONNECTIONS', 0, 0, 500_000) || undefined,
     tproxyIdleSeconds: integer(env, 'TPROXY_IDLE_SECONDS', 0, 0, 604_800),
     tproxyKeepaliveSeconds: integer(env, 'TPROXY_KEEPALIVE_SECONDS', 90, 0, 43_200),
+    tproxyResumeSeconds: integer(env, 'TPROXY_RESUME_SECONDS', 300, 0, 86_400),
+    tproxyResumeMegabytes: integer(env, 'TPROXY_RESUME_MEGABYTES', 0, 0, 1_000_000) || undefined,
     relayThreads: integer(env, 'RELAY_THREADS', 0, 0, 64) || undefined,
     dataDir: directory(env, 'DATA_DIR', '/opt/tillered'),
     configDir: directory(env, 'CONFIG_DIR', '/etc/arctic'),

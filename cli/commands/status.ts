@@ -15,6 +15,7 @@ import { readBound } from '../filters.ts';
 import { askMembers, membersAmong, type Reply } from '../members.ts';
 import { statusWord } from '../service-status.ts';
 import { carriageText, entry, repairText } from '../story.ts';
+import { sizeText } from './traffic.ts';
 
 type Cluster = Answer<'GET /v1/cluster/status'>;
 type Activity = Answer<'GET /v1/activity'>;
@@ -126,6 +127,19 @@ function problemSection(hosts: Hosts): Section {
     entries: [...silent, ...found],
     more: hosts.length > 1 ? 'status --all | less' : 'doctor',
   };
+}
+
+/** Absent until a connection has lost its link. */
+function outageSections(hosts: Hosts): readonly Section[] {
+  const entries = hosts.flatMap(({ name, answer }) => {
+    const now = answer?.cluster.resumption;
+    if (now === undefined || now.waiting + now.resumed + now.not_resumed === 0) return [];
+    const memory = `${sizeText(now.retained_bytes)} of ${sizeText(now.budget_bytes)} retained`;
+    return `${labelOf(hosts, name)}${now.waiting} waiting, ${now.resumed} resumed, ${now.not_resumed} not resumed; ${memory}`;
+  });
+  return entries.length === 0
+    ? []
+    : [{ title: 'Connections that lost their link', entries, more: 'status --all | less' }];
 }
 
 function hostSection(hosts: Hosts): Section {
@@ -247,6 +261,7 @@ export const status: Run = async (context, input) => {
         services instanceof Refusal
           ? refused('Services', services)
           : serviceSection(services, cluster, hosts),
+        ...outageSections(hosts),
         ...(activity instanceof Refusal
           ? [refused('Changes and drift', activity)]
           : activitySections(activity, hosts, now)),

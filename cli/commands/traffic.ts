@@ -36,7 +36,7 @@ function rateText(bitsPerSecond: number): string {
   return `${value < 10 && unit > 0 ? value.toFixed(1) : value.toFixed(0)} ${units[unit]}`;
 }
 
-function sizeText(bytes: number): string {
+export function sizeText(bytes: number): string {
   const units = ['B', 'kB', 'MB', 'GB', 'TB'] as const;
   let value = bytes;
   let unit = 0;
@@ -209,11 +209,16 @@ const endText = ({ address, port }: Flow['client']): string =>
 const controlText = (path: Flow['path']): string =>
   path?.transport === 'kcp' ? 'kcp' : (path?.congestion_control ?? '-');
 
+function stateText({ state, waiting_ms, resumed }: Flow): string {
+  if (waiting_ms != null) return `${state} ${millisecondsText(waiting_ms)}`;
+  return resumed ? `${state}, resumed` : state;
+}
+
 const FLOWS: readonly Column<Flow>[] = [
   { title: 'CLIENT', value: (row) => endText(row.client), shrinkTo: 15 },
   { title: 'DESTINATION', value: (row) => endText(row.destination), shrinkTo: 15 },
-  { title: 'SIDE', value: (row) => show(row, 'side') },
-  { title: 'STATE', value: (row) => show(row, 'state'), dispensable: 1 },
+  { title: 'SIDE', value: (row) => show(row, 'side'), dispensable: 1 },
+  { title: 'STATE', value: stateText },
   { title: 'AGE', value: (row) => millisecondsText(row.age_ms) },
   { title: 'IN', value: (row) => sizeText(numberOf(row, 'bytes_in')) },
   { title: 'OUT', value: (row) => sizeText(numberOf(row, 'bytes_out')) },
@@ -222,6 +227,11 @@ const FLOWS: readonly Column<Flow>[] = [
   { title: 'LOSS', value: (row) => lossText(row.path?.loss), dispensable: 4 },
   { title: 'CONTROL', value: (row) => controlText(row.path), dispensable: 5 },
   { title: 'WAITS', value: (row) => show(row, 'limiter_waits'), dispensable: 6 },
+  {
+    title: 'RETAINED',
+    value: (row) => (row.resumable ? sizeText(numberOf(row, 'retained_bytes')) : '-'),
+    dispensable: 7,
+  },
 ];
 
 export const flows: Run = async (context, input) => {

@@ -156,8 +156,9 @@ export const SERVICES: Group = {
       description:
         'Lists up to 1,000 connections of a service on the queried agent, largest first. OPEN is the time ' +
         "taken to connect to the destination. RTT and LOSS describe the connection's link in this agent's " +
-        'sending direction; over KCP all connections to a peer share one link. A narrow terminal shows fewer ' +
-        'columns.',
+        'sending direction; over KCP all connections to a peer share one link. STATE gives the time that a ' +
+        'connection has waited since it lost its link, or says that it has resumed. RETAINED is the data kept ' +
+        "for that; '-' marks a connection that would be reset with its link. A narrow terminal shows fewer columns.",
       args: [SERVICE],
       examples: [
         { line: 'arctic services flows web', says: 'clients, destinations and link quality' },

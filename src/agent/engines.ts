@@ -31,6 +31,8 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
         : { mostServiceFlows: settings.tproxyServiceConnections }),
       flowIdleTimeout: settings.tproxyIdleSeconds * 1_000,
       keepalive: settings.tproxyKeepaliveSeconds * 1_000,
+      resumeTimeout: settings.tproxyResumeSeconds * 1_000,
+      ...(settings.tproxyResumeMegabytes && { resumeBudget: settings.tproxyResumeMegabytes * 1e6 }),
       sockets: { ownMark: MARK.own, aegis: settings.tunnelAegis },
     },
     {

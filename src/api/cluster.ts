@@ -13,6 +13,7 @@ import { factsOf } from './conditions.ts';
 import { type ApiContext, type App, actorOf, commandOf, emptyBody } from './context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from './resources.ts';
 import { AcquireLockBody, InitBody } from './schemas/cluster.ts';
+import { resumptionOf } from './traffic.ts';
 
 /** How long `cluster sync` waits for the gossip round; the round itself goes on. */
 const SYNC_TIMEOUT_MS = 10_000;
@@ -49,6 +50,7 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
       lock: lockResource(liveLock(views, clock.now())),
       conditions: evaluate(factsOf(context)).findings.map(conditionResource),
       peers: views.peers.list().map((peer) => peerStatus(context, peer)),
+      resumption: resumptionOf(context.traffic.stats()),
     };
   });
 

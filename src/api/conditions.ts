@@ -95,6 +95,7 @@ export function factsOf(context: ApiContext): Facts {
         ? null
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
+    retained: traffic.retained,
     clones: context.peerSide.clones(),
     admission: {
       closed: isClosed(views),

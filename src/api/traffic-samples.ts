@@ -7,13 +7,14 @@ import type { Traffic } from './schemas/traffic.ts';
 const INTERVAL_MS = 5_000;
 /** Three hours. */
 const SLOTS = 2_160;
-/** A ring takes 60 KB and exists only while it holds traffic, so all rings take 15 MB at most. */
+/** A ring takes 69 KB and exists only while it holds traffic, so all rings take 18 MB at most. */
 const MOST_RINGS = 256;
 const METRICS = [
   'sent',
   'received',
   'connections',
   'new_connections',
+  'waiting_connections',
   'limit_wait',
   'round_trip',
   'loss',
@@ -24,7 +25,14 @@ type Bytes = { readonly bytes: number };
 interface Counters {
   readonly services: readonly Pick<
     Now['services'][number],
-    'service_id' | 'side' | 'connections' | 'active' | 'bytes_in' | 'bytes_out' | 'limiter_wait_ms'
+    | 'service_id'
+    | 'side'
+    | 'connections'
+    | 'active'
+    | 'waiting'
+    | 'bytes_in'
+    | 'bytes_out'
+    | 'limiter_wait_ms'
   >[];
   readonly links: readonly Omit<Now['links'][number], 'idle' | 'leased' | 'loss'>[];
   readonly tunnels: readonly { readonly peer_id: string; readonly sent: Bytes; readonly received: Bytes }[];
@@ -39,6 +47,7 @@ const IDLE: Readonly<Sample> = {
   received: 0,
   connections: 0,
   new_connections: 0,
+  waiting_connections: 0,
   limit_wait: 0,
   round_trip: Number.NaN,
   loss: Number.NaN,
@@ -93,6 +102,7 @@ function samplesOf(
       sample.received += received;
       sample.connections += active;
       sample.new_connections += opened;
+      sample.waiting_connections += service.waiting ?? 0;
       sample.limit_wait += waited;
     }
   }

@@ -6,7 +6,7 @@ import { requireService } from '../commands/services.ts';
 import type { ApiContext, App } from './context.ts';
 import type { TrafficSide, TunnelSide } from './ports.ts';
 import { ServiceParams } from './schemas/services.ts';
-import type { FlowNow, LinksTraffic, SidesTraffic, TunnelNow } from './schemas/traffic.ts';
+import type { FlowNow, LinksTraffic, Resumption, SidesTraffic, TunnelNow } from './schemas/traffic.ts';
 import { createSampler, type Sampler } from './traffic-samples.ts';
 
 /** What goes through the engines of this agent, now. Each end of a service sees its own side. */
@@ -24,7 +24,8 @@ export function trafficEndpoints(app: App, context: ApiContext): void {
 
 function trafficNow(context: ApiContext) {
   const { traffic, tunnels, views, clock } = context;
-  const { services, carriers, kcp } = traffic.stats();
+  const stats = traffic.stats();
+  const { services, carriers, kcp } = stats;
   return {
     at: isoTime(clock.now()),
     implementation: 'native' as const,
@@ -38,6 +39,7 @@ function trafficNow(context: ApiContext) {
     ),
     links: [...Object.entries(carriers).map(linksOf), ...Object.entries(kcp).filter(isUp).map(associationOf)],
     tunnels: tunnels.stats().peers.map(tunnelOf),
+    resumption: resumptionOf(stats),
   };
 }
 
@@ -87,10 +89,29 @@ function sideOf(
     limiter_wait_ms: detail?.limiterWaitMs ?? null,
     opened,
     mean_open_ms: detail === undefined || !opened ? null : detail.openMs / opened,
+    waiting: detail?.suspended ?? 0,
+    resumed: detail?.resumed ?? 0,
+    not_resumed: detail?.notResumed ?? 0,
   };
 }
 
 type Stats = ReturnType<TrafficSide['stats']>;
+
+export function resumptionOf({ services, retained }: Stats): Static<typeof Resumption> {
+  const total = (key: 'suspended' | 'resumed' | 'notResumed'): number =>
+    Object.values(services).reduce(
+      (sum, { entry, exit }) => sum + (entry.detail?.[key] ?? 0) + (exit.detail?.[key] ?? 0),
+      0,
+    );
+  return {
+    waiting: total('suspended'),
+    resumed: total('resumed'),
+    not_resumed: total('notResumed'),
+    retained_bytes: retained.bytes,
+    budget_bytes: retained.budget,
+    overflows: retained.overflows,
+  };
+}
 
 /** Of the two transports one row each. */
 function linksOf([peer_id, { idle, leased, path }]: [string, Stats['carriers'][string]]): Static<
@@ -162,6 +183,10 @@ function flowOf(flow: Awaited<ReturnType<TrafficSide['flows']>>[number]): Static
     reused: flow.reused,
     limiter_waits: flow.limiterWaits,
     limiter_wait_ms: flow.limiterWaitMs,
+    waiting_ms: flow.suspendedMs,
+    resumed: flow.resumes,
+    resumable: flow.resumable,
+    retained_bytes: flow.retainedBytes,
     path:
       path === null
         ? null

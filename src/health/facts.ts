@@ -1,5 +1,5 @@
 import type { Scheme } from '../../events/endpoint.ts';
-import type { DialTimeouts } from '../engines/tproxy/contract.ts';
+import type { DialTimeouts, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 
 /**
@@ -31,6 +31,7 @@ export interface Facts {
   readonly reconcilers?: readonly ReconcilerFacts[];
   readonly drift?: readonly DriftFacts[];
   readonly services?: readonly ServiceFacts[];
+  readonly retained?: TproxyStats['retained'];
   readonly database?: DatabaseFacts;
   readonly api?: ApiFacts;
   readonly lock?: LockFacts | null;

@@ -9,6 +9,7 @@ import {
 import { LicenseState } from '../../../events/catalogue/license.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { Peer } from './peers.ts';
+import { Resumption } from './traffic.ts';
 
 export const ClusterIdentity = Type.Object(
   {
@@ -88,6 +89,7 @@ export const ClusterStatus = Type.Object(
     lock: Nullable(Lock),
     conditions: Type.Array(HealthCondition, { description: 'Health conditions that hold, the worst first.' }),
     peers: Type.Array(PeerStatus),
+    resumption: Type.Optional(Resumption),
   },
   strict,
 );

@@ -168,6 +168,7 @@ export const TrafficSamples = Type.Object(
     received: Series('Bits a second from the other peer.'),
     connections: Series('Open connections.'),
     new_connections: Series('New connections a second.'),
+    waiting_connections: Series('Open connections that lost their link and wait for another.'),
     limit_wait: Series('Milliseconds a second that all connections waited for the bandwidth limit.'),
     round_trip: Series('Milliseconds, of the links to the other peer.'),
     loss: Series('Percent of the bytes sent over those links that were sent again.'),

@@ -10,6 +10,34 @@ const Loss = Type.Number({
   description: 'The fraction of bytes retransmitted (TCP), or the smoothed fraction of datagrams lost (KCP).',
 });
 
+const Waiting = Type.Integer({
+  minimum: 0,
+  description: 'Connections that lost their link and wait for another.',
+});
+const Resumed = Type.Integer({ minimum: 0, description: 'Times a connection continued on another link.' });
+const NotResumed = Type.Integer({
+  minimum: 0,
+  description: 'Connections that lost their link and were reset.',
+});
+
+export const Resumption = Type.Object(
+  {
+    waiting: Waiting,
+    resumed: Resumed,
+    not_resumed: NotResumed,
+    retained_bytes: Type.Integer({
+      minimum: 0,
+      description: 'Sent, and kept until the peer acknowledges them.',
+    }),
+    budget_bytes: Type.Integer({ minimum: 0, description: 'The limit of `retained_bytes`.' }),
+    overflows: Type.Integer({
+      minimum: 0,
+      description: 'Times a connection dropped retained data for lack of memory.',
+    }),
+  },
+  { ...strict, description: 'All services of this host together, since the agent started.' },
+);
+
 export const SidesTraffic = Type.Object(
   {
     service_id: Type.String(),
@@ -29,6 +57,9 @@ export const SidesTraffic = Type.Object(
     mean_open_ms: Nullable(
       Type.Number({ description: 'Until the destination was connected; null before the first.' }),
     ),
+    waiting: Type.Optional(Waiting),
+    resumed: Type.Optional(Resumed),
+    not_resumed: Type.Optional(NotResumed),
     first_client: Type.Optional(
       Nullable(
         Type.String({
@@ -96,6 +127,7 @@ export const Traffic = Type.Object(
     services: Type.Array(SidesTraffic),
     links: Type.Array(LinksTraffic),
     tunnels: Type.Array(TunnelNow),
+    resumption: Type.Optional(Resumption),
   },
   strict,
 );
@@ -120,6 +152,16 @@ export const FlowNow = Type.Object(
     reused: Type.Boolean({ description: 'Its link had carried a connection before.' }),
     limiter_waits: Count,
     limiter_wait_ms: Milliseconds,
+    waiting_ms: Type.Optional(
+      Nullable(
+        Type.Number({ minimum: 0, description: 'Since it lost its link; null unless it waits to resume.' }),
+      ),
+    ),
+    resumed: Type.Optional(Resumed),
+    resumable: Type.Optional(
+      Type.Boolean({ description: 'It would outlive its link now, as far as this host knows.' }),
+    ),
+    retained_bytes: Type.Optional(Count),
     path: Nullable(
       Type.Object(
         {

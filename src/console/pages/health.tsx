@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { Answer } from '../../../cli/answers.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { utcText } from '../../../events/moment.ts';
-import { counted } from '../format.ts';
+import { counted, rounded } from '../format.ts';
 import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { useAnswer, useSession } from '../session.ts';
 
@@ -53,6 +53,8 @@ function Findings({ alike }: { readonly alike: Answer<'GET /v1/cluster/status'>[
   );
 }
 
+const megabytes = (bytes: number): string => `${rounded(bytes / 1e6)} MB`;
+
 export function HealthPage() {
   const { api, place } = useSession();
   const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
@@ -100,6 +102,21 @@ export function HealthPage() {
           ))}
         </Table>
       </section>
+      {data.resumption && (
+        <section class="card events">
+          <h2>Connections that lost their link</h2>
+          <Table columns={['Waiting now', 'Resumed', 'Not resumed', 'Retained data']}>
+            <tr>
+              <td>{data.resumption.waiting}</td>
+              <td>{data.resumption.resumed}</td>
+              <td>{data.resumption.not_resumed}</td>
+              <td>
+                {megabytes(data.resumption.retained_bytes)} of {megabytes(data.resumption.budget_bytes)}
+              </td>
+            </tr>
+          </Table>
+        </section>
+      )}
     </div>
   );
 }

@@ -26,14 +26,14 @@ function aligned(samples: Samples | undefined, metric: Metric, times: readonly n
 function plotsOf(near: Samples, far: Samples | undefined) {
   const both = (metric: Metric) => [aligned(far, metric, near.times), near[metric]];
   const unit = (name: string) => (value: number) => `${rounded(value)} ${name}`;
+  const whole = (value: number) => (Number.isInteger(value) ? String(value) : '');
   return [
     { title: 'Throughput', lines: [near.received, near.sent], text: rateText },
     { title: 'Waiting for the limit', lines: both('limit_wait'), text: unit('ms/s') },
-    {
-      title: 'Open connections',
-      lines: [near.connections],
-      text: (value: number) => (Number.isInteger(value) ? String(value) : ''),
-    },
+    { title: 'Open connections', lines: [near.connections], text: whole },
+    ...(near.waiting_connections?.some(Boolean)
+      ? [{ title: 'Connections waiting for a link', lines: [near.waiting_connections], text: whole }]
+      : []),
     // An agent of 1.5 does not count them.
     ...(near.new_connections
       ? [{ title: 'New connections', lines: [near.new_connections], text: unit('/s') }]

@@ -2,7 +2,13 @@ import type { Registry } from 'prom-client';
 import { registerKcpMetrics } from '../kcp/metrics.ts';
 import { registerFigures, registerHistogram } from '../metric-family.ts';
 import { oncePerTick } from '../once-per-tick.ts';
-import { type FlowCounters, type FlowDetail, OPEN_BOUNDS, type TproxyEngine } from './contract.ts';
+import {
+  type FlowCounters,
+  type FlowDetail,
+  OPEN_BOUNDS,
+  type TproxyEngine,
+  type TproxyStats,
+} from './contract.ts';
 
 const SIDES = ['entry', 'exit'] as const;
 
@@ -25,6 +31,19 @@ const DETAILS: readonly (readonly [suffix: string, help: string, read: (detail: 
     'Time that connections waited for the bandwidth limit.',
     (detail) => detail.limiterWaitMs / 1_000,
   ],
+  [
+    'waiting_connections',
+    'Connections that lost their link and wait for another.',
+    (detail) => detail.suspended,
+  ],
+  ['resumed_total', 'Times a connection continued on another link.', (detail) => detail.resumed],
+  ['not_resumed_total', 'Connections that lost their link and were reset.', (detail) => detail.notResumed],
+];
+
+const RETAINED: readonly (readonly [suffix: string, help: string, key: keyof TproxyStats['retained']])[] = [
+  ['bytes', 'Sent data that is kept until the peer acknowledges it.', 'bytes'],
+  ['budget_bytes', 'Limit of the retained data (TPROXY_RESUME_MEGABYTES).', 'budget'],
+  ['overflows_total', 'Times a connection dropped retained data for lack of memory.', 'overflows'],
 ];
 
 /** Of links to a peer, this side's sending. */
@@ -78,6 +97,14 @@ export function registerTproxyMetrics(
         services((labels, { detail }) => {
           if (detail !== undefined) give(labels, read(detail));
         }),
+    });
+  }
+  for (const [suffix, help, key] of RETAINED) {
+    registerFigures(registry, {
+      name: `arctic_tproxy_retained_${suffix}`,
+      help,
+      labelNames: [],
+      read: (give) => give({}, stats().retained[key]),
     });
   }
   registerHistogram(

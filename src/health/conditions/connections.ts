@@ -62,4 +62,22 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
           },
     ),
   },
+  {
+    code: 'resume-memory-exceeded',
+    severity: 'info',
+    area: 'services',
+    summary: 'Connections needed more memory than they may use to outlive an outage.',
+    symptoms: [],
+    dependsOn: [],
+    detect: ({ retained }) =>
+      retained &&
+      (retained.overflows === 0
+        ? []
+        : [
+            {
+              text: `retained data has exceeded its budget of ${Math.round(retained.budget / 1e6)} MB since the agent started; an outage at such a moment resets some connections.`,
+              remedy: 'Raise TPROXY_RESUME_MEGABYTES on this host, then restart the agent.',
+            },
+          ]),
+  },
 ];

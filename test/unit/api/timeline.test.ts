@@ -214,6 +214,7 @@ t.test('samples are rates, and the ring keeps three hours', async (t) => {
     received: [16_000],
     connections: [721],
     new_connections: [2],
+    waiting_connections: [0],
     limit_wait: [250],
     round_trip: [80],
     loss: [2],

@@ -97,7 +97,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
   const { admin, send, admit } = createHarness(t, {
     traffic: {
       stats: () => ({
-        retained: { bytes: 0, budget: 0, overflows: 0 },
+        retained: { bytes: 700, budget: 9_000, overflows: 6 },
         services: {
           [service]: {
             entry: {
@@ -106,9 +106,9 @@ t.test('traffic names services and sides; what the fallback does not measure is 
                 reused: 2,
                 timedOut: 0,
                 unanswered: 0,
-                suspended: 0,
-                resumed: 0,
-                notResumed: 0,
+                suspended: 1,
+                resumed: 5,
+                notResumed: 4,
                 limiterWaits: 0,
                 limiterWaitMs: 0,
                 opened: [0, 2, 0, 1],
@@ -167,8 +167,19 @@ t.test('traffic names services and sides; what the fallback does not measure is 
         reused: 2,
         opened: 3,
         mean_open_ms: 10,
+        waiting: 1,
+        resumed: 5,
+        not_resumed: 4,
       },
     ],
+    resumption: {
+      waiting: 1,
+      resumed: 5,
+      not_resumed: 4,
+      retained_bytes: 700,
+      budget_bytes: 9_000,
+      overflows: 6,
+    },
     links: [
       { peer_id: 'peer_x', transport: 'tcp', idle: 8, rtt_ms: 100, loss: 0.01, bytes_retransmitted: 50 },
       { peer_id: 'peer_y', transport: 'tcp', rtt_ms: null, loss: null, bytes_sent: null },

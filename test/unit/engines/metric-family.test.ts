@@ -43,6 +43,7 @@ const stats = {
   },
   refused: { connections: 0, carriers: 2, flows: 0 },
   kcp: {},
+  retained: { bytes: 70, budget: 900, overflows: 1 },
   threads: [],
 };
 
@@ -60,6 +61,7 @@ t.test('what only grows is a counter, and to ask again adds nothing', async (t) 
     '# TYPE arctic_tproxy_active_connections gauge',
     `arctic_tproxy_limiter_wait_seconds_total{${entry}} 1.5`,
     'arctic_tproxy_links{peer="peer_b",state="idle"} 8',
+    'arctic_tproxy_retained_budget_bytes 900',
     'arctic_tproxy_link_sent_bytes_total{peer="peer_b"} 9000',
     'arctic_tproxy_stray_refusals_total{kind="link"} 2',
   ])

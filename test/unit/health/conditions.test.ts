@@ -83,6 +83,7 @@ const WELL = {
   membership: { local: 'member', setAside: [] },
   admission: { closed: true, tooOld: [] },
   guard: { kept: false, unsaved: undefined, full: false },
+  retained: { bytes: 0, budget: 64e6, overflows: 0 },
   clones: { original: undefined, clone: undefined },
   peers: [
     {
@@ -314,6 +315,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
       transparent: true,
     },
   }),
+  'resume-memory-exceeded': { retained: { bytes: 0, budget: 64e6, overflows: 1 } },
   'service-full': service({ full: { limit: 'one service', agoMs: 5_000 } }),
   'reconciler-failed': {
     reconcilers: [{ name: 'firewall', state: 'failed', error: 'EPERM', condition: null }],
