@@ -77,7 +77,7 @@ async function assemble(
     const { port } = await undo.start('API', api);
     decisions.watchLicense();
     await enforcement.start();
-    await peering.start();
+    await peering.start(engines.engine);
     await undo.start('announcement', decisions.announcement);
     await undo.start('failover', enforcement.failover);
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');

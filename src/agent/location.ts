@@ -41,6 +41,8 @@ export interface Location {
   isConfirmed(): boolean;
   /** Looks for the original before the agent touches the kernel or greets a member. */
   checkAtStart(): Promise<void>;
+  /** A member answers, and connections wait: a review that could not finish is repeated now. */
+  hurry(): void;
   start(): void;
   stop(): void;
 }
@@ -55,6 +57,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   let stopped = false;
   let reviews = Promise.resolve();
   let woken = false;
+  let unfinished = false;
   let cancel = (): void => {};
   let unwatch = (): void => {};
 
@@ -146,6 +149,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
 
   async function reviewAndWait(): Promise<void> {
     woken = false;
+    unfinished = false;
     if (stopped) return;
     const finished = await review().catch((error: unknown) => {
       const cause = error instanceof ArcticError ? { reason: error.message } : { err: error };
@@ -155,6 +159,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     if (stopped) return;
     noteOwn();
     if (woken) return;
+    unfinished = !finished;
     retryMs = finished ? RETRY_MS : Math.min(REVIEW_MS, 2 * retryMs);
     schedule(finished ? REVIEW_MS : retryMs);
   }
@@ -193,6 +198,9 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     async checkAtStart() {
       if (isMember(self()) && recordedHere() === undefined && memory.checked !== situation())
         await findOriginal();
+    },
+    hurry() {
+      if (unfinished) wake();
     },
     start() {
       unwatch = kernel.watch(({ subsystem, overrun }) => {

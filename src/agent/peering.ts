@@ -9,6 +9,7 @@ import { placeOf } from '../commands/announcement.ts';
 import { createTunnelEngine } from '../engines/iptun/engine.ts';
 import { createDataPlaneTries } from '../engines/reach/port-probes.ts';
 import { createTunnelPort } from '../engines/reach/tunnel-port.ts';
+import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { createGossip } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
@@ -17,6 +18,7 @@ import { createHttpTransport } from '../gossip/transport.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import type { Core } from './core.ts';
 import { createLocation, type Location } from './location.ts';
+import { watchWaitingFlows } from './waiting-flows.ts';
 
 export type Peering = Awaited<ReturnType<typeof wirePeering>>;
 
@@ -129,13 +131,17 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
       certificate = fingerprintOf(pem);
       gossip.renewSessions();
     },
-    async start(): Promise<void> {
+    async start(engine: TproxyEngine): Promise<void> {
       await gossip.start();
       undo.add('gossip', async () => {
         await gossip.leave();
         await gossip.stop();
       });
       await undo.start('location', location);
+      await undo.start(
+        'waiting flows',
+        watchWaitingFlows({ clock: core.writerClock, engine, gossip, location }),
+      );
     },
   };
 }

@@ -71,6 +71,8 @@ export interface GossipService extends Gossip {
   reconnect(): void;
   /** Repeats the handshake with every peer, so that each gets this host's current profile. */
   renewSessions(): void;
+  /** Call often while connections wait for the peer: it is then tried once a second. True while it answers. */
+  hurry(peer: PeerId): boolean;
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
@@ -183,6 +185,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
+    hurry: machine.hurry,
     async findOriginal(limitMs) {
       await within(limitMs, machine.clones.findOriginal);
       if (cloneReason() === undefined) return false;

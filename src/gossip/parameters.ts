@@ -135,6 +135,11 @@ export const MOST_MISSED = 64;
 /** An unreachable peer is tried again this often, ms: a healed partition gives no other sign. */
 export const retryUnreachable = (heartbeat: number): number => 6 * heartbeat;
 
+/** While connections wait for a silent peer it is tried this often, ms: as often as the TCP engine dials it. */
+export const HURRY_EVERY = 1_000;
+/** Such pings under way at once. With the regular one they fill the transport's four connections to an endpoint. */
+export const HURRIED_PINGS = 3;
+
 /** A peer that does not know us yet will learn of us by gossip; until then we ask again this often, ms. */
 export const retryUnknown = (heartbeat: number): number => Math.max(200, heartbeat / 5);
 

@@ -50,6 +50,11 @@ export interface Link {
   compared: boolean;
   pinging: boolean;
   nextPingAt: number;
+  /** Monotonic time of the last try for the sake of waiting connections, and how many such pings are under way. */
+  hurriedAt: number;
+  hurriedPings: number;
+  /** The peer refused the last handshake for a reason that a repetition does not change. */
+  refused: boolean;
   /** Endpoint that answered last: tried first. */
   lastEndpoint: string | undefined;
   /** An address that the log does not list, at which `peers add` found the peer. */
@@ -105,6 +110,9 @@ export const createLink = (peer: PeerId): Link => ({
   compared: false,
   pinging: false,
   nextPingAt: 0,
+  hurriedAt: Number.NEGATIVE_INFINITY,
+  hurriedPings: 0,
+  refused: false,
   lastEndpoint: undefined,
   foundAt: undefined,
   endpointsKey: '',

@@ -68,6 +68,8 @@ export interface Machine {
   holdReason(): string | undefined;
   resume: OwnHistory['resume'];
   renewSessions(): void;
+  /** See `Membership.hurry`. */
+  hurry(peer: PeerId): boolean;
 }
 
 const NEVER_SEEN: PeerObservation = {
@@ -143,7 +145,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       link.peer,
       endpoints,
       request,
-      requestTimeout(heartbeat) * membership.patience(),
+      requestTimeout(heartbeat) * membership.patience(link),
       (result) => {
         if (!running) return;
         membership.observe(link, result);
@@ -400,6 +402,10 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
     holdReason: appendReason,
     resume: ownHistory.resume,
+    hurry(peer) {
+      const link = links.get(peer);
+      return running && !leaving && link !== undefined && membership.hurry(link);
+    },
     renewSessions() {
       for (const link of links.values()) link.renew = true;
     },

@@ -8,6 +8,8 @@ import {
   HANDSHAKE_PAUSES,
   HANDSHAKE_PENDING,
   HANDSHAKE_TRIES,
+  HURRIED_PINGS,
+  HURRY_EVERY,
   PUSH_ALL_LIMIT,
   RENEW_AFTER,
   RENEW_GRACE,
@@ -41,7 +43,7 @@ export interface MembershipDeps {
  * Who is there: sessions kept alive and renewed, silence noticed (detection.ts), and the state of each peer as this host sees
  * it. Only transitions become events.
  */
-export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 'late' | 'patience'> {
+export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 'late'> {
   linkOf(peer: PeerId): Link;
   /** Ends every session with a peer and forgets its link. */
   drop(peer: PeerId): void;
@@ -62,6 +64,10 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
   resume(link: Link): void;
   /** Lets an unreachable peer be tried again now. */
   revive(link: Link): void;
+  /** Tries a silent peer once a second, in spite of every pause and of pings that hang. True while the peer answers. */
+  hurry(link: Link): boolean;
+  /** By what the limit of a request to the peer is multiplied. */
+  patience(link: Link): number;
   /** The peer said that it stops. */
   stopped(link: Link): void;
   reportSkew(peer: PeerId, ms: number): void;
@@ -118,6 +124,7 @@ export function createMembership(
     link.heardAt = clock.monotonic();
     link.suspectSince = undefined;
     link.tries = 0;
+    link.refused = false;
     if (link.state !== 'active') {
       const before = link.state;
       link.state = 'active';
@@ -248,6 +255,7 @@ export function createMembership(
       machine,
       (result) => {
         link.shaking = false;
+        link.refused = !result.ok && (!result.failure.retry || result.failure.unknown === true);
         link.attempted ||= !result.ok;
         if (!isPartner(viewOf(link)) && !deps.joining.has(link.peer)) return done();
         if (result.ok) {
@@ -310,6 +318,23 @@ export function createMembership(
     else ping(link, done);
   };
 
+  const hurry: Membership['hurry'] = (link) => {
+    const now = clock.monotonic();
+    if (link.heardAt !== undefined && now - link.heardAt < HURRY_EVERY) return true;
+    if (now - link.hurriedAt < HURRY_EVERY || link.shaking || link.refused) return false;
+    link.hurriedAt = now;
+    if (live(link) === undefined) shake(link, () => {});
+    else if (link.hurriedPings < HURRIED_PINGS) {
+      link.hurriedPings += 1;
+      // Only the regular pings judge the peer.
+      deps.exchange.compare(link, (_, call) => {
+        link.hurriedPings -= 1;
+        if (!call.ok && call.fault === 'no_session') link.hurriedAt = Number.NEGATIVE_INFINITY;
+      });
+    }
+    return false;
+  };
+
   const drop = (peer: PeerId): void => {
     reviewed = undefined;
     links.delete(peer);
@@ -323,6 +348,7 @@ export function createMembership(
     observe,
     establish,
     revive,
+    hurry,
     reportSkew,
     confirmed(link, session) {
       if (session.confirmed) return;
@@ -331,7 +357,8 @@ export function createMembership(
     },
     suspectedBy: detection.suspectedBy,
     late: detection.late,
-    patience: detection.patience,
+    // A hurried ping that hangs must soon make room for the next.
+    patience: (link) => (clock.monotonic() - link.hurriedAt < HURRY_EVERY ? 1 : detection.patience()),
     vouched: detection.vouched,
     resume(link) {
       link.state = 'active';

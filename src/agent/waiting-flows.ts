@@ -1,0 +1,41 @@
+/** Hurries the control plane while flows wait for a link: they need a session with the peer, and its address. */
+import type { PeerId } from '../../events/brand.ts';
+import type { Clock } from '../../events/clock.ts';
+import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import { exitsOf } from '../engines/tproxy/outages.ts';
+import type { GossipService } from '../gossip/gossip.ts';
+import type { Location } from './location.ts';
+
+export interface WaitingFlowsDeps {
+  readonly clock: Pick<Clock, 'after'>;
+  readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
+  readonly gossip: Pick<GossipService, 'hurry'>;
+  readonly location: Pick<Location, 'hurry'>;
+}
+
+/** Between two looks at the engine's counters, ms. The shorter pause holds while flows wait; it adds to their delay. */
+const PAUSE = { idle: 1_000, waiting: 200 };
+
+/** The counters are by service, so every exit of such a service is named. */
+function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
+  const { entries, exits } = engine.configured();
+  const { services } = engine.stats();
+  const waits = (id: string, side: 'entry' | 'exit') => (services[id]?.[side].detail?.suspended ?? 0) > 0;
+  return new Set([
+    ...entries.filter(({ serviceId }) => waits(serviceId, 'entry')).flatMap(exitsOf),
+    ...exits.filter(({ serviceId }) => waits(serviceId, 'exit')).map(({ peerId }) => peerId),
+  ]);
+}
+
+export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFlowsDeps) {
+  let cancel = (): void => {};
+
+  function look(): void {
+    const peers = [...awaitedPeers(engine)] as PeerId[];
+    const answering = peers.filter((peer) => gossip.hurry(peer));
+    if (answering.length > 0) location.hurry();
+    cancel = clock.after(peers.length > 0 ? PAUSE.waiting : PAUSE.idle, look);
+  }
+
+  return { start: look, stop: (): void => cancel() };
+}
