@@ -1,19 +1,7 @@
-/**
- * Whom the log is measured against: the same bytes through bare better-sqlite3, and `@event-driven-io/emmett-sqlite`,
- * which is installed into a directory of its own for the run and is no dependency of the product.
- */
-import { execFileSync } from 'node:child_process';
-import { closeSync, existsSync, fstatSync, fsyncSync, mkdirSync, openSync, writeSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+/** The log's yardstick: the same bytes through bare better-sqlite3. */
+import { closeSync, fstatSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import { CHECKPOINT_PAGES, WAL_BYTES } from '../../events/log/schema.ts';
-
-/** The newest pair of which both halves were published with one version number. */
-const EMMETT_VERSION = '0.38.5';
-const INSTALL_LIMIT_MS = 10 * 60_000;
-const ATTEMPTS = 5;
 
 /** A row of the log but for its position: when, checksum, body, hash, signature. */
 export type BareRow = readonly [number, number, string, string, string];
@@ -56,64 +44,4 @@ export function openBare(path: string): BareTable {
     insertMany: (rows) => insertMany.immediate(rows),
     close: () => db.close(),
   };
-}
-
-export interface EmmettStore {
-  readonly version: string;
-  /** Appends that had to be repeated because the store was in its own way. */
-  readonly busy: number;
-  append(stream: string, data: object): Promise<void>;
-}
-
-interface EmmettModule {
-  getSQLiteEventStore(options: { readonly fileName: string }): {
-    appendToStream(
-      stream: string,
-      events: readonly { readonly type: string; readonly data: object }[],
-    ): Promise<unknown>;
-  };
-}
-
-/** The text says why there is no peer. A second run finds the packages in `directory` and installs nothing. */
-export async function openEmmett(directory: string, path: string): Promise<EmmettStore | string> {
-  try {
-    mkdirSync(directory, { recursive: true });
-    if (!existsSync(join(directory, 'node_modules', '@event-driven-io', 'emmett-sqlite'))) {
-      const packages = ['emmett', 'emmett-sqlite'].map(
-        (name) => `@event-driven-io/${name}@${EMMETT_VERSION}`,
-      );
-      execFileSync(
-        'npm',
-        ['install', '--prefix', directory, '--no-audit', '--no-fund', ...packages, 'sqlite3@5'],
-        {
-          stdio: 'ignore',
-          timeout: INSTALL_LIMIT_MS,
-        },
-      );
-    }
-    const resolved = createRequire(join(directory, 'index.js')).resolve('@event-driven-io/emmett-sqlite');
-    const { getSQLiteEventStore }: EmmettModule = await import(pathToFileURL(resolved).href);
-    const store = getSQLiteEventStore({ fileName: path });
-    let busy = 0;
-    return {
-      version: EMMETT_VERSION,
-      get busy() {
-        return busy;
-      },
-      async append(stream, data) {
-        // It now and then commits while a statement of its own is still open; SQLite answers BUSY and it goes through next time.
-        for (let attempt = 1; ; attempt += 1) {
-          try {
-            await store.appendToStream(stream, [{ type: 'RouteAdded', data }]);
-            return;
-          } catch (error) {
-            if (attempt === ATTEMPTS) throw error;
-            busy += 1;
-          }
-        }
-      },
-    };
-  } catch (error) {
-    return error instanceof Error ? (error.message.split('\n')[0] ?? 'unknown reason') : String(error);
-  }
 }

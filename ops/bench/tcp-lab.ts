@@ -3,14 +3,14 @@
  * tool at both ends. Everything but carriers that are meant to differ uses cubic, as an ordinary host does, whatever the
  * default of the machine that runs the benchmark is.
  */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster, eventually, type TestCluster } from '../../test/e2e/cluster.ts';
 import { compileTool, preloadTool } from '../lab/build-tools.ts';
 import type { LabProcess, LinkOptions } from '../lab/lab.ts';
-import { haproxy, kcptun, nginx, type PeerPlan, shadowsocks } from './tcp-peers.ts';
+import { haproxy, kcptun, type PeerPlan } from './tcp-peers.ts';
 
 /** One address of the server for each transport. */
 const TARGETS = { tcp: '10.91.3.2', kcp: '10.91.3.4' } as const;
@@ -51,12 +51,6 @@ export interface TcpLab {
   readonly contenders: readonly Contender[];
   /** `what` is as loadtool takes it behind address and port. */
   load(contender: Contender, mode: string, ...what: readonly number[]): Promise<Outcome>;
-  /** Sets the bandwidth limit of Arctic's service in Mbit/s, 0 for none, and waits until both agents have applied it. */
-  limit(mbit: number): Promise<void>;
-  /** Bytes that Arctic has written to clients (entry) or servers (exit) so far, and when it said so, in seconds. */
-  delivered(side: 'entry' | 'exit'): Promise<{ readonly bytes: number; readonly at: number }>;
-  /** Event-loop delay of an agent since the last call, 99th percentile, milliseconds. */
-  eventLoopDelay(side: 'entry' | 'exit'): Promise<number>;
   /** Congestion control and kind of the relays that ran, as the agents' metrics and logs tell. */
   readonly arctic: string;
   destroy(): Promise<void>;
@@ -67,8 +61,6 @@ const PEERS = {
   'haproxy-64k': haproxy(65_536),
   'haproxy-bbr': haproxy(),
   kcptun,
-  nginx,
-  shadowsocks,
 } as const;
 
 export type PeerName = keyof typeof PEERS;
@@ -113,18 +105,13 @@ async function addService(cluster: TestCluster, transport: Transport): Promise<s
   return id;
 }
 
-/** `mbit` undefined is whatever limit it has. */
-async function untilApplied(cluster: TestCluster, id: string, mbit?: number): Promise<void> {
+async function untilApplied(cluster: TestCluster, id: string): Promise<void> {
   for (const member of [cluster.member(0), cluster.member(1)]) {
     await eventually('the service is applied', async () => {
       const answer = await member.agent.request('GET', `/v1/services/${id}`, { token: member.token });
       if (answer.status !== 200) return false;
-      const { status, bandwidth_limit_mbps } = answer.json<{
-        status: Record<string, { state: string }>;
-        bandwidth_limit_mbps: number | null;
-      }>();
-      const limited = mbit === undefined || (bandwidth_limit_mbps ?? 0) === mbit;
-      return limited && status['tproxy']?.state === 'applied';
+      const { status } = answer.json<{ status: Record<string, { state: string }> }>();
+      return status['tproxy']?.state === 'applied';
     });
   }
 }
@@ -143,30 +130,30 @@ export async function createTcpLab(
   transports: readonly Transport[] = ['tcp'],
   { threads, program }: Programs = {},
 ): Promise<TcpLab> {
-  const meters = mkdtempSync(join(tmpdir(), 'arctic-loop-meter-'));
-  const [loadtool, preload] = await Promise.all([compileTool('loadtool'), preloadTool('congestion', meters)]);
+  const scratch = mkdtempSync(join(tmpdir(), 'arctic-preload-'));
+  const [loadtool, preload] = await Promise.all([
+    compileTool('loadtool'),
+    preloadTool('congestion', scratch),
+  ]);
   const environment = (congestion: Congestion): Record<string, string> => ({
     LD_PRELOAD: preload,
-    // OpenSSL's own defaults: a host may prefer curves that make the handshakes of HAProxy and nginx thirty times slower.
+    // OpenSSL's own defaults: a host may prefer curves that make the handshakes of HAProxy thirty times slower.
     OPENSSL_CONF: '/dev/null',
     TCP_CC: congestion,
   });
-  const loopMeter = join(meters, 'p99');
   const cluster = await createCluster({
     ...(link === undefined ? {} : { link }),
     ...(program === undefined ? {} : { programOf: async () => program }),
     env: {
       ...(threads === undefined ? {} : { RELAY_THREADS: String(threads) }),
       ...environment('cubic'),
-      NODE_OPTIONS: `--import=${new URL('loop-meter.mjs', import.meta.url).href}`,
-      LOOP_METER: loopMeter,
     },
   });
   const { lab } = cluster;
   const contenders: Contender[] = [];
   const destroy = async (): Promise<void> => {
     await lab.destroy();
-    rmSync(meters, { recursive: true, force: true });
+    rmSync(scratch, { recursive: true, force: true });
   };
 
   async function load(
@@ -233,8 +220,8 @@ export async function createTcpLab(
       contenders.push({ name, address: lan, port: plan.listen, congestion: 'cubic', processes });
     }
 
-    let service = '';
-    for (const transport of transports) service = await addService(cluster, transport);
+    let _service = '';
+    for (const transport of transports) _service = await addService(cluster, transport);
     const agents = cluster.members.map(({ agent }) => agent.process).reverse();
     for (const transport of transports) {
       contenders.push({
@@ -253,35 +240,6 @@ export async function createTcpLab(
       contenders,
       load,
       arctic,
-      async limit(mbit) {
-        const { agent, token } = cluster.member(0);
-        const body = { bandwidth_limit_mbps: mbit };
-        const answer = await agent.request('PUT', `/v1/services/${service}`, { token, body });
-        if (answer.status !== 200) throw new Error(`limit: ${answer.status} ${answer.text}`);
-        await untilApplied(cluster, service, mbit);
-      },
-      async delivered(side) {
-        const { agent, token } = cluster.member(side === 'entry' ? 0 : 1);
-        const answer = await agent.request('GET', '/v1/traffic', { token });
-        const { at, services } = answer.json<{
-          at: string;
-          services: { service_id: string; side: string; bytes_out: number }[];
-        }>();
-        const found = services.find((one) => one.service_id === service && one.side === side);
-        return { bytes: found?.bytes_out ?? 0, at: Date.parse(at) / 1_000 };
-      },
-      async eventLoopDelay(side) {
-        const { agent } = cluster.member(side === 'entry' ? 0 : 1);
-        const { pid } = agent.process;
-        const path = `${loopMeter}.${pid}`;
-        rmSync(path, { force: true });
-        process.kill(pid, 'SIGCONT');
-        for (let tries = 0; !existsSync(path); tries += 1) {
-          if (tries > 200) throw new Error(`${pid} does not tell the delay of its event loop`);
-          await sleep(20);
-        }
-        return Number(readFileSync(path, 'utf8'));
-      },
       destroy,
     };
   } catch (error) {

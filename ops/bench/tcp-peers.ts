@@ -10,15 +10,9 @@ const run = promisify(execFile);
 
 const PACKAGES = {
   '/usr/sbin/haproxy': 'haproxy',
-  '/usr/sbin/nginx': 'nginx-light',
-  '/usr/lib/nginx/modules/ngx_stream_module.so': 'libnginx-mod-stream',
-  '/usr/bin/ss-server': 'shadowsocks-libev',
   '/usr/bin/openssl': 'openssl',
   '/usr/bin/kcptun-server': 'kcptun',
 } as const;
-
-/** Debian starts and enables what it installs; the benchmark wants the programs only. */
-const UNITS = ['haproxy', 'nginx', 'shadowsocks-libev'] as const;
 
 /** Installs what is missing, with apt-get; needs root. Answers the versions of all. */
 export async function installPeers(): Promise<string> {
@@ -26,10 +20,9 @@ export async function installPeers(): Promise<string> {
   if (missing.length > 0) {
     const packages = missing.map(([, name]) => name);
     installPackages(packages);
-    const units = UNITS.filter((unit) => packages.some((name) => name.startsWith(unit)));
-    if (existsSync('/run/systemd/system') && units.length > 0) {
-      await run('systemctl', ['disable', '--now', ...units]);
-    }
+    // Debian starts and enables what it installs; the benchmark wants the program only.
+    if (existsSync('/run/systemd/system') && packages.includes('haproxy'))
+      await run('systemctl', ['disable', '--now', 'haproxy']);
   }
   const { stdout } = await run('dpkg-query', ['-W', ...Object.values(PACKAGES)]);
   return stdout.trim().replaceAll('\t', ' ').replaceAll('\n', ', ');
@@ -106,59 +99,6 @@ listen bench
       start('entry', ['haproxy', '-db', '-f', configuration(lab, 'entry', plan.name, near)]),
     ];
   };
-
-export const nginx: StartPeer = async (lab, plan, start) => {
-  const { chain, bundle } = await certificate(lab);
-  const config = (host: 'entry' | 'exit', server: string): string[] => {
-    const directory = join(lab.host(host).directory, plan.name);
-    const text = `
-load_module /usr/lib/nginx/modules/ngx_stream_module.so;
-user root;
-daemon off;
-worker_processes auto;
-pid ${directory}/pid;
-error_log ${directory}/error.log;
-events { worker_connections 4096; }
-stream {
-  ssl_protocols TLSv1.3;
-  proxy_ssl_protocols TLSv1.3;
-  server {
-${server}
-  }
-}
-`;
-    return ['nginx', '-e', `${directory}/error.log`, '-c', configuration(lab, host, plan.name, text)];
-  };
-  const far = `
-    listen ${plan.exit}:${plan.carrier} ssl;
-    ssl_certificate ${bundle};
-    ssl_certificate_key ${bundle};
-    proxy_pass ${plan.target};`;
-  const near = `
-    listen ${plan.entry}:${plan.listen};
-    proxy_pass ${plan.exit}:${plan.carrier};
-    proxy_ssl on;
-    proxy_ssl_verify on;
-    proxy_ssl_name exit;
-    proxy_ssl_trusted_certificate ${chain};`;
-  return [start('exit', config('exit', far)), start('entry', config('entry', near))];
-};
-
-/** ss-tunnel is ss-redir without the firewall's redirection: one fixed destination, the same data path. */
-export const shadowsocks: StartPeer = async (_lab, plan, start) => {
-  const common = ['-k', 'benchmark', '-m', 'aes-256-gcm', '--no-delay', '-t', '60'];
-  const server = ['-s', plan.exit, '-p', String(plan.carrier)];
-  return [
-    start('exit', ['ss-server', ...server, ...common]),
-    start('entry', [
-      'ss-tunnel',
-      ...server,
-      ...common,
-      ...['-b', plan.entry, '-l', String(plan.listen)],
-      ...['-L', plan.target],
-    ]),
-  ];
-};
 
 /** Its usual tuning for lossy lines: mode `fast2`, ten data to three parity shards, AES, windows that fill 200 Mbit/s. */
 export const kcptun: StartPeer = async (_lab, plan, start) => {

@@ -1,12 +1,12 @@
 /**
  * The TCP engine beside what a user would pick instead, on a clean link and on emulated long, lossy ones, interleaved in
- * one lab each. Prints Markdown: medians, raw values in the order they were measured, Arctic's ratios and their bars.
+ * one lab each. Prints Markdown: medians, raw values in the order they were measured, and Arctic's ratios.
  *
- *   node --import=tsx ops/bench/tcp.ts [--quick] [--rounds=3] [--rows=clean/1-flow,100ms-1] [--by=haproxy,nginx]
+ *   node --import=tsx ops/bench/tcp.ts [--quick] [--rounds=3] [--rows=clean/1-flow,100ms-1] [--by=haproxy,kcptun]
  *   node --import=tsx ops/bench/tcp.ts --list
  *
  * A row is a link, or a link and a work; `--list` prints them. A ratio is the median of the
- * ratios of the rounds. Needs root. Installs haproxy, nginx, shadowsocks-libev and kcptun with apt-get when they are missing.
+ * ratios of the rounds. Needs root. Installs haproxy and kcptun with apt-get when they are missing.
  * Absolute values mean nothing on a shared machine.
  */
 import './lab-programs.ts';
@@ -60,17 +60,6 @@ function shown(measure: Measure, outcomes: readonly Outcome[]): string {
   return `${median(raw).toFixed(measure.digits)} | ${list}${failed === 0 ? '' : ` (${failed} errors)`}`;
 }
 
-function verdict(measure: Measure, contender: string, ratio: number): string {
-  const bar = measure.bars[contender];
-  if (bar === undefined) return '';
-  const met = measure.better === 'more' ? ratio >= bar : ratio <= bar;
-  return `${measure.better === 'more' ? '>=' : '<='} ${bar} ${met ? 'met' : 'missed'}`;
-}
-
-function ownVerdict({ least }: Measure, figure: number): string {
-  return least === undefined ? '' : `>= ${least} ${figure >= least ? 'met' : 'missed'}`;
-}
-
 const read = (measure: Measure, outcome: Outcome | undefined): number =>
   outcome === undefined ? Number.NaN : measure.read(outcome);
 
@@ -79,10 +68,7 @@ function printMeasure(work: Work, measure: Measure, results: ReadonlyMap<string,
   for (const [contender, outcomes] of results) {
     if (measure.proxiesOnly === true && contender.startsWith('direct')) continue;
     const ratio = median(ours.map((own, round) => own / read(measure, outcomes[round])));
-    const compared =
-      contender === 'arctic'
-        ? `| ${ownVerdict(measure, median(ours))}`
-        : `${ratio.toFixed(2)} | ${verdict(measure, contender, ratio)}`;
+    const compared = contender === 'arctic' ? '' : ratio.toFixed(2);
     const label = `${work.name}: ${measure.name}${measure.unit === '' ? '' : `, ${measure.unit}`}`;
     console.log(`| ${label} | ${contender} | ${shown(measure, outcomes)} | ${compared} |`);
   }
@@ -109,7 +95,7 @@ async function play(scene: Scene): Promise<void> {
     console.log(
       `Arctic's ${lab.arctic}; ${ROUNDS} rounds; load average ${loadavg()[0]?.toFixed(1)} at the end.\n`,
     );
-    console.log('| work | by | median | raw | Arctic to it | bar |\n|---|---|---|---|---|---|');
+    console.log('| work | by | median | raw | Arctic to it |\n|---|---|---|---|---|');
     for (const [work, of] of results) {
       for (const measure of work.measures) printMeasure(work, measure, of);
     }

@@ -47,9 +47,6 @@ if (!(SHARE >= LEAST_SHARE && SHARE <= 1)) throw new Error(`--share takes a numb
 const TUNNEL_SHARE = Math.max(LEAST_SHARE, Math.round(SHARE * 300) / 1_000);
 const PEERS = (['haproxy', 'haproxy-64k'] as const).filter((name) => options.by.split(',').includes(name));
 
-/** Least throughput by number of threads, as a multiple of one thread's. */
-const SCALING_BARS: Readonly<Record<number, number>> = { 4: 3.5, 8: 6 };
-const HAPROXY_BAR = 1.8;
 /** UDP payload through the tunnel. */
 const PACKET_BYTES = 1_372;
 
@@ -84,10 +81,9 @@ function printHead(title: string, ...columns: readonly string[]): void {
 }
 
 /** The median of the ratios of the rounds. */
-function ratio(own: readonly number[], other: readonly number[], bar?: number): string {
+function ratio(own: readonly number[], other: readonly number[]): string {
   if (other.length === 0) return '';
-  const value = median(own.map((one, round) => one / (other[round] ?? Number.NaN)));
-  return `${value.toFixed(2)}${bar === undefined ? '' : ` (>= ${bar} ${value >= bar ? 'met' : 'missed'})`}`;
+  return median(own.map((one, round) => one / (other[round] ?? Number.NaN))).toFixed(2);
 }
 
 async function relays(count: number, emulated: boolean): Promise<Candidate[]> {
@@ -189,10 +185,8 @@ async function compare(
       count,
       name,
       spread(own, 0),
-      ratio(own, rates(name, 1), emulated && name === 'arctic' ? SCALING_BARS[count] : undefined),
-      name.startsWith('haproxy')
-        ? ratio(rates('arctic', count), own, emulated ? HAPROXY_BAR : undefined)
-        : '',
+      ratio(own, rates(name, 1)),
+      name.startsWith('haproxy') ? ratio(rates('arctic', count), own) : '',
       spread(
         samples.map(({ cores, mbit }) => sum(cores) / (mbit / 8_000)),
         2,
@@ -205,7 +199,7 @@ async function compare(
 /** The works of `tcp.ts` on a clean link. */
 async function besideRelease(): Promise<void> {
   const labs = [];
-  for (const programs of [{ program: await releaseCommand('1.4.0') }, { threads: 1 }]) {
+  for (const programs of [{ program: await releaseCommand('1.5.0'), threads: 1 }, { threads: 1 }]) {
     const lab = await createTcpLab([], undefined, ['tcp'], programs);
     teardowns.push(lab.destroy);
     labs.push(lab);

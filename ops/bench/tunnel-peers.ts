@@ -18,10 +18,6 @@ const PACKAGES = {
   '/usr/bin/wg': 'wireguard-tools',
   '/usr/bin/wireguard-go': 'wireguard-go',
   '/usr/bin/nebula': 'nebula',
-  '/usr/sbin/openvpn': 'openvpn',
-  '/usr/bin/openssl': 'openssl',
-  '/usr/sbin/tincd': 'tinc',
-  '/usr/bin/fastd': 'fastd',
 } as const;
 
 /** Installs what is missing, with apt-get; needs root. Answers the versions of all. */
@@ -32,6 +28,10 @@ export async function installPeers(): Promise<string> {
     installPackages(packages);
   }
   const { stdout } = await run('dpkg-query', ['-W', ...Object.values(PACKAGES)]);
+  if (/^wireguard-go\t0\.0\.2022/m.test(stdout))
+    process.stderr.write(
+      "This wireguard-go lacks segmentation offload. For a fair comparison, install that of Debian's backports.\n",
+    );
   return stdout.trim().replaceAll('\t', ' ').replaceAll('\n', ', ');
 }
 
@@ -59,8 +59,6 @@ export interface Contender {
   readonly pids: readonly number[];
   /** The far end's address on the bare wire below the tunnel, where it can be reached. */
   readonly wire?: string;
-  /** 99th percentile of the event loop delay, ms, of the worse end since the last call. */
-  readonly loopDelay?: () => Promise<number>;
 }
 
 type StartPeer = (pair: Pair) => Promise<Contender>;
@@ -162,111 +160,9 @@ firewall:
   return contender(pair, 'nebula', '10.79.0.2', pids);
 };
 
-const openvpn: StartPeer = async (pair) => {
-  const { directory } = pair;
-  const prints: string[] = [];
-  for (const { label } of ends(pair)) {
-    const out = ['-keyout', `${directory}/${label}.key`, '-out', `${directory}/${label}.crt`];
-    const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=${label}`;
-    await run('openssl', [...request.split(' '), ...out]);
-    const print = ['x509', '-in', `${directory}/${label}.crt`, '-noout', '-sha256', '-fingerprint'];
-    prints.push((await run('openssl', print)).stdout.trim().split('=')[1] ?? '');
-  }
-  const pids: number[] = [];
-  for (const [index, { own, other, number, label }] of ends(pair).entries()) {
-    const config = file(
-      directory,
-      `${label}.conf`,
-      `
-dev ovpn${number}
-dev-type tun
-proto udp
-local ${own.outside}
-remote ${other.outside}
-port 1194
-ifconfig 10.80.0.${number} 10.80.0.${3 - number}
-tun-mtu ${MTU}
-mssfix 0
-data-ciphers AES-256-GCM
-${number === 1 ? 'tls-client' : 'tls-server\ndh none'}
-cert ${directory}/${label}.crt
-key ${directory}/${label}.key
-peer-fingerprint "${prints[1 - index]}"
-disable-dco
-verb 2
-`,
-    );
-    pids.push(start(pair, own, label, ['openvpn', '--config', config]));
-  }
-  return contender(pair, 'openvpn', '10.80.0.2', pids);
-};
-
-const tinc: StartPeer = async (pair) => {
-  const pids: number[] = [];
-  const folder = (label: string) => join(pair.directory, label);
-  const host = (one: { readonly own: End; readonly number: number }): string =>
-    `Address = ${one.own.outside}\nPort = 655\nSubnet = 10.81.0.${one.number}/32\n`;
-  for (const one of ends(pair)) {
-    const { number, label } = one;
-    const other = number === 1 ? 'b' : 'a';
-    file(
-      folder(label),
-      'tinc.conf',
-      `Name = ${label}\nConnectTo = ${other}\nInterface = tinc${number}\nDeviceType = tun\n`,
-    );
-    file(folder(label), `hosts/${label}`, host(one));
-    await run('sh', ['-c', `tincd -c ${folder(label)} -K2048 </dev/null`]);
-  }
-  for (const { own, number, label } of ends(pair)) {
-    const other = number === 1 ? 'b' : 'a';
-    await run('cp', [join(folder(other), 'hosts', other), join(folder(label), 'hosts', other)]);
-    const pidfile = `--pidfile=${folder(label)}/pid`;
-    pids.push(start(pair, own, label, ['tincd', '-c', folder(label), '-D', '-d1', pidfile]));
-    await device(own, `tinc${number}`);
-    await address(own, `tinc${number}`, `10.81.0.${number}/24`);
-  }
-  return contender(pair, 'tinc', '10.81.0.2', pids);
-};
-
-const fastd: StartPeer = async (pair) => {
-  const keys = await Promise.all(
-    ends(pair).map(async () => {
-      const { stdout } = await run('fastd', ['--generate-key', '--machine-readable']);
-      const secret = stdout.trim();
-      const path = file(pair.directory, `key-${secret.slice(0, 8)}`, `secret "${secret}";\n`);
-      const shown = await run('fastd', ['--show-key', '--machine-readable', '-c', path]);
-      return { secret, open: shown.stdout.trim() };
-    }),
-  );
-  const pids: number[] = [];
-  for (const [index, { own, other, number, label }] of ends(pair).entries()) {
-    const config = file(
-      pair.directory,
-      `${label}.conf`,
-      `
-interface "fastd${number}";
-mode tun;
-mtu ${MTU};
-method "salsa2012+umac";
-bind ${own.outside}:10000;
-secret "${keys[index]?.secret}";
-log level warn;
-peer "other" { key "${keys[1 - index]?.open}"; remote ${other.outside}:10000; }
-`,
-    );
-    pids.push(start(pair, own, label, ['fastd', '-c', config]));
-    await device(own, `fastd${number}`);
-    await address(own, `fastd${number}`, `10.82.0.${number}/24`);
-  }
-  return contender(pair, 'fastd', '10.82.0.2', pids);
-};
-
 export const PEERS: Readonly<Record<string, StartPeer>> = {
   'wireguard-go': wireguardGo,
   nebula,
-  openvpn,
-  tinc,
-  fastd,
 };
 
 /** Waits until pings come through. Throws when none does within half a minute. */

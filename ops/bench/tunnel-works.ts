@@ -1,11 +1,10 @@
-/** What the tunnel's benchmark runs between two namespaces, and the bars each figure has to meet. */
+/** What the tunnel's benchmark runs between two namespaces. */
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { Netns } from '../../test/kernel/netns.ts';
 import { requirePrograms } from '../lab/packages.ts';
-import { startIdleLoop } from './idle-loop.ts';
 import type { Contender } from './tunnel-peers.ts';
 
 const run = promisify(execFile);
@@ -20,20 +19,12 @@ export interface Measure {
   readonly figure: string;
   readonly unit: string;
   readonly digits: number;
-  /** Whether Arctic's ratio to another shall be at least or at most the bar; by contender, per AEAD of ours. */
-  readonly better: 'more' | 'less';
-  readonly bars: {
-    readonly arctic: Readonly<Record<string, number>>;
-    readonly 'arctic-aegis'?: Readonly<Record<string, number>>;
-  };
-  /** What our own figure has to reach, whoever else was measured. */
-  readonly own?: number;
 }
 
 export interface Work {
   readonly name: string;
   /** All works of a part, three rounds of 3 s, take at most seven minutes. */
-  readonly part: 'throughput' | 'latency' | 'loss' | 'ordinary' | 'overload';
+  readonly part: 'throughput' | 'latency' | 'loss';
   /** All when undefined. */
   readonly contenders?: readonly string[];
   readonly run: (contender: Contender, tool: string, seconds: number) => Promise<Outcome>;
@@ -41,7 +32,7 @@ export interface Work {
 }
 
 /** User and system time of a process with all its threads, s. */
-export function cpuSeconds(pids: readonly number[]): number {
+function cpuSeconds(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) {
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
@@ -60,7 +51,7 @@ interface IperfEnd {
   };
 }
 
-export async function iperf(
+async function iperf(
   { from, address }: Contender,
   seconds: number,
   ...args: string[]
@@ -93,14 +84,14 @@ export const flood = async (
   return (await inside(from, argv)) as Flood;
 };
 
-export interface Echo {
+interface Echo {
   readonly sent: number;
   readonly received: number;
   readonly p50_us: number;
   readonly p99_us: number;
 }
 
-export const echo = async (
+const echo = async (
   { from, address }: Contender,
   tool: string,
   seconds: number,
@@ -131,23 +122,6 @@ async function lossFreeRate(contender: Contender, tool: string, bytes: number): 
   return low;
 }
 
-/** As `lossFreeRate`, with iperf3 as the sender and its default socket buffers: what its own two ends take counts too. */
-async function ordinaryLossFreeRate(contender: Contender, bytes: number): Promise<number> {
-  const size = ['-u', '-l', String(bytes)];
-  const sum = async (bits: string): Promise<IperfEnd['end']['sum']> =>
-    (await iperf(contender, 1, ...size, '-b', bits)).sum;
-  const most = await sum('0');
-  let low = 0;
-  let high = (most.packets - most.lost_packets) * 1.2;
-  for (let step = 0; step < 6; step += 1) {
-    const middle = (low + high) / 2;
-    const { lost_packets, packets } = await sum(String(Math.round(middle * bytes * 8)));
-    if (lost_packets <= 0.005 * packets) low = middle;
-    else high = middle;
-  }
-  return low;
-}
-
 /** Ordinary `iperf3 -u`, default socket buffers, at `rate` packets a second, there and over the bare wire: percent lost. */
 async function ordinaryLoss(
   contender: Contender,
@@ -166,10 +140,10 @@ async function ordinaryLoss(
 }
 
 const ORDINARY_LOSS: readonly Measure[] = [
-  { figure: 'loss', unit: '%', digits: 3, better: 'less', bars: { arctic: {} } },
-  { figure: 'wire', unit: '%', digits: 3, better: 'less', bars: { arctic: {} } },
-  { figure: 'excess', unit: '%', digits: 3, better: 'less', bars: { arctic: {} }, own: 0.1 },
-  { figure: 'rate', unit: 'kpps', digits: 0, better: 'more', bars: { arctic: {} } },
+  { figure: 'loss', unit: '%', digits: 3 },
+  { figure: 'wire', unit: '%', digits: 3 },
+  { figure: 'excess', unit: '%', digits: 3 },
+  { figure: 'rate', unit: 'kpps', digits: 0 },
 ];
 
 const packetsPerSecond =
@@ -179,37 +153,6 @@ const packetsPerSecond =
     return { kpps: delivered / 1000, offered: offered / 1000, delay: p50_us };
   };
 
-const residentMebibytes = (pids: readonly number[]): number =>
-  pids.reduce((sum, pid) => {
-    const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-    return sum + Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
-  }, 0);
-
-/** From just below what comes through to three times as much: the least delivered past it, and the memory both ends took. */
-async function overload(contender: Contender, tool: string, seconds: number): Promise<Outcome> {
-  const before = residentMebibytes(contender.pids);
-  const most = (await flood(contender, tool, 1372, seconds)).delivered;
-  const rates: number[] = [];
-  for (const times of [0.9, 1.2, 1.6, 2.2, 3])
-    rates.push((await flood(contender, tool, 1372, seconds, most * times)).delivered);
-  const memory = residentMebibytes(contender.pids) - before;
-  return { kept: Math.min(...rates.slice(1)) / (rates[0] ?? Number.NaN), memory };
-}
-
-/** The event loops of both ends beside that of an idle process, while TCP fills the tunnel. */
-async function loopUnderLoad(contender: Contender, _tool: string, seconds: number): Promise<Outcome> {
-  const idle = await startIdleLoop();
-  try {
-    await Promise.all([idle.take(), contender.loopDelay?.()]);
-    await iperf(contender, seconds);
-    const [beside, ours] = await Promise.all([idle.take(), contender.loopDelay?.()]);
-    return { ours: ours ?? Number.NaN, idle: beside, ratio: (ours ?? Number.NaN) / beside };
-  } finally {
-    idle.stop();
-  }
-}
-
-const WIREGUARD = 'wireguard-go';
 export const OURS = ['arctic', 'arctic-aegis'] as const;
 
 export const WORKS: readonly Work[] = [
@@ -224,55 +167,15 @@ export const WORKS: readonly Work[] = [
       return { throughput: (sum_received?.bits_per_second ?? 0) / 1e9, cpu: cpu / (bytes / 1e9) };
     },
     measures: [
-      {
-        figure: 'throughput',
-        unit: 'Gbit/s',
-        digits: 2,
-        better: 'more',
-        bars: {
-          arctic: { [WIREGUARD]: 8, nebula: 4.5, openvpn: 6, tinc: 7, fastd: 7, veth: 0.25 },
-          'arctic-aegis': { [WIREGUARD]: 12, nebula: 7, openvpn: 9, tinc: 10, fastd: 10, veth: 0.4 },
-        },
-      },
-      {
-        figure: 'cpu',
-        unit: 's/GB',
-        digits: 2,
-        better: 'less',
-        bars: { arctic: { [WIREGUARD]: 0.12, nebula: 0.2, openvpn: 0.2, tinc: 0.15, fastd: 0.15 } },
-      },
+      { figure: 'throughput', unit: 'Gbit/s', digits: 2 },
+      { figure: 'cpu', unit: 's/GB', digits: 2 },
     ],
   },
   {
     name: '64 B',
     part: 'throughput',
     run: packetsPerSecond(64),
-    measures: [
-      {
-        figure: 'kpps',
-        unit: 'kpps',
-        digits: 0,
-        better: 'more',
-        bars: { arctic: { [WIREGUARD]: 5, nebula: 3, openvpn: 4.5, tinc: 4, fastd: 4, veth: 0.9 } },
-      },
-    ],
-  },
-  {
-    name: '1372 B',
-    part: 'throughput',
-    run: packetsPerSecond(1372),
-    measures: [
-      {
-        figure: 'kpps',
-        unit: 'kpps',
-        digits: 0,
-        better: 'more',
-        bars: {
-          arctic: { [WIREGUARD]: 4, nebula: 2, openvpn: 4, tinc: 3.5, fastd: 3.5, veth: 0.65 },
-          'arctic-aegis': { [WIREGUARD]: 6, nebula: 3, openvpn: 6, tinc: 4.5, fastd: 4.5, veth: 0.85 },
-        },
-      },
-    ],
+    measures: [{ figure: 'kpps', unit: 'kpps', digits: 0 }],
   },
   {
     name: 'round trip at rest',
@@ -281,15 +184,7 @@ export const WORKS: readonly Work[] = [
       const { p50_us, p99_us } = await echo(contender, tool, seconds, 1_000);
       return { p50: p50_us, p99: p99_us };
     },
-    measures: [
-      {
-        figure: 'p50',
-        unit: 'us',
-        digits: 0,
-        better: 'less',
-        bars: { arctic: { nebula: 1.1, openvpn: 1.1, tinc: 1.1, fastd: 1.1 } },
-      },
-    ],
+    measures: [{ figure: 'p50', unit: 'us', digits: 0 }],
   },
   {
     name: 'round trip under TCP load',
@@ -301,8 +196,8 @@ export const WORKS: readonly Work[] = [
       return { p50: p50_us, p99: p99_us };
     },
     measures: [
-      { figure: 'p99', unit: 'us', digits: 0, better: 'less', bars: { arctic: { nebula: 0.5 } } },
-      { figure: 'p50', unit: 'us', digits: 0, better: 'less', bars: { arctic: {} } },
+      { figure: 'p99', unit: 'us', digits: 0 },
+      { figure: 'p50', unit: 'us', digits: 0 },
     ],
   },
   ...[64, 1372].map(
@@ -315,55 +210,4 @@ export const WORKS: readonly Work[] = [
       measures: ORDINARY_LOSS,
     }),
   ),
-  ...[64, 1372].map(
-    (bytes): Work => ({
-      name: `iperf3 -u ${bytes} B at half of its own`,
-      part: 'ordinary',
-      contenders: OURS,
-      run: async (contender, _tool, seconds) =>
-        ordinaryLoss(contender, bytes, seconds, (await ordinaryLossFreeRate(contender, bytes)) / 2),
-      measures: ORDINARY_LOSS,
-    }),
-  ),
-  // Rates at which iperf3's two ends leave the tunnel half of two cores.
-  ...[
-    { bytes: 64, rate: 58_600 },
-    { bytes: 1372, rate: 27_300 },
-  ].map(
-    ({ bytes, rate }): Work => ({
-      name: `iperf3 -u ${bytes} B at ${rate}`,
-      part: 'ordinary',
-      contenders: OURS,
-      run: (contender, _tool, seconds) => ordinaryLoss(contender, bytes, seconds, rate),
-      measures: ORDINARY_LOSS,
-    }),
-  ),
-  {
-    name: 'overload 1372 B',
-    part: 'overload',
-    contenders: ['veth', ...OURS, WIREGUARD],
-    run: overload,
-    measures: [
-      {
-        figure: 'kept',
-        unit: 'of what came before',
-        digits: 2,
-        better: 'more',
-        bars: { arctic: {} },
-        own: 0.95,
-      },
-      { figure: 'memory', unit: 'MiB', digits: 1, better: 'less', bars: { arctic: {} }, own: 32 },
-    ],
-  },
-  {
-    name: 'event loop under TCP load',
-    part: 'loss',
-    contenders: OURS,
-    run: loopUnderLoad,
-    measures: [
-      { figure: 'ours', unit: 'ms, p99', digits: 2, better: 'less', bars: { arctic: {} } },
-      { figure: 'idle', unit: 'ms, p99', digits: 2, better: 'less', bars: { arctic: {} } },
-      { figure: 'ratio', unit: 'to idle', digits: 2, better: 'less', bars: { arctic: {} }, own: 1.5 },
-    ],
-  },
 ];

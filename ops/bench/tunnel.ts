@@ -1,14 +1,14 @@
 /**
  * The IP tunnel beside what a user would pick instead and the bare wire, between network namespaces of one machine. Every round
- * visits every candidate with every work; prints Markdown: medians, raw values in the order they were measured, Arctic's ratios
- * (medians of the ratios of a round) and their bars.
+ * visits every candidate with every work; prints Markdown: medians, raw values in the order they were measured, and Arctic's
+ * ratios (medians of the ratios of a round).
  *
  *   node --import=tsx ops/bench/tunnel.ts [--quick] [--rounds=3] [--seconds=3] [--part=throughput] [--only=tcp,64 B]
  *     [--by=arctic,nebula]
  *
- * The parts are throughput, latency, loss, ordinary and overload; each takes at most seven minutes.
+ * The parts are throughput, latency and loss; each takes at most seven minutes.
  *
- * Needs root. Installs iperf3, wireguard-go, Nebula, OpenVPN, tinc and fastd with apt-get when they are missing.
+ * Needs root. Installs iperf3, wireguard-go and Nebula with apt-get when they are missing.
  */
 import './lab-programs.ts';
 import type { ChildProcess } from 'node:child_process';
@@ -68,14 +68,8 @@ async function contenders(tool: string): Promise<readonly Contender[]> {
     if (!chosen(options.by, name)) continue;
     const lab = await makeLab(onEnd, { aegis: { a: name === 'arctic-aegis', b: true } });
     const pids = [lab.hosts.a.child.pid ?? 0, lab.hosts.b.child.pid ?? 0];
-    const loopDelay = async (): Promise<number> => {
-      const both = await Promise.all(
-        [lab.hosts.a, lab.hosts.b].map((host) => host.call({ verb: 'loopDelay' })),
-      );
-      return Math.max(...both.map(Number));
-    };
     const { a: from, b: to } = lab.spaces;
-    made.push({ name, from, to, address: INSIDE.b.v4, pids, wire: '10.9.0.2', loopDelay });
+    made.push({ name, from, to, address: INSIDE.b.v4, pids, wire: '10.9.0.2' });
     children.push(...serveLoad(lab.spaces.b, tool));
   }
   for (const [name, start] of Object.entries(PEERS)) {
@@ -106,30 +100,14 @@ function ratio(measure: Measure, results: Results, ours: string, other: string):
   return median(own.map((value, round) => value / (theirs[round] ?? Number.NaN)));
 }
 
-function verdict(measure: Measure, ours: (typeof OURS)[number], other: string, value: number): string {
-  const bar = (measure.bars[ours] ?? measure.bars.arctic)[other];
-  if (bar === undefined) return '';
-  const met = measure.better === 'more' ? value >= bar : value <= bar;
-  return `${measure.better === 'more' ? '>=' : '<='} ${bar} ${met ? 'met' : 'missed'}`;
-}
-
-function ownVerdict({ better, own }: Measure, value: number): string {
-  if (own === undefined) return '';
-  const met = better === 'more' ? value >= own : value <= own;
-  return `${better === 'more' ? '>=' : '<='} ${own} ${met ? 'met' : 'missed'}`;
-}
-
 function print(work: Work, results: Results): void {
   for (const measure of work.measures)
     for (const [name, outcomes] of results) {
       if (measure.figure === 'cpu' && name === 'veth') continue;
       const raw = figures(measure, outcomes);
-      const compared = OURS.filter((ours) => results.has(ours)).map((ours) => {
-        if (OURS.some((one) => one === name))
-          return name === ours ? ` | ${ownVerdict(measure, median(raw))}` : ' | ';
-        const value = ratio(measure, results, ours, name);
-        return `${value.toFixed(2)} | ${verdict(measure, ours, name, value)}`;
-      });
+      const compared = OURS.filter((ours) => results.has(ours)).map((ours) =>
+        OURS.some((one) => one === name) ? '' : ratio(measure, results, ours, name).toFixed(2),
+      );
       const list = raw.map((value) => value.toFixed(measure.digits)).join(' ');
       const label = `${work.name}: ${measure.figure}, ${measure.unit}`;
       console.log(`| ${[label, name, median(raw).toFixed(measure.digits), list, ...compared].join(' | ')} |`);
@@ -150,8 +128,8 @@ async function play(all: readonly Contender[], tool: string): Promise<void> {
       }
   const ours = OURS.filter((name) => all.some((one) => one.name === name));
   console.log(`\n${ROUNDS} rounds of ${SECONDS} s; load average ${loadavg()[0]?.toFixed(1)} at the end.\n`);
-  console.log(`| work | by | median | raw | ${ours.map((name) => `${name} to it | bar`).join(' | ')} |`);
-  console.log(`|---|---|---|---|${ours.map(() => '---|---|').join('')}`);
+  console.log(`| work | by | median | raw | ${ours.map((name) => `${name} to it`).join(' | ')} |`);
+  console.log(`|---|---|---|---|${ours.map(() => '---|').join('')}`);
   for (const [work, of] of results) print(work, of);
 }
 

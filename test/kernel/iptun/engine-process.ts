@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { ServiceId } from '../../../events/brand.ts';
 import { systemClock } from '../../../events/clock.ts';
-import { watchLoop } from '../../../ops/bench/idle-loop.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { TunnelConfig, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
 import { createTunnelEngine } from '../../../src/engines/iptun/engine.ts';
@@ -36,8 +35,6 @@ export type HostCall =
   | { readonly verb: 'denyUdpFrames' }
   | { readonly verb: 'devices' }
   | { readonly verb: 'usage' }
-  /** 99th percentile of the event loop delay since the last call, ms; the first begins. */
-  | { readonly verb: 'loopDelay' }
   /** One pass of the reconciler, answered with what differed. */
   | {
       readonly verb: 'reconcile';
@@ -56,8 +53,6 @@ export interface HostReply {
   readonly error?: string;
 }
 
-// From the first question on: the timer that measures costs an idle process something.
-let takeLoopDelay: (() => number) | undefined;
 const addon = loadAddon();
 const kernel = createKernel({ addon });
 const sessions = new Map<
@@ -166,9 +161,6 @@ async function answer(call: HostCall): Promise<unknown> {
     }
     case 'devices':
       return [...(engine?.devices() ?? [])];
-    case 'loopDelay':
-      takeLoopDelay ??= watchLoop();
-      return takeLoopDelay();
     case 'usage':
       return process.resourceUsage();
     case 'reconcile': {
