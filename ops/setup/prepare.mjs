@@ -2,7 +2,7 @@
 // npm runs two more modes: `bundle` before it packs, and `binaries` on the host that installs the packed result.
 // Plain JavaScript on Node built-ins only, because node_modules may not exist yet. Each step first looks whether it is
 // needed, so a second run does nothing and takes a fraction of a second. Nothing depends on install scripts.
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join, relative, sep } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describeCommit } from './commit.mjs';
 import { gypEnvironment } from './node-headers.mjs';
@@ -28,6 +28,7 @@ import { findProgram, installPrograms, missingPrograms, PROGRAMS_OF_MODE, system
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const SCRATCH = join(ROOT, '.lab');
 const LOG = join(SCRATCH, 'prepare.log');
+const NATIVE_LOG = join(SCRATCH, 'prepare-add-ons.log');
 const MODULES = join(ROOT, 'node_modules');
 const NATIVE = join(ROOT, 'src', 'native');
 const ADDONS = ['arctic_native.node', 'arctic_relay.node'].map((name) =>
@@ -43,44 +44,48 @@ const OFFLINE_TIMEOUT_MS = 35_000;
 
 const MODES = Object.keys(PROGRAMS_OF_MODE);
 const WHOLE_BUILD = ['build', 'test', 'demo'];
+// SQLite compiles at -O1 in a fraction of the time of its own -O3. `build` and the packages keep -O3.
+const QUICK_SQLITE = ['test', 'demo'];
 
 function say(text) {
   process.stderr.write(`prepare: ${text}\n`);
 }
 
 /** Runs a program with its output in the log; on failure the end of the log is part of the error. */
-function run(program, argv, options = {}) {
+async function run(program, argv, { logFile = LOG, ...options } = {}) {
   mkdirSync(SCRATCH, { recursive: true });
-  const log = openSync(LOG, 'w');
-  const { status, signal, error } = spawnSync(program, argv, {
+  const log = openSync(logFile, 'w');
+  const child = spawn(program, argv, {
     cwd: ROOT,
     env: { ...process.env, PATH: systemPath() },
     ...options,
     stdio: ['ignore', log, log],
   });
   closeSync(log);
+  const { status, signal, error } = await new Promise((resolve) => {
+    child.on('error', (error) => resolve({ error }));
+    child.on('exit', (status, signal) => resolve({ status, signal }));
+  });
   if (status === 0) return;
   const cause = error?.message ?? (signal === null ? `exit code ${status}` : `signal ${signal}`);
-  const tail = readFileSync(LOG, 'utf8').trimEnd().split('\n').slice(-25).join('\n');
+  const tail = readFileSync(logFile, 'utf8').trimEnd().split('\n').slice(-25).join('\n');
   throw new Error(
-    `${program} ${argv.join(' ')} failed (${cause}); the end of ${relative(ROOT, LOG)}:\n${tail}`,
+    `${program} ${argv.join(' ')} failed (${cause}); the end of ${relative(ROOT, logFile)}:\n${tail}`,
   );
 }
 
-/** Files below the directories whose name the pattern matches, sorted, without build output. */
+/** Files below the directories whose name the pattern matches, sorted. Skips build output, which a compiler may be changing. */
 function filesBelow(directories, pattern) {
-  const found = [];
-  for (const directory of directories) {
-    if (!existsSync(join(ROOT, directory))) continue;
-    for (const entry of readdirSync(join(ROOT, directory), { recursive: true, withFileTypes: true })) {
-      const path = join(entry.parentPath ?? entry.path, entry.name);
-      const generated = relative(ROOT, path)
-        .split(sep)
-        .some((part) => part === 'build' || part === 'node_modules');
-      if (entry.isFile() && pattern.test(entry.name) && !generated) found.push(path);
-    }
-  }
-  return found.sort();
+  return directories
+    .filter((directory) => existsSync(join(ROOT, directory)))
+    .flatMap((directory) =>
+      readdirSync(join(ROOT, directory), { withFileTypes: true }).flatMap((entry) => {
+        if (entry.name === 'build' || entry.name === 'node_modules') return [];
+        if (entry.isDirectory()) return filesBelow([join(directory, entry.name)], pattern);
+        return entry.isFile() && pattern.test(entry.name) ? [join(ROOT, directory, entry.name)] : [];
+      }),
+    )
+    .sort();
 }
 
 function digestOf(files, ...also) {
@@ -144,11 +149,11 @@ function registryAnswers() {
   return status === 0 || /code E4\d\d/.test(stderr);
 }
 
-function installModules() {
+async function installModules() {
   if (registryAnswers()) return npmInstall(['--fetch-retries=1', `--fetch-timeout=${NETWORK_TIMEOUT_MS}`]);
   say("the npm registry does not answer; trying npm's cache");
   try {
-    npmInstall(['--offline'], { timeout: OFFLINE_TIMEOUT_MS, killSignal: 'SIGKILL' });
+    await npmInstall(['--offline'], { timeout: OFFLINE_TIMEOUT_MS, killSignal: 'SIGKILL' });
   } catch {
     throw new Error(
       "cannot install node_modules: the npm registry is out of reach, and installing from npm's cache failed. " +
@@ -157,19 +162,19 @@ function installModules() {
   }
 }
 
-function npmInstall(more, limits = {}) {
+async function npmInstall(more, limits = {}) {
   // An outer npm passes its own flags on in the environment.
   const own = ['--global=false', '--dry-run=false', '--include=dev', '--include=optional', '--loglevel=warn'];
   const options = ['--ignore-scripts', '--no-audit', '--no-fund', ...own, ...more];
   // `npm ci` would delete the compiled SQLite.
   if (existsSync(MODULES_STAMP)) return run('npm', ['install', '--no-save', ...options], limits);
   try {
-    run('npm', ['ci', ...options], limits);
+    await run('npm', ['ci', ...options], limits);
   } catch (error) {
     // A lock file written against a registry that lacks some platforms' binaries has no entries for them, which `npm ci`
     // refuses on every platform. `npm install` takes the same locked versions, checked against the same hashes.
     if (!existsSync(LOG) || !onlyForeignPackagesMissing()) throw error;
-    run('npm', ['install', '--no-save', ...options], limits);
+    await run('npm', ['install', '--no-save', ...options], limits);
   }
 }
 
@@ -178,14 +183,22 @@ const TAP_STAMP = join(MODULES, '.arctic-tap-built');
 const NATIVE_STAMP = join(NATIVE, 'build', '.arctic-sources');
 const DIST_STAMP = join(DIST, '.arctic-sources');
 
-function nodeGyp(directory, variables = {}) {
-  const own = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
-  // A package that npm installed has no development dependencies, and uses npm's copy.
-  const program = existsSync(own) ? own : process.env.npm_config_node_gyp;
+/** npm's copy, which is there before node_modules is, and in a package without development dependencies. */
+const NPM_NODE_GYP = [
+  process.env.npm_config_node_gyp,
+  join(dirname(dirname(process.execPath)), 'lib/node_modules/npm/node_modules/node-gyp/bin/node-gyp.js'),
+].find((path) => path !== undefined && existsSync(path));
+const OWN_NODE_GYP = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
+
+async function nodeGyp(directory, variables, logFile, early = false) {
+  const program = !early && existsSync(OWN_NODE_GYP) ? OWN_NODE_GYP : NPM_NODE_GYP;
   const env = gypEnvironment({ ...process.env, ...variables, PATH: systemPath() });
   if (env.npm_config_nodedir === undefined)
     say(`this host has no headers for Node ${process.version} (Debian: libnode-dev); downloading them`);
-  run(process.execPath, [program, 'rebuild', '--release', '--jobs=max', '-C', directory], { env });
+  await run(process.execPath, [program, 'rebuild', '--release', '--jobs=max', '-C', directory], {
+    env,
+    logFile,
+  });
 }
 
 /** Undefined if npm left the optional dependency out. */
@@ -207,29 +220,46 @@ const sqliteMayAbort = () =>
     'RemoveEnvironmentCleanupHook',
   );
 
+/** Marks a quick build of SQLite. node-gyp deletes it with the next build. */
+const quickMark = () => join(sqliteDirectory(), 'build', '.arctic-quick');
+
 const lacksSqlite = (mode) => WHOLE_BUILD.includes(mode) && sqliteDirectory() === undefined;
 
-const STEPS = [
-  {
-    doing: 'installing missing programs',
-    modes: MODES,
-    needed: (mode) => missingPrograms(mode).length > 0,
-    act: (mode) => installPrograms(missingPrograms(mode), run),
+const PROGRAMS_STEP = {
+  doing: 'installing missing programs',
+  modes: MODES,
+  needed: (mode) => missingPrograms(mode).length > 0,
+  act: (mode) => installPrograms(missingPrograms(mode), run),
+};
+
+const MODULES_STEP = {
+  doing: 'installing node_modules',
+  modes: MODES.filter((mode) => mode !== 'binaries'),
+  needed: (mode) => readStamp(MODULES_STAMP) !== lockDigest() || lacksSqlite(mode),
+  async act(mode) {
+    if (!modulesMatchLock() || lacksSqlite(mode)) await installModules();
+    writeFileSync(MODULES_STAMP, `${lockDigest()}\n`);
   },
-  {
-    doing: 'installing node_modules',
-    modes: MODES.filter((mode) => mode !== 'binaries'),
-    needed: (mode) => readStamp(MODULES_STAMP) !== lockDigest() || lacksSqlite(mode),
-    act(mode) {
-      if (!modulesMatchLock() || lacksSqlite(mode)) installModules();
-      writeFileSync(MODULES_STAMP, `${lockDigest()}\n`);
-    },
+};
+
+const ADDONS_STEP = {
+  doing: 'compiling the native add-ons, about a minute',
+  modes: [...WHOLE_BUILD, 'binaries'],
+  needed: () => !ADDONS.every(existsSync) || readStamp(NATIVE_STAMP) !== nativeDigest(),
+  async act(_mode, early) {
+    const digest = nativeDigest();
+    await nodeGyp(NATIVE, {}, NATIVE_LOG, early);
+    writeFileSync(NATIVE_STAMP, `${digest}\n`);
   },
+};
+
+const LATER_STEPS = [
   {
-    doing: 'compiling SQLite, about two minutes',
+    doing: 'compiling SQLite',
     modes: [...WHOLE_BUILD, 'binaries'],
-    needed: () => !sqliteLoads() || sqliteMayAbort(),
-    act() {
+    needed: (mode) =>
+      !sqliteLoads() || sqliteMayAbort() || (!QUICK_SQLITE.includes(mode) && existsSync(quickMark())),
+    async act(mode) {
       const directory = sqliteDirectory();
       if (directory === undefined) throw new Error('npm could not install better-sqlite3');
       // Relative to make's directory, so that spaces in the path of the clone need no quoting.
@@ -237,30 +267,28 @@ const STEPS = [
         join(realpathSync(directory), 'build'),
         join(ROOT, 'ops', 'setup', 'plain-object-wrap.h'),
       );
-      nodeGyp(directory, { CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -include ${header}` });
+      const quick = QUICK_SQLITE.includes(mode);
+      const level = quick ? '-O1' : '';
+      const { CFLAGS = '', CXXFLAGS = '' } = process.env;
+      await nodeGyp(
+        directory,
+        { CFLAGS: `${level} ${CFLAGS}`, CXXFLAGS: `${level} ${CXXFLAGS} -include ${header}` },
+        LOG,
+      );
+      if (quick) writeFileSync(quickMark(), '');
       if (!sqliteLoads())
         throw new Error('better-sqlite3 was built but does not load; remove node_modules and run again');
-    },
-  },
-  {
-    doing: 'compiling the native add-ons, about a minute',
-    modes: [...WHOLE_BUILD, 'binaries'],
-    needed: () => !ADDONS.every(existsSync) || readStamp(NATIVE_STAMP) !== nativeDigest(),
-    act() {
-      const digest = nativeDigest();
-      nodeGyp(NATIVE);
-      writeFileSync(NATIVE_STAMP, `${digest}\n`);
     },
   },
   {
     doing: 'bundling dist',
     modes: [...WHOLE_BUILD, 'bundle'],
     needed: () => readStamp(DIST_STAMP) !== describeBuild() || !distIsComplete(),
-    act() {
+    async act() {
       const build = describeBuild();
       const next = join(SCRATCH, 'dist-next');
       rmSync(next, { recursive: true, force: true });
-      run(process.execPath, [BUNDLER, next, build]);
+      await run(process.execPath, [BUNDLER, next, build]);
       chmodSync(join(next, 'cli', 'main.js'), 0o755);
       writeFileSync(join(next, '.arctic-sources'), `${build}\n`);
       rmSync(DIST, { recursive: true, force: true });
@@ -271,9 +299,9 @@ const STEPS = [
     doing: 'building the test runner',
     modes: ['test'],
     needed: () => readStamp(TAP_STAMP) !== tapDigest(),
-    act() {
+    async act() {
       // tap composes its test class from the plugins .taprc names; until then it loads TypeScript 7 and fails.
-      run(process.execPath, [join(MODULES, 'tap', 'dist', 'esm', 'run.mjs'), 'build']);
+      await run(process.execPath, [join(MODULES, 'tap', 'dist', 'esm', 'run.mjs'), 'build']);
       writeFileSync(TAP_STAMP, `${tapDigest()}\n`);
     },
   },
@@ -289,29 +317,48 @@ function checkNode() {
   }
 }
 
-const stepsOf = (mode) => STEPS.filter((step) => step.modes.includes(mode));
+const isNeeded = (step, mode) => step.modes.includes(mode) && step.needed(mode);
 
-function act(mode) {
-  for (const step of stepsOf(mode)) {
-    if (!step.needed(mode)) continue;
-    const begun = Date.now();
-    say(`${step.doing} ...`);
-    step.act(mode);
-    say(`done (${((Date.now() - begun) / 1000).toFixed(1)} s)`);
+/** Takes the steps in order. Reports a failure at once, because other steps may still be running. */
+async function take(steps, mode, early) {
+  try {
+    for (const step of steps) {
+      if (!isNeeded(step, mode)) continue;
+      const begun = Date.now();
+      say(`${step.doing} ...`);
+      await step.act(mode, early);
+      say(`done ${step.doing.split(',')[0]} (${((Date.now() - begun) / 1000).toFixed(1)} s)`);
+    }
+  } catch (error) {
+    say(error.message);
+    throw Object.assign(error, { reported: true });
   }
+}
+
+/** The add-ons take longest, so they compile beside all other steps: with npm's node-gyp, beside the installation too. */
+async function act(mode) {
+  await take([PROGRAMS_STEP], mode);
+  const early = NPM_NODE_GYP !== undefined && isNeeded(MODULES_STEP, mode);
+  if (!early) await take([MODULES_STEP], mode);
+  const results = await Promise.allSettled([
+    take([ADDONS_STEP], mode, early),
+    take([MODULES_STEP, ...LATER_STEPS], mode),
+  ]);
+  for (const { status, reason } of results) if (status === 'rejected') throw reason;
 }
 
 /**
  * Brings the clone to what the mode needs. Two runs at once take turns: the kernel's own file lock is held by `flock`
  * around a child that does the work, so a killed run leaves no stale lock. Throws with what to do about it.
  */
-export function prepare(mode) {
+export async function prepare(mode) {
   if (!MODES.includes(mode)) throw new Error(`unknown mode ${mode}; one of ${MODES.join(', ')}`);
   checkNode();
-  if (!stepsOf(mode).some((step) => step.needed(mode))) return;
+  if (![PROGRAMS_STEP, MODULES_STEP, ADDONS_STEP, ...LATER_STEPS].some((step) => isNeeded(step, mode)))
+    return;
   const flock = findProgram('flock');
   if (flock === undefined || process.env.ARCTIC_PREPARE_LOCKED === ROOT) {
-    act(mode);
+    await act(mode);
     return;
   }
   mkdirSync(SCRATCH, { recursive: true });
@@ -327,9 +374,9 @@ export function prepare(mode) {
 }
 
 /** `prepare` for a command line: says what went wrong and returns the exit code. */
-export function prepareOrExplain(mode) {
+export async function prepareOrExplain(mode) {
   try {
-    prepare(mode);
+    await prepare(mode);
     return 0;
   } catch (error) {
     if (error.reported !== true) say(error.message);
@@ -338,14 +385,14 @@ export function prepareOrExplain(mode) {
 }
 
 /** The command line works without the binaries, so their absence does not fail npm's installation. */
-function prepareBinaries() {
+async function prepareBinaries() {
   const possible = process.platform === 'linux' && missingPrograms('build').length === 0;
-  if (!possible || prepareOrExplain('binaries') !== 0)
+  if (!possible || (await prepareOrExplain('binaries')) !== 0)
     say('installed the command line only; the agent needs Linux, g++, make and python3');
   return 0;
 }
 
 if (process.argv[1] !== undefined && fileURLToPath(import.meta.url) === process.argv[1]) {
   const mode = process.argv[2] ?? '';
-  process.exitCode = mode === 'binaries' ? prepareBinaries() : prepareOrExplain(mode);
+  process.exitCode = await (mode === 'binaries' ? prepareBinaries() : prepareOrExplain(mode));
 }

@@ -140,7 +140,7 @@ function installCommand(programs, find = findProgram) {
 }
 
 /** Installs missing programs where that is ours to do: as root on a Debian family host. Throws with the command otherwise. */
-export function installPrograms(programs, run) {
+export async function installPrograms(programs, run) {
   const root = process.getuid?.() === 0;
   if (!root || findProgram('apt-get') === undefined) {
     throw new Error(
@@ -150,10 +150,10 @@ export function installPrograms(programs, run) {
   }
   const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   const packages = packagesFor(programs, 'apt').split(' ');
-  run('apt-get', ['update', '-o', 'Acquire::Retries=0', '-o', 'Acquire::http::Timeout=20'], {
+  await run('apt-get', ['update', '-o', 'Acquire::Retries=0', '-o', 'Acquire::http::Timeout=20'], {
     env: environment,
   });
-  run('apt-get', ['install', '-y', '--no-install-recommends', ...packages], { env: environment });
+  await run('apt-get', ['install', '-y', '--no-install-recommends', ...packages], { env: environment });
 }
 
 /** True when the program answers; used to probe what the host permits. */

@@ -83,7 +83,7 @@ function runInside(command) {
   become(command[0], command.slice(1), { env: { ...process.env, ARCTIC_UNPRIVILEGED: '1' } });
 }
 
-function main([mode, separator, ...command]) {
+async function main([mode, separator, ...command]) {
   if (mode === INSIDE) {
     runInside([separator, ...command]);
     return;
@@ -93,7 +93,7 @@ function main([mode, separator, ...command]) {
     process.exitCode = 2;
     return;
   }
-  const prepared = prepareOrExplain(mode);
+  const prepared = await prepareOrExplain(mode);
   if (prepared !== 0) {
     process.exitCode = prepared;
     return;
@@ -130,4 +130,4 @@ function main([mode, separator, ...command]) {
   become(command[0], command.slice(1), { env: { ...process.env, ARCTIC_WITHOUT_NAMESPACES: '1' } });
 }
 
-main(process.argv.slice(2));
+await main(process.argv.slice(2));
