@@ -1,27 +1,101 @@
-/** The reference pages are those the tables give now, and every page that is linked exists. */
+/** The reference pages are those the tables give now, every link resolves, and every `arctic` command parses. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
+import { parseArguments } from '../../../cli/arguments.ts';
+import { GROUPS } from '../../../cli/table.ts';
 import { outdated } from '../../../ops/docs/generate.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
+
+const PAGES = [
+  'README.md',
+  'ops/bench/README.md',
+  ...readdirSync(join(ROOT, 'ops/docs')).flatMap((name) => (name.endsWith('.md') ? `ops/docs/${name}` : [])),
+];
+const BLOCK = /^```.*\n([\s\S]*?)^```$/gm;
+
+const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
+const matches = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].map(([, one = '']) => one);
+
+/** The anchors that GitHub gives the headings. */
+const anchorsOf = (page: string): string[] =>
+  matches(read(page).replaceAll(BLOCK, ''), /^#+ (.+)$/gm).map((heading) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+
+function resolves(page: string, link: string): boolean {
+  const [path = '', anchor] = link.split('#');
+  const target = path === '' ? page : join(dirname(page), path);
+  return existsSync(join(ROOT, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
+}
+
+/**
+ * The arguments of each `arctic` in shell text: after a prompt, an operator or variables, and up to a comment or an operator.
+ * The labels of the key schedule begin with `arctic v1`.
+ */
+const commandsIn = (shell: string): string[] =>
+  matches(
+    shell.replaceAll('\\\n', ' '),
+    /(?:^ *|^\w*[$#] |[;|&] |\()(?:sudo |[A-Z_]+=\S+ )*arctic (?!v1 )((?:"[^"\n]*"|'[^'\n]*'|[^\n#;|&<>)])+)/gm,
+  );
+
+function faultOf(command: string): string | undefined {
+  const words = matches(command, /((?:"[^"]*"|'[^']*'|\S)+)/g).map((word) => word.replaceAll(/["']/g, ''));
+  try {
+    parseArguments(words, GROUPS);
+    return undefined;
+  } catch (error) {
+    return String(error);
+  }
+}
 
 t.test('generated pages are up to date', async (t) => {
   t.same(outdated(), [], 'run: node --import=tsx ops/docs/generate.ts');
 });
 
-t.test('links inside the documentation lead somewhere', async (t) => {
-  const docs = join(ROOT, 'ops', 'docs');
-  const pages = [
-    join(ROOT, 'README.md'),
-    ...readdirSync(docs)
-      .filter((name) => name.endsWith('.md'))
-      .map((name) => join(docs, name)),
-  ];
-  const broken = pages.flatMap((page) =>
-    [...readFileSync(page, 'utf8').matchAll(/\]\(([^)#:\s]+)(?:#[^)]*)?\)/g)]
-      .map((match) => join(dirname(page), match[1] ?? ''))
-      .filter((target) => !existsSync(target))
-      .map((target) => `${page}: ${target}`),
+t.test('every link resolves, with its anchor', async (t) => {
+  t.notOk(resolves('README.md', 'ops/docs/install.md#no-such-heading'));
+  for (const page of PAGES) {
+    const links = matches(read(page).replaceAll(BLOCK, ''), /\]\(([^):\s]+)\)/g);
+    t.strictSame(
+      links.filter((link) => !resolves(page, link)),
+      [],
+      page,
+    );
+  }
+});
+
+t.test('the README leads to every page', async (t) => {
+  const readme = read('README.md');
+  t.strictSame(
+    PAGES.slice(1).filter((page) => !readme.includes(`](${page})`)),
+    [],
   );
-  t.same(broken, []);
+});
+
+t.test('every arctic command parses', async (t) => {
+  t.strictSame(commandsIn("host# arctic a 'b;' \\\n--c; X=1 arctic d > e # arctic f"), ["a 'b;'  --c", 'd ']);
+  for (const page of PAGES) {
+    const text = read(page);
+    const inBlocks = matches(text, BLOCK).flatMap(commandsIn);
+    // The headings of cli.md give a command's usage, which is no command line.
+    const prose = text.replaceAll(BLOCK, '').replaceAll(/^#.*/gm, '');
+    const inProse = matches(prose, /`([^`]+)`/g).flatMap((span) => commandsIn(span.replaceAll('\n', ' ')));
+    const faults = [
+      ...inBlocks.map((command) => [command, faultOf(command)]),
+      // A sentence may name a command without its required arguments.
+      ...inProse
+        .map((command) => [command, faultOf(command)])
+        .filter(([, fault]) => !/'arctic [\w -]+' needs /.test(fault ?? '')),
+    ];
+    t.strictSame(
+      faults.filter(([, fault]) => fault !== undefined),
+      [],
+      page,
+    );
+  }
 });
