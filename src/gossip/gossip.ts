@@ -168,7 +168,8 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     async stop() {
       writes.finishCurrent();
-      machine.stop();
+      // The engine drains after this.
+      machine.stop('renewed');
       await transport.close();
     },
     addPeer: (address, name, context, invitation, approved) =>

@@ -16,7 +16,7 @@ import {
   requestTimeout,
   SKEW_LIMIT,
 } from '../parameters.ts';
-import { createSessions, type Sessions } from '../sessions.ts';
+import { createSessions, type RetireReason, type Sessions } from '../sessions.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
@@ -55,7 +55,8 @@ export interface Machine {
   readonly sessions: Sessions;
   readonly clones: Clones;
   start(): void;
-  stop(): void;
+  /** With `renewed` the open connections keep their links. Default `removed`. */
+  stop(keys?: RetireReason): void;
   join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
   /** One round with everybody now; `done` when each peer has answered or failed. */
   round(done: () => void): void;
@@ -318,13 +319,13 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         } else membership.revive(link);
       tick();
     },
-    stop() {
+    stop(keys) {
       running = false;
       for (const end of [...atStop]) end();
       ownHistory.stop();
       cancelTick();
       unsubscribe();
-      for (const peer of [...links.keys()]) membership.drop(peer);
+      for (const peer of [...links.keys()]) membership.drop(peer, keys);
       reach.stop();
       reception.stop();
     },
