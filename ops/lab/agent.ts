@@ -19,6 +19,8 @@ export interface AgentOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Another `arctic` than that of this tree: an older build, or next-release.ts. */
   readonly program?: readonly string[];
+  /** Runs it as systemd would with FileDescriptorStoreMax=, so that `restartAgent` keeps its connections. */
+  readonly descriptorStore?: boolean;
   /** False: return as soon as the process runs, for starts that are meant to fail. */
   readonly wait?: boolean;
 }

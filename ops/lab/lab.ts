@@ -19,6 +19,7 @@ import {
   startLabAgent,
 } from './agent.ts';
 import { compileTool } from './build-tools.ts';
+import { createDescriptorStores } from './descriptor-store.ts';
 import { type ApiClient, createApiClient } from './http.ts';
 import {
   arcticNamespaces,
@@ -74,6 +75,10 @@ export interface Lab {
   spawn(host: string, argv: readonly string[], env?: Readonly<Record<string, string>>): LabProcess;
   /** Starts an agent on a host and waits until /livez answers. */
   startAgent(host: string, options?: AgentOptions): Promise<LabAgent>;
+  /** Stops the host's latest agent, runs `inGap`, and starts another with the same options. */
+  restartAgent(host: string, inGap?: () => Promise<unknown>): Promise<LabAgent>;
+  /** Closes the descriptors that the host's agent has stored, as `systemctl stop` does. */
+  dropDescriptorStore(host: string): Promise<void>;
   /** Runs the `arctic` command line on a host, with an operator's configuration of the host's own. */
   cli(host: string, argv: readonly string[], options?: ExecOptions): Promise<ExecResult>;
   /** HTTP as sent from this host to an address and port it can reach (127.0.0.1 is the host itself). */
@@ -280,6 +285,9 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     return open;
   };
 
+  const stores = createDescriptorStores(spawn);
+  const latest = new Map<string, { readonly agent: LabAgent; readonly options: AgentOptions }>();
+
   const lab: Lab = {
     prefix,
     directory,
@@ -290,10 +298,21 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     spawn,
     http,
     async startAgent(name, agentOptions = {}) {
-      const agent = await startLabAgent(lab, host(name), agentOptions);
+      const launcher = agentOptions.descriptorStore ? await stores.launcher(host(name)) : [];
+      const program = [...launcher, ...(agentOptions.program ?? arcticCommand())];
+      const agent = await startLabAgent(lab, host(name), { ...agentOptions, program });
       agents.push(agent);
+      latest.set(name, { agent, options: agentOptions });
       return agent;
     },
+    async restartAgent(name, inGap) {
+      const last = latest.get(name);
+      if (last === undefined) throw new Error(`no agent was started on ${name}`);
+      await last.agent.stop();
+      await inGap?.();
+      return lab.startAgent(name, last.options);
+    },
+    dropDescriptorStore: (name) => stores.drop(host(name)),
     cli(name, argv, execOptions) {
       return exec(name, [...arcticCommand(), ...argv], execOptions);
     },

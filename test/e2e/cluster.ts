@@ -144,6 +144,8 @@ export interface ClusterOptions extends LabOptions {
   /** The `arctic` of one host; that of this tree unless given. */
   readonly programOf?: (host: LabHost) => Promise<readonly string[]>;
   readonly license?: LicenseTerms;
+  /** `lab.restartAgent` keeps connections. */
+  readonly descriptorStore?: boolean;
 }
 
 /** Starts one agent a host, bootstraps one after the other, so that the first has the oldest id, and joins each further one to it. */
@@ -159,6 +161,7 @@ export async function createCluster(options: ClusterOptions = {}): Promise<TestC
         const program = await options.programOf?.(host);
         return lab.startAgent(name, {
           env: { ...options.env, ...(await options.envOf?.(host)) },
+          descriptorStore: options.descriptorStore ?? false,
           ...(program === undefined ? {} : { program }),
         });
       }),
