@@ -171,7 +171,7 @@ export const install: Run = async (context, input) => {
     [['daemon-reload'], start ? ['enable', '--now', UNIT_NAME] : ['enable', UNIT_NAME]],
     root,
   );
-  // A restart resets the connections that the agent carries: when that may be is not for an installation to say.
+  // A restart interrupts traffic, so the operator chooses its time.
   if (running && steps.some(({ done }) => done === 'updated' || done === 'removed')) {
     const notDone = [`systemctl restart ${UNIT_NAME}`];
     await show(context, { steps, ...outcome, notDone });

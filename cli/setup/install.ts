@@ -45,7 +45,7 @@ export interface InstallOptions {
 }
 
 export const RESTART_NOTE =
-  "The running agent still uses its old settings. 'systemctl restart arctic' applies the change and resets the connections that the agent carries.";
+  "The running agent still uses its old settings. 'systemctl restart arctic' applies the change. A restart interrupts traffic for a few seconds, and resets connections to peers older than 1.6.0.";
 
 const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one a line. 'systemctl restart arctic' applies them.
 ${fold(`Names: ${SETTING_NAMES.join(' ')}`, 120, '# ')}

@@ -9,8 +9,10 @@ import type { Settings } from '../settings.ts';
 import { wireApi } from './api.ts';
 import { openCore } from './core.ts';
 import { wireDecisions } from './decisions.ts';
+import type { DescriptorStore } from './descriptor-store.ts';
 import { wireEnforcement } from './enforcement.ts';
 import { startEngines } from './engines.ts';
+import { wireHandover } from './handover.ts';
 import { wirePeering } from './peering.ts';
 import { createRunRecord } from './run-record.ts';
 import { Unwinding } from './unwinding.ts';
@@ -20,6 +22,8 @@ export interface StartOptions {
   readonly verify?: 'tail' | 'full';
   /** Protocol versions spoken to peers; those of this release unless a test stands for another one. */
   readonly protocols?: readonly number[];
+  /** Keeps connections through a restart. Without it a stop resets them. */
+  readonly store?: DescriptorStore | undefined;
 }
 
 export interface RunningAgent {
@@ -57,8 +61,9 @@ async function assemble(
 ): Promise<RunningAgent> {
   const core = await openCore(settings, logger, undo, options.verify ?? 'tail');
   const peering = await wirePeering(core, options.protocols);
-  const engines = await startEngines(core, peering);
-  const enforcement = wireEnforcement(core, peering, engines);
+  const handover = wireHandover(core, options.store);
+  const engines = await startEngines(core, peering, handover);
+  const enforcement = wireEnforcement(core, peering, engines, handover);
   const decisions = wireDecisions(core, peering);
   const api = wireApi(core, peering, engines, enforcement, decisions);
 
@@ -90,6 +95,7 @@ async function assemble(
     async stop(reason) {
       logger.info({ reason }, 'stopping');
       recordStop(reason);
+      handover.allow();
       await undo.run();
       logger.info('stopped');
     },

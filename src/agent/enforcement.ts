@@ -18,6 +18,7 @@ import { createFlowReset } from '../reconcilers/flow-reset.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
+import type { Handover } from './handover.ts';
 import type { Peering } from './peering.ts';
 import { createReconciliation } from './reconciliation.ts';
 
@@ -27,6 +28,7 @@ export function wireEnforcement(
   core: Core,
   { gossip, location: { isClone } }: Peering,
   { engine, tunnel }: Engines,
+  handover: Handover,
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
   const backlog = createBacklog({
@@ -136,8 +138,10 @@ export function wireEnforcement(
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();
+        await handover.openGap(engine);
         await reconcilers.cleanup('shutdown');
       });
+      await handover.takeOver(engine, reconcilers);
     },
   };
 }

@@ -9,16 +9,15 @@ import { threadsFor } from '../engines/tproxy/relay-options.ts';
 import { usableCpus } from '../host/cpus.ts';
 import { createOwnServices } from '../host/firewall/own-services.ts';
 import type { Core } from './core.ts';
+import type { Handover } from './handover.ts';
 import type { Peering } from './peering.ts';
 
-/** How long flows may go on after a request to stop; systemd's TimeoutStopSec is longer. */
-const DRAIN_MS = 2_000;
 /** Descriptors asked for: two a flow and some for everything else. The hard limit bounds it. */
 const FILE_LIMIT = 1_048_576;
 
 export type Engines = Awaited<ReturnType<typeof startEngines>>;
 
-export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
+export async function startEngines(core: Core, { gossip, tunnel }: Peering, handover: Handover) {
   const { settings, logger, undo, clock, addon, relay, kernel, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
   const engine = createTproxyEngine(
@@ -45,8 +44,7 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering) {
     },
   );
   registerTproxyMetrics(registry, engine, (id) => nameOfService(views, id));
-  await engine.start();
-  undo.add('TCP engine', () => engine.stop(DRAIN_MS));
+  await handover.startEngine(engine);
 
   registerTunnelMetrics(registry, tunnel, (id) => views.peers.get(id as PeerId)?.name ?? '');
   await undo.start('tunnel', tunnel);

@@ -8,6 +8,7 @@ import { loadFault } from '../installation.ts';
 import { loadAddon } from '../native/addon.ts';
 import { readSettings } from '../settings.ts';
 import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
+import { type DescriptorStore, openDescriptorStore } from './descriptor-store.ts';
 import { boundHeapGrowth, returnFreedMemory } from './heap.ts';
 import { createLogger, PRIORITY, writesToJournal } from './logging.ts';
 import { reportToSystemd } from './systemd-notify.ts';
@@ -31,7 +32,10 @@ export async function runAgent(
     process.stderr.write(`${`Error: ${text}`.replace(/^/gm, journal ? PRIORITY.error : '')}\n`);
   let agent: RunningAgent;
   let logger: Logger;
+  let store: DescriptorStore | undefined;
   try {
+    // First, so that stored connections end with a start that fails.
+    store = await openDescriptorStore(loadAddon(), env, process.pid);
     const settings = readSettings(env);
     logger = createLogger({
       level: settings.logLevel,
@@ -39,8 +43,9 @@ export async function runAgent(
       stream: process.stderr,
       journal,
     });
-    agent = await startAgent(settings, logger, options);
+    agent = await startAgent(settings, logger, { ...options, store });
   } catch (error) {
+    store?.closeUnclaimed();
     // The command line explains a broken installation.
     if (loadFault(error) !== undefined) throw error;
     if (error instanceof ArcticError) {

@@ -17,6 +17,8 @@ export type PollCallback = (status: number, events: number) => void;
 export interface NativeAddon {
   /** SOCK_CLOEXEC is always added to `type`. */
   socket(domain: number, type: number, protocol: number): number;
+  /** Fills `ends`, 8 bytes, with the two descriptors of a connected Unix stream. */
+  socketPair(ends: Uint8Array): number;
   bind(fd: number, sockaddr: Uint8Array): number;
   connect(fd: number, sockaddr: Uint8Array): number;
   listen(fd: number, backlog: number): number;
@@ -30,6 +32,8 @@ export interface NativeAddon {
   send(fd: number, bytes: Uint8Array, flags: number): number;
   /** The same on the thread pool. `bytes` must not change and `fd` not be closed until it settles. */
   sendAsync(fd: number, bytes: Uint8Array, flags: number): Promise<number>;
+  /** `send` over a Unix socket, with a copy of the descriptor `passed`. */
+  sendDescriptor(fd: number, bytes: Uint8Array, flags: number, passed: number): number;
   /** With MSG_TRUNC the answer is the datagram's true length. `sockaddr`, when given, receives the sender. */
   recv(fd: number, bytes: Uint8Array, flags: number, sockaddr?: Uint8Array): number;
   close(fd: number): number;

@@ -32,6 +32,17 @@ napi_value Socket(napi_env env, napi_callback_info info) {
   return Number(env, Retry([&] { return socket(domain, type | SOCK_CLOEXEC, protocol); }));
 }
 
+napi_value SocketPair(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  const Bytes ends = args.Buffer(0);
+  if (!args.ok()) return nullptr;
+  int fds[2];
+  if (ends.length != sizeof fds) return Number(env, -EINVAL);
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) return Number(env, -errno);
+  memcpy(ends.data, fds, sizeof fds);
+  return Number(env, 0);
+}
+
 napi_value Bind(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int fd = args.Int(0);
@@ -107,6 +118,28 @@ napi_value Send(napi_env env, napi_callback_info info) {
   const int flags = args.Int(2);
   if (!args.ok()) return nullptr;
   return Number(env, Retry([&] { return send(fd, bytes.data, bytes.length, flags | MSG_NOSIGNAL); }));
+}
+
+// One message with a copy of the descriptor `passed`.
+napi_value SendDescriptor(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  const int fd = args.Int(0);
+  const Bytes bytes = args.Buffer(1);
+  const int flags = args.Int(2), passed = args.Int(3);
+  if (!args.ok()) return nullptr;
+  iovec data{bytes.data, bytes.length};
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof passed)] = {};
+  msghdr message{};
+  message.msg_iov = &data;
+  message.msg_iovlen = 1;
+  message.msg_control = control;
+  message.msg_controllen = sizeof control;
+  cmsghdr* header = CMSG_FIRSTHDR(&message);
+  header->cmsg_level = SOL_SOCKET;
+  header->cmsg_type = SCM_RIGHTS;
+  header->cmsg_len = CMSG_LEN(sizeof passed);
+  memcpy(CMSG_DATA(header), &passed, sizeof passed);
+  return Number(env, Retry([&] { return sendmsg(fd, &message, flags | MSG_NOSIGNAL); }));
 }
 
 napi_value Recv(napi_env env, napi_callback_info info) {
@@ -226,6 +259,7 @@ napi_value InterfaceIndex(napi_env env, napi_callback_info info) {
 
 void RegisterSockets(napi_env env, napi_value exports) {
   Export(env, exports, "socket", Socket);
+  Export(env, exports, "socketPair", SocketPair);
   Export(env, exports, "bind", Bind);
   Export(env, exports, "connect", Connect);
   Export(env, exports, "listen", Listen);
@@ -235,6 +269,7 @@ void RegisterSockets(napi_env env, napi_value exports) {
   Export(env, exports, "attachFilter", AttachFilter);
   Export(env, exports, "send", Send);
   Export(env, exports, "sendAsync", SendAsync);
+  Export(env, exports, "sendDescriptor", SendDescriptor);
   Export(env, exports, "recv", Recv);
   Export(env, exports, "close", Close);
   Export(env, exports, "openTun", OpenTun);

@@ -6,6 +6,7 @@ import { hostWord } from '../kernel/nft/expressions.ts';
 import type { ObserveScope, Plan, Reconciler } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
 import { elementNames } from './firewall/element-names.ts';
+import { GAP_TABLE } from './firewall/gap.ts';
 import { GUARD_TABLE } from './firewall/guard.ts';
 import { ONLY_KNOWN_CLIENTS } from './firewall/known-clients.ts';
 import {
@@ -209,7 +210,7 @@ export function createFirewallReconciler(
           );
         return;
       }
-      for (const { family, name } of TABLES) await kernel.nft.deleteTable(family, name);
+      for (const { family, name } of [...TABLES, GAP_TABLE]) await kernel.nft.deleteTable(family, name);
       const { known } = await look();
       await applyRouting(kernel, planRouting([], await observeRouting(kernel, known)));
       await restoreSysctls(kernel, memory, 'uninstall');

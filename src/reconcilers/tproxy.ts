@@ -107,7 +107,10 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
         'hex',
       ),
     apply: async (plan) => deps.engine.configure(plan.config),
-    cleanup: async () => deps.engine.configure({ entries: [], exits: [], peers: [] }),
+    /** A stopping engine needs its configuration to drain and to hand over. */
+    async cleanup(scope) {
+      if (scope === 'all') deps.engine.configure({ entries: [], exits: [], peers: [] });
+    },
   };
 }
 

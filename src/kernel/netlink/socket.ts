@@ -59,6 +59,7 @@ export interface ReceivedMessage {
 }
 
 export interface NetlinkSocket {
+  readonly fd: number;
   readonly portId: number;
   /**
    * Sends the datagram and waits for its acknowledgements. Throws the first KernelError, `EUNKNOWN` when an
@@ -280,6 +281,7 @@ export function openNetlinkSocket(addon: NativeAddon, options: NetlinkSocketOpti
   }
 
   return {
+    fd,
     portId,
 
     request: (datagram, onMessage) =>

@@ -1,7 +1,7 @@
 import type { Nft, NftTable } from '../contract.ts';
 
 /** By their exact names: an operator's table may begin with `arctic` too. */
-const OURS = new Set(['inet arctic', 'inet arctic_iptun', 'inet arctic_guard']);
+const OURS = new Set(['inet arctic', 'inet arctic_iptun', 'inet arctic_guard', 'inet arctic_gap']);
 
 /** The tables of other programs that see IP packets. */
 export const listForeignTables = async (

@@ -147,18 +147,58 @@ const notDelivered = ({ ipv4Only = false }: RulesetOptions): readonly NftRule[] 
     ? [{ comment: 'IPv6 is off on lo: let it go directly', expressions: [...matchFamily('ipv6'), accept] }]
     : [];
 
+const divert = [...setMark(MARK.divert), accept];
+const loopback: NftRule = { comment: 'loopback', expressions: [...matchLoopback('=='), accept] };
+/** The start of prerouting. Only a SYN passes it. */
+export const toOpenChains: readonly NftRule[] = [
+  onlyTcp,
+  { comment: 'packets of open connections', expressions: [...matchSyn('!='), goTo('open')] },
+  loopback,
+  forgetCaptureRule,
+];
+export const openChains: readonly NftChain[] = [
+  {
+    name: 'open',
+    rules: [
+      {
+        comment: 'transparent sockets',
+        expressions: [loadSocket('transparent'), compare('==', '01'), jumpTo('ours')],
+      },
+      cookieRule,
+    ],
+  },
+  {
+    name: 'ours',
+    rules: [
+      {
+        // The socket is that of a connection before it from the same port, and only waits (TIME_WAIT).
+        comment: 'went directly',
+        expressions: [...matchCtKind(MARK.passed), accept],
+      },
+      {
+        comment: 'established flows of our sockets',
+        expressions: [loadSocket('wildcard'), compare('==', '00'), ...divert],
+      },
+      loopback,
+      { comment: 'addressed to this host', expressions: [...matchLocalDestination(), accept] },
+      {
+        // The listener is found for any packet to its port number, also for those of connections that go directly.
+        comment: 'only the listener',
+        expressions: [loadSocket('wildcard'), compare('==', '01'), verdict('return')],
+      },
+      // These have no full socket, so neither test of `wildcard` matches them.
+      { comment: 'opening and closing flows of our sockets', expressions: divert },
+    ],
+  },
+];
+
 function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): readonly NftChain[] {
-  const divert = [...setMark(MARK.divert), accept];
-  const loopback: NftRule = { comment: 'loopback', expressions: [...matchLoopback('=='), accept] };
   return [
     {
       name: 'prerouting',
       base: base('filter', 'prerouting'),
       rules: [
-        onlyTcp,
-        { comment: 'packets of open connections', expressions: [...matchSyn('!='), goTo('open')] },
-        loopback,
-        forgetCaptureRule,
+        ...toOpenChains,
         ...notDelivered(options),
         ...ifSigned(accept),
         ...(hasInterfaces ? [arrivals(accept)] : []),
@@ -170,39 +210,7 @@ function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): read
       base: base('filter', 'prerouting', BEHIND_FILTERS),
       rules: [{ comment: 'claimed, here or in output', expressions: [...matchClaimed, goTo('apply')] }],
     },
-    {
-      name: 'open',
-      rules: [
-        {
-          comment: 'transparent sockets',
-          expressions: [loadSocket('transparent'), compare('==', '01'), jumpTo('ours')],
-        },
-        cookieRule,
-      ],
-    },
-    {
-      name: 'ours',
-      rules: [
-        {
-          // The socket is that of a connection before it from the same port, and only waits (TIME_WAIT).
-          comment: 'went directly',
-          expressions: [...matchCtKind(MARK.passed), accept],
-        },
-        {
-          comment: 'established flows of our sockets',
-          expressions: [loadSocket('wildcard'), compare('==', '00'), ...divert],
-        },
-        loopback,
-        { comment: 'addressed to this host', expressions: [...matchLocalDestination(), accept] },
-        {
-          // The listener is found for any packet to its port number, also for those of connections that go directly.
-          comment: 'only the listener',
-          expressions: [loadSocket('wildcard'), compare('==', '01'), verdict('return')],
-        },
-        // These have no full socket, so neither test of `wildcard` matches them.
-        { comment: 'opening and closing flows of our sockets', expressions: divert },
-      ],
-    },
+    ...openChains,
   ];
 }
 
@@ -259,18 +267,23 @@ const answersFromThisHost: NftRule = {
   expressions: [...matchCtKind(MARK.divert | MARK.sent), ...setMark(MARK.divert | MARK.sent), accept],
 };
 
+/** The start of output: connections of this host that are captured already. */
+export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
+  onlyTcp,
+  ...(transparentExit ? [toThisHost] : []),
+  { comment: 'sockets of the agent', expressions: [...matchMark(MARK.arrived, MARK.ownMask), accept] },
+  ...(transparentExit ? [answersFromThisHost] : []),
+  {
+    comment: 'captured connections go on',
+    expressions: [...matchCtKind(MARK.service | MARK.sent), loadCt('mark'), storeMeta('mark'), accept],
+  },
+];
+
 const outputChain = (options: RulesetOptions, transparentExit: boolean, hasResting: boolean): NftChain => ({
   name: 'output',
   base: base('route', 'output'),
   rules: [
-    onlyTcp,
-    ...(transparentExit ? [toThisHost] : []),
-    { comment: 'sockets of the agent', expressions: [...matchMark(MARK.arrived, MARK.ownMask), accept] },
-    ...(transparentExit ? [answersFromThisHost] : []),
-    {
-      comment: 'captured connections go on',
-      expressions: [...matchCtKind(MARK.service | MARK.sent), loadCt('mark'), storeMeta('mark'), accept],
-    },
+    ...openInOutput(transparentExit),
     onlySyn,
     ...notDelivered(options),
     ...ifSigned(accept),

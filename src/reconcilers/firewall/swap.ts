@@ -14,7 +14,7 @@ export type SecondLook = ReadonlyMap<
 >;
 
 /** Far longer than a packet takes through the hooks, ms. */
-const UNDER_WAY_MS = 50;
+export const UNDER_WAY_MS = 50;
 
 const withoutLook = (chain: NftChain): NftChain => ({ ...chain, rules: [] });
 

@@ -107,5 +107,7 @@ t.test('services that go are told too, and a stop takes everything away', async 
     ]),
   );
   await reconciler.cleanup('shutdown');
+  t.equal(configured().entries.length, 1, 'a stopping engine keeps its flows');
+  await reconciler.cleanup('all');
   t.strictSame(configured(), { entries: [], exits: [], peers: [] });
 });

@@ -1,0 +1,55 @@
+/**
+ * Keeps the gap table in the kernel while connections need it. A descriptor owns the table, so the table ends with the connections
+ * that are stored beside it. Without the owner flag it outlives a stop, as the other tables do, until the next start or a cleanup.
+ */
+import type { Kernel } from '../kernel/contract.ts';
+import { holdTable } from '../kernel/nft/held-table.ts';
+import type { NativeAddon } from '../native/addon.ts';
+import { GAP_TABLE } from '../reconcilers/firewall/gap.ts';
+import { TABLE } from '../reconcilers/firewall/ruleset.ts';
+import { UNDER_WAY_MS } from '../reconcilers/firewall/swap.ts';
+
+export interface GapKeeperOptions {
+  /** The descriptor that owns the table of the previous agent. */
+  readonly inherited: number | undefined;
+  readonly firewallOwner: boolean;
+}
+
+export interface GapKeeperDeps {
+  readonly addon: NativeAddon;
+  readonly kernel: Pick<Kernel, 'nft' | 'features'>;
+  readonly pause: (ms: number) => Promise<void>;
+}
+
+export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, pause }: GapKeeperDeps) {
+  let owner = options.inherited;
+
+  const has = async (wanted: { readonly family: string; readonly name: string }): Promise<boolean> =>
+    (await kernel.nft.listTables()).some(
+      ({ family, name }) => family === wanted.family && name === wanted.name,
+    );
+
+  return {
+    exists: (): Promise<boolean> => has(GAP_TABLE),
+
+    /** Afterwards the main table may go. A host without that table has no connection that needs this one. */
+    async open(): Promise<void> {
+      if ((await has(GAP_TABLE)) || !(await has(TABLE))) return;
+      if (options.firewallOwner && (await kernel.features()).nftOwner)
+        owner = await holdTable(addon, GAP_TABLE);
+      else await kernel.nft.replaceTable(GAP_TABLE);
+      await pause(UNDER_WAY_MS);
+    },
+
+    /** The descriptor that owns the table, if one does. */
+    owner: (): number | undefined => owner,
+
+    /** Removes the table, unless another process has a copy of its descriptor. */
+    async close(): Promise<void> {
+      const closing = owner;
+      owner = undefined;
+      if (closing !== undefined) addon.close(closing);
+      else if (await has(GAP_TABLE)) await kernel.nft.deleteTable(GAP_TABLE.family, GAP_TABLE.name);
+    },
+  };
+}
