@@ -48,6 +48,8 @@ async function nftScript({ netns }: Bench): Promise<string> {
   const octets = (mask: string): string =>
     [24, 16, 8, 0].map((shift) => (Number(mask) >>> shift) & 255).join('.');
   return `table inet peer {}\ndelete table inet peer\n${text.stdout
+    // nft lists iptables' NFQUEUE as its own `queue`, which the kernel may lack.
+    .replace(/^.* queue .*\n/gm, '')
     .replace('table inet arctic {', 'table inet peer {')
     .replace(/@nh,128,32 & (0x[0-9a-f]{8}) map/g, (_, mask: string) => `ip daddr and ${octets(mask)} map`)
     .replace(/((?:meta|ct) mark) (0x[0-9a-f]+)\/12/g, '$1 and 0xfff00000 == $2')}`;
