@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describeCommit } from './commit.mjs';
 import { gypEnvironment } from './node-headers.mjs';
@@ -190,15 +190,39 @@ const NPM_NODE_GYP = [
 ].find((path) => path !== undefined && existsSync(path));
 const OWN_NODE_GYP = join(MODULES, 'node-gyp', 'bin', 'node-gyp.js');
 
-async function nodeGyp(directory, variables, logFile, early = false) {
+async function nodeGyp(commands, directory, { variables = {}, logFile = LOG, early = false }) {
   const program = !early && existsSync(OWN_NODE_GYP) ? OWN_NODE_GYP : NPM_NODE_GYP;
   const env = gypEnvironment({ ...process.env, ...variables, PATH: systemPath() });
-  if (env.npm_config_nodedir === undefined)
+  if (env.npm_config_nodedir === undefined && !commands.includes('build'))
     say(`this host has no headers for Node ${process.version} (Debian: libnode-dev); downloading them`);
-  await run(process.execPath, [program, 'rebuild', '--release', '--jobs=max', '-C', directory], {
+  await run(process.execPath, [program, ...commands, '--release', '--jobs=max', '-C', directory], {
     env,
     logFile,
   });
+}
+
+const STANDARD_HEADERS =
+  'algorithm array atomic deque functional map memory mutex optional string unordered_map unordered_set variant vector';
+
+/**
+ * Parsing the standard library takes a third of the add-ons' compile time, so this does it once, with the flags that gyp chose.
+ * The machine code is the same. Only the demo uses it, because it would hide a missing #include from the tests.
+ */
+async function compileWithStandardHeaders(options) {
+  const build = join(NATIVE, 'build');
+  await nodeGyp(['clean', 'configure'], NATIVE, options);
+  writeFileSync(join(build, 'standard.h'), STANDARD_HEADERS.replaceAll(/(\w+) ?/g, '#include <$1>\n'));
+  const flags = '$(DEFS_Release) $(CFLAGS_Release) $(CFLAGS_CC_Release) $(CPPFLAGS) $(CXXFLAGS)';
+  // The compiler picks the file in this directory that fits its flags.
+  mkdirSync(join(build, 'standard.h.gch'));
+  for (const target of ADDONS.map((file) => basename(file, '.node'))) {
+    const rule = `headers: ; $(CXX) ${flags} -x c++-header standard.h -o standard.h.gch/${target}`;
+    const argv = ['-C', build, '-f', `${target}.target.mk`, `--eval=${rule}`, 'headers'];
+    await run('make', argv, { logFile: options.logFile });
+  }
+  const variables = { CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -include standard.h` };
+  await nodeGyp(['build'], NATIVE, { ...options, variables });
+  rmSync(join(build, 'standard.h.gch'), { recursive: true });
 }
 
 /** Undefined if npm left the optional dependency out. */
@@ -246,9 +270,11 @@ const ADDONS_STEP = {
   doing: 'compiling the native add-ons, about a minute',
   modes: [...WHOLE_BUILD, 'binaries'],
   needed: () => !ADDONS.every(existsSync) || readStamp(NATIVE_STAMP) !== nativeDigest(),
-  async act(_mode, early) {
+  async act(mode, early) {
     const digest = nativeDigest();
-    await nodeGyp(NATIVE, {}, NATIVE_LOG, early);
+    const options = { logFile: NATIVE_LOG, early };
+    if (mode === 'demo' && process.env.CXX === undefined) await compileWithStandardHeaders(options);
+    else await nodeGyp(['rebuild'], NATIVE, options);
     writeFileSync(NATIVE_STAMP, `${digest}\n`);
   },
 };
@@ -270,11 +296,8 @@ const LATER_STEPS = [
       const quick = QUICK_SQLITE.includes(mode);
       const level = quick ? '-O1' : '';
       const { CFLAGS = '', CXXFLAGS = '' } = process.env;
-      await nodeGyp(
-        directory,
-        { CFLAGS: `${level} ${CFLAGS}`, CXXFLAGS: `${level} ${CXXFLAGS} -include ${header}` },
-        LOG,
-      );
+      const variables = { CFLAGS: `${level} ${CFLAGS}`, CXXFLAGS: `${level} ${CXXFLAGS} -include ${header}` };
+      await nodeGyp(['rebuild'], directory, { variables });
       if (quick) writeFileSync(quickMark(), '');
       if (!sqliteLoads())
         throw new Error('better-sqlite3 was built but does not load; remove node_modules and run again');
