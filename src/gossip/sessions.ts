@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
 import type { TunnelKeys } from '../engines/iptun/contract.ts';
 import type { CarrierKeys, CarrierSession } from '../engines/tproxy/contract.ts';
 import type { Direction, PairKeys } from '../identity/key-schedule.ts';
@@ -31,6 +32,7 @@ export type RetireReason = 'renewed' | 'removed';
 export type RetireListener = (sessionId: string, reason: RetireReason, peerId: string) => void;
 
 export interface CarrierKey extends CarrierSession {
+  /** Version of the peer's agent, for `supports`. */
   readonly version: string;
 }
 
@@ -120,6 +122,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       key: session.keys.carrier,
       initiator: session.side === 'initiator',
       version: session.version,
+      resumes: supports(session.version, 'resumption'),
     };
 
   return {

@@ -52,7 +52,9 @@ export function tryCarrier(
     if (answer.length < ANSWER_LENGTH) return;
     const proof = confirmAnswer(session, nonce, answer);
     // The proof completes the link, so the peer does not count a failed handshake.
-    if (proof !== undefined) socket.end(proof);
+    if (proof !== undefined) socket.write(proof);
+    // To the peer, a bare FIN would mean that this agent has ended.
+    socket.resetAndDestroy();
     tell(proof !== undefined);
   });
   socket.connect({ host: target.address, port: target.port }, () => {

@@ -7,7 +7,6 @@ import type { CarrierTuning } from './carrier-tuning.ts';
 
 export interface BoundListener {
   readonly fd: number;
-  readonly address: string;
   readonly port: number;
 }
 
@@ -54,6 +53,17 @@ export function bindCarriers(
   });
 }
 
+/** The carrier listeners of the agent before. Answers undefined, and closes them, unless they have this port. */
+export function inheritCarriers(
+  addon: NativeAddon,
+  fds: readonly number[],
+  port: number,
+): readonly BoundListener[] | undefined {
+  if (fds.length > 0 && fds.every((fd) => portOf(addon, fd) === port)) return fds.map((fd) => ({ fd, port }));
+  for (const fd of fds) addon.close(fd);
+  return undefined;
+}
+
 function bindBoth(
   addon: NativeAddon,
   port: number,
@@ -69,7 +79,7 @@ function bindBoth(
         if (address === '::' && isWithoutIpv6(error)) break;
         throw error;
       }
-      bound.push({ fd, address, port: portOf(addon, fd) });
+      bound.push({ fd, port: portOf(addon, fd) });
     }
   } catch (error) {
     for (const { fd } of bound) addon.close(fd);

@@ -102,8 +102,8 @@ export interface CarrierSession {
   readonly key: Uint8Array;
   /** True when this host initiated the handshake: gives each direction its own key. */
   readonly initiator: boolean;
-  /** Version of the peer's agent, for `supports`. */
-  readonly version?: string;
+  /** The peer's agent has the feature `resumption`. */
+  readonly resumes?: boolean;
 }
 
 export interface FlowCounters {
@@ -257,8 +257,9 @@ export interface TproxyEngine {
   /** Drains for at most `graceMs`, then resets what is left. */
   stop(graceMs?: number): Promise<void>;
   /**
-   * As `stop`, but resumable flows go into a parcel: a local socket that holds their connections and data, the carrier listeners,
-   * and no key. Answers its descriptor, or undefined if no flow is left. Closing the last copy resets the flows at both ends.
+   * Stops, and puts the resumable flows into a parcel: a local socket that holds their connections and data, the carrier listeners,
+   * and no key. It drains only beside peers that do not resume flows.
+   * Answers its descriptor, or undefined if no flow is left. Closing the last copy resets the flows at both ends.
    */
   handOver(graceMs?: number): Promise<number | undefined>;
   /** Replaces the configuration at once; established flows of services that remain go on. */

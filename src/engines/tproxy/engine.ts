@@ -14,7 +14,14 @@ import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import { oncePerTick } from '../once-per-tick.ts';
-import { BACKLOG, type BoundListener, bindCaptured, bindCarriers, portInWords } from './bound-listeners.ts';
+import {
+  BACKLOG,
+  type BoundListener,
+  bindCaptured,
+  bindCarriers,
+  inheritCarriers,
+  portInWords,
+} from './bound-listeners.ts';
 import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
 import type {
   CarrierKeys,
@@ -131,8 +138,8 @@ export function createTproxyEngine(
   const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
   /** By service: the first other host that connected through it. */
   const firstClients = new Map<string, string>();
-  /** Peers the relay has had a session of; it asks for the first of each. */
-  const known = new Set<string>();
+  /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
+  const known = new Map<string, boolean>();
 
   function command(bytes: Buffer, wipe = false): void {
     if (slot === undefined) return;
@@ -155,7 +162,7 @@ export function createTproxyEngine(
       return;
     }
     const current = keys.current(session.peerId)?.sessionId === sessionId;
-    known.add(session.peerId);
+    known.set(session.peerId, session.resumes === true);
     command(encodeSetSession(session, current), true);
   }
 
@@ -256,25 +263,56 @@ export function createTproxyEngine(
       );
   }
 
-  function bindAll(): { captured: readonly BoundListener[]; carriers: readonly BoundListener[] } {
+  function bindAll(parcel: number | undefined): Record<'captured' | 'carriers', readonly BoundListener[]> {
     const captured = bindCaptured(addon, chosen.listenPort);
     try {
-      return { captured, carriers: bindCarriers(addon, chosen.carrierPort, carrier) };
+      // A port that is closed for an instant would tell the peers that this host has lost its flows.
+      const fds = parcel === undefined ? [] : relay.relayTakeListeners(parcel).split('\n').slice(0, -1);
+      const inherited = inheritCarriers(addon, fds.map(Number), chosen.carrierPort);
+      return { captured, carriers: inherited ?? bindCarriers(addon, chosen.carrierPort, carrier) };
     } catch (error) {
       for (const { fd } of captured) addon.close(fd);
       throw error;
     }
   }
 
+  /** Lets flows finish, calls `last` with the relay's slot, and ends the relay. */
+  async function end<Result>(graceMs: number, last: (slot: number) => Result): Promise<Result | undefined> {
+    if (slot === undefined) return undefined;
+    command(encodeStopAccepting());
+    const until = clock.monotonic() + graceMs;
+    while (clock.monotonic() < until && parseStats(relay.relayStats(slot)).flows > 0) {
+      await new Promise<void>((resolve) => {
+        clock.after(Math.min(DRAIN_POLL, graceMs), resolve);
+      });
+      if (slot === undefined) return undefined;
+    }
+    const ended = slot;
+    const result = last(ended);
+    selection.stop();
+    pathKinds.stop();
+    addresses.stop();
+    unsubscribe();
+    addon.pollStop(poll);
+    slot = undefined;
+    known.clear();
+    relay.relayStop(ended);
+    return result;
+  }
+
   return {
-    async start() {
+    async start(parcel) {
       if (slot !== undefined) return;
-      const { captured, carriers } = bindAll();
+      const { captured, carriers } = bindAll(parcel);
       slot = systemCall(
         'relayStart',
         relay.relayStart(chosen.threads),
         `${chosen.threads} threads (see RELAY_THREADS)`,
       );
+      if (parcel !== undefined) {
+        relay.relayInherit(slot, parcel);
+        addon.close(parcel);
+      }
       command(
         encodeLimits({
           ...chosen.pool,
@@ -313,30 +351,23 @@ export function createTproxyEngine(
       handListeners(carriers, false);
       handListeners(captured, true);
     },
-    async stop(graceMs = 0) {
-      if (slot === undefined) return;
-      command(encodeStopAccepting());
-      const end = clock.monotonic() + graceMs;
-      while (clock.monotonic() < end && parseStats(relay.relayStats(slot)).flows > 0) {
-        await new Promise<void>((resolve) => {
-          clock.after(Math.min(DRAIN_POLL, graceMs), resolve);
-        });
-        if (slot === undefined) return;
-      }
-      command(encodeResetAll());
-      selection.stop();
-      pathKinds.stop();
-      addresses.stop();
-      unsubscribe();
-      addon.pollStop(poll);
-      const ended = slot;
-      slot = undefined;
-      known.clear();
-      relay.relayStop(ended);
+    adopt() {
+      if (slot !== undefined) relay.relayAdopt(slot);
     },
-    adopt: () => undefined,
-    async handOver(graceMs) {
-      await this.stop(graceMs);
+    stop: (graceMs = 0) => end(graceMs, () => command(encodeResetAll())),
+    async handOver(graceMs = 0) {
+      if (slot !== undefined) relay.relayHoldListeners(slot);
+      // New connections are not carried meanwhile, so only flows that cannot be stored are worth a wait.
+      const drains = chosen.resumeTimeout === 0 || [...known.values()].includes(false);
+      const parcel = await end(drains ? graceMs : 0, (ended) => {
+        const sealed = relay.relayHandOver(ended);
+        drainEvents();
+        return sealed;
+      });
+      if (parcel === undefined || parcel >= 0) return parcel;
+      const error = errnoName(-parcel);
+      if (error !== 'ENOENT')
+        logger.error({ error }, 'connections reset: they cannot be stored for the next agent');
       return undefined;
     },
     configure(wanted) {

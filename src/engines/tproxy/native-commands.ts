@@ -56,6 +56,8 @@ export interface NativeLimits {
   readonly shortLowWater: number;
   readonly unread: number;
   readonly keepalive: number;
+  readonly resumeTimeout: number;
+  readonly resumeBudget: number;
   readonly congestionControl: string;
   readonly shortCongestionControl: string;
 }
@@ -157,6 +159,8 @@ export function encodeLimits(limits: NativeLimits): Buffer {
     limits.shortLowWater,
     limits.unread,
     limits.keepalive,
+    limits.resumeTimeout,
+    Math.floor(limits.resumeBudget / 1024),
   ]) {
     out.u32(value);
   }
@@ -245,6 +249,7 @@ export function encodeSetSession(session: CarrierSession, current: boolean): Buf
     .text(session.peerId)
     .flag(session.initiator)
     .flag(current)
+    .flag(session.resumes === true)
     .done();
   key.fill(0);
   return bytes;

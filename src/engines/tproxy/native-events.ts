@@ -80,6 +80,29 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
           'connection reset: its link to the peer was lost',
         );
         return;
+      case 'suspended':
+        warnSeldom(
+          `suspended ${subject}`,
+          { peer: subject, reason: first },
+          'connections have lost their link to the peer, and wait for another',
+        );
+        return;
+      case 'resumed':
+        logger.info({ peer: subject }, 'connections have resumed on new links');
+        return;
+      case 'not-resumed':
+        warnSeldom(
+          `not-resumed ${subject} ${first}`,
+          { peer: subject, reason: first },
+          'connection reset: it cannot be resumed',
+        );
+        return;
+      case 'handed-over':
+        logger.info({ connections: Number(subject) }, 'handed over connections');
+        return;
+      case 'adopted':
+        logger.info({ connections: Number(subject), reset: Number(first) }, 'took over connections');
+        return;
       case 'handshake':
         warnSeldom(`handshake ${subject}`, { peer: subject, reason: first }, 'carrier handshake failed');
         return;

@@ -12,6 +12,7 @@ namespace {
 
 constexpr int kMostRounds = 8;
 constexpr int kMostUnknown = 32;
+constexpr int64_t kHurriedUs = 900 * 1000;
 
 }  // namespace
 
@@ -238,6 +239,15 @@ void Endpoint::Renew(const std::string& peer, std::shared_ptr<Session> session) 
   Begin(found->second.get());
 }
 
+void Endpoint::Hurry(const std::string& peer) {
+  const auto found = dials_.find(peer);
+  if (found == dials_.end() || *now_us_ - found->second->sent_at < kHurriedUs) return;
+  Dial* dial = found->second.get();
+  if (dial->asking) return SayHello(dial);
+  // A NAT may have forgotten the line, and its own retransmissions have backed off.
+  if (dial->up != nullptr && dial->up->association->Doubtful(*now_us_)) Begin(dial);
+}
+
 void Endpoint::Unwant(const std::string& peer) {
   const auto found = dials_.find(peer);
   if (found == dials_.end()) return;
@@ -313,14 +323,12 @@ void Endpoint::Begin(Dial* dial) {
 }
 
 void Endpoint::SayHello(Dial* dial) {
+  if (*now_us_ - dial->began_at >= kUnreachableUs && dial->up == nullptr) SetStanding(dial, Standing::kUnreachable);
   dial->attempts += 1;
   dial->sent_at = *now_us_;
   sendto(SocketFor(dial->to), dial->hello, sizeof dial->hello, 0, reinterpret_cast<const sockaddr*>(&dial->to), dial->to_length);
   const int64_t wait = dial->attempts < 8 ? std::min<int64_t>(200'000 << dial->attempts / 2, kSlowRetryUs) : kSlowRetryUs;
-  dial->timer.Set(timers_, *now_us_ + wait, [this, dial] {
-    if (*now_us_ - dial->began_at >= kUnreachableUs && dial->up == nullptr) SetStanding(dial, Standing::kUnreachable);
-    SayHello(dial);
-  });
+  dial->timer.Set(timers_, *now_us_ + wait, [this, dial] { SayHello(dial); });
 }
 
 Line* Endpoint::UpTo(const std::string& peer) {

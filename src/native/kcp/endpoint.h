@@ -94,6 +94,8 @@ class Endpoint {
   void Want(const std::string& peer, const sockaddr_storage& to, socklen_t length, std::shared_ptr<Session> session,
             bool probed);
   void Renew(const std::string& peer, std::shared_ptr<Session> session);
+  // Asks a silent peer for a new line once a second, whatever the backoff says.
+  void Hurry(const std::string& peer);
   void Unwant(const std::string& peer);
   // The session was renewed: flows under it go on.
   void Retire(const std::shared_ptr<Session>& session);

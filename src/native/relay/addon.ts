@@ -21,6 +21,16 @@ export interface RelayAddon {
   relayOpenTestFlow(slot: number, mark: number): number;
   /** The flows that the event `test` announced: lines of descriptor, peer and service. The caller owns the descriptors. */
   relayTestFlows(slot: number): string;
+  /** Keeps the carrier listeners open when the relay stops accepting. */
+  relayHoldListeners(slot: number): number;
+  /** Joins the threads; answers a parcel with the resumable flows, or -ENOENT if there are none. `relayStop` still follows. */
+  relayHandOver(slot: number): number;
+  /** The carrier listeners of a parcel, a descriptor a line. Comes before `relayInherit`. The caller owns them. */
+  relayTakeListeners(parcel: number): string;
+  /** Takes the flows out of a parcel. */
+  relayInherit(slot: number, parcel: number): number;
+  /** Continues those flows under the configuration of now. */
+  relayAdopt(slot: number): number;
   /** Joins the threads and closes their descriptors. */
   relayStop(slot: number): number;
 }

@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "../napi.h"
+#include "parcel.h"
 #include "relay.h"
 #include "syn_queue.h"
 
@@ -128,6 +129,41 @@ napi_value RelayTestFlows(napi_env env, napi_callback_info info) {
   return Text(env, relay == nullptr ? std::string() : relay->events().TakeTestFlows());
 }
 
+// A call without further arguments; 0 or -errno.
+template <void (Relay::*kCall)()>
+napi_value RelayCall(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  Relay* relay = Find(args.Int(0));
+  if (!args.ok()) return nullptr;
+  if (relay != nullptr) (relay->*kCall)();
+  return Number(env, relay == nullptr ? -EBADF : 0);
+}
+
+napi_value RelayHandOver(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  Relay* relay = Find(args.Int(0));
+  if (!args.ok()) return nullptr;
+  return Number(env, relay == nullptr ? -EBADF : relay->HandOver());
+}
+
+napi_value RelayTakeListeners(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  const int parcel = args.Int(0);
+  if (!args.ok()) return nullptr;
+  std::string text;
+  for (auto& listener : arctic::relay::TakeListeners(parcel)) text += std::to_string(listener.Release()) + '\n';
+  return Text(env, text);
+}
+
+napi_value RelayInherit(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  Relay* relay = Find(args.Int(0));
+  const int parcel = args.Int(1);
+  if (!args.ok()) return nullptr;
+  if (relay != nullptr) relay->Inherit(parcel);
+  return Number(env, relay == nullptr ? -EBADF : 0);
+}
+
 // Ends the threads and closes every descriptor.
 napi_value RelayStop(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
@@ -150,6 +186,11 @@ NAPI_MODULE_INIT() {
   arctic::Export(env, exports, "relayFlows", RelayFlows);
   arctic::Export(env, exports, "relayOpenTestFlow", RelayOpenTestFlow);
   arctic::Export(env, exports, "relayTestFlows", RelayTestFlows);
+  arctic::Export(env, exports, "relayHoldListeners", RelayCall<&Relay::HoldListeners>);
+  arctic::Export(env, exports, "relayHandOver", RelayHandOver);
+  arctic::Export(env, exports, "relayTakeListeners", RelayTakeListeners);
+  arctic::Export(env, exports, "relayInherit", RelayInherit);
+  arctic::Export(env, exports, "relayAdopt", RelayCall<&Relay::Adopt>);
   arctic::Export(env, exports, "relayStop", RelayStop);
   return exports;
 }

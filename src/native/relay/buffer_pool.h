@@ -1,14 +1,13 @@
-// Input buffers of links: a few are kept for the next, the others go back to the system at once. From the heap, thousands of
-// busy links would leave it large for good.
+// Input buffers of links: a few are kept for the next, the others go back to the system at once.
 #pragma once
-
-#include <sys/mman.h>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <vector>
+
+#include "pages.h"
 
 namespace arctic::relay {
 
@@ -22,14 +21,14 @@ class BufferPool {
 
   BufferPool(size_t length, size_t threads) : length_(length), most_spare_(std::max<size_t>(kMostSpare / threads, 8)) {}
   ~BufferPool() {
-    for (uint8_t* buffer : spare_) Release(buffer);
+    for (uint8_t* buffer : spare_) ReleasePages(buffer, length_);
   }
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
 
   // Empty when the system has no memory.
   Buffer Take() {
-    if (spare_.empty()) return Buffer(Acquire(), Return{this});
+    if (spare_.empty()) return Buffer(AcquirePages(length_), Return{this});
     uint8_t* buffer = spare_.back();
     spare_.pop_back();
     return Buffer(buffer, Return{this});
@@ -45,20 +44,9 @@ class BufferPool {
     if (spare_.size() < most_spare_) {
       spare_.push_back(buffer);
     } else {
-      Release(buffer);
+      ReleasePages(buffer, length_);
     }
   }
-#if defined(__SANITIZE_ADDRESS__)
-  // Of the heap, whose bounds the sanitizer watches.
-  uint8_t* Acquire() const { return new uint8_t[length_]; }
-  void Release(uint8_t* buffer) const { delete[] buffer; }
-#else
-  uint8_t* Acquire() const {
-    void* pages = mmap(nullptr, length_, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    return pages == MAP_FAILED ? nullptr : static_cast<uint8_t*>(pages);
-  }
-  void Release(uint8_t* buffer) const { munmap(buffer, length_); }
-#endif
 
   const size_t length_, most_spare_;
   std::vector<uint8_t*> spare_;

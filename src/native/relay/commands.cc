@@ -1,78 +1,9 @@
 #include "commands.h"
 
-#include <string.h>
+#include "reader.h"
 
 namespace arctic::relay {
 namespace {
-
-// Reads big-endian values; after a read past the end `ok` is false and everything is zero.
-class Reader {
- public:
-  Reader(const uint8_t* bytes, size_t length) : at_(bytes), left_(length) {}
-
-  bool done() const { return ok_ && left_ == 0; }
-  bool ok() const { return ok_; }
-  void Fail() { ok_ = false; }
-
-  uint8_t U8() {
-    const uint8_t* from = Take(1);
-    return from == nullptr ? 0 : *from;
-  }
-  uint16_t U16() {
-    const uint8_t* from = Take(2);
-    return from == nullptr ? 0 : Load16(from);
-  }
-  uint32_t U32() {
-    const uint8_t* from = Take(4);
-    return from == nullptr ? 0 : Load32(from);
-  }
-  uint64_t U64() {
-    const uint64_t high = U32();
-    return high << 32 | U32();
-  }
-  bool Flag() { return U8() != 0; }
-  std::string Text() {
-    const size_t length = U8();
-    const uint8_t* from = Take(length);
-    return from == nullptr ? std::string() : std::string(reinterpret_cast<const char*>(from), length);
-  }
-  template <size_t N>
-  void Array(std::array<uint8_t, N>* out) {
-    const uint8_t* from = Take(N);
-    if (from != nullptr) memcpy(out->data(), from, N);
-  }
-  std::vector<uint8_t> Bytes(size_t length) {
-    const uint8_t* from = Take(length);
-    return from == nullptr ? std::vector<uint8_t>() : std::vector<uint8_t>(from, from + length);
-  }
-  Address Ip() {
-    Address address;
-    address.width = U8();
-    if (address.width != 4 && address.width != 16) {
-      ok_ = false;
-      address.width = 4;
-    }
-    const uint8_t* from = Take(address.width);
-    if (from != nullptr) memcpy(address.bytes, from, address.width);
-    return address;
-  }
-
- private:
-  const uint8_t* Take(size_t count) {
-    if (!ok_ || count > left_) {
-      ok_ = false;
-      return nullptr;
-    }
-    const uint8_t* from = at_;
-    at_ += count;
-    left_ -= count;
-    return from;
-  }
-
-  const uint8_t* at_;
-  size_t left_;
-  bool ok_ = true;
-};
 
 RuleClass ReadRuleClass(Reader& in) {
   RuleClass one;
@@ -139,7 +70,8 @@ Limits ReadLimits(Reader& in) {
         &limits.most_flows, &limits.most_handshakes, &limits.renewal_grace, &limits.silence_timeout, &limits.own_mark,
         &limits.carrier_buffer, &limits.not_sent_low_water, &limits.user_timeout, &limits.training, &limits.trained_links,
         &limits.most_service_flows, &limits.most_peer_flows, &limits.most_source_handshakes, &limits.flow_idle_timeout,
-        &limits.aegis, &limits.short_path_us, &limits.short_low_water, &limits.unread, &limits.keepalive}) {
+        &limits.aegis, &limits.short_path_us, &limits.short_low_water, &limits.unread, &limits.keepalive,
+        &limits.resume_timeout, &limits.resume_kilobytes}) {
     *value = in.U32();
   }
   limits.congestion_control = in.Text();
@@ -154,6 +86,7 @@ SetSession ReadSession(Reader& in) {
   session.peer = in.Text();
   session.initiator = in.Flag();
   session.current = in.Flag();
+  session.resumes = in.Flag();
   return session;
 }
 

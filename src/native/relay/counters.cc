@@ -52,6 +52,8 @@ std::string Counters::Stats() const {
   Field(&text, stray_connections);
   Field(&text, refused_carriers);
   Field(&text, refused_flows);
+  text += "\nretained";
+  for (const auto* value : {&retained.bytes, &retained.budget, &retained.overflows}) Field(&text, *value);
   text += "\nflows";
   Field(&text, flows + streams);
   for (const ThreadCounters& thread : threads) {
@@ -68,7 +70,7 @@ std::string Counters::Stats() const {
       Field(&text, *value);
     }
     for (const auto& value : counters->opened) Field(&text, value);
-    Field(&text, counters->unanswered);
+    for (const auto* value : {&counters->unanswered, &counters->suspended, &counters->resumed, &counters->not_resumed}) Field(&text, *value);
     text += '\n';
   }
   for (const auto& [id, counters] : peers_) {

@@ -22,6 +22,8 @@ struct ServiceCounters {
       limiter_waits{0}, limiter_wait_us{0}, open_us{0};
   // Dials that timed out since a destination last answered.
   std::atomic<uint64_t> unanswered{0};
+  // Flows without a link now, flows that have got another, and flows that were reset instead.
+  std::atomic<uint64_t> suspended{0}, resumed{0}, not_resumed{0};
   // Another host has connected through the service.
   std::atomic<bool> has_client{false};
   std::atomic<uint64_t> opened[kOpenBuckets]{};
@@ -39,6 +41,11 @@ struct PeerCounters {
 struct LineCounters {
   std::atomic<uint64_t> standing{0}, rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
       sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
+};
+
+// The memory of replays, and how often a flow has dropped data that it might need.
+struct RetainedCounters {
+  std::atomic<uint64_t> bytes{0}, budget{0}, overflows{0};
 };
 
 // Each has a cache line of its own, because its thread writes it in every round.
@@ -63,6 +70,7 @@ class Counters {
   std::atomic<uint64_t> stray_connections{0}, refused_carriers{0}, refused_flows{0};
   // Flows and KCP conversations. Stopping loses nothing when both are 0.
   std::atomic<uint64_t> flows{0}, streams{0};
+  RetainedCounters retained;
   std::vector<ThreadCounters> threads;
 
  private:

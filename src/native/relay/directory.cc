@@ -112,6 +112,8 @@ Peer* Directory::PeerOf(const std::string& id) {
     peer = std::make_unique<Peer>();
     peer->id = id;
     peer->counters = counters_.Peer(id);
+    peer->roster = &rosters_.Of(id);
+    peer->presence = &presences_.Of(id);
   }
   return peer.get();
 }
@@ -124,6 +126,8 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->key = given.key;
     session->peer = given.peer;
     session->initiator = given.initiator;
+    session->resumes = given.resumes;
+    PeerOf(given.peer)->roster->AddSession(given.id);
   }
   if (given.current) PeerOf(given.peer)->current = session;
   return session;

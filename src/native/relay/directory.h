@@ -7,12 +7,13 @@
 
 #include "commands.h"
 #include "counters.h"
+#include "locked.h"
+#include "presence.h"
+#include "roster.h"
 #include "session.h"
 #include "token_bucket.h"
 
 namespace arctic::relay {
-
-enum class Side { kEntry, kExit };
 
 // One side of a service. All threads share the three objects.
 struct ServiceState {
@@ -44,7 +45,10 @@ struct Peer {
   // Links are dialed under this session.
   std::shared_ptr<Session> current;
   PathKind path = PathKind::kUnknown;
+  // All threads share these.
   std::shared_ptr<PeerCounters> counters;
+  Roster* roster = nullptr;
+  Presence* presence = nullptr;
 };
 
 class Directory {
@@ -57,7 +61,8 @@ class Directory {
     std::vector<Peer*> moved;
   };
 
-  explicit Directory(Counters& counters) : counters_(counters) {}
+  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<Presence>& presences)
+      : counters_(counters), rosters_(rosters), presences_(presences) {}
 
   Changes Apply(const Configuration& config);
   // Lookups answer null for an unknown name.
@@ -75,6 +80,8 @@ class Directory {
 
  private:
   Counters& counters_;
+  ByPeer<Roster>& rosters_;
+  ByPeer<Presence>& presences_;
   Services entries_, exits_;
   std::unordered_map<uint32_t, std::shared_ptr<ServiceState>> by_mark_;
   std::map<std::string, std::unique_ptr<Peer>> peers_;

@@ -120,15 +120,21 @@ void Entry::NoteClient(const ServiceState& service, const Address& source) {
 
 void Entry::Lease(Flow* flow) {
   const Service& service = *flow->service->config;
-  Peer* peer = directory_.PeerOf(service.peer);
+  Peer* peer = flow->suspended() ? flow->resume.peer : directory_.PeerOf(service.peer);
   if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) return flows_.Attach(flow, link);
   pool_.Lease(peer, flow);
+}
+
+void Entry::Reopen(Flow* flow) {
+  if (flow->waiting()) pool_.Withdraw(flow);
+  flows_.Unopen(flow);
+  Lease(flow);
 }
 
 bool Entry::Retry(Flow* flow) {
   // Only OPEN may have left. Data is never sent twice: the destination may have acted on it.
   const bool begun = flow->connected || flow->bytes_in > 0 || flow->sent != Ended::kNo || flow->received != Ended::kNo;
-  if (stopped_ || begun || std::exchange(flow->retried, true)) return false;
+  if (stopped_ || begun || flow->open.id != 0 || std::exchange(flow->retried, true)) return false;
   Lease(flow);
   return true;
 }
@@ -137,7 +143,7 @@ void Entry::Redirect(Peer* peer) {
   for (Flow* flow : pool_.Waiting(peer)) {
     if (flow->waits_for != peer) continue;
     const Service& service = *flow->service->config;
-    if (service.peer != peer->id) {
+    if (service.peer != peer->id && !flow->suspended()) {
       pool_.Withdraw(flow);
       Lease(flow);
     } else if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) {
@@ -151,7 +157,7 @@ void Entry::Stop() {
   stopped_ = true;
   pool_.StopDialing();
   for (Flow* flow : flows_.Snapshot()) {
-    if (flow->waiting() || flow->held) flows_.Reset(flow, ECONNABORTED);
+    if ((flow->waiting() && !flow->suspended()) || flow->held) flows_.Reset(flow, ECONNABORTED);
   }
   syns_.dead = true;
   admission_.reset();

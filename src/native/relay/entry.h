@@ -20,7 +20,11 @@ class Entry : public FlowOwner {
   void Accept(int fd, const sockaddr_storage& from, uint16_t listen_port);
   // A connection that another thread has accepted.
   void OnForwarded(Captured captured);
-  // Finds another link for a flow that has lost its own. False if the flow has to end.
+  // Finds the flow a link: to its own exit if it is suspended, else to its service's.
+  void Lease(Flow* flow);
+  // Starts a suspended flow over, of which no byte has left.
+  void Reopen(Flow* flow);
+  // Finds another link for a flow without an id that has lost its own. False if the flow has to end.
   bool Retry(Flow* flow);
   // Flows that wait for a link to this peer follow their service to another exit, or to KCP.
   void Redirect(Peer* peer);
@@ -29,12 +33,12 @@ class Entry : public FlowOwner {
  private:
   void OnOpened(Flow* flow) override;
   void OnClosing(Flow* flow, int error) override;
+  void OnSuspended(Flow* flow) override { Lease(flow); }
   void OnEnded(Flow* flow) override;
   void OnReleased(Link* link) override { pool_.OnReleased(link); }
   void Take(Captured captured);
   bool NeedsFirstThread(const ServiceState* service, const Open& open);
   void NoteClient(const ServiceState& service, const Address& source);
-  void Lease(Flow* flow);
   void RefuseStray(Captured captured);
 
   Thread& thread_;

@@ -30,6 +30,7 @@ bool DataFollows(const Link* link) {
 bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
   Open open;
   if (!DecodeOpen(payload, length, &open) || open.flow != link->number + 1) return false;
+  if (open.id != 0 && (!link->session->resumes || open.IsLineTest())) return false;
   link->number = open.flow;
   if (ServeOpen(link, &open)) return true;
   const bool allowed = Allowed(link, open);
@@ -111,9 +112,16 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     Refuse(link, ENOBUFS);
     return true;
   }
+  // A RESUME may have overtaken this OPEN, and has been told that nothing is dialed.
+  if (open.id != 0 && !link->peer->roster->Claim(Side::kExit, open.id)) {
+    capacity_.EndFlow(*state, Side::kExit);
+    Refuse(link, ECONNRESET);
+    return true;
+  }
   const bool data_follows = DataFollows(link);
   const int fd = dialer_.Dial({open, state->config->transparent, data_follows, thread_.limits().own_mark}, thread_.now());
   if (fd < 0) {
+    link->peer->roster->Remove(Side::kExit, open.id);
     capacity_.EndFlow(*state, Side::kExit);
     state->counters->failed += 1;
     Refuse(link, -fd);
@@ -134,8 +142,9 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   flow->connecting = true;
   flow->ack_held = data_follows;
   flows_.Join(flow, link);
+  flows_.Enlist(flow);
   thread_.Watch(flow);
-  thread_.After(&flow->timer, Micros(thread_.limits().connect_timeout), [this, flow] { flows_.Reset(flow, ETIMEDOUT); });
+  flows_.AwaitConnection(flow);
   return true;
 }
 
@@ -156,7 +165,6 @@ void Exit::ServeTest(Link* link, Open open) {
   thread_.Watch(flow);
 }
 
-// Answers an OPEN with RESET, and waits for the entry to end its direction.
 void Exit::Refuse(Link* link, int error) {
   uint8_t payload[kResetLength];
   Store32(payload, link->number);
@@ -195,10 +203,8 @@ void Exit::FinishConnect(Flow* flow) {
   flow->timer.Cancel();
   Link* link = flow->link;
   if (link != nullptr) {
-    uint8_t payload[kFlowLength];
-    Store32(payload, link->number);
-    links_.Append(link, FrameType::kOpened, payload, sizeof payload);
-    if (flow->dead) return;
+    AppendOpened(link);
+    if (flow->link == nullptr) return;
     // The destination often answers at once: OPENED leaves with that, otherwise by itself.
     thread_.After(&flow->timer, kOpenedUs, [this, flow] { SendOpened(flow); });
     links_.Read(link);
@@ -206,6 +212,12 @@ void Exit::FinishConnect(Flow* flow) {
   if (!flow->dead) flows_.Read(flow);
   // A client that has sent nothing may be waiting for its SYN-ACK.
   if (!flow->dead && flow->link != nullptr && flow->bytes_out == 0) links_.Flush(flow->link);
+}
+
+void Exit::AppendOpened(Link* link) {
+  uint8_t payload[kFlowLength];
+  Store32(payload, link->number);
+  links_.Append(link, FrameType::kOpened, payload, sizeof payload);
 }
 
 // Among many the destination has to find the time first.
@@ -219,7 +231,7 @@ void Exit::SendOpened(Flow* flow) {
 }
 
 void Exit::OnEnded(Flow* flow) {
-  if (!flow->ends.empty()) dialed_.Remove(flow->ends);
+  if (!flow->ends.empty()) dialed_.Remove(std::exchange(flow->ends, {}));
 }
 
 }  // namespace arctic::relay

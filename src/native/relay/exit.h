@@ -22,6 +22,9 @@ class Exit : public FlowOwner {
   // Ends the wait of the link's OPEN, if it has one.
   std::unique_ptr<Open> TakeEarly(Link* link);
   void FinishConnect(Flow* flow);
+  // Answers an OPEN or RESUME with RESET, and waits for the entry to end its direction.
+  void Refuse(Link* link, int error);
+  void AppendOpened(Link* link);
 
  private:
   void OnEnded(Flow* flow) override;
@@ -29,7 +32,6 @@ class Exit : public FlowOwner {
   bool ServeOpen(Link* link, Open* open);
   void ServeTest(Link* link, Open open);
   void RefuseOpen(Link* link, const Open& open);
-  void Refuse(Link* link, int error);
   void SendOpened(Flow* flow);
 
   Thread& thread_;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "link.h"
+#include "replay.h"
 
 namespace arctic::relay {
 
@@ -12,6 +13,8 @@ class FlowOwner {
   virtual void OnOpened(Flow*) {}
   // The local connection is about to close; `error` is 0 for an orderly end.
   virtual void OnClosing(Flow*, int /*error*/) {}
+  // The flow needs another link.
+  virtual void OnSuspended(Flow*) {}
   virtual void OnEnded(Flow* flow) = 0;
   // The TCP link of a flow that has ended can carry another.
   virtual void OnReleased(Link*) {}
@@ -27,6 +30,32 @@ struct Ration {
   int64_t since = 0;
   Timer timer;
   uint64_t waits = 0, wait_us = 0;
+};
+
+// The state of a flow with an id, which can outlive its link.
+struct Continuity {
+  // Strikes beyond these count only while the flow makes no progress.
+  static constexpr uint8_t kStrikesWithProgress = 3;
+
+  Peer* peer = nullptr;
+  Replay replay;
+  // Offsets: ours as the peer has acknowledged it, and the peer's as we last reported it without delay.
+  uint64_t acknowledged = 0, reported = 0;
+  // The ACK's flag, as last received and sent.
+  bool peer_is_fragile = false, told_fragile = false;
+  // The end of its link is the end of the flow.
+  bool given_up = false;
+  // The number of its last RESUME, and how many have succeeded.
+  uint32_t attempt = 0, count = 0;
+  // Its links that died while others worked (pulse.cc), its moves back to KCP (resumption.cc), and its repeated OPENs.
+  uint8_t strikes = 0, returns = 0, reopens = 0;
+  // When it last began to work on a link. `suspended_at` is 0 while it does.
+  int64_t joined_at = 0, suspended_at = 0;
+  SessionId opened_under{};
+  // The link whose tail it is.
+  Link* rests_on = nullptr;
+
+  bool whole() const { return replay.start() <= acknowledged; }
 };
 
 enum class Ended { kNo, kFinished, kReset };
@@ -48,6 +77,8 @@ struct Flow : Pollable {
   bool held = false;
   // Entry: it waits for a link to this peer.
   Peer* waits_for = nullptr;
+  // It has been idle, and lets other flows have the first links.
+  bool patient = false;
   // It has lost one link already.
   bool retried = false;
   Ration ration;
@@ -60,6 +91,9 @@ struct Flow : Pollable {
   // When it was accepted or its OPEN came, and what it has carried since.
   int64_t begun_at = 0, moved_at = 0;
   uint64_t bytes_in = 0, bytes_out = 0;
+  // Our offset on the present link. It is behind said() while a resumed flow catches up.
+  uint64_t told = 0;
+  Continuity resume;
   // Written, and not acknowledged by the local side when that was last looked at.
   int untaken = 0;
   // The last time that the local side owed no acknowledgement; 0 while it has acknowledged everything.
@@ -82,6 +116,14 @@ struct Flow : Pollable {
   Timer timer;
 
   bool waiting() const { return waits_for != nullptr; }
+  bool resumable() const { return open.id != 0 && !resume.given_up && sent != Ended::kReset && received != Ended::kReset; }
+  // It has no link, or its RESUME has no answer yet.
+  bool suspended() const { return resume.suspended_at != 0; }
+  bool may_reopen() const { return resume.reopens < 4; }
+  uint64_t said() const { return bytes_in + (sent == Ended::kFinished ? 1 : 0); }
+  uint64_t heard() const { return bytes_out + (received == Ended::kFinished ? 1 : 0); }
+  // The present link has not had all of our direction yet.
+  bool behind() const { return sent != Ended::kReset && (suspended() || told < said()); }
   // Whether a frame of this type has to wait for the local connection.
   bool Delays(FrameType type) const {
     if (type == FrameType::kReset) return held && connected;

@@ -42,7 +42,7 @@ FlowPath PathUnder(const Link& link) {
 }
 
 // A line of src/engines/tproxy/native-flows.ts.
-std::string DescribeFlow(const Flow& flow, int64_t now_us) {
+std::string DescribeFlow(const Flow& flow, bool resumable, int64_t now_us) {
   std::string line = flow.service->config->id;
   Field(&line, flow.side == Side::kEntry ? "entry" : "exit");
   Field(&line, AddressText(flow.open.source));
@@ -51,7 +51,7 @@ std::string DescribeFlow(const Flow& flow, int64_t now_us) {
   Field(&line, flow.open.destination_port);
   const bool closing = flow.sent != Ended::kNo || flow.received != Ended::kNo;
   const bool connecting = !flow.connected && flow.sent != Ended::kReset;
-  Field(&line, flow.waiting() ? "waiting" : connecting ? "connecting" : closing ? "closing" : "open");
+  Field(&line, flow.waiting() || flow.suspended() ? "waiting" : connecting ? "connecting" : closing ? "closing" : "open");
   const FlowPath under = flow.link == nullptr ? FlowPath() : PathUnder(*flow.link);
   const PathSample& path = under.sample;
   for (const uint64_t value :
@@ -63,6 +63,10 @@ std::string DescribeFlow(const Flow& flow, int64_t now_us) {
   Field(&line, under.transport);
   Field(&line, under.loss ? std::to_string(static_cast<uint64_t>(*under.loss * 1e6)) : "");
   Field(&line, path.congestion);
+  Field(&line, flow.suspended() ? std::to_string(now_us - flow.resume.suspended_at) : "");
+  Field(&line, flow.resume.count);
+  Field(&line, resumable ? 1 : 0);
+  Field(&line, flow.resume.replay.size());
   return line;
 }
 
@@ -70,15 +74,15 @@ uint64_t BytesOf(const Flow* flow) { return flow->bytes_in + flow->bytes_out; }
 
 }  // namespace
 
-std::vector<Events::Listed> ListFlows(const FlowSet& all, const std::string& service, int64_t now_us) {
+std::vector<Events::Listed> ListFlows(const Flows& all, const std::string& service, int64_t now_us) {
   std::vector<const Flow*> flows;
-  for (const Flow* flow : all) {
+  for (const Flow* flow : all.all()) {
     if (service.empty() || flow->service->config->id == service) flows.push_back(flow);
   }
   const auto end = flows.begin() + static_cast<long>(std::min(flows.size(), Events::kMostListed));
   std::nth_element(flows.begin(), end, flows.end(), [](const Flow* one, const Flow* other) { return BytesOf(one) > BytesOf(other); });
   std::vector<Events::Listed> listed;
-  for (auto one = flows.begin(); one != end; ++one) listed.push_back({BytesOf(*one), DescribeFlow(**one, now_us)});
+  for (auto one = flows.begin(); one != end; ++one) listed.push_back({BytesOf(*one), DescribeFlow(**one, all.CanResume(*one), now_us)});
   return listed;
 }
 

@@ -22,7 +22,7 @@ Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceS
   flow->fd = fd;
   flow->side = side;
   flow->owner = owner;
-  flow->begun_at = flow->moved_at = thread_.now();
+  flow->begun_at = flow->moved_at = flow->resume.joined_at = thread_.now();
   flow->service = std::move(service);
   flows_.insert(flow);
   Count();
@@ -32,19 +32,27 @@ Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceS
 void Flows::Join(Flow* flow, Link* link) {
   link->flow = flow;
   flow->link = link;
+  paths_.RenewEstimate(link);
+  if (flow->suspended()) return;
   flow->reused = link->number > 1;
   if (flow->reused) flow->service->counters->reused += 1;
-  paths_.RenewEstimate(link);
 }
 
 void Flows::Attach(Flow* flow, Link* link) {
   flow->open.flow = ++link->number;
   Join(flow, link);
+  links_.SetGentle(link, false);
+  if (flow->suspended()) return SendResume(flow);
+  if (link->session->resumes && thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
   uint8_t payload[kMaxOpen];
   const size_t length = EncodeOpen(flow->open, payload);
   links_.Append(link, FrameType::kOpen, payload, length);
   // By the end of the round the client's first data may be here.
   thread_.Queue(flow);
+}
+
+void Flows::AwaitConnection(Flow* flow) {
+  thread_.After(&flow->timer, Micros(thread_.limits().connect_timeout), [this, flow] { Reset(flow, ETIMEDOUT); });
 }
 
 // Entry: from the client's connection to OPENED, which the exit holds back for an answer: up to 2 ms, up to 10 with
@@ -74,9 +82,11 @@ void Flows::NoteFailed(Flow* flow, int error) {
 }
 
 void Flows::OnEvents(Flow* flow, uint32_t events) {
+  // The socket was closed earlier in this round.
+  if (flow->fd < 0) return;
   // The idle link of another thread is about to arrive, and the destination then gets the data that came before a reset.
-  if (flow->waiting() && flow->waits_for->counters->idle > 0) return;
-  if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting() || flow->sent != Ended::kNo)) {
+  if (flow->waiting() && !flow->suspended() && flow->waits_for->counters->idle > 0) return;
+  if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting() || flow->suspended() || flow->sent != Ended::kNo)) {
     // Nobody reads here (any more), so recv will not tell of a reset.
     const int error = PendingError(flow->fd);
     if (error != 0) {
@@ -98,6 +108,7 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
         return flow->discarded <= kMostDiscarded;
       }
       Write(flow, payload, length);
+      Acknowledge(flow, false);
       return true;
     case FrameType::kOpened:
       if (flow->side != Side::kEntry || Load32(payload) != number) return false;
@@ -109,7 +120,9 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
       if (Load32(payload) != number || flow->received != Ended::kNo) return false;
       flow->received = Ended::kFinished;
       // Everything before it has been written: `Delays` holds FINISH back, too. The close at the end says it as well.
-      if (flow->fd >= 0 && flow->sent == Ended::kNo) shutdown(flow->fd, SHUT_WR);
+      if (flow->fd >= 0 && (flow->sent == Ended::kNo || flow->behind())) shutdown(flow->fd, SHUT_WR);
+      // The peer keeps a conversation until then.
+      Acknowledge(flow, flow->link->stream != nullptr);
       ReleaseWhenDone(flow);
       return true;
     case FrameType::kReset: {
@@ -117,17 +130,13 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
       // A RESET that crossed with the end of the flow before this one.
       if (of < number) return true;
       if (of != number || flow->received == Ended::kReset) return false;
-      flow->received = Ended::kReset;
       const int error = Load16(payload + 4);
-      CloseLocal(flow, error == 0 ? ECONNRESET : error);
-      Link* link = flow->link;
-      if (flow->sent == Ended::kNo) {
+      if (flow->suspended() && OnResumeRefused(flow, error)) return true;
+      flow->received = Ended::kReset;
+      CloseLocal(flow, error == 0 || flow->suspended() ? ECONNRESET : error);
+      if (flow->sent == Ended::kNo || flow->behind()) {
         flow->sent = Ended::kReset;
-        uint8_t answer[kResetLength];
-        Store32(answer, number);
-        Store16(answer + 4, ECONNRESET);
-        links_.Append(link, FrameType::kReset, answer, sizeof answer);
-        if (!link->dead) links_.Flush(link);
+        SendReset(flow->link, ECONNRESET);
       }
       ReleaseWhenDone(flow);
       return true;
@@ -143,9 +152,10 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
 }
 
 void Flows::Read(Flow* flow) {
+  if (flow->behind() && !Repeat(flow)) return;
   size_t budget = kBudget;
   while (!flow->dead && flow->link != nullptr && flow->sent == Ended::kNo && flow->readable && !flow->connecting &&
-         flow->link->writable) {
+         flow->link->writable && !flow->behind()) {
     ServiceState& service = *flow->service;
     const bool limited = service.bucket != nullptr;
     if (budget == 0) {
@@ -160,7 +170,8 @@ void Flows::Read(Flow* flow) {
     if (limited) limiter_.Spend(flow, bytes, bytes < wanted);
     if (got > 0) {
       service.counters->bytes_in += bytes;
-      flow->bytes_in += bytes;
+      flow->told = flow->bytes_in += bytes;
+      if (flow->open.id != 0) Retain(flow, bytes);
       flow->moved_at = thread_.now();
       // Limited flows read one quantum a turn, so that they share the tokens.
       budget -= limited ? budget : std::min(budget, bytes);
@@ -177,14 +188,26 @@ void Flows::Read(Flow* flow) {
       return;
     }
     flow->sent = Ended::kFinished;
-    Link* link = flow->link;
-    uint8_t payload[kFlowLength];
-    Store32(payload, link->number);
-    links_.Append(link, FrameType::kFinish, payload, sizeof payload);
-    if (!link->dead) links_.Flush(link);
-    if (!flow->dead) ReleaseWhenDone(flow);
-    return;
+    return SendFinish(flow);
   }
+}
+
+void Flows::SendFinish(Flow* flow) {
+  Link* link = flow->link;
+  flow->told = flow->said();
+  uint8_t payload[kFlowLength];
+  Store32(payload, link->number);
+  links_.Append(link, FrameType::kFinish, payload, sizeof payload);
+  if (!link->dead) links_.Flush(link);
+  ReleaseWhenDone(flow);
+}
+
+void Flows::SendReset(Link* link, int error) {
+  uint8_t payload[kResetLength];
+  Store32(payload, link->number);
+  Store16(payload + 4, static_cast<uint16_t>(error));
+  links_.Append(link, FrameType::kReset, payload, sizeof payload);
+  if (!link->dead) links_.Flush(link);
 }
 
 // What waited for the first data leaves without it.
@@ -250,6 +273,7 @@ bool Flows::AwaitsReader(Flow* flow) {
   Link* link = flow->link;
   // The answer would wait behind what our own side does not take.
   if (link == nullptr || link->stalled) return false;
+  if (flow->behind()) return true;
   const uint64_t said = flow->bytes_in + (flow->sent == Ended::kNo ? 0 : 1);
   if (flow->asked && flow->asked_behind == said) {
     if (flow->answered) return false;
@@ -268,7 +292,9 @@ void Flows::Reset(Flow* flow, int error) {
   if (flow->dead) return;
   CloseLocal(flow, error);
   Link* link = flow->link;
+  EndSuspension(flow);
   if (link == nullptr) {
+    if (flow->side == Side::kEntry && flow->open.id != 0) flow->resume.peer->roster->AddLost(flow->open.id);
     End(flow);
     return;
   }
@@ -276,11 +302,7 @@ void Flows::Reset(Flow* flow, int error) {
   if (flow->side == Side::kEntry) flow->left = true;
   if (flow->sent != Ended::kReset) {
     flow->sent = Ended::kReset;
-    uint8_t payload[kResetLength];
-    Store32(payload, link->number);
-    Store16(payload + 4, static_cast<uint16_t>(error));
-    links_.Append(link, FrameType::kReset, payload, sizeof payload);
-    if (!link->dead) links_.Flush(link);
+    SendReset(link, error);
     if (flow->dead) return;
     if (flow->received != Ended::kReset) {
       thread_.After(&flow->timer, kDiscardUs, [this, flow] {
@@ -324,7 +346,7 @@ void Flows::CloseLocal(Flow* flow, int error) {
 }
 
 void Flows::ReleaseWhenDone(Flow* flow) {
-  if (flow->dead || flow->sent == Ended::kNo || flow->received == Ended::kNo || flow->link == nullptr) return;
+  if (flow->dead || flow->sent == Ended::kNo || flow->received == Ended::kNo || flow->link == nullptr || flow->behind()) return;
   Link* link = flow->link;
   paths_.NoteWorth(link, flow);
   Fairness::CapRate(link, 0);
@@ -332,10 +354,18 @@ void Flows::ReleaseWhenDone(Flow* flow) {
   // A server that has ended its direction may read the other slowly or not at all: the next flow would wait behind that.
   const bool unread = flow->side == Side::kEntry && flow->received == Ended::kFinished && flow->bytes_in > kTakenAtOnce;
   if (unread && link->stream == nullptr && AwaitsReader(flow)) return;
+  // The peer acknowledges the end of one flow before it ends the next.
+  EndTail(link, false);
   flow->link = nullptr;
   link->flow = nullptr;
   const bool lost = unread && flow->sent == Ended::kReset;
-  End(flow);
+  if (lost && flow->open.id != 0) flow->resume.peer->roster->AddLost(flow->open.id);
+  if (flow->resumable() && flow->resume.acknowledged < flow->said()) {
+    KeepTail(flow, link);
+    if (link->stream != nullptr) return;
+  } else {
+    End(flow);
+  }
   // A conversation serves no other flow, so nobody waits for it; but a RESET must not wait for the server, either.
   if (lost && link->stream != nullptr) links_.Close(link, nullptr);
   links_.Release(link);
@@ -345,26 +375,45 @@ void Flows::ReleaseWhenDone(Flow* flow) {
 void Flows::End(Flow* flow) {
   if (flow->dead) return;
   if (!flow->connected && !flow->left) flow->service->counters->failed += 1;
-  flows_.erase(flow);
+  Delist(flow);
+  Uncount(flow);
+  thread_.Bury(flow);
+}
+
+void Flows::Uncount(Flow* flow) {
+  flow->timer.Cancel();
+  if (flows_.erase(flow) == 0) return;
   Count();
   flow->owner->OnEnded(flow);
   capacity_.EndFlow(*flow->service, flow->side);
-  flow->timer.Cancel();
-  thread_.Bury(flow);
 }
 
 void Flows::Detach(Flow* flow) {
   thread_.Unwatch(flow);
   limiter_.Suspend(flow);
+  flow->timer.Cancel();
+  if (flow->open.id != 0) flow->resume.peer->roster->Put(flow->side, flow->open.id, thread_.index(), nullptr);
   flows_.erase(flow);
   Count();
 }
 
-void Flows::Adopt(Flow* flow, FlowOwner* owner, std::shared_ptr<ServiceState> service) {
+void Flows::Detach(Link* link) {
+  links_.Detach(link);
+  for (Flow* flow : {link->flow, link->tail}) {
+    if (flow != nullptr) Detach(flow);
+  }
+}
+
+void Flows::Adopt(Flow* flow, FlowOwner* owner, std::shared_ptr<ServiceState> service, Peer* peer) {
   flow->owner = owner;
+  flow->resume.peer = peer;
+  if (flow->open.id != 0) peer->roster->Put(flow->side, flow->open.id, thread_.index(), flow);
+  if (service == nullptr) return EndTail(flow->resume.rests_on, false);
   flow->service = std::move(service);
+  if (flow->resume.rests_on != nullptr) return;
   flows_.insert(flow);
   Count();
+  if (flow->connecting) AwaitConnection(flow);
   thread_.Watch(flow);
   thread_.Queue(flow);
 }

@@ -23,6 +23,11 @@ constexpr Range kLengths[] = {
     {0, kMaxPayload},                        // PAD
     {0, 0},                                  // REKEY
     {32, 32},                                // CONFIRM
+    {kAckLength, kAckLength},                // ACK
+    {kResumeLength, kResumeLength},          // RESUME
+    {kMissingLength, kMissingLength},        // MISSING
+    {kLostLength, kLostLength},              // LOST
+    {0, 0},                                  // BYE
 };
 
 static_assert(WholeSegments(1448) == 45 * 1448 - 20 && WholeSegments(1460) == 44 * 1460 - 20, "a path of 1,500 bytes");
@@ -41,7 +46,7 @@ bool IsMapped(const Address& address) {
 bool DecodeHeader(const uint8_t* bytes, Header* header) {
   const uint8_t type = bytes[0];
   const uint32_t length = Load32(bytes) & 0xffffff;
-  if (type == 0 || type > static_cast<uint8_t>(FrameType::kConfirm)) return false;
+  if (type == 0 || type > static_cast<uint8_t>(FrameType::kBye)) return false;
   if (length < kLengths[type].least || length > kLengths[type].most) return false;
   header->type = static_cast<FrameType>(type);
   header->length = length;
@@ -68,10 +73,13 @@ bool Open::IsLineTest() const {
 bool DecodeOpen(const uint8_t* payload, size_t length, Open* open) {
   if (length < kOpenFixed) return false;
   const uint8_t family = payload[4];
-  if ((family != 4 && family != 6) || payload[5] != 0) return false;
+  if ((family != 4 && family != 6) || payload[5] > 1) return false;
   const size_t width = family == 4 ? 4 : 16;
   const size_t id_length = payload[10];
-  if (length != kOpenFixed + 2 * width + id_length) return false;
+  const bool resumable = payload[5] == 1;
+  if (length != kOpenFixed + 2 * width + id_length + (resumable ? sizeof open->id : 0)) return false;
+  open->id = resumable ? Load64(payload + length - sizeof open->id) : 0;
+  if (resumable && open->id == 0) return false;
   open->flow = Load32(payload);
   open->destination_port = Load16(payload + 6);
   open->source_port = Load16(payload + 8);
@@ -88,14 +96,49 @@ size_t EncodeOpen(const Open& open, uint8_t* payload) {
   if (open.source.width != width || !IsServiceId(open.service)) return 0;
   Store32(payload, open.flow);
   payload[4] = width == 4 ? 4 : 6;
-  payload[5] = 0;
+  payload[5] = open.id == 0 ? 0 : 1;
   Store16(payload + 6, open.destination_port);
   Store16(payload + 8, open.source_port);
   payload[10] = static_cast<uint8_t>(open.service.size());
   memcpy(payload + kOpenFixed, open.destination.bytes, width);
   memcpy(payload + kOpenFixed + width, open.source.bytes, width);
   memcpy(payload + kOpenFixed + 2 * width, open.service.data(), open.service.size());
-  return kOpenFixed + 2 * width + open.service.size();
+  const size_t length = kOpenFixed + 2 * width + open.service.size();
+  if (open.id == 0) return length;
+  Store64(payload + length, open.id);
+  return length + sizeof open.id;
+}
+
+bool DecodeAck(const uint8_t* payload, Ack* ack) {
+  *ack = {Load32(payload), Load64(payload + 4), payload[12] == 1};
+  return payload[12] <= 1;
+}
+
+void EncodeAck(const Ack& ack, uint8_t* payload) {
+  Store32(payload, ack.flow);
+  Store64(payload + 4, ack.offset);
+  payload[12] = ack.fragile ? 1 : 0;
+}
+
+Resume DecodeResume(const uint8_t* payload) {
+  Resume resume{Load32(payload), Load64(payload + 4), Load32(payload + 12), Load64(payload + 16)};
+  memcpy(resume.opened_under.data(), payload + 24, resume.opened_under.size());
+  return resume;
+}
+
+void EncodeResume(const Resume& resume, uint8_t* payload) {
+  Store32(payload, resume.flow);
+  Store64(payload + 4, resume.id);
+  Store32(payload + 12, resume.attempt);
+  Store64(payload + 16, resume.offset);
+  memcpy(payload + 24, resume.opened_under.data(), resume.opened_under.size());
+}
+
+Missing DecodeMissing(const uint8_t* payload) { return {Load64(payload), Load32(payload + 8)}; }
+
+void EncodeMissing(const Missing& missing, uint8_t* payload) {
+  Store64(payload, missing.id);
+  Store32(payload + 8, missing.attempt);
 }
 
 std::string AddressText(const Address& address) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -22,6 +23,12 @@ enum class FrameType : uint8_t {
   kPad = 8,
   kRekey = 9,
   kConfirm = 10,
+  // Only between agents that resume flows.
+  kAck = 11,
+  kResume = 12,
+  kMissing = 13,
+  kLost = 14,
+  kBye = 15,
 };
 
 constexpr size_t kHeaderLength = 4;
@@ -30,9 +37,10 @@ constexpr size_t kMaxPayload = 65536;
 constexpr size_t kMaxFrame = kHeaderLength + kMaxPayload + kTagLength;
 constexpr size_t kMaxServiceId = 64;
 constexpr size_t kOpenFixed = 11;
-constexpr size_t kMaxOpen = kOpenFixed + 16 + 16 + kMaxServiceId;
+constexpr size_t kMaxOpen = kOpenFixed + 16 + 16 + kMaxServiceId + sizeof(uint64_t);
 constexpr size_t kResetLength = 6;
 constexpr size_t kFlowLength = 4;
+constexpr size_t kAckLength = 13, kResumeLength = 40, kMissingLength = 12, kLostLength = 8;
 
 // What Linux sends at once: 64 KiB without MAX_TCP_HEADER, which is at most 320, and one byte (net/core/sock.c, sk_setup_caps).
 constexpr size_t kLargePacket = 65536 - 320 - 1;
@@ -63,9 +71,31 @@ struct Open {
   std::string service;
   Address destination, source;
   uint16_t destination_port = 0, source_port = 0;
+  // Names a resumable flow between its two agents. 0 for any other flow.
+  uint64_t id = 0;
 
   // A flow between the two agents themselves (src/line-test). It has neither client nor destination, and nothing is dialed.
   bool IsLineTest() const;
+};
+
+// Offsets count the bytes of a direction, and its FINISH as one more.
+struct Ack {
+  uint32_t flow = 0;
+  uint64_t offset = 0;
+  // The sender of the frame could not resume its own direction now.
+  bool fragile = false;
+};
+struct Resume {
+  uint32_t flow = 0;
+  uint64_t id = 0;
+  uint32_t attempt = 0;
+  uint64_t offset = 0;
+  // The id of the session under which its OPEN was sent.
+  std::array<uint8_t, 16> opened_under{};
+};
+struct Missing {
+  uint64_t id = 0;
+  uint32_t attempt = 0;
 };
 
 // False for an unknown type or a length the type does not allow; known before any payload is awaited.
@@ -76,6 +106,14 @@ void EncodeHeader(FrameType type, uint32_t length, uint8_t* bytes);
 bool DecodeOpen(const uint8_t* payload, size_t length, Open* open);
 // `payload` has room for kMaxOpen; answers the length, 0 when the addresses differ in family or the id is unusable.
 size_t EncodeOpen(const Open& open, uint8_t* payload);
+
+// Each payload has the length of its type.
+bool DecodeAck(const uint8_t* payload, Ack* ack);
+void EncodeAck(const Ack& ack, uint8_t* payload);
+Resume DecodeResume(const uint8_t* payload);
+void EncodeResume(const Resume& resume, uint8_t* payload);
+Missing DecodeMissing(const uint8_t* payload);
+void EncodeMissing(const Missing& missing, uint8_t* payload);
 
 bool IsServiceId(std::string_view text);
 std::string AddressText(const Address& address);

@@ -52,7 +52,7 @@ void Links::Accept(int fd, const sockaddr_storage& from) {
 Link* Links::Begin(int fd) {
   auto* link = new Link();
   link->fd = fd;
-  link->heard_at = thread_.now();
+  link->heard_at = link->begun_at = thread_.now();
   link->receive_buffer = memory_.receive_buffer();
   links_.insert(link);
   capacity_.AddSocket();
@@ -140,12 +140,15 @@ bool Links::Confirmed(Link* link, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
   link->timer.Cancel();
   paths_.OnEstablished(link);
+  link->peer->presence->NoteConnected(thread_.now());
+  link->peer->presence->NoteHeard(thread_.now());
   if (link->dialer) {
     Append(link, FrameType::kConfirm, link->transcript.data(), link->transcript.size());
     Flush(link);
     if (link->dead) return true;
     link->stage = Link::Stage::kEstablished;
     if (link->session->retired) link->retiring = true;
+    SetGentle(link, link->session->resumes);
     handler_.OnDialed(link);
     return true;
   }
@@ -154,6 +157,7 @@ bool Links::Confirmed(Link* link, const uint8_t* payload) {
   link->peer->counters->accepted += 1;
   // Retired between HELLO and CONFIRM.
   if (link->session->retired) Close(link, "the session of the carrier has been retired");
+  if (!link->dead) handler_.OnAccepted(link);
   return true;
 }
 

@@ -96,9 +96,18 @@ void Lines::Retire(const relay::Retire& retire, const std::shared_ptr<Session>& 
   if (endpoint_ != nullptr && retire.removed) endpoint_->Remove(retire.peer);
 }
 
-Link* Lines::Open(const Peer* peer) {
+kcp::Line* Lines::LineTo(const Peer* peer) {
   kcp::Line* line = endpoint_ == nullptr ? nullptr : endpoint_->UpTo(peer->id);
-  if (line == nullptr || line->association->Doubtful(thread_.now())) return nullptr;
+  return line == nullptr || line->association->Doubtful(thread_.now()) ? nullptr : line;
+}
+
+void Lines::Hurry(const Peer* peer) {
+  if (endpoint_ != nullptr) endpoint_->Hurry(peer->id);
+}
+
+Link* Lines::Open(const Peer* peer) {
+  kcp::Line* line = LineTo(peer);
+  if (line == nullptr) return nullptr;
   kcp::Stream* stream = line->association->Open();
   return stream == nullptr ? nullptr : links_.OpenStream(endpoint_.get(), line, stream, true);
 }
@@ -154,7 +163,7 @@ void Lines::OnLineDown(kcp::Line* line, const char* reason) {
   size_t lost = 0;
   for (Link* link : links_.Snapshot()) {
     if (link->dead || link->line != line) continue;
-    lost += 1;
+    if (link->tail == nullptr && (link->flow == nullptr || !link->flow->resumable())) lost += 1;
     links_.Close(link, nullptr);
   }
   if (reason != nullptr) thread_.Emit(std::string(lost > 0 ? "lost" : "idle") + '\t' + line->session->peer + '\t' + reason);

@@ -30,6 +30,9 @@ class Lines : private kcp::Owner {
   void Renew(const Peer* peer);
   // `session` may be null.
   void Retire(const relay::Retire& retire, const std::shared_ptr<Session>& session);
+  bool Reaches(const Peer* peer) { return LineTo(peer) != nullptr; }
+  // Suspended flows wait for this peer.
+  void Hurry(const Peer* peer);
   // A link for one flow, or null if KCP does not reach the peer now.
   Link* Open(const Peer* peer);
   void OnDatagrams(DatagramSocket* socket);
@@ -42,6 +45,7 @@ class Lines : private kcp::Owner {
   void OnStanding(const std::string& peer, kcp::Standing standing) override;
   void OnStreams(kcp::Line* line) override;
   void OnLineDown(kcp::Line* line, const char* reason) override;
+  kcp::Line* LineTo(const Peer* peer);
   void Pause(DatagramSocket* socket, int64_t us);
   void Count();
 

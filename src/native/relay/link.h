@@ -1,6 +1,7 @@
 // A link: an encrypted connection to a peer, which carries one flow at a time. It belongs to one thread at a time, keys and all.
 #pragma once
 
+#include <optional>
 #include <unordered_set>
 
 #include "../kcp/endpoint.h"
@@ -56,6 +57,12 @@ struct Link : Pollable {
   // Number of the flow on the link or, when idle, of the last one.
   uint32_t number = 0;
   Flow* flow = nullptr;
+  // The flow before, until the peer has acknowledged its end.
+  Flow* tail = nullptr;
+  // Leaves before the next frame that is not DATA, or with the next pulse.
+  std::optional<Ack> owed;
+  // A RESUME whose flow is on another thread. Until that is here nothing more is read.
+  std::unique_ptr<Resume> resume;
   // An OPEN that nothing allows here yet. Until it is decided nothing more is read.
   std::unique_ptr<Open> early;
   // The exit has refused the flow and waits for the entry to end it.
@@ -83,6 +90,17 @@ struct Link : Pollable {
   bool sending = false;
   // Since when newer links are known to work while this one is silent (pool.cc).
   int64_t doubted_at = 0;
+  // When it first sent after it last heard; 0 once that is known to have arrived.
+  int64_t unanswered_at = 0;
+  // When Watchdog first saw it stalled behind the peer's end.
+  int64_t hangup_at = 0;
+  // Silent since another link to its peer died.
+  bool suspect = false;
+  // The kernel would close it with FIN, not RST.
+  bool gentle = false;
+  // When its dial began, and whether a later dial has made it needless.
+  int64_t begun_at = 0;
+  bool overtaken = false;
   // Received and not yet taken: in[begin, end). Only there while needed.
   BufferPool::Buffer in;
   size_t begin = 0, end = 0;
@@ -100,6 +118,9 @@ struct Link : Pollable {
   // Bytes of a DATA frame still to come, and the beginning of another frame.
   uint32_t data_left = 0;
   std::vector<uint8_t> head;
+
+  bool undecided() const { return early != nullptr || resume != nullptr; }
+  bool resumes() const { return stage == Stage::kEstablished && session->resumes; }
 };
 
 using LinkSet = std::unordered_set<Link*>;

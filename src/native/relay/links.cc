@@ -20,10 +20,12 @@ void Links::OnEvents(Link* link) {
     if (!link->writable) return;
     const int error = PendingError(link->fd);
     if (error != 0) {
+      if (error == ECONNREFUSED) link->peer->presence->NoteRefused(thread_.now());
       thread_.Emit("dial\t" + link->peer->id + '\t' + std::to_string(error));
       Close(link, nullptr);
       return;
     }
+    link->peer->presence->NoteConnected(thread_.now());
     StartHello(link);
   }
   if (link->stage == Link::Stage::kAwaitSession && link->hangup) {
@@ -67,6 +69,9 @@ void Links::Read(Link* link) {
     if (got > 0) {
       link->end += static_cast<size_t>(got);
       link->heard_at = thread_.now();
+      link->unanswered_at = 0;
+      link->suspect = false;
+      if (link->stage == Link::Stage::kEstablished && !link->hangup) link->peer->presence->NoteHeard(thread_.now());
       balancer_.Note(link, static_cast<size_t>(got));
       if (static_cast<size_t>(got) < room && !link->hangup) link->readable = false;
       continue;
@@ -76,10 +81,22 @@ void Links::Read(Link* link) {
       link->readable = false;
       break;
     }
-    Close(link, got == 0 ? "the peer closed the link" : strerror(errno));
+    const int error = got == 0 ? 0 : errno;
+    if (error == 0 || error == ECONNRESET) NoteEnd(link, error == 0);
+    Close(link, error == 0 ? "the peer closed the link" : strerror(error));
     return;
   }
   if (link->flow == nullptr) DropInput(link);
+}
+
+// The peer's side has ended the connection.
+void Links::NoteEnd(Link* link, bool orderly) {
+  if (link->dialer) return link->peer->presence->NoteEnded(thread_.now());
+  // After an error that a send has taken, recv reports an end, too.
+  PathSample path;
+  if (orderly && link->resumes() && link->flow == nullptr && SamplePath(link->fd, &path) && path.finished) {
+    link->peer->presence->NoteClosedWithoutBye(thread_.now());
+  }
 }
 
 // Idle links have no buffer.
@@ -103,7 +120,7 @@ bool Links::Parse(Link* link, size_t* budget) {
 // Takes one unit off the received bytes; no progress when it is not complete.
 bool Links::Step(Link* link, size_t* budget, bool* progress) {
   *progress = false;
-  if (link->early != nullptr) {
+  if (link->undecided()) {
     link->stalled = true;
     return true;
   }
@@ -175,17 +192,17 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
 }
 
 bool Links::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (type >= FrameType::kAck && !link->session->resumes) return false;
   switch (type) {
     case FrameType::kPing:
-      // A peer that asks without reading the answers gets no more of them.
-      if (link->out.size() - link->sent < kPongLimit) {
+      if (!IsBackedUp(link)) {
         Append(link, FrameType::kPong, payload, length);
         Flush(link);
       }
-      return true;
+      return link->dead || handler_.OnFrame(link, type, payload, length);
     case FrameType::kPad:
       // The dialer is opening this side's window, too; the PING behind it sends the answer off.
-      if (!link->dialer && link->flow == nullptr && !link->refusing && link->out.size() - link->sent < kPongLimit) {
+      if (!link->dialer && link->flow == nullptr && !link->refusing && !IsBackedUp(link)) {
         Append(link, FrameType::kPad, payload, length);
       }
       return true;
@@ -196,9 +213,40 @@ bool Links::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t l
   }
 }
 
+bool Links::IsBackedUp(const Link* link) const {
+  return link->stream != nullptr ? link->stream->send.unsent() >= 4 * kPongLimit : link->out.size() - link->sent >= kPongLimit;
+}
+
+void Links::Owe(Link* link, const Ack& ack) {
+  if (link->owed && link->owed->flow != ack.flow) AppendOwed(link);
+  link->owed = ack;
+}
+
+void Links::AppendOwed(Link* link) {
+  uint8_t payload[kAckLength];
+  EncodeAck(*std::exchange(link->owed, std::nullopt), payload);
+  Append(link, FrameType::kAck, payload, sizeof payload);
+}
+
+void Links::SendOwed(Link* link) {
+  if (!link->owed || link->dead || IsBackedUp(link)) return;
+  AppendOwed(link);
+  Flush(link);
+}
+
+void Links::SetGentle(Link* link, bool gentle) {
+  if (std::exchange(link->gentle, gentle) != gentle) SetResetOnClose(link->fd, !gentle);
+}
+
+void Links::NoteSending(Link* link) {
+  link->sending = true;
+  if (link->unanswered_at == 0) link->unanswered_at = thread_.now();
+}
+
 void Links::AppendRaw(Link* link, const uint8_t* bytes, size_t length) { link->out.insert(link->out.end(), bytes, bytes + length); }
 
 void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (link->owed && type != FrameType::kRekey) AppendOwed(link);
   if (link->dead) return;
   if (link->stream != nullptr) {
     uint8_t frame[kHeaderLength + kMaxOpen];
@@ -208,7 +256,7 @@ void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t le
     return;
   }
   if (type != FrameType::kRekey && type != FrameType::kConfirm) RekeyIfDue(link);
-  link->sending = true;
+  NoteSending(link);
   // Padding counts: when it is lost, BBR's search ends as it does when a flow's bytes are.
   if (type == FrameType::kPad) link->path.taught += length;
   const size_t at = link->out.size();
@@ -245,6 +293,7 @@ void Links::SendData(Link* link, size_t length) {
     return;
   }
   paths_.NoteSent(link, length);
+  NoteSending(link);
   RekeyIfDue(link);
   if (link->dead) return;
   if (!link->seal->Seal(FrameType::kData, scratch_.get(), static_cast<uint32_t>(length))) {
@@ -323,6 +372,12 @@ void Links::Close(Link* link, const char* reason) {
     Remove(link, reason);
     return;
   }
+  const bool says_bye = link->dialer && link->resumes() && link->flow == nullptr && !leaving_;
+  if (says_bye && reason == nullptr) {
+    Append(link, FrameType::kBye, nullptr, 0);
+    Flush(link);
+    if (link->dead) return;
+  }
   // Counted first: a peer that sees the connection end finds its place free.
   if (!link->dialer && link->stage != Link::Stage::kEstablished) {
     thread_.counters().refused_carriers += 1;
@@ -331,8 +386,8 @@ void Links::Close(Link* link, const char* reason) {
   if (!link->dialer && link->stage >= Link::Stage::kConfirm) capacity_.EndLink(link->peer->id);
   capacity_.RemoveSocket();
   if (link->sending) paths_.Count(link);
-  // The end of the last flow may still be on its way.
-  if (link->flow == nullptr) SetResetOnClose(link->fd, false);
+  // The end of the last flow may still be on its way. But FIN without BYE would say that this agent has ended.
+  if (link->flow == nullptr) SetResetOnClose(link->fd, says_bye && (reason != nullptr || !link->out.empty()));
   close(link->fd);
   link->fd = -1;
   link->in.reset();

@@ -14,6 +14,7 @@ class Links {
    public:
     // A dialed link has completed its handshake.
     virtual void OnDialed(Link* link) = 0;
+    virtual void OnAccepted(Link* link) = 0;
     // False if the format does not allow the frame now.
     virtual bool OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) = 0;
     virtual void OnWritable(Flow* flow) = 0;
@@ -43,6 +44,15 @@ class Links {
   void Append(Link* link, FrameType type, const uint8_t* payload, size_t length);
   void Flush(Link* link);
   void Ping(Link* link, uint64_t token);
+  // Replaces the ACK that the link owes for the same flow.
+  void Owe(Link* link, const Ack& ack);
+  void SendOwed(Link* link);
+  // The peer does not read. It gets no more frames that it has merely caused.
+  bool IsBackedUp(const Link* link) const;
+  // Whether the kernel closes the link with FIN if the agent dies. On a dialer's idle link, that tells the exit.
+  void SetGentle(Link* link, bool gentle);
+  // The agent stops for good: its idle links end without BYE.
+  void Leave() { leaving_ = true; }
   // Room for kMaxPayload bytes, which SendData seals in place and sends.
   uint8_t* payload() { return scratch_.get() + kHeaderLength; }
   void SendData(Link* link, size_t length);
@@ -71,6 +81,9 @@ class Links {
   bool Step(Link* link, size_t* budget, bool* progress);
   bool OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length);
   void AppendRaw(Link* link, const uint8_t* bytes, size_t length);
+  void AppendOwed(Link* link);
+  void NoteSending(Link* link);
+  void NoteEnd(Link* link, bool orderly);
   void RekeyIfDue(Link* link);
   void Remove(Link* link, const char* reason);
 
@@ -88,6 +101,7 @@ class Links {
   Balancer& balancer_;
   BufferPool buffers_;
   LinkSet links_;
+  bool leaving_ = false;
   std::unique_ptr<uint8_t[]> scratch_{new uint8_t[kMaxFrame]}, stream_scratch_{new uint8_t[kMaxFrame]};
 };
 

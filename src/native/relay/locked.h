@@ -17,6 +17,11 @@ class ByPeer {
     const std::lock_guard lock(mutex_);
     return values_[peer];
   }
+  template <typename Visit>
+  void ForEach(Visit visit) {
+    const std::lock_guard lock(mutex_);
+    for (auto& [peer, value] : values_) visit(peer, value);
+  }
 
  private:
   std::mutex mutex_;

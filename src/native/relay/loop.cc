@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "flow_list.h"
+#include "handover.h"
 
 namespace arctic::relay {
 
@@ -22,8 +23,11 @@ void Loop::Run() {
   while (!quit_) thread_.RunRound(this);
   listeners_.Close();
   entry_.Stop();
-  // This resets their flows, too.
+  flows_.Freeze();
+  if (quit_->hands_over) HandOver(thread_, links_, flows_, shared_.parcel);
+  links_.Leave();
   for (Link* link : links_.Snapshot()) links_.Close(link, nullptr);
+  for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
   thread_.DeleteBuried();
 }
 
@@ -60,11 +64,9 @@ void Loop::OnRoundEnd() {
   // The other threads may be gone.
   if (quit_) return;
   pool_.Exchange();
+  resumption_.Exchange();
   for (const Balancer::Move& move : balancer_.Plan()) {
-    const bool moved = shared_.mail.Move(move.link, thread_.index(), move.to, [&] {
-      links_.Detach(move.link);
-      if (move.link->flow != nullptr) flows_.Detach(move.link->flow);
-    });
+    const bool moved = shared_.mail.Move(MovedLink{move.link}, thread_.index(), move.to, [&] { flows_.Detach(move.link); });
     if (!moved) balancer_.Cancel(move);
   }
 }
@@ -73,14 +75,71 @@ void Loop::Adopt(Link* link) {
   // The sender's round may have begun later than this one, and no time of the link may lie in the future.
   thread_.ReadClock();
   links_.Adopt(link);
-  if (Flow* flow = link->flow) {
-    flows_.Adopt(flow, link->dialer ? static_cast<FlowOwner*>(&entry_) : &exit_, directory_.Find(flow->side, flow->open.service));
+  if (link->tail != nullptr) Adopt(link->tail, link->peer);
+  if (link->flow != nullptr) {
+    Adopt(link->flow, link->peer);
   } else if (link->dialer) {
     pool_.OnArrived(link);
   }
 }
 
+void Loop::Adopt(Flow* flow, Peer* peer) {
+  flows_.Adopt(flow, OwnerOf(flow->side), directory_.Find(flow->side, flow->open.service), peer);
+}
+
+void Loop::Inherit(Inheritance& inheritance) {
+  size_t kept = 0, reset = 0;
+  for (Inheritance::Heir& heir : inheritance.heirs()) {
+    const StoredFlow& stored = heir.flow;
+    const Flow* flow = TakeOver(heir, OwnerOf(stored.side), directory_, shared_.capacity, flows_);
+    Roster& roster = *directory_.PeerOf(stored.peer)->roster;
+    if (flow == nullptr && stored.side == Side::kExit) roster.StrikeOff(stored.open.id, thread_.now());
+    if (flow == nullptr && stored.side == Side::kEntry) roster.Remove(stored.side, stored.open.id);
+    if (flow != nullptr && !flow->ends.empty()) shared_.dialed.Add(flow->ends);
+    if (stored.has_socket) (flow == nullptr || flow->dead ? reset : kept) += 1;
+  }
+  if (!inheritance.heirs().empty()) inheritance.DismissWitnesses();
+  thread_.Emit("adopted\t" + std::to_string(kept) + '\t' + std::to_string(reset));
+}
+
 bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (!Dispatch(link, type, payload, length)) {
+    // The peer would send the same on another link.
+    if (link->flow != nullptr) link->flow->resume.given_up = true;
+    return false;
+  }
+  if (!link->dead && !link->dialer) resumption_.AskForMissing(link);
+  return true;
+}
+
+bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  switch (type) {
+    case FrameType::kPing:
+      return true;
+    case FrameType::kAck: {
+      Ack ack;
+      return DecodeAck(payload, &ack) && flows_.OnAck(link, ack);
+    }
+    case FrameType::kBye:
+      if (link->dialer || link->flow != nullptr) return false;
+      links_.Close(link, nullptr);
+      return true;
+    case FrameType::kOpen:
+    case FrameType::kResume:
+      // The entry has acknowledged the tail before, and a conversation has one flow.
+      if (link->tail != nullptr) return false;
+      if (type == FrameType::kOpen) break;
+      [[fallthrough]];
+    case FrameType::kMissing:
+    case FrameType::kLost:
+      return resumption_.OnFrame(link, type, payload);
+    case FrameType::kReset:
+      if (link->tail == nullptr || Load32(payload) != link->tail->open.flow) break;
+      flows_.EndTail(link, true);
+      return true;
+    default:
+      break;
+  }
   if (link->flow != nullptr) return flows_.OnFrame(link->flow, type, payload, length);
   if (type == FrameType::kPong) {
     if (link->training > 0) training_.Continue(link);
@@ -94,12 +153,16 @@ bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t le
 
 void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   exit_.TakeEarly(link);
+  resumption_.OnClosed(link);
   const bool over_kcp = link->line != nullptr, pooled = link->dialer && !over_kcp;
   if (pooled) pool_.OnClosed(link, flow != nullptr, reason != nullptr);
+  const bool had_tail = link->tail != nullptr;
+  flows_.SuspendTail(link);
+  if (flow != nullptr && flows_.Suspend(flow, quit_ ? nullptr : reason)) return;
   const bool lost = flow != nullptr && !(pooled && reason != nullptr && entry_.Retry(flow));
   if (reason != nullptr) {
-    const char* how = lost || over_kcp ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
-    thread_.Emit(std::string(how) + '\t' + (link->peer == nullptr ? "" : link->peer->id) + '\t' + reason);
+    const char* how = lost || (over_kcp && !had_tail) ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
+    if (lost || !quit_) thread_.Emit(std::string(how) + '\t' + (link->peer == nullptr ? "" : link->peer->id) + '\t' + reason);
   }
   if (lost) flows_.Reset(flow, ECONNRESET);
 }
@@ -111,6 +174,14 @@ void Loop::ReadMail() {
       [this](MovedLink& moved) { Adopt(moved.link); },
       [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PeerOf(wanted.peer)); },
       [this](LinksDoubted& doubted) { pool_.CloseSilent(directory_.PeerOf(doubted.peer), doubted.since); },
+      [this](LinksSilent& silent) { pulse_.OnSilent(directory_.PeerOf(silent.peer), silent); },
+      [this](MovedFlow& moved) {
+        thread_.ReadClock();
+        Adopt(moved.flow, directory_.PeerOf(moved.peer));
+        resumption_.OnArrived(moved.flow);
+      },
+      [this](FlowNews& news) { resumption_.OnNews(news); },
+      [this](std::unique_ptr<Inheritance>& inheritance) { Inherit(*inheritance); },
   };
   for (Letter& letter : shared_.mail.Take(thread_.index())) std::visit(read, letter);
 }
@@ -121,6 +192,7 @@ void Loop::Obey(const Order& order) {
         thread_.SetLimits(limits);
         Sample();
         watchdog_.Check();
+        Beat();
       },
       [this](const NoSession& none) { links_.OnSession(none.id, nullptr); },
       [this](const SharedListener& listener) { listeners_.Add(listener); },
@@ -132,7 +204,7 @@ void Loop::Obey(const Order& order) {
         exit_.ServeEarly();
       },
       [this](const SampleFlows& sample) {
-        shared_.events.AddToSample(sample.token, ListFlows(flows_.all(), sample.service, thread_.now()));
+        shared_.events.AddToSample(sample.token, ListFlows(flows_, sample.service, thread_.now()));
       },
       [this](const StopAccepting&) {
         listeners_.Close();
@@ -141,7 +213,7 @@ void Loop::Obey(const Order& order) {
       [this](const ResetAll&) {
         for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
       },
-      [this](const Quit&) { quit_ = true; },
+      [this](const Quit& quit) { quit_ = quit; },
       [this](const auto& other) { Apply(other); },
   };
   std::visit(obey, order);
@@ -168,6 +240,16 @@ void Loop::Apply(const SetSession& given) {
 }
 
 void Loop::Apply(const Retire& retire) {
+  if (retire.removed) {
+    for (Link* link : links_.Snapshot()) {
+      if (link->tail != nullptr && link->session->peer == retire.peer) flows_.EndTail(link, false);
+    }
+    for (Flow* flow : flows_.Snapshot()) {
+      if (flow->open.id == 0 || flow->resume.peer->id != retire.peer) continue;
+      flow->resume.given_up = true;
+      if (flow->link == nullptr) flows_.Reset(flow, ECONNRESET);
+    }
+  }
   lines_.Retire(retire, directory_.RetireSession(retire.id));
   for (Link* link : links_.Snapshot()) {
     if (link->dead || link->session == nullptr) continue;
@@ -193,6 +275,13 @@ void Loop::Apply(const SetPath& given) {
   }
   // A socket that BBR has paced stays paced.
   pool_.Retire([&](Link* link) { return link->short_path && paced.count(link) > 0; });
+}
+
+void Loop::Beat() {
+  thread_.After(&beating_, Pulse::kEveryUs, [this] { Beat(); });
+  pulse_.Check();
+  resumption_.Review();
+  if (thread_.first()) shared_.replays.Trim();
 }
 
 void Loop::Sample() {

@@ -1,9 +1,9 @@
 // One thread of the relay. It wires the parts together, and routes events, letters and orders to them.
 #pragma once
 
-#include "entry.h"
-#include "exit.h"
 #include "listeners.h"
+#include "pulse.h"
+#include "resumption.h"
 #include "shared.h"
 #include "watchdog.h"
 
@@ -24,6 +24,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void OnRoundEnd() override;
 
   void OnDialed(Link* link) override { pool_.OnDialed(link); }
+  void OnAccepted(Link* link) override { resumption_.AskForMissing(link); }
   bool OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) override;
   void OnWritable(Flow* flow) override { flows_.Read(flow); }
   void OnClosed(Link* link, Flow* flow, const char* reason) override;
@@ -35,12 +36,17 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void Apply(const Retire& retire);
   void Apply(const SetPath& given);
   void Adopt(Link* link);
+  void Adopt(Flow* flow, Peer* peer);
+  void Inherit(Inheritance& inheritance);
+  FlowOwner* OwnerOf(Side side) { return side == Side::kEntry ? static_cast<FlowOwner*>(&entry_) : &exit_; }
+  bool Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t length);
   void Sample();
+  void Beat();
 
   Shared& shared_;
   // Each part uses only those before it.
   Thread thread_;
-  Directory directory_{shared_.counters};
+  Directory directory_{shared_.counters, shared_.rosters, shared_.presences};
   OwnHost own_host_{shared_.events};
   Paths paths_{thread_, shared_.bandwidths};
   Fairness fairness_{thread_, paths_, shared_.paths};
@@ -48,16 +54,18 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Balancer balancer_{thread_, shared_.loads};
   Links links_{thread_, *this, directory_, shared_.capacity, paths_, memory_, balancer_};
   Training training_{thread_, links_, shared_.trainings};
-  Flows flows_{thread_, links_, paths_, shared_.capacity};
+  Flows flows_{thread_, links_, paths_, shared_.capacity, shared_.replays};
   Watchdog watchdog_{thread_, links_, flows_, paths_};
   Pool pool_{thread_, links_, flows_, training_, shared_.mail, shared_.pools};
   Lines lines_;
   Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, lines_, shared_.mail, own_host_, shared_.destinations};
   Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed};
+  Pulse pulse_{thread_, links_, flows_, shared_.mail};
+  Resumption resumption_{thread_, directory_, links_, flows_, pool_, lines_, entry_, exit_, shared_.mail};
   Listeners listeners_;
   Pollable mailbox_{Pollable::Kind::kMail};
-  Timer sampling_;
-  bool quit_ = false;
+  Timer sampling_, beating_;
+  std::optional<Quit> quit_;
 };
 
 // For std::visit.

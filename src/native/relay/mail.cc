@@ -30,12 +30,12 @@ void Mail::Send(size_t to, Letter letter) {
   boxes_[to].signal.Raise();
 }
 
-bool Mail::Move(Link* link, size_t from, size_t to, const std::function<void()>& detach) {
+bool Mail::Move(Letter moved, size_t from, size_t to, const std::function<void()>& detach) {
   {
     const std::lock_guard lock(mutex_);
     if (boxes_[from].has_order) return false;
     detach();
-    boxes_[to].letters.emplace_back(MovedLink{link});
+    boxes_[to].letters.push_back(std::move(moved));
   }
   boxes_[to].signal.Raise();
   return true;

@@ -5,7 +5,8 @@
 #include <mutex>
 #include <variant>
 
-#include "link.h"
+#include "flow.h"
+#include "parcel.h"
 
 namespace arctic::relay {
 
@@ -15,7 +16,10 @@ struct SharedListener {
   bool captured;
   uint16_t port;
 };
-struct Quit {};
+struct Quit {
+  // The resumable flows go into the parcel.
+  bool hands_over = false;
+};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
                            ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, Quit>;
 
@@ -38,7 +42,31 @@ struct LinksDoubted {
   std::string peer;
   int64_t since;
 };
-using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksDoubted>;
+// A link of a resumable flow has died. `all`: so has the line. Otherwise the links that were silent since then have to be asked.
+struct LinksSilent {
+  std::string peer;
+  int64_t since;
+  bool all;
+};
+// A suspended flow of the exit that now belongs to the receiver.
+struct MovedFlow {
+  Flow* flow;
+  std::string peer;
+};
+// The peer's RESUME, MISSING or LOST for a flow of the receiver.
+struct FlowNews {
+  enum class Kind { kWanted, kMissing, kLost };
+  Kind kind;
+  std::string peer;
+  uint64_t id;
+  uint32_t attempt = 0;
+  // The thread of the RESUME.
+  size_t to = 0;
+
+  Side side() const { return kind == Kind::kMissing ? Side::kEntry : Side::kExit; }
+};
+using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksDoubted, LinksSilent, MovedFlow,
+                            FlowNews, std::unique_ptr<Inheritance>>;
 
 class Mail {
  public:
@@ -49,9 +77,9 @@ class Mail {
   std::vector<Letter> Take(size_t thread);
   void Broadcast(Order order);
   void Send(size_t to, Letter letter);
-  // Calls `detach` and sends the link, unless an order waits for the sender. So the receiver has obeyed exactly the same orders
+  // Calls `detach` and sends the link or flow, unless an order waits for the sender. So the receiver has obeyed exactly the same orders
   // when the link arrives, and each order meets each link once: no link escapes a removal, a reset or a list of flows.
-  bool Move(Link* link, size_t from, size_t to, const std::function<void()>& detach);
+  bool Move(Letter moved, size_t from, size_t to, const std::function<void()>& detach);
 
  private:
   struct Box {

@@ -11,6 +11,8 @@ namespace {
 
 // BBR's gain in STARTUP is 2/ln 2 in units of 1/256, plus one (net/ipv4/tcp_bbr.c, bbr_high_gain).
 constexpr uint32_t kStartupGain = 739;
+// TCP_CLOSE_WAIT of net/tcp_states.h.
+constexpr uint8_t kCloseWait = 8;
 constexpr char kBbr[] = "bbr";
 // Every kernel has it, and every process may use it.
 constexpr char kStopgap[] = "reno";
@@ -38,6 +40,7 @@ bool SamplePath(int fd, PathSample* sample) {
   sample->bytes_retransmitted = info.tcpi_bytes_retrans;
   sample->retransmissions = info.tcpi_total_retrans;
   sample->open = info.tcpi_ca_state == 0;
+  sample->finished = info.tcpi_state == kCloseWait;
   tcp_cc_info state;
   memset(&state, 0, sizeof state);
   length = sizeof state;

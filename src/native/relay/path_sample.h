@@ -21,6 +21,8 @@ struct PathSample {
   uint64_t rwnd_limited_us = 0, bytes_sent = 0, bytes_retransmitted = 0, retransmissions = 0;
   // No loss is being repaired.
   bool open = false;
+  // The peer has sent FIN, and no RST.
+  bool finished = false;
   // Its congestion control.
   char congestion[16] = "";
   bool bbr = false;

@@ -113,7 +113,6 @@ void Paths::NoteSent(Link* link, size_t bytes) {
   // Within a flow the same thing happens: requests, silence, then bulk.
   if (thread_.now() - link->path.sent_at > kSilenceUs) RenewEstimate(link);
   link->path.sent_at = thread_.now();
-  link->sending = true;
   link->path.taught += bytes;
   link->path.in_flow += bytes;
 }

@@ -9,12 +9,14 @@ constexpr long kChosenAmong = 16;
 constexpr int64_t kYoungUs = 1000 * 1000;
 // A new flow whose OPEN has had no acknowledgement for so long puts the idle links in doubt.
 constexpr int64_t kDoubtUs = 2000 * 1000;
+// A suspended flow that had been idle for so long waits behind the others.
+constexpr int64_t kPatientUs = 10 * 1000 * 1000;
 
 // Of those used last the one that has carried the fastest flow: its windows are the widest. One in training would hold
 // the flow back behind its PAD.
 std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   const auto worse = [](const Link* one, const Link* other) {
-    return std::pair(one->training == 0, one->path.worth) < std::pair(other->training == 0, other->path.worth);
+    return std::tuple(!one->suspect, one->training == 0, one->path.worth) < std::tuple(!other->suspect, other->training == 0, other->path.worth);
   };
   return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
@@ -40,11 +42,15 @@ void Pool::Lease(Peer* peer, Flow* flow) {
   Stock& stock = StockOf(peer);
   if (stock.idle.empty() || !stock.waiting.empty()) {
     flow->waits_for = peer;
-    stock.waiting.push_back(flow);
-    thread_.After(&flow->timer, Micros(thread_.limits().wait_timeout), [this, flow] {
-      thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
-      flows_.Reset(flow, ECONNRESET);
-    });
+    flow->patient = flow->suspended() && !flow->readable && flow->resume.suspended_at - flow->moved_at >= kPatientUs;
+    const auto ahead = [flow](const Flow* other) { return flow->patient || !other->patient; };
+    stock.waiting.insert(std::partition_point(stock.waiting.begin(), stock.waiting.end(), ahead), flow);
+    if (!flow->suspended()) {
+      thread_.After(&flow->timer, Micros(thread_.limits().wait_timeout), [this, flow] {
+        thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
+        flows_.Reset(flow, ECONNRESET);
+      });
+    }
     Publish(stock);
   } else {
     Serve(stock, flow);
@@ -98,6 +104,7 @@ void Pool::OnDialed(Link* link) {
   Stock& stock = StockOf(link->peer);
   stock.peer->counters->dialed += 1;
   stock.ledger->dialed_at = thread_.now();
+  stock.ledger->proven_at = link->begun_at;
   // The peer has lost its address meanwhile. A thread that learns this late replaces the links that the others close.
   if (!stock.peer->configured) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
@@ -118,7 +125,7 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
   PeerCounters& counters = *stock.peer->counters;
   const bool established = link->stage == Link::Stage::kEstablished;
   if (!established) {
-    BackOff(stock);
+    if (!link->overtaken) BackOff(stock);
   } else if (leased) {
     counters.leased -= 1;
   } else if (const Place place = std::find(stock.idle.begin(), stock.idle.end(), link); place != stock.idle.end()) {
@@ -133,7 +140,7 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
     stock.ledger->full_at = thread_.now();
     counters.turned_away += 1;
   }
-  if (!established) counters.failed += 1;
+  if (!established && !link->overtaken) counters.failed += 1;
   Refill(stock);
 }
 
@@ -148,6 +155,26 @@ void Pool::Retry(Peer* peer) {
   stock.backoff.Cancel();
   stock.ledger->ResetBackoff();
   Refill(stock);
+}
+
+void Pool::Hurry(Peer* peer) {
+  Stock& stock = StockOf(peer);
+  if (!dialing_ || !peer->configured) return;
+  const int64_t proven_at = stock.ledger->proven_at;
+  if (stock.backoff.armed() && stock.ledger->dialed_at > stock.backoff_at) Retry(peer);
+  // A dial that began in the outage would repeat its SYN only seconds later.
+  for (Link* link : links_.Snapshot()) {
+    if (link->dead || link->peer != peer || link->stage != Link::Stage::kConnect || proven_at - link->begun_at < kYoungUs / 2) continue;
+    link->overtaken = true;
+    links_.Close(link, nullptr);
+  }
+  if (stock.ledger->BeginProbe(thread_.now(), thread_.limits().most_links)) Dial(stock);
+}
+
+Link* Pool::AnyIdle(Peer* peer) {
+  const std::deque<Link*>& idle = StockOf(peer).idle;
+  const auto found = std::find_if(idle.begin(), idle.end(), [](const Link* link) { return link->unanswered_at == 0; });
+  return found == idle.end() ? nullptr : *found;
 }
 
 void Pool::Retire(const std::function<bool(Link*)>& which) {
@@ -188,6 +215,7 @@ void Pool::Dial(Stock& stock) {
 void Pool::BackOff(Stock& stock) {
   const std::optional<int64_t> wait = stock.ledger->BeginBackoff(thread_.limits());
   if (!wait) return;
+  stock.backoff_at = thread_.now();
   thread_.After(&stock.backoff, *wait, [this, &stock] {
     stock.ledger->EndBackoff();
     Refill(stock);
@@ -224,8 +252,8 @@ bool Pool::Exchange(Stock& stock) {
 }
 
 bool Pool::Send(Stock& stock, Place place, size_t to) {
-  return mail_.Move(*place, thread_.index(), to, [&] {
-    links_.Detach(*place);
+  return mail_.Move(MovedLink{*place}, thread_.index(), to, [&] {
+    flows_.Detach(*place);
     stock.idle.erase(place);
     stock.ledger->Expect(to, 1);
     Publish(stock);

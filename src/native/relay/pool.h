@@ -15,7 +15,7 @@ class Pool {
   Pool(Thread& thread, Links& links, Flows& flows, Training& training, Mail& mail, ByPeer<PoolLedger>& ledgers)
       : thread_(thread), links_(links), flows_(flows), training_(training), mail_(mail), ledgers_(ledgers) {}
 
-  // Attaches the flow to a link, now or later. Resets it if none comes in time.
+  // Attaches the flow to a link, now or later. Resets a new flow if none comes in time.
   void Lease(Peer* peer, Flow* flow);
   // The flow stops waiting.
   void Withdraw(Flow* flow);
@@ -32,6 +32,10 @@ class Pool {
   void Retry(Peer* peer);
   // These links carry no further flow.
   void Retire(const std::function<bool(Link*)>& which);
+  // Suspended flows wait for this peer: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
+  void Hurry(Peer* peer);
+  // Null if this thread has none that is known to work.
+  Link* AnyIdle(Peer* peer);
   void StopDialing() { dialing_ = false; }
 
   // Call at the end of each round: sends idle links to other threads, or asks for theirs.
@@ -49,6 +53,7 @@ class Pool {
     std::deque<Link*> idle;
     std::deque<Flow*> waiting;
     Timer backoff;
+    int64_t backoff_at = 0;
     bool changed = false;
   };
   using Place = std::deque<Link*>::iterator;

@@ -26,6 +26,8 @@ class PoolLedger {
 
   // Counts a new link if one is wanted and allowed.
   bool BeginDial(size_t warm, size_t most);
+  // The same for a dial beyond the backoff and the cap on dials, while flows wait and no dial succeeds.
+  bool BeginProbe(int64_t now_us, size_t most);
   void EndDial();
   // Answers the established links that are left.
   size_t RemoveLink(bool dialing);
@@ -37,6 +39,8 @@ class PoolLedger {
 
   // When a link was last established, and when the peer last had no room for one.
   std::atomic<int64_t> dialed_at{0}, full_at{0};
+  // When the dial of that link began.
+  std::atomic<int64_t> proven_at{0};
 
  private:
   struct Place {
@@ -51,6 +55,7 @@ class PoolLedger {
   std::vector<Place> places_;
   // `idle_` includes the links between two threads, `links_` includes those being dialed.
   size_t idle_ = 0, waiting_ = 0, dialing_ = 0, links_ = 0;
+  int64_t probed_at_ = 0;
   bool backing_off_ = false;
   std::atomic<int64_t> backoff_us_{0};
 };

@@ -46,8 +46,40 @@ int Relay::Start() {
   return -error;
 }
 
-void Relay::Stop() {
-  shared_->mail.Broadcast(Quit{});
+void Relay::Stop() { Join(false); }
+
+void Relay::HoldListeners() {
+  for (const std::weak_ptr<Descriptor>& listener : carrier_listeners_) {
+    if (std::shared_ptr<Descriptor> held = listener.lock()) held_listeners_.push_back(std::move(held));
+  }
+}
+
+int Relay::HandOver() {
+  Join(true);
+  std::vector<int> listeners;
+  for (const std::shared_ptr<Descriptor>& listener : held_listeners_) listeners.push_back(listener->fd());
+  ParcelWriter& parcel = shared_->parcel;
+  shared_->rosters.ForEach([&](const std::string& peer, Roster& roster) { parcel.AddRecollection(peer, roster.Save()); });
+  const size_t connections = parcel.connections();
+  const int sealed = parcel.Seal(listeners);
+  if (sealed >= 0) events().Emit("handed-over\t" + std::to_string(connections));
+  return sealed;
+}
+
+void Relay::Inherit(int parcel) {
+  inheritance_ = std::make_unique<Inheritance>(parcel);
+  for (const Inheritance::Heir& heir : inheritance_->heirs()) {
+    shared_->rosters.Of(heir.flow.peer).Claim(heir.flow.side, heir.flow.open.id);
+  }
+  for (const auto& [peer, recollection] : inheritance_->recollections()) shared_->rosters.Of(peer).Restore(recollection, MonotonicUs());
+}
+
+void Relay::Adopt() {
+  if (inheritance_ != nullptr) shared_->mail.Send(kFirstThread, std::move(inheritance_));
+}
+
+void Relay::Join(bool hands_over) {
+  shared_->mail.Broadcast(Quit{hands_over});
   for (const pthread_t thread : std::exchange(threads_, {})) pthread_join(thread, nullptr);
   loops_.clear();
 }
@@ -69,6 +101,7 @@ void Relay::Post(Command command) {
   const Overloaded prepare{
       [this](Limits& limits) -> Order {
         shared_->capacity.SetLimits(limits);
+        counters().retained.budget = limits.resume_timeout == 0 ? 0 : uint64_t{limits.resume_kilobytes} * 1024;
         return limits;
       },
       [this](Configure& config) -> Order {
@@ -76,12 +109,14 @@ void Relay::Post(Command command) {
         exits_ = NextServices(std::move(exits_), std::move(config.exits), Side::kExit, &counters(), MonotonicUs());
         return Configuration{entries_, exits_, std::move(config.peers)};
       },
-      [](Listen& listen) -> Order {
+      [this](Listen& listen) -> Order {
         // accept4 runs until EAGAIN.
         fcntl(listen.fd, F_SETFL, fcntl(listen.fd, F_GETFL) | O_NONBLOCK);
         // Accepted connections inherit it, which saves a call for each.
         SetInt(listen.fd, IPPROTO_TCP, TCP_NODELAY, 1);
-        return SharedListener{std::make_shared<Descriptor>(listen.fd), listen.captured, listen.port};
+        const auto socket = std::make_shared<Descriptor>(listen.fd);
+        if (!listen.captured) carrier_listeners_.push_back(socket);
+        return SharedListener{socket, listen.captured, listen.port};
       },
       [](auto& other) -> Order { return std::move(other); },
   };

@@ -14,6 +14,7 @@ namespace arctic::relay {
 
 class Loop;
 struct Shared;
+class Inheritance;
 
 class Relay {
  public:
@@ -25,6 +26,13 @@ class Relay {
   int Start();
   // Closes every socket and joins the threads. Flows that are left are reset.
   void Stop();
+  // Keeps the carrier listeners open beyond StopAccepting, for HandOver.
+  void HoldListeners();
+  // As Stop, but answers a parcel with the resumable flows (parcel.h), -ENOENT if there are none, or another -errno.
+  int HandOver();
+  // Reads the flows of a parcel. Their peers are told to wait until Adopt.
+  void Inherit(int parcel);
+  void Adopt();
   // Each thread obeys the commands in order, at once.
   void Post(Command command);
   // Enters the service of this mark with a flow of a line test. Answers the caller's end of it, or -errno.
@@ -33,10 +41,15 @@ class Relay {
   Events& events();
 
  private:
+  void Join(bool hands_over);
+
   const std::unique_ptr<Shared> shared_;
   std::vector<std::unique_ptr<Loop>> loops_;
   std::vector<pthread_t> threads_;
   ServiceTable entries_, exits_;
+  std::vector<std::weak_ptr<Descriptor>> carrier_listeners_;
+  std::vector<std::shared_ptr<Descriptor>> held_listeners_;
+  std::unique_ptr<Inheritance> inheritance_;
 };
 
 }  // namespace arctic::relay

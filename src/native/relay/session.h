@@ -12,6 +12,8 @@ struct Session {
   Key key;
   std::string peer;
   bool initiator = false;
+  // The peer knows the frames that resume a flow.
+  bool resumes = false;
   bool retired = false;
   ~Session();
 };

@@ -6,6 +6,7 @@
 #include "capacity.h"
 #include "fairness.h"
 #include "mail.h"
+#include "parcel.h"
 #include "pool_ledger.h"
 #include "training.h"
 
@@ -19,6 +20,10 @@ struct Shared {
   Mail mail;
   Loads loads;
   Capacity capacity{counters, events};
+  ReplayMemory replays{counters.retained};
+  ParcelWriter parcel;
+  ByPeer<Roster> rosters;
+  ByPeer<Presence> presences;
   ByPeer<PoolLedger> pools;
   ByPeer<TrainingQuota> trainings;
   ByPeer<BestBandwidth> bandwidths;

@@ -53,7 +53,7 @@ void Links::ReadStream(Link* link) {
 // Answers how much it has taken: less than all when the local side is blocked.
 size_t Links::ParseStream(Link* link, const uint8_t* bytes, size_t length) {
   size_t at = 0;
-  while (at < length && !link->dead && link->early == nullptr) {
+  while (at < length && !link->dead && !link->undecided()) {
     const auto waits = [link](FrameType type) { return link->flow != nullptr && link->flow->Delays(type); };
     if (link->data_left > 0) {
       if (waits(FrameType::kData)) break;
@@ -83,7 +83,7 @@ size_t Links::ParseStream(Link* link, const uint8_t* bytes, size_t length) {
     } else if (link->head.size() == kHeaderLength + header.length) {
       const std::vector<uint8_t> frame = std::move(link->head);
       link->head.clear();
-      if (header.type == FrameType::kOpen) link->timer.Cancel();
+      if (header.type == FrameType::kOpen || header.type == FrameType::kResume) link->timer.Cancel();
       const bool allowed = OnFrame(link, header.type, frame.data() + kHeaderLength, header.length);
       if (!allowed && !link->dead) Close(link, "a frame that the format does not allow");
     }

@@ -59,11 +59,16 @@ void Watchdog::Check() {
       continue;
     }
     // A stalled link is not read, which would tell of its end. What has come is handed over for as long as somebody takes it.
-    if (link->stalled && link->hangup && link->flow != nullptr && thread_.now() - MovedAt(link->flow) >= unanswered) {
-      links_.Close(link, "the peer closed the link");
-      continue;
+    if (link->stalled && link->hangup && link->flow != nullptr) {
+      // The peer waits only so long for a slow reader's flow to resume.
+      if (link->hangup_at == 0) link->hangup_at = thread_.now();
+      const bool overdue = flows_.CanResume(link->flow) && thread_.now() - link->hangup_at >= Micros(limits.resume_timeout) / 2;
+      if (overdue || thread_.now() - MovedAt(link->flow) >= unanswered) {
+        links_.Close(link, "the peer closed the link");
+        continue;
+      }
     }
-    if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || link->early != nullptr || link->refusing) continue;
+    if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || link->undecided() || link->refusing) continue;
     if (link->stream != nullptr) continue;
     if (!link->dialer) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
@@ -114,7 +119,7 @@ void Watchdog::CheckFlows() {
   for (Flow* flow : flows_.Snapshot()) {
     // No client can end a held flow, and an exit that hangs never answers it.
     if (flow->held && thread_.now() - flow->begun_at >= longest_dial) flows_.Reset(flow, ECONNABORTED);
-    if (flow->dead || flow->held || flow->waiting() || flow->connecting) continue;
+    if (flow->dead || flow->held || flow->waiting() || flow->suspended() || flow->connecting) continue;
     // Not read while its link is full: recv does not tell of a reset.
     if (flow->hangup && flow->sent == Ended::kNo && flow->link != nullptr && !flow->link->writable) {
       const int error = PendingError(flow->fd);

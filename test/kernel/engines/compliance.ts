@@ -13,7 +13,7 @@ import { type EngineHost, LIMIT_BITS, SERVER, startLab, type Transport } from '.
 import { whenQuiet, whenWarm } from './quiet.ts';
 
 /** Whole numbers below a bound, the same ones in each run (mulberry32). */
-function createRandom(seed: number): (below: number) => number {
+export function createRandom(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
     state = (state + 0x6d2b79f5) | 0;

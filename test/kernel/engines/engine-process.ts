@@ -29,11 +29,15 @@ export type HostCall =
       readonly key: string;
       readonly peerId: string;
       readonly initiator: boolean;
+      readonly resumes?: boolean;
     }
   | { readonly verb: 'retire'; readonly sessionId: string; readonly reason: 'renewed' | 'removed' }
   | { readonly verb: 'stats' }
   | { readonly verb: 'silent' }
   | { readonly verb: 'flows'; readonly serviceId?: string }
+  /** The next `start` takes the parcel over, unless `drop` closes it before. Answers whether there is one. */
+  | { readonly verb: 'hand-over' }
+  | { readonly verb: 'drop' }
   | { readonly verb: 'stop'; readonly graceMs: number };
 
 export interface HostReply {
@@ -61,6 +65,7 @@ const write = (level: string) => (fields: object, text: string) => {
 const logger = { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') };
 const keys = createTestKeys();
 let engine: TproxyEngine | undefined;
+let parcel: number | undefined;
 
 function create(options: RelayOptions): TproxyEngine {
   return createTproxyEngine(
@@ -87,7 +92,9 @@ async function handle(call: HostCall): Promise<unknown> {
         ...call.options,
       });
       engine.configure(call.config);
-      await engine.start();
+      await engine.start(parcel);
+      parcel = undefined;
+      engine.adopt();
       return engine.listenPort;
     case 'configure':
       return engine?.configure(call.config);
@@ -105,6 +112,13 @@ async function handle(call: HostCall): Promise<unknown> {
       return engine?.silentOverKcp();
     case 'flows':
       return engine?.flows(call.serviceId);
+    case 'hand-over':
+      parcel = await engine?.handOver();
+      return parcel !== undefined;
+    case 'drop':
+      if (parcel !== undefined) loadAddon().close(parcel);
+      parcel = undefined;
+      return undefined;
     case 'stop':
       return engine?.stop(call.graceMs);
   }

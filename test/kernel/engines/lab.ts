@@ -26,8 +26,8 @@ const HOST = fileURLToPath(new URL('./engine-process.ts', import.meta.url));
 export const CLIENT = { v4: '10.71.1.2', v6: 'fd71:1::2' } as const;
 export const EXIT = { v4: '10.71.3.1', v6: 'fd71:3::1' } as const;
 export const SERVER = { v4: '10.71.3.2', v6: 'fd71:3::2' } as const;
-const ENTRY_LINK = '10.71.2.1';
-const EXIT_LINK = '10.71.2.2';
+export const ENTRY_LINK = '10.71.2.1';
+export const EXIT_LINK = '10.71.2.2';
 const CARRIER_PORT = 61_000;
 const LISTEN_PORT = 61_001;
 
@@ -70,6 +70,10 @@ export interface Lab {
   agree(): Promise<string>;
   /** Stops the engine and starts another in the same process, with other options. */
   restart(side: 'entry' | 'exit', options: Partial<RelayOptions>): Promise<void>;
+  /** The same with a handover: no engine runs during `gap`, and the next one has a new session. */
+  handOver(side: 'entry' | 'exit', gap?: () => Promise<unknown>): Promise<void>;
+  /** Tells the entry where the exit is now. */
+  moveExit(host: string): Promise<void>;
   retire(side: 'entry' | 'exit', sessionId: string, reason: 'renewed' | 'removed'): Promise<void>;
   readonly sessionId: () => string;
   stop(): Promise<void>;
@@ -207,7 +211,7 @@ function configs(transport: Transport): { readonly entry: TproxyConfig; readonly
 }
 
 /** Builds the namespaces, starts both engines and waits until links are warm. */
-export async function startLab(transport: Transport = 'tcp'): Promise<Lab> {
+export async function startLab(transport: Transport = 'tcp', resumes = true): Promise<Lab> {
   const [client, entry, exit, server] = await Promise.all(
     ['client', 'entry', 'exit', 'server'].map((label) => makeNetns(label)),
   );
@@ -238,8 +242,8 @@ export async function startLab(transport: Transport = 'tcp'): Promise<Lab> {
     const key = randomBytes(32).toString('hex');
     sessionId = randomBytes(16).toString('hex');
     const [left, right] = hosts;
-    await left?.call({ verb: 'session', sessionId, key, peerId: 'exit', initiator: true });
-    await right?.call({ verb: 'session', sessionId, key, peerId: 'entry', initiator: false });
+    await left?.call({ verb: 'session', sessionId, key, peerId: 'exit', initiator: true, resumes });
+    await right?.call({ verb: 'session', sessionId, key, peerId: 'entry', initiator: false, resumes });
     return sessionId;
   }
 
@@ -271,7 +275,7 @@ export async function startLab(transport: Transport = 'tcp'): Promise<Lab> {
     const [left, right] = hosts;
     if (left === undefined || right === undefined) throw new Error('the engines did not start');
     await agree();
-    const { entry: entryConfig, exit: exitConfig } = configs(transport);
+    let { entry: entryConfig, exit: exitConfig } = configs(transport);
     const start = async (host: EngineHost, options: Partial<RelayOptions> = {}): Promise<void> => {
       const config = host === left ? entryConfig : exitConfig;
       await host.call({
@@ -327,6 +331,18 @@ export async function startLab(transport: Transport = 'tcp'): Promise<Lab> {
         const host = side === 'entry' ? left : right;
         await host.call({ verb: 'stop', graceMs: 1_000 });
         await start(host, options);
+      },
+      async handOver(side, gap) {
+        const host = side === 'entry' ? left : right;
+        await host.call({ verb: 'hand-over' });
+        await host.call({ verb: 'retire', sessionId, reason: 'renewed' });
+        await gap?.();
+        await start(host);
+        await agree();
+      },
+      async moveExit(host) {
+        entryConfig = { ...entryConfig, peers: [{ peerId: 'exit', host, port: CARRIER_PORT }] };
+        await left.call({ verb: 'configure', config: entryConfig });
       },
       async retire(side, id, reason) {
         await (side === 'entry' ? left : right).call({ verb: 'retire', sessionId: id, reason });

@@ -70,8 +70,12 @@ export async function failure(socket: Socket): Promise<string> {
   }
 }
 
-export async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  for (let tries = 0; tries < 500; tries += 1) {
+export async function until(
+  holds: () => boolean | Promise<boolean>,
+  what: string,
+  seconds = 10,
+): Promise<void> {
+  for (let tries = 0; tries < seconds * 50; tries += 1) {
     if (await holds()) return;
     await sleep(20);
   }

@@ -1,0 +1,34 @@
+// Finds dead links under resumable flows within seconds. TCP would back off for minutes, and a new link costs only round trips.
+#pragma once
+
+#include "lines.h"
+#include "mail.h"
+
+namespace arctic::relay {
+
+class Pulse {
+ public:
+  // The period of Check.
+  static constexpr int64_t kEveryUs = 250 * 1000;
+
+  Pulse(Thread& thread, Links& links, Flows& flows, Mail& mail) : thread_(thread), links_(links), flows_(flows), mail_(mail) {}
+
+  // Also sends the acknowledgements that are owed.
+  void Check();
+  void OnSilent(Peer* peer, const LinksSilent& silent);
+
+ private:
+  void CheckStream(Link* link);
+  void CheckLink(Link* link);
+  void Judge(Link* link, int64_t rtt_us);
+  void Report(const Link* link, bool all);
+  bool IsReplaceable(const Link* link) const;
+  void Ping(Link* link);
+
+  Thread& thread_;
+  Links& links_;
+  Flows& flows_;
+  Mail& mail_;
+};
+
+}  // namespace arctic::relay
