@@ -1,0 +1,43 @@
+/** Faults of the line between the lab's entry and exit. */
+import { ENTRY_LINK, EXIT_LINK, type Lab } from './lab.ts';
+
+export type Line = ReturnType<typeof lineOf>;
+
+export function lineOf(lab: Lab) {
+  const ends = [
+    [lab.spaces.entry, 'x0'],
+    [lab.spaces.exit, 'n0'],
+  ] as const;
+  const addresses = { entry: ENTRY_LINK, exit: EXIT_LINK };
+  let moves = 0;
+
+  /** Applies a rule to the packets that arrive at either end; answers its removal. */
+  async function fault(name: string, rule: string): Promise<() => Promise<void>> {
+    for (const [space, device] of ends) {
+      await space.exec(
+        'nft',
+        `table inet ${name} { chain line { type filter hook prerouting priority -500; iifname "${device}" ${rule}; }; }`,
+      );
+    }
+    return async () => {
+      for (const [space] of ends) await space.exec('nft', `delete table inet ${name}`);
+    };
+  }
+
+  return {
+    fault,
+    down: () => fault('down', 'drop'),
+    blockUdp: () => fault('no_udp', 'meta l4proto udp drop'),
+    /** Resets the link of one packet in so many, wherever in a frame that is. */
+    cut: (every: number) =>
+      fault('cut', `tcp flags & (syn | rst) == 0 numgen random mod ${every} 0 reject with tcp reset`),
+    async renumber(side: 'entry' | 'exit'): Promise<void> {
+      const [space, device] = ends[side === 'entry' ? 0 : 1];
+      moves += 1;
+      await space.exec('ip', 'address', 'del', `${addresses[side]}/24`, 'dev', device);
+      addresses[side] = `10.71.2.${10 + moves}`;
+      await space.exec('ip', 'address', 'add', `${addresses[side]}/24`, 'dev', device);
+      if (side === 'exit') await lab.moveExit(addresses.exit);
+    },
+  };
+}
