@@ -58,6 +58,8 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   let reviews = Promise.resolve();
   let woken = false;
   let unfinished = false;
+  /** The line may have returned too late for the search of a review that is under way. */
+  let lateSearch: Promise<void> | undefined;
   let cancel = (): void => {};
   let unwatch = (): void => {};
 
@@ -98,6 +100,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   async function confirm(): Promise<boolean> {
     const [asked, since] = [situation(), clock.now()];
     await Promise.all([findOriginal(), confirmed === asked || gossip.sync(ANSWER_MS)]);
+    await lateSearch;
     if (stopped || isClone.current()) return false;
     const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== identity.peerId);
     if (
@@ -149,17 +152,17 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
 
   async function reviewAndWait(): Promise<void> {
     woken = false;
-    unfinished = false;
     if (stopped) return;
     const finished = await review().catch((error: unknown) => {
       const cause = error instanceof ArcticError ? { reason: error.message } : { err: error };
       if (!stopped) logger.warn(cause, 'could not follow the address of this host');
       return false;
     });
+    unfinished = !finished;
+    lateSearch = undefined;
     if (stopped) return;
     noteOwn();
     if (woken) return;
-    unfinished = !finished;
     retryMs = finished ? RETRY_MS : Math.min(REVIEW_MS, 2 * retryMs);
     schedule(finished ? REVIEW_MS : retryMs);
   }
@@ -200,7 +203,9 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
         await findOriginal();
     },
     hurry() {
-      if (unfinished) wake();
+      if (!unfinished) return;
+      lateSearch ??= findOriginal();
+      wake();
     },
     start() {
       unwatch = kernel.watch(({ subsystem, overrun }) => {
