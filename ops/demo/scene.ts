@@ -84,7 +84,10 @@ interface Fetched {
 }
 
 /** Fetches a file in the client by a plain curl; the server says in a header of its answer who asked. */
-export async function fetchFile(lab: Lab, name: 'file.bin' | 'sample.bin' = 'file.bin'): Promise<Fetched> {
+export async function fetchFile(
+  lab: Lab,
+  name: 'file.bin' | 'sample.bin' | 'paced.bin' = 'file.bin',
+): Promise<Fetched> {
   const { directory } = lab.host('client');
   const file = join(directory, 'fetched.bin');
   const headers = join(directory, 'headers.txt');

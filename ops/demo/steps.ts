@@ -6,6 +6,7 @@ import { createHash, randomFillSync } from 'node:crypto';
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { preloadTool } from '../lab/build-tools.ts';
+import { outage } from './outage.ts';
 import { deleteRule, readRules, type TableRule } from './ruleset.ts';
 import {
   arctic,
@@ -47,7 +48,10 @@ const withoutArctic: Step = {
       script,
       `import { createReadStream } from 'node:fs';
 import { createServer } from 'node:http';
-const SIZES = { '/file.bin': ${FILE_BYTES}, '/sample.bin': ${SAMPLE_BYTES} };
+import { setTimeout } from 'node:timers/promises';
+// The paced file takes over a second on any line.
+const pace = async function* (chunks) { for await (const chunk of chunks) yield await setTimeout(4, chunk); };
+const SIZES = { '/paced.bin': ${FILE_BYTES}, '/file.bin': ${FILE_BYTES}, '/sample.bin': ${SAMPLE_BYTES} };
 createServer((request, response) => {
   console.log(request.method, request.url, 'asked by', request.socket.remoteAddress);
   response.setHeader('x-seen-from', request.socket.remoteAddress);
@@ -55,7 +59,8 @@ createServer((request, response) => {
   const size = SIZES[request.url];
   if (size === undefined) return response.writeHead(404).end();
   response.setHeader('content-length', size);
-  createReadStream(${JSON.stringify(file)}, { end: size - 1 }).pipe(response);
+  const content = createReadStream(${JSON.stringify(file)}, { end: size - 1 });
+  (request.url === '/paced.bin' ? content.compose(pace) : content).pipe(response);
 }).listen(${PORT}, '::', () => console.log('ready'));
 `,
     );
@@ -117,7 +122,9 @@ const bootstrap: Step = {
   async run(state) {
     const { lab } = state;
     const agents = await Promise.all(
-      ['entry', 'exit'].map((host) => lab.startAgent(host, { env: { FIREWALL_OWNER: '0' } })),
+      ['entry', 'exit'].map((host) =>
+        lab.startAgent(host, { env: { FIREWALL_OWNER: '0', ADVERTISE_ADDRESS: '' } }),
+      ),
     );
     const seen: string[] = [];
     for (const { host, url } of agents) {
@@ -364,6 +371,7 @@ export const STEPS: readonly Step[] = [
   accelerated,
   routeChange,
   repair,
+  outage,
   replay,
   history,
 ];
