@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster, eventually, type TestCluster } from '../../test/e2e/cluster.ts';
 import { compileTool, preloadTool } from '../lab/build-tools.ts';
-import type { LabProcess, LinkOptions } from '../lab/lab.ts';
+import type { Lab, LabProcess, LinkOptions } from '../lab/lab.ts';
 import { haproxy, kcptun, type PeerPlan } from './tcp-peers.ts';
 
 /** One address of the server for each transport. */
@@ -48,6 +48,7 @@ export interface Outcome {
 }
 
 export interface TcpLab {
+  readonly lab: Lab;
   readonly contenders: readonly Contender[];
   /** `what` is as loadtool takes it behind address and port. */
   load(contender: Contender, mode: string, ...what: readonly number[]): Promise<Outcome>;
@@ -237,6 +238,7 @@ export async function createTcpLab(
     const { stdout } = await lab.exec('exit', ['ss', '-Htni', 'sport', '=', ':61000']);
     const arctic = `carriers: ${[...new Set(stdout.match(/\b(?:bbr|cubic|reno)\b/g) ?? ['none'])].join(', ')}`;
     return {
+      lab,
       contenders,
       load,
       arctic,
