@@ -168,8 +168,8 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     async stop() {
       writes.finishCurrent();
-      // The engine drains after this.
-      machine.stop('renewed');
+      // The engine stops later, and needs its links to drain and to hand over.
+      machine.stop({ keepsSessions: true });
       await transport.close();
     },
     addPeer: (address, name, context, invitation, approved) =>

@@ -16,7 +16,7 @@ import {
   requestTimeout,
   SKEW_LIMIT,
 } from '../parameters.ts';
-import { createSessions, type RetireReason, type Sessions } from '../sessions.ts';
+import { createSessions, type Sessions } from '../sessions.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
@@ -55,8 +55,8 @@ export interface Machine {
   readonly sessions: Sessions;
   readonly clones: Clones;
   start(): void;
-  /** With `renewed` the open connections keep their links. Default `removed`. */
-  stop(keys?: RetireReason): void;
+  /** Ends the sessions, and with them all links of the engines, unless `keepsSessions`. */
+  stop(options?: { readonly keepsSessions: boolean }): void;
   join(command: JoinCommand, done: (result: PeerId | ArcticError) => void): void;
   /** One round with everybody now; `done` when each peer has answered or failed. */
   round(done: () => void): void;
@@ -319,13 +319,14 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         } else membership.revive(link);
       tick();
     },
-    stop(keys) {
+    stop({ keepsSessions } = { keepsSessions: false }) {
       running = false;
       for (const end of [...atStop]) end();
       ownHistory.stop();
       cancelTick();
       unsubscribe();
-      for (const peer of [...links.keys()]) membership.drop(peer, keys);
+      if (keepsSessions) links.clear();
+      else for (const peer of [...links.keys()]) membership.drop(peer);
       reach.stop();
       reception.stop();
     },

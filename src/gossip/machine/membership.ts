@@ -19,7 +19,7 @@ import {
   UNKNOWN_TRIES,
   yieldToSmaller,
 } from '../parameters.ts';
-import { newSession, type RetireReason, type Session, type Sessions } from '../sessions.ts';
+import { newSession, type Session, type Sessions } from '../sessions.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { createDetection, type Detection } from './detection.ts';
@@ -46,7 +46,7 @@ export interface MembershipDeps {
 export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 'late'> {
   linkOf(peer: PeerId): Link;
   /** Ends every session with a peer and forgets its link. */
-  drop(peer: PeerId, reason?: RetireReason): void;
+  drop(peer: PeerId): void;
   /** Looks at the views again: those gone lose their sessions at once. True when somebody may be new, whom `tick` greets. */
   review(): boolean;
   tick(): void;
@@ -335,10 +335,10 @@ export function createMembership(
     return false;
   };
 
-  const drop: Membership['drop'] = (peer, reason = 'removed') => {
+  const drop = (peer: PeerId): void => {
     reviewed = undefined;
     links.delete(peer);
-    sessions.endAll(peer, reason);
+    sessions.endAll(peer, 'removed');
   };
 
   return {
