@@ -34,7 +34,7 @@ async function until(isDone: () => boolean): Promise<void> {
 
 /**
  * Takes the passed descriptors out of the store at once, so that they close if this process fails. Undefined without a service
- * manager.
+ * manager. Throws if the manager does not answer.
  */
 export async function openDescriptorStore(
   addon: NativeAddon,
@@ -77,6 +77,8 @@ export async function openDescriptorStore(
     Array.from({ length: count }, (_, at) => [FIRST_PASSED + at, names[at] ?? 'stored']),
   );
   for (const name of new Set(passed.values())) await remove(name);
+  // From here on, closing a descriptor frees the ports that it holds.
+  if (count > 0) await barrier();
 
   return {
     claim(name) {
@@ -86,8 +88,7 @@ export async function openDescriptorStore(
     },
 
     closeUnclaimed() {
-      // A later descriptor may depend on an earlier one.
-      for (const fd of [...passed.keys()].reverse()) addon.close(fd);
+      for (const fd of passed.keys()) addon.close(fd);
       passed.clear();
     },
 

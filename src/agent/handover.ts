@@ -30,7 +30,8 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
     { inherited: store?.claim(STORED.gap), firewallOwner: settings.firewallOwner },
     { addon, kernel, pause },
   );
-  /** The gap table must stay: this agent is stopping, or the next one needs it. */
+  /** False if the reconcilers will not run. Such an agent closes the parcel unopened, which resets both ends. */
+  const applies = !settings.observeOnly && views.cluster().cluster_id !== undefined;
   let state: 'running' | 'stopping' | 'handed over' = 'running';
   let isAllowed = false;
   let hasParcel = false;
@@ -80,7 +81,7 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
 
   return {
     async startEngine(engine: TproxyEngine): Promise<void> {
-      const parcel = store?.claim(STORED.parcel);
+      const parcel = applies ? store?.claim(STORED.parcel) : undefined;
       store?.closeUnclaimed();
       hasParcel = parcel !== undefined;
       await engine.start(parcel);
@@ -89,8 +90,7 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
 
     /** Call it once the reconcilers run. The gap table stays for as long as the firewall fails. */
     async takeOver(engine: TproxyEngine, reconcilers: Pick<Reconcilers, 'applied'>): Promise<void> {
-      const applies = !settings.observeOnly && views.cluster().cluster_id !== undefined;
-      if (hasParcel && applies)
+      if (hasParcel)
         await new Promise<void>((resolve) => {
           const cancel = clock.after(CONFIGURE_LIMIT_MS, resolve);
           void reconcilers.applied('tproxy').then(cancel).then(resolve);
