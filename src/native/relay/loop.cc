@@ -242,13 +242,15 @@ void Loop::Apply(const SetSession& given) {
 void Loop::Apply(const Retire& retire) {
   if (retire.removed) {
     for (Link* link : links_.Snapshot()) {
-      if (link->tail != nullptr && link->session->peer == retire.peer) flows_.EndTail(link, false);
+      if (link->dead || link->session == nullptr || link->session->peer != retire.peer) continue;
+      link->retiring = true;
+      flows_.EndTail(link, false);
     }
+    // The peer would take the mere end of the links for an outage.
     for (Flow* flow : flows_.Snapshot()) {
-      if (flow->open.id == 0 || flow->resume.peer->id != retire.peer) continue;
-      flow->resume.given_up = true;
-      if (flow->link == nullptr) flows_.Reset(flow, ECONNRESET);
+      if (flow->open.id != 0 && flow->resume.peer->id == retire.peer) flows_.Reset(flow, ECONNRESET);
     }
+    lines_.Flush();
   }
   lines_.Retire(retire, directory_.RetireSession(retire.id));
   for (Link* link : links_.Snapshot()) {

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { digest, failure, readAll, resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { type Lab, SERVER, SERVICES, type Transport } from './lab.ts';
+import { lineOf } from './line.ts';
 import { whenQuiet } from './quiet.ts';
 
 /** Milliseconds for which a peer may leave what was sent without an answer. */
@@ -39,23 +40,6 @@ export async function whenHeld(taken: () => number): Promise<void> {
     last = now;
     return steady > 25;
   }, 'the sender is held');
-}
-
-/** Lets nothing through between the two engines, and tells neither. Answers how to mend it. */
-async function cutPath(lab: Lab): Promise<() => Promise<void>> {
-  const ends = [
-    [lab.spaces.entry, 'x0'],
-    [lab.spaces.exit, 'n0'],
-  ] as const;
-  for (const [space, device] of ends) {
-    await space.exec(
-      'nft',
-      `table inet cut { chain drops { type filter hook input priority filter; iifname "${device}" drop; }; }`,
-    );
-  }
-  return async () => {
-    for (const [space] of ends) await space.exec('nft', 'delete table inet cut');
-  };
 }
 
 /** A firewall that has lost its state: what belongs to the links there are goes nowhere, new ones are let through. */
@@ -154,8 +138,8 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
       await until(async () => ((await lab.entry.stats()).carriers['exit']?.idle ?? 0) > 1, 'links are warm');
       const remember = await forgetLinks(lab);
       const first = dial();
-      const lost = failure(first);
-      first.write('x');
+      const answer = readAll(first).then(String, () => 'reset');
+      first.end('x');
       const greeter = await lab.serve(4, 5_106, (socket) => socket.end('hello'));
       const silent = lab.dial(SERVER.v4, 5_106);
       const greeting = readAll(silent);
@@ -166,7 +150,7 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
         return String(await Promise.race([readAll(client), sleep(PATIENCE, 'hangs', { ref: false })]));
       });
       t.same(await Promise.all(later), Array(6).fill('later'));
-      t.equal(await lost, 'ECONNRESET');
+      t.equal(await answer, lab.resumes ? 'x' : 'reset', 'a flow that has sent data');
       t.equal(String(await greeting), 'hello', 'a flow that has sent nothing moves to another link');
       silent.end();
       greeter.close();
@@ -178,6 +162,9 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
 
   // The last: links that were idle meanwhile may have been given up on one side only, until both start again.
   await t.test('a path that answers no more ends its connections, on both sides', async (t) => {
+    for (const side of ['exit', 'entry'] as const) {
+      await lab.restart(side, { link: { userTimeout: PATIENCE }, resumeTimeout: PATIENCE });
+    }
     let server: Socket | undefined;
     const listener = await lab.serve(4, 5_101, (socket) => {
       server = socket;
@@ -187,7 +174,7 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
     client.write('x');
     await once(client, 'data');
     if (server === undefined) throw new Error('nobody was accepted');
-    const mend = await cutPath(lab);
+    const mend = await lineOf(lab).down();
     const ends = Promise.all([failure(client), failure(server)]);
     client.write('lost');
     server.write('lost');

@@ -58,6 +58,8 @@ export interface Lab {
     readonly exit: Netns;
     readonly server: Netns;
   };
+  /** Whether the engines take each other for agents that resume flows. */
+  readonly resumes: boolean;
   readonly entry: EngineHost;
   readonly exit: EngineHost;
   /** A connecting socket of the client, half-open allowed. */
@@ -290,6 +292,7 @@ export async function startLab(transport: Transport = 'tcp', resumes = true): Pr
     await start(left);
     return {
       spaces: { client, entry, exit, server },
+      resumes,
       entry: left,
       exit: right,
       dial(address, port, sourcePort) {

@@ -4,10 +4,12 @@ import type { Socket } from 'node:net';
 import type { CarrierSession } from '../../../src/engines/tproxy/contract.ts';
 import {
   CONFIRM_LENGTH,
+  createOpener,
   createSealer,
   deriveSecrets,
   encodeHello,
   FRAME,
+  type Frame,
   type Sealer,
   WELCOME_LENGTH,
 } from '../../unit/engines/tproxy/carrier-model.ts';
@@ -16,6 +18,8 @@ import { until } from '../../unit/engines/tproxy/stream-ends.ts';
 export interface MemberLink {
   readonly socket: Socket;
   readonly sealer: Sealer;
+  /** From now on, collects the frames that come. */
+  listen(): readonly Frame[];
 }
 
 /** Shakes hands; what comes from the socket afterwards are the frames that answer ours. */
@@ -35,5 +39,14 @@ export async function dialAsMember(
   const secrets = deriveSecrets(session.key, hello, received.subarray(0, WELCOME_LENGTH));
   const sealer = createSealer(secrets.toAcceptor);
   socket.write(sealer.seal(FRAME.confirm, secrets.transcript));
-  return { socket, sealer };
+  return {
+    socket,
+    sealer,
+    listen() {
+      const open = createOpener(secrets.toDialer);
+      const frames = open(received.subarray(WELCOME_LENGTH)).slice(1);
+      socket.on('data', (bytes) => frames.push(...open(bytes)));
+      return frames;
+    },
+  };
 }
