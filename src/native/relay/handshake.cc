@@ -93,7 +93,7 @@ void Links::StartHello(Link* link) {
 
 void Links::OnSession(const SessionId& id, const std::shared_ptr<Session>& session) {
   for (Link* link : Snapshot()) {
-    if (link->dead || link->stage != Link::Stage::kAwaitSession || link->wanted_session != id) continue;
+    if (link->dead || link->dialer || link->stage != Link::Stage::kAwaitSession || link->wanted_session != id) continue;
     if (session == nullptr) {
       Close(link, "the carrier names a session that is not known here");
     } else {

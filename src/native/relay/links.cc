@@ -26,9 +26,15 @@ void Links::OnEvents(Link* link) {
       return;
     }
     link->peer->presence->NoteConnected(thread_.now());
-    StartHello(link);
+    if (link->session != nullptr) {
+      StartHello(link);
+    } else {
+      // A probe of Pool::Hurry. It only waits for the peer's end.
+      link->stage = Link::Stage::kAwaitSession;
+    }
   }
   if (link->stage == Link::Stage::kAwaitSession && link->hangup) {
+    NoteEnd(link, false);
     Close(link, "the peer closed the link");
     return;
   }

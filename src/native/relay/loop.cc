@@ -221,7 +221,10 @@ void Loop::Obey(const Order& order) {
 
 void Loop::Apply(const Configuration& config) {
   const Directory::Changes changes = directory_.Apply(config);
-  for (const Peer* peer : changes.moved) pool_.Retire([peer](const Link* link) { return link->peer == peer; });
+  for (Peer* peer : changes.moved) {
+    pool_.Retire([peer](const Link* link) { return link->peer == peer; });
+    pool_.Retry(peer);
+  }
   if (changes.affect_flows) flows_.Review();
   lines_.Want();
   exit_.ServeEarly();

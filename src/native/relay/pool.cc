@@ -21,6 +21,12 @@ std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
 
+// Ends a dial that is no longer needed, which is no failure.
+void Abandon(Links& links, Link* link) {
+  link->overtaken = true;
+  links.Close(link, nullptr);
+}
+
 }  // namespace
 
 Pool::Stock& Pool::StockOf(Peer* peer) {
@@ -164,11 +170,13 @@ void Pool::Hurry(Peer* peer) {
   if (stock.backoff.armed() && stock.ledger->dialed_at > stock.backoff_at) Retry(peer);
   // A dial that began in the outage would repeat its SYN only seconds later.
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->peer != peer || link->stage != Link::Stage::kConnect || proven_at - link->begun_at < kYoungUs / 2) continue;
-    link->overtaken = true;
-    links_.Close(link, nullptr);
+    if (link->dead || link->peer != peer || !link->dialer) continue;
+    const bool stale = link->stage == Link::Stage::kConnect && proven_at - link->begun_at >= kYoungUs / 2;
+    if (stale || (link->session == nullptr && peer->current != nullptr)) Abandon(links_, link);
   }
-  if (stock.ledger->BeginProbe(thread_.now(), thread_.limits().most_links)) Dial(stock);
+  if (!stock.ledger->BeginProbe(thread_.now(), thread_.limits().most_links)) return;
+  // Even without a session, the peer's port tells an agent that restarts from one that has ended.
+  if (peer->current != nullptr || links_.Dial(peer) != 0) Dial(stock);
 }
 
 Link* Pool::AnyIdle(Peer* peer) {
@@ -179,8 +187,9 @@ Link* Pool::AnyIdle(Peer* peer) {
 
 void Pool::Retire(const std::function<bool(Link*)>& which) {
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->stream != nullptr || !link->dialer || link->retiring || !which(link)) continue;
+    if (link->dead || link->stream != nullptr || !link->dialer || link->retiring || link->session == nullptr || !which(link)) continue;
     link->retiring = true;
+    if (link->stage == Link::Stage::kConnect) Abandon(links_, link);
     if (link->stage == Link::Stage::kEstablished && link->flow == nullptr) links_.Close(link, nullptr);
   }
 }

@@ -26,7 +26,8 @@ Link* Links::OpenStream(kcp::Endpoint* endpoint, kcp::Line* line, kcp::Stream* s
 
 void Links::WriteStream(Link* link, const uint8_t* bytes, size_t length) {
   Of(link).Write(link->stream, bytes, length);
-  link->writable = Of(link).Writable(link->stream);
+  // Only the association makes it writable again, because only that wakes the flow.
+  link->writable = link->writable && Of(link).Writable(link->stream);
   link->stream->told_writable = link->writable;
   link->endpoint->Touch(link->line);
 }

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import t from 'tap';
 import { failure, readAll, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { LARGE, pour } from '../engines/compliance-stalls.ts';
-import { type Lab, SERVER, startLab } from '../engines/lab.ts';
+import { type Lab, SERVER, SERVICES, startLab } from '../engines/lab.ts';
 
 const run = promisify(execFile);
 
@@ -70,8 +70,8 @@ t.test('a link for shorter packets carries flows without fragments', async (t) =
   }
 });
 
-t.test('one that comes to drop them resets the flows that it holds up, and carries the next', async (t) => {
-  const lab = await startLab('kcp');
+t.test('one that comes to drop them resets the flows of an older peer, and carries the next', async (t) => {
+  const lab = await startLab('kcp', false);
   t.teardown(() => lab.stop());
   const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
   t.teardown(() => listener.close());
@@ -81,7 +81,7 @@ t.test('one that comes to drop them resets the flows that it holds up, and carri
   t.ok(await echo(lab), 'the next association goes by the new path');
 });
 
-t.test('the side that sends tells the other that its flows are over', async (t) => {
+t.test('the side that sends tells the other, and the flow resumes', async (t) => {
   const lab = await startLab('kcp');
   t.teardown(() => lab.stop());
   const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
@@ -93,12 +93,12 @@ t.test('the side that sends tells the other that its flows are over', async (t) 
   });
   t.teardown(() => source.close());
   const client = lab.dial(SERVER.v4, 5_001);
-  const ended = failure(client);
+  void failure(client);
   await until(() => client.bytesRead > 2 ** 20, 'it comes');
-  const cut = performance.now();
   await narrow(lab.spaces);
-  t.equal(await ended, 'ECONNRESET');
-  const seconds = (performance.now() - cut) / 1_000;
-  // Who hears nothing waits ten seconds more.
-  t.ok(seconds < 9, `after ${seconds.toFixed(1)} s`);
+  const resumed = async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.entry.detail?.resumed;
+  await until(async () => (await resumed()) !== 0, 'it has another link', 20);
+  // More than the buffers on the way hold.
+  const far = client.bytesRead + 2 ** 25;
+  await t.resolves(until(() => client.bytesRead > far, 'it moves', 30));
 });
