@@ -7,9 +7,11 @@
  * The agent cannot tell a stop from a restart. After a stop systemd closes both descriptors: the kernel then resets the connections
  * and removes the table.
  */
+import { supports } from '../../events/features.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
 import { UNDER_WAY_MS } from '../reconcilers/firewall/swap.ts';
+import { readInstalledVersion } from '../version.ts';
 import type { Core } from './core.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
 import { createGapKeeper } from './gap-keeper.ts';
@@ -42,8 +44,14 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
     if (isMine) await gap.close();
   });
 
-  async function hasStore(): Promise<boolean> {
+  async function canHandOver(): Promise<boolean> {
     if (store === undefined) return false;
+    // A downgrade by hand keeps this unit. The older agent could not bind the ports that the parcel holds.
+    const version = readInstalledVersion();
+    if (version !== undefined && !supports(version, 'resumption')) {
+      logger.warn({ version }, 'the installed version cannot take connections over, so they are reset');
+      return false;
+    }
     try {
       if (await store.isAvailable()) return true;
       logger.warn(
@@ -57,7 +65,7 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
 
   async function stopEngine(engine: TproxyEngine): Promise<void> {
     const hasFlows = engine.stats().threads.some(({ flows }) => flows > 0);
-    if (!isAllowed || !hasFlows || !(await hasStore())) return engine.stop(isAllowed ? DRAIN_MS : 0);
+    if (!isAllowed || !hasFlows || !(await canHandOver())) return engine.stop(isAllowed ? DRAIN_MS : 0);
     const parcel = await engine.handOver(DRAIN_MS);
     if (parcel === undefined) return;
     try {
