@@ -159,7 +159,7 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
     Traffic: /Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
     Audit: /<img/,
-    Health: /TLS.*Copy.*paris.*Not resumed.*0 MB of \d+ MB/,
+    Health: /TLS.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
   };
   for (const [name, pattern] of Object.entries(pages)) {
     await open(name);
