@@ -17,7 +17,12 @@ t.test('restarts keep connections, and a stop resets them', { timeout: 300_000 }
 
   for (const hosts of [['entry'], ['exit'], ['entry', 'exit']]) {
     await site.restart(hosts);
-    t.same([...site.ends(), ...site.strayPackets()], [], `${hosts.join(' and ')} restarted`);
+    const logs = lab.agents.map(({ host, process }) => [
+      host.name,
+      ...linesOf([process], /engine=tproxy|stop/),
+    ]);
+    const faults = [...site.ends(), ...site.strayPackets()];
+    if (!t.same(faults, [], `${hosts.join(' and ')} restarted`, { logs })) return;
     for (const host of hosts) {
       const log = site.agentOf(host).process.output();
       t.match(log, new RegExp(`took over.* connections=${connections}\\b`), `${host} counts them`);

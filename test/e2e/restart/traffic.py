@@ -5,7 +5,7 @@
   capture DEVICE NETWORK...   prints the packets from or to these networks
   refusals DEVICE             prints TCP resets and ICMP errors
 """
-import ipaddress, os, signal, socket, sys, threading, time
+import contextlib, ipaddress, os, signal, socket, sys, threading, time
 
 PORT = 7000
 
@@ -33,7 +33,9 @@ def serve():
 
     def speak(*_):
         for connection in accepted:
-            connection.sendall(b'\0')
+            # The connection's own thread reports its end.
+            with contextlib.suppress(OSError):
+                connection.sendall(b'\0')
     accepted = []
     signal.signal(signal.SIGUSR1, speak)
     listener = socket.create_server(('::', PORT), family=socket.AF_INET6, dualstack_ipv6=True)
