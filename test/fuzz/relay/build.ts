@@ -31,7 +31,7 @@ const below = (folder: string, leave: readonly string[] = []): string[] =>
 
 /** What the decoders alone need. */
 export const DECODERS = [
-  ...['commands', 'frames', 'link_keys', 'sockets', 'syn_queue'].map((name) =>
+  ...['commands', 'frames', 'link_keys', 'replay', 'sockets', 'stored_flow', 'syn_queue'].map((name) =>
     join(NATIVE, 'relay', `${name}.cc`),
   ),
   join(NATIVE, 'tunnel', 'aegis128l.cc'),

@@ -128,8 +128,9 @@ struct End {
   bool SendRaw(const std::vector<uint8_t>& bytes) {
     return send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(bytes.size());
   }
-  bool SendOpen(uint32_t flow, uint16_t port, const char* service) {
+  bool SendOpen(uint32_t flow, uint16_t port, const char* service, uint64_t id = 0) {
     Open request;
+    request.id = id;
     request.flow = flow;
     request.service = service;
     request.destination_port = port;
@@ -139,7 +140,17 @@ struct End {
     uint8_t payload[kMaxOpen];
     return Send(FrameType::kOpen, payload, EncodeOpen(request, payload));
   }
-  // The next frame that is not OPENED.
+  bool SendResume(uint32_t flow, uint64_t id, uint32_t attempt, uint64_t offset) {
+    uint8_t payload[kResumeLength];
+    EncodeResume({flow, id, attempt, offset, kSession}, payload);
+    return Send(FrameType::kResume, payload, sizeof payload);
+  }
+  bool SendAck(uint32_t flow, uint64_t offset, bool fragile) {
+    uint8_t payload[kAckLength];
+    EncodeAck({flow, offset, fragile}, payload);
+    return Send(FrameType::kAck, payload, sizeof payload);
+  }
+  // The next frame that is neither OPENED nor MISSING.
   bool Receive(FrameType* type, std::vector<uint8_t>* payload) {
     for (;;) {
       uint8_t head[kHeaderLength];
@@ -149,7 +160,7 @@ struct End {
       memcpy(frame.data(), head, sizeof head);
       if (!ReadFully(fd, frame.data() + kHeaderLength, frame.size() - kHeaderLength)) return false;
       if (!open->OpenFrame(frame.data(), header.length)) return false;
-      if (header.type == FrameType::kOpened) continue;
+      if (header.type == FrameType::kOpened || header.type == FrameType::kMissing) continue;
       *type = header.type;
       payload->assign(frame.begin() + kHeaderLength, frame.end() - kTagLength);
       return true;

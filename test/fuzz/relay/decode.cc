@@ -8,6 +8,8 @@
 #include "../../../src/native/relay/commands.h"
 #include "../../../src/native/relay/frames.h"
 #include "../../../src/native/relay/link_keys.h"
+#include "../../../src/native/relay/replay.h"
+#include "../../../src/native/relay/stored_flow.h"
 #include "../../../src/native/relay/syn_queue.h"
 #include "routes.h"
 
@@ -19,11 +21,64 @@ void Require(bool holds) {
   if (!holds) abort();
 }
 
+void CheckResumeFrames(const std::vector<uint8_t>& bytes) {
+  std::vector<uint8_t> again = bytes;
+  Ack ack;
+  if (bytes.size() == kAckLength && DecodeAck(bytes.data(), &ack)) EncodeAck(ack, again.data());
+  if (bytes.size() == kResumeLength) EncodeResume(DecodeResume(bytes.data()), again.data());
+  if (bytes.size() == kMissingLength) EncodeMissing(DecodeMissing(bytes.data()), again.data());
+  Require(again == bytes);
+}
+
+std::string Encode(const StoredState& state) {
+  std::string out(kStoredStateMagic);
+  for (const StoredFlow& flow : state.flows) out.append(EncodeStoredFlow(flow)).append(flow.parked).append(flow.retained);
+  for (const auto& [peer, recollection] : state.recollections) out += EncodeRecollection(peer, recollection);
+  return out;
+}
+
+void CheckStoredState(const std::vector<uint8_t>& bytes) {
+  const std::optional<StoredState> state = DecodeStoredState(bytes.data(), bytes.size());
+  if (!state) return;
+  const std::string written = Encode(*state);
+  const std::optional<StoredState> again = DecodeStoredState(reinterpret_cast<const uint8_t*>(written.data()), written.size());
+  Require(written.size() == bytes.size() && again && Encode(*again) == written);
+}
+
+// The bytes are steps of a replay under a small budget. The whole stream, kept beside it, is the model.
+void CheckReplay(const std::vector<uint8_t>& steps) {
+  static const std::vector<uint8_t> stream = [] {
+    std::vector<uint8_t> all(16 * kMaxPayload);
+    for (size_t at = 0; at < all.size(); at += 1) all[at] = static_cast<uint8_t>(at * 2654435761u >> 13);
+    return all;
+  }();
+  static std::vector<uint8_t> copy(kMaxPayload);
+  RetainedCounters counters;
+  counters.budget = steps.empty() ? 0 : steps[0] * 1024;
+  ReplayMemory memory(counters);
+  {
+    Replay replay;
+    for (size_t at = 1; at + 2 <= std::min<size_t>(steps.size(), 33); at += 2) {
+      const size_t amount = size_t{steps[at + 1]} << (steps[at] % 9), end = replay.end();
+      if (steps[at] < 192) replay.Append(&memory, stream.data() + end, amount);
+      if (steps[at] >= 192) replay.DropBefore(std::min(replay.start() + amount, replay.end()));
+      Require(replay.end() == end + (steps[at] < 192 ? amount : 0) && counters.bytes <= counters.budget);
+      const uint64_t from = std::min(replay.start() + steps[at], replay.end());
+      const size_t got = replay.Copy(from, copy.data(), copy.size());
+      Require(got == std::min<size_t>(replay.end() - from, copy.size()) && memcmp(copy.data(), stream.data() + from, got) == 0);
+    }
+  }
+  Require(counters.bytes == 0);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   // A copy of exactly this size: a read past its end is found.
   const std::vector<uint8_t> bytes(data, data + size);
+  CheckResumeFrames(bytes);
+  CheckStoredState(bytes);
+  CheckReplay(bytes);
   Header header;
   if (size >= kHeaderLength && DecodeHeader(bytes.data(), &header)) {
     Require(header.length <= kMaxPayload);

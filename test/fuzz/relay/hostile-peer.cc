@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "../../../src/native/relay/parcel.h"
 #include "carrier-end.h"
 #include "routes.h"
 
@@ -19,6 +20,9 @@ using namespace arctic::relay;
 namespace {
 
 void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
+  // Ids of the last rounds, so that links meet each other's flows.
+  static uint64_t round = 0;
+  const auto id = [first = ++round] { return first + rng() % 4; };
   End link;
   if (rng() % 8 == 0) {
     // Never gets as far as a session.
@@ -36,11 +40,23 @@ void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
     for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(rng());
     if (rng() % 2 == 0) arctic::Store32(bytes, flow);
     bool sent = true;
-    switch (rng() % 14) {
+    switch (rng() % 18) {
       case 0:
       case 1:
         flow += rng() % 16 != 0;
-        sent = link.SendOpen(flow, rng() % 3 == 0 ? closed : server, rng() % 4 == 0 ? "svc_other" : "svc");
+        sent = link.SendOpen(flow, rng() % 3 == 0 ? closed : server, rng() % 4 == 0 ? "svc_other" : "svc", rng() % 2 * id());
+        break;
+      case 14:
+      case 15:
+        flow += rng() % 16 != 0;
+        sent = link.SendResume(flow, id(), rng() % 4, rng() % 2 * (rng() % 300));
+        break;
+      case 16:
+        sent = link.SendAck(flow - rng() % 2, rng() % 2 * (rng() % 300), rng() % 2 == 0);
+        break;
+      case 17:
+        arctic::Store64(bytes, id());
+        sent = link.Send(FrameType::kLost, bytes, kLostLength);
         break;
       case 2:
       case 3:
@@ -64,7 +80,7 @@ void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
         break;
       case 10:
         // Any type, any length, properly sealed.
-        sent = link.Send(static_cast<FrameType>(rng() % 14), bytes, rng() % sizeof bytes);
+        sent = link.Send(static_cast<FrameType>(rng() % 18), bytes, rng() % sizeof bytes);
         break;
       case 11:
         // The same sealed frame again.
@@ -166,11 +182,13 @@ int main(int count, char** arguments) {
     limits.backoff_most = 500;
     limits.rekey_frames = 16;
     limits.rekey_after = 3600000;
-    limits.most_flows = 256;
+    limits.most_flows = 512;
     limits.most_handshakes = 64;
     limits.user_timeout = 5000;
     limits.aegis = 1;
-    limits.most_service_flows = limits.most_peer_flows = 256;
+    limits.resume_timeout = 100;
+    limits.resume_kilobytes = 64;
+    limits.most_service_flows = limits.most_peer_flows = 512;
     limits.most_source_handshakes = 64;
     relay.Post(limits);
     Configure config;
@@ -184,6 +202,7 @@ int main(int count, char** arguments) {
     session.id = kSession;
     session.key = kSessionKey;
     session.peer = "peer";
+    session.resumes = true;
     relay.Post(session);
     Listen listen;
     listen.fd = ListenOn(&carriers);
@@ -194,7 +213,10 @@ int main(int count, char** arguments) {
       if (rounds % 20 == 0) BeHonest(carriers, server);
       AnswerEvents(&relay);
     }
-    relay.Stop();
+    // The parcel must be readable, whatever state the flows are in.
+    const Descriptor parcel(relay.HandOver());
+    Require(parcel.fd() >= 0 || parcel.fd() == -ENOENT, "a parcel");
+    Require(parcel.fd() < 0 || (TakeListeners(parcel.fd()).empty() && !Inheritance(parcel.fd()).heirs().empty()), "its flows");
     Require(relay.counters().flows == 0, "no flow is left");
   }
   stop = true;

@@ -3,6 +3,7 @@
 // Script: one byte (bit 0: accept), then (how << 4 | type, length, payload) again and again.
 #include <poll.h>
 
+#include "../../../src/native/relay/sockets.h"
 #include "carrier-end.h"
 #include "routes.h"
 
@@ -10,10 +11,12 @@ using namespace arctic::relay;
 
 namespace {
 
-enum How : uint8_t { kSealed, kOpenFrame, kRaw, kAgain, kSwapped, kForgedLength, kNumbered };
+enum How : uint8_t { kSealed, kOpenFrame, kRaw, kAgain, kSwapped, kForgedLength, kNumbered, kOpenWithId, kResumeFrame, kAckFrame, kNextLink };
 
 struct World {
   Relay relay{Threads()};
+  // Each script has ids of its own.
+  uint64_t first_id = 1;
   uint16_t carriers = 0, client = 0, links = 0, server = 0;
   int link_listener = -1, server_listener = -1;
 
@@ -31,6 +34,8 @@ struct World {
     limits.most_handshakes = limits.most_source_handshakes = 64;
     limits.user_timeout = 5000;
     limits.aegis = 1;
+    limits.resume_timeout = 100;
+    limits.resume_kilobytes = 64;
     relay.Post(limits);
     link_listener = ListenOn(&links);
     server_listener = ListenOn(&server);
@@ -39,7 +44,7 @@ struct World {
     session.key = kSessionKey;
     session.peer = "peer";
     session.initiator = false;
-    session.current = true;
+    session.current = session.resumes = true;
     relay.Post(session);
     Configure config;
     Service exit;
@@ -77,7 +82,21 @@ void Drain(int listener) {
   for (pollfd one{listener, POLLIN, 0}; poll(&one, 1, 0) > 0;) close(accept4(listener, nullptr, nullptr, SOCK_CLOEXEC));
 }
 
-void Play(End* end, World* world, const uint8_t* data, size_t size) {
+// Cuts the link that `end` has. A link that the relay has given up meanwhile does not shake hands.
+bool Meet(End* end, World* world, bool accepts) {
+  if (end->fd >= 0) ResetAndClose(std::exchange(end->fd, -1));
+  if (!accepts) {
+    Require(end->Shake(world->carriers), "a member's handshake");
+    return true;
+  }
+  pollfd one{world->link_listener, POLLIN, 0};
+  Require(poll(&one, 1, 5000) == 1, "the relay dials");
+  return end->Answer(accept4(world->link_listener, nullptr, nullptr, SOCK_CLOEXEC));
+}
+
+void Play(End* end, World* world, bool accepts, const uint8_t* data, size_t size) {
+  if (!Meet(end, world, accepts)) return;
+  int links = 1;
   std::vector<uint8_t> held;
   for (size_t at = 0; at + 2 <= size;) {
     const auto how = static_cast<How>(data[at] >> 4);
@@ -86,9 +105,24 @@ void Play(End* end, World* world, const uint8_t* data, size_t size) {
     std::vector<uint8_t> payload(data + at + 2, data + at + 2 + length);
     at += 2 + length;
     bool sent = true;
+    const auto field = [&payload](size_t index) -> uint8_t { return index < payload.size() ? payload[index] : 0; };
     switch (how) {
       case kOpenFrame:
         sent = end->SendOpen(length > 0 ? payload[0] : 1, world->server, length > 1 && payload[1] % 4 == 0 ? "other" : "svc");
+        break;
+      case kOpenWithId:
+        sent = end->SendOpen(field(0), world->server, "svc", world->first_id + field(1) % 4);
+        break;
+      case kResumeFrame:
+        sent = end->SendResume(field(0), world->first_id + field(1) % 4, field(2), field(3));
+        break;
+      case kAckFrame:
+        sent = end->SendAck(field(0), field(1), field(2) != 0);
+        break;
+      case kNextLink:
+        // The relay gets a moment for the frames so far.
+        usleep(field(0) * 8u);
+        sent = ++links <= 4 && Meet(end, world, accepts);
         break;
       case kRaw:
         sent = end->SendRaw(payload);
@@ -139,18 +173,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static World world;
   if (size < 1) return 0;
   End end;
-  if ((data[0] & 1) == 0) {
-    Require(end.Shake(world.carriers), "a member's handshake");
-    Play(&end, &world, data + 1, size - 1);
-  } else {
-    const int client = ConnectTo(world.client);
-    send(client, "hello", 5, MSG_NOSIGNAL);
-    pollfd one{world.link_listener, POLLIN, 0};
-    Require(poll(&one, 1, 5000) == 1, "the relay dials");
-    // A link that was given up meanwhile does not shake hands.
-    if (end.Answer(accept4(world.link_listener, nullptr, nullptr, SOCK_CLOEXEC))) Play(&end, &world, data + 1, size - 1);
-    close(client);
-  }
+  const bool accepts = (data[0] & 1) != 0;
+  const Descriptor client(accepts ? ConnectTo(world.client) : -1);
+  if (accepts) send(client.fd(), "hello", 5, MSG_NOSIGNAL);
+  Play(&end, &world, accepts, data + 1, size - 1);
+  // Or its flow would wait for a link, and take that of the next script.
+  if (accepts) SetResetOnClose(client.fd(), true);
+  world.first_id += 4;
   Drain(world.server_listener);
   world.relay.events().Drain();
   return 0;
