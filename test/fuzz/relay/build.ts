@@ -65,8 +65,8 @@ export interface Builder {
   ): string;
   /** Without sanitizers, over the objects of the add-on as `npm run build` has left them: in two seconds instead of a minute. */
   overAddon(name: string, files: readonly string[]): string;
-  /** The add-on with ThreadSanitizer, whose runtime the process has to preload. */
-  addonForRaces(): string;
+  /** The add-on with sanitizers, whose runtime the process has to preload. */
+  addon(sanitizers: 'thread' | typeof SANITIZERS): string;
   remove(): void;
 }
 
@@ -105,12 +105,12 @@ export function createBuilder(): Builder {
       run('g++', [...FLAGS, ...sources, '-l:libcrypto.so.3', '-pthread', '-o', program]);
       return program;
     },
-    addonForRaces() {
+    addon(sanitizers) {
       const addon = join(directory, 'arctic_relay.node');
       const flags = [
         ...FLAGS,
         '-g1',
-        '-fsanitize=thread',
+        `-fsanitize=${sanitizers}`,
         '-fPIC',
         '-fvisibility=hidden',
         '-DNAPI_VERSION=8',
@@ -118,7 +118,7 @@ export function createBuilder(): Builder {
       const made = [...RELAY, join(NATIVE, 'relay', 'binding.cc')].map((source) =>
         compile('g++', flags, source),
       );
-      run('g++', [...made, '-shared', '-fsanitize=thread', '-o', addon]);
+      run('g++', [...made, '-shared', `-fsanitize=${sanitizers}`, '-o', addon]);
       return addon;
     },
     remove: () => rmSync(directory, { recursive: true, force: true }),

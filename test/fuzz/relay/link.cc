@@ -1,6 +1,7 @@
 // A member plays a script of frames to a relay that lives as long as the process: as the dialer of a link, or as the acceptor
 // of one that the relay has dialed for a client. libFuzzer's entry; driver.cc where there is no clang.
 // Script: one byte (bit 0: accept), then (how << 4 | type, length, payload) again and again.
+#include <openssl/crypto.h>
 #include <poll.h>
 
 #include "../../../src/native/relay/sockets.h"
@@ -21,6 +22,8 @@ struct World {
   int link_listener = -1, server_listener = -1;
 
   World() {
+    // The relay may still dial while the process exits.
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
     Require(relay.Start() == 0, "start");
     Limits limits;
     limits.warm = 1;

@@ -10,12 +10,13 @@ import { resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { runCompliance } from './compliance.ts';
 import { pour } from './compliance-stalls.ts';
 import { SERVER, startLab } from './lab.ts';
+import { runStorm } from './resume-storm.ts';
 import { runThreads } from './threads.ts';
 
 t.setTimeout(3_600_000);
 const builder = createBuilder();
 t.teardown(() => builder.remove());
-const addon = builder.addonForRaces();
+const addon = builder.addon('thread');
 const folder = dirname(addon);
 Object.assign(process.env, {
   RELAY_THREADS: '4',
@@ -88,6 +89,8 @@ for (const [name, run] of Object.entries({
   'a long path': runLongPath,
   TCP: (t: Test) => runCompliance(t, 'tcp'),
   KCP: (t: Test) => runCompliance(t, 'kcp'),
+  'resumed flows over TCP': (t: Test) => runStorm(t, 'tcp', 11),
+  'resumed flows over KCP': (t: Test) => runStorm(t, 'kcp', 12),
 })) {
   await t.test(name, { timeout: 900_000 }, run);
   t.same(reports().slice(0, 3), [], `${name}: no race`);

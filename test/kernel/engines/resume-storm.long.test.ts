@@ -1,0 +1,45 @@
+/** More seeds of the storm under AddressSanitizer and UBSan, and the relay's behaviour beside a peer that resumes nothing. */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import t from 'tap';
+import { createBuilder } from '../../fuzz/relay/build.ts';
+import { runCompliance } from './compliance.ts';
+import { runStorm } from './resume-storm.ts';
+
+t.setTimeout(3_600_000);
+const TRANSPORTS = ['tcp', 'kcp'] as const;
+for (const transport of TRANSPORTS) {
+  await t.test(`${transport} beside an older peer`, { timeout: 300_000 }, (t) =>
+    runCompliance(t, transport, false),
+  );
+}
+
+const builder = createBuilder();
+t.teardown(() => builder.remove());
+const addon = builder.addon('address,undefined');
+const folder = dirname(addon);
+const runtimeOf = (name: string) =>
+  execFileSync('g++', [`-print-file-name=${name}`], { encoding: 'utf8' }).trim();
+Object.assign(process.env, {
+  ARCTIC_RELAY_ADDON: addon,
+  ENGINE_PRELOAD: `${runtimeOf('libasan.so')} ${runtimeOf('libstdc++.so')}`,
+  ASAN_OPTIONS: `log_path=${join(folder, 'report')} detect_leaks=0`,
+  UBSAN_OPTIONS: `log_path=${join(folder, 'report')}`,
+});
+const reports = (): string[] =>
+  readdirSync(folder)
+    .filter((name) => name.startsWith('report'))
+    .map((name) => readFileSync(join(folder, name), 'utf8'));
+
+let seed = Number(process.env['RESUME_SEED'] ?? 20);
+for (const threads of ['1', '4']) {
+  process.env['RELAY_THREADS'] = threads;
+  for (const transport of TRANSPORTS) {
+    seed += 1;
+    await t.test(`${transport}, ${threads} threads`, { timeout: 600_000 }, (t) =>
+      runStorm(t, transport, seed, 3),
+    );
+    t.strictSame(reports(), [], 'no report');
+  }
+}
