@@ -182,7 +182,7 @@ void DatagramKey::NonceOf(uint64_t counter, uint8_t* nonce) const {
 bool DatagramKey::Seal(uint64_t counter, uint8_t* datagram, size_t text) {
   uint8_t nonce[16], *at = datagram + kHeader;
   NonceOf(counter, nonce);
-  return suite_ == Suite::kAegis128L ? tunnel::AegisSeal(aegis_key_, nonce, datagram, kHeader, at, text, at + text)
+  return suite_ == Suite::kAegis128L ? tunnel::AegisSeal(aegis_key_, nonce, datagram, kHeader, at, at, text, at + text)
                                      : SealGcm(nonce, datagram, text);
 }
 

@@ -41,6 +41,8 @@ struct Continuity {
   Replay replay;
   // Offsets: ours as the peer has acknowledged it, and the peer's as we last reported it without delay.
   uint64_t acknowledged = 0, reported = 0;
+  // Its last read was large, so the next one goes straight into a piece of the replay.
+  bool in_bulk = false;
   // The ACK's flag, as last received and sent.
   bool peer_is_fragile = false, told_fragile = false;
   // The end of its link is the end of the flow.

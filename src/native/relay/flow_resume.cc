@@ -1,6 +1,7 @@
 // The part of Flows that lets a flow outlive its link (ops/docs/carrier-format.md, "Resuming a flow").
 #include <errno.h>
 #include <openssl/rand.h>
+#include <string.h>
 
 #include "flows.h"
 
@@ -9,6 +10,10 @@ namespace {
 
 // A bulk flow is acknowledged after so many bytes. Pulse sends the acknowledgements of all others.
 constexpr uint64_t kAckEvery = 512 * 1024;
+// A shorter read would waste too much of its piece, and is copied.
+constexpr size_t kBulkRead = 48 * 1024;
+// More than all buffers and windows on the way. A flow gets there only while its ACKs wait behind data that is not read.
+constexpr uint64_t kMostRetained = 128 * 1024 * 1024;
 constexpr int64_t kLogEveryUs = 1000 * 1000;
 
 }  // namespace
@@ -45,10 +50,30 @@ void Flows::Unopen(Flow* flow) {
   flow->resume.reopens += 1;
 }
 
-void Flows::Retain(Flow* flow, size_t length) {
-  const bool was_whole = flow->resume.whole();
-  flow->resume.replay.Append(&replays_, links_.payload(), length);
-  if (was_whole && !flow->resume.whole()) thread_.counters().retained.overflows += 1;
+Piece* Flows::TakeRoom(Flow* flow, size_t* most) {
+  Piece* room = flow->resume.in_bulk ? replays_.Take(kMaxPayload, flow->resume.replay.size()) : nullptr;
+  if (room != nullptr) *most = std::min<size_t>(*most, room->capacity);
+  return room;
+}
+
+const uint8_t* Flows::Retain(Flow* flow, Piece* room, size_t length) {
+  if (flow->open.id == 0) return links_.payload();
+  Continuity& resume = flow->resume;
+  if (resume.replay.size() > kMostRetained) resume.replay.DropBefore(resume.replay.end() - kMostRetained);
+  resume.in_bulk = length >= kBulkRead;
+  if (room != nullptr && resume.in_bulk) {
+    room->size = static_cast<uint32_t>(length);
+    resume.replay.Append(&replays_, room);
+    return room->bytes();
+  }
+  if (room != nullptr) {
+    memcpy(links_.payload(), room->bytes(), length);
+    replays_.Give(room);
+  }
+  const bool was_whole = resume.whole();
+  resume.replay.Append(&replays_, links_.payload(), length);
+  if (was_whole && !resume.whole()) thread_.counters().retained.overflows += 1;
+  return links_.payload();
 }
 
 // True once the link has had all that the flow has said.
@@ -68,7 +93,7 @@ bool Flows::Repeat(Flow* flow) {
     const size_t length = flow->resume.replay.Copy(flow->told, links_.payload(), link->record);
     budget -= std::min(budget, length);
     flow->told += length;
-    links_.SendData(link, length);
+    links_.SendData(link, links_.payload(), length);
   }
   return true;
 }
@@ -145,6 +170,7 @@ void Flows::SuspendTail(Link* link) {
 bool Flows::Suspend(Flow* flow, const char* reason) {
   if (!flow->resumable() || thread_.limits().resume_timeout == 0) return false;
   flow->asked = flow->answered = false;
+  limiter_.Settle(flow);
   Peer* peer = flow->resume.peer;
   if (flow->side == Side::kExit) peer->roster->AddMissing({flow->open.id, flow->resume.attempt});
   // After a failed attempt Resumption finds the next link, at its own pace.

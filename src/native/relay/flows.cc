@@ -162,23 +162,24 @@ void Flows::Read(Flow* flow) {
       thread_.Queue(flow);
       return;
     }
-    const size_t wanted = limited ? limiter_.Allow(flow, flow->link->record) : flow->link->record;
+    size_t wanted = limited ? limiter_.Allow(flow, flow->link->record) : flow->link->record;
     if (wanted == 0) return;
-    const ssize_t got = recv(flow->fd, links_.payload(), wanted, 0);
+    Piece* room = TakeRoom(flow, &wanted);
+    const ssize_t got = recv(flow->fd, room == nullptr ? links_.payload() : room->bytes(), wanted, 0);
     const int error = got < 0 ? errno : 0;
     const auto bytes = static_cast<size_t>(std::max<ssize_t>(got, 0));
+    const uint8_t* data = Retain(flow, room, bytes);
     if (limited) limiter_.Spend(flow, bytes, bytes < wanted);
     if (got > 0) {
       service.counters->bytes_in += bytes;
       flow->told = flow->bytes_in += bytes;
-      if (flow->open.id != 0) Retain(flow, bytes);
       flow->moved_at = thread_.now();
       // Limited flows read one quantum a turn, so that they share the tokens.
       budget -= limited ? budget : std::min(budget, bytes);
       if (bytes < wanted && !flow->hangup && !flow->urgent) flow->readable = false;
       // An OPENED that waited leaves with it.
       flow->timer.Cancel();
-      links_.SendData(flow->link, bytes);
+      links_.SendData(flow->link, data, bytes);
       continue;
     }
     if (error == EINTR) continue;

@@ -76,8 +76,10 @@ class Flows {
   void Uncount(Flow* flow);
 
   void Delist(Flow* flow);
-  // The bytes are in the links' payload.
-  void Retain(Flow* flow, size_t length);
+  // Where recv is to put up to `*most` bytes; null for the links' payload. Retain takes it back.
+  Piece* TakeRoom(Flow* flow, size_t* most);
+  // Answers where the bytes are now.
+  const uint8_t* Retain(Flow* flow, Piece* room, size_t length);
   bool Repeat(Flow* flow);
   bool IsFragile(const Flow* flow) const;
   void KeepTail(Flow* flow, Link* link);

@@ -155,24 +155,24 @@ bool Direction::NextNonce(uint8_t* nonce) {
   return true;
 }
 
-bool Direction::Seal(FrameType type, uint8_t* frame, uint32_t length) {
+bool Direction::Seal(FrameType type, const uint8_t* plain, uint8_t* frame, uint32_t length) {
   EncodeHeader(type, length, frame);
   uint8_t nonce[16];
   uint8_t* payload = frame + kHeaderLength;
   const bool sealed = NextNonce(nonce) && (suite_ == Suite::kAegis128L
-                                               ? tunnel::AegisSeal(aegis_key_, nonce, frame, kHeaderLength, payload, length,
+                                               ? tunnel::AegisSeal(aegis_key_, nonce, frame, kHeaderLength, plain, payload, length,
                                                                    payload + length)
-                                               : SealGcm(nonce, frame, length));
+                                               : SealGcm(nonce, plain, frame, length));
   if (sealed && type == FrameType::kRekey) Rekey();
   return sealed;
 }
 
-bool Direction::SealGcm(const uint8_t* nonce, uint8_t* frame, uint32_t length) {
+bool Direction::SealGcm(const uint8_t* nonce, const uint8_t* plain, uint8_t* frame, uint32_t length) {
   int written = 0;
   uint8_t* payload = frame + kHeaderLength;
   return EVP_EncryptInit_ex(context_, nullptr, nullptr, nullptr, nonce) == 1 &&
                       EVP_EncryptUpdate(context_, nullptr, &written, frame, kHeaderLength) == 1 &&
-                      (length == 0 || EVP_EncryptUpdate(context_, payload, &written, payload, static_cast<int>(length)) == 1) &&
+                      (length == 0 || EVP_EncryptUpdate(context_, payload, &written, plain, static_cast<int>(length)) == 1) &&
                       EVP_EncryptFinal_ex(context_, payload + length, &written) == 1 &&
                       EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_GCM_GET_TAG, kTagLength, payload + length) == 1;
 }

@@ -58,7 +58,9 @@ class Direction {
   // Frames sealed or opened under the key in force.
   uint64_t counter() const { return counter_; }
   // Seals `length` bytes at `frame + kHeaderLength` in place and writes header and tag around them.
-  bool Seal(FrameType type, uint8_t* frame, uint32_t length);
+  bool Seal(FrameType type, uint8_t* frame, uint32_t length) { return Seal(type, frame + kHeaderLength, frame, length); }
+  // The same for bytes that lie elsewhere, and stay as they are.
+  bool Seal(FrameType type, const uint8_t* plain, uint8_t* frame, uint32_t length);
   // Opens the payload behind a header of `length` in place; false when the tag does not fit.
   bool OpenFrame(uint8_t* frame, uint32_t length);
   // The old key cannot be had from the new one.
@@ -68,7 +70,7 @@ class Direction {
   static constexpr uint64_t kHardLimit = 1u << 22;
   void Install();
   bool NextNonce(uint8_t* nonce);
-  bool SealGcm(const uint8_t* nonce, uint8_t* frame, uint32_t length);
+  bool SealGcm(const uint8_t* nonce, const uint8_t* plain, uint8_t* frame, uint32_t length);
   bool OpenGcm(const uint8_t* nonce, uint8_t* frame, uint32_t length);
 
   Key secret_;

@@ -291,18 +291,19 @@ void Links::RekeyIfDue(Link* link) {
   Append(link, FrameType::kRekey, nullptr, 0);
 }
 
-void Links::SendData(Link* link, size_t length) {
+void Links::SendData(Link* link, const uint8_t* bytes, size_t length) {
   balancer_.Note(link, length);
   if (link->stream != nullptr) {
     EncodeHeader(FrameType::kData, static_cast<uint32_t>(length), scratch_.get());
-    WriteStream(link, scratch_.get(), kHeaderLength + length);
+    WriteStream(link, scratch_.get(), kHeaderLength);
+    WriteStream(link, bytes, length);
     return;
   }
   paths_.NoteSent(link, length);
   NoteSending(link);
   RekeyIfDue(link);
   if (link->dead) return;
-  if (!link->seal->Seal(FrameType::kData, scratch_.get(), static_cast<uint32_t>(length))) {
+  if (!link->seal->Seal(FrameType::kData, bytes, scratch_.get(), static_cast<uint32_t>(length))) {
     Close(link, "a frame cannot be sealed");
     return;
   }

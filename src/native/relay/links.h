@@ -53,9 +53,9 @@ class Links {
   void SetGentle(Link* link, bool gentle);
   // The agent stops for good: its idle links end without BYE.
   void Leave() { leaving_ = true; }
-  // Room for kMaxPayload bytes, which SendData seals in place and sends.
+  // Room for kMaxPayload bytes, which SendData can seal in place.
   uint8_t* payload() { return scratch_.get() + kHeaderLength; }
-  void SendData(Link* link, size_t length);
+  void SendData(Link* link, const uint8_t* bytes, size_t length);
   // The link's flow is over. A conversation of KCP ends with it.
   void Release(Link* link);
   // `reason` is for the log; null if this side wants the end.

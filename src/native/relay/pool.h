@@ -28,7 +28,7 @@ class Pool {
   void OnClosed(Link* link, bool leased, bool lost);
   // The peer's configuration may have changed.
   void Review(Peer* peer);
-  // The peer has a new session: ends the backoff.
+  // The peer has a new session or address: ends the backoff.
   void Retry(Peer* peer);
   // These links carry no further flow.
   void Retire(const std::function<bool(Link*)>& which);

@@ -66,7 +66,6 @@ void ReplayMemory::Trim() {
 }
 
 void Replay::Append(ReplayMemory* memory, const uint8_t* bytes, size_t length) {
-  memory_ = memory;
   while (length > 0) {
     if (last_ == nullptr || last_->size == last_->capacity) {
       Piece* piece = memory->Take(length, size());
@@ -75,8 +74,7 @@ void Replay::Append(ReplayMemory* memory, const uint8_t* bytes, size_t length) {
         DropBefore(base_ + first_->size);
         continue;
       }
-      (last_ == nullptr ? first_ : last_->next) = piece;
-      last_ = piece;
+      Append(memory, piece);
     }
     const size_t part = std::min<size_t>(length, last_->capacity - last_->size);
     memcpy(last_->bytes() + last_->size, bytes, part);
@@ -85,6 +83,13 @@ void Replay::Append(ReplayMemory* memory, const uint8_t* bytes, size_t length) {
     bytes += part;
     length -= part;
   }
+}
+
+void Replay::Append(ReplayMemory* memory, Piece* piece) {
+  memory_ = memory;
+  (last_ == nullptr ? first_ : last_->next) = piece;
+  last_ = piece;
+  end_ += piece->size;
 }
 
 void Replay::DropBefore(uint64_t offset) {

@@ -49,6 +49,8 @@ class Replay {
 
   // Never waits for memory: it drops the oldest bytes instead.
   void Append(ReplayMemory* memory, const uint8_t* bytes, size_t length);
+  // The same without a copy, for a piece of `memory` that the caller has filled.
+  void Append(ReplayMemory* memory, Piece* piece);
   // An offset beyond end() empties the replay, and moves it there.
   void DropBefore(uint64_t offset);
   // `offset` lies between start() and end(). Answers the number of bytes.

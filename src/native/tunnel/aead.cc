@@ -62,7 +62,7 @@ Cipher::~Cipher() {
 }
 
 bool Cipher::Seal(const Nonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length) {
-  if (aegis_) return AegisSeal(key_, nonce.bytes, aad, aad_length, text, length, text + length);
+  if (aegis_) return AegisSeal(key_, nonce.bytes, aad, aad_length, text, text, length, text + length);
   int written = 0;
   auto tag = TagAt(text + length);
   return EVP_CipherInit_ex2(context_, nullptr, nullptr, nonce.bytes, 1, nullptr) == 1 &&

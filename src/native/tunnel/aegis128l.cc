@@ -75,23 +75,23 @@ AEGIS_INLINE __m128i Finish(State& state, size_t aad_length, size_t length) {
   return tag;
 }
 
-AEGIS_TARGET void Seal(const uint8_t* key, const uint8_t* nonce, const uint8_t* aad, size_t aad_length, uint8_t* text,
-                       size_t length, uint8_t* tag) {
+AEGIS_TARGET void Seal(const uint8_t* key, const uint8_t* nonce, const uint8_t* aad, size_t aad_length, const uint8_t* plain,
+                       uint8_t* text, size_t length, uint8_t* tag) {
   State state;
   Start(state, key, nonce);
   Absorb(state, aad, aad_length);
   __m128i z0, z1;
   size_t left = length;
-  for (; left >= kBlock; text += kBlock, left -= kBlock) {
+  for (; left >= kBlock; plain += kBlock, text += kBlock, left -= kBlock) {
     KeyStream(state, &z0, &z1);
-    const __m128i t0 = Load(text), t1 = Load(text + 16);
+    const __m128i t0 = Load(plain), t1 = Load(plain + 16);
     Store(text, _mm_xor_si128(t0, z0));
     Store(text + 16, _mm_xor_si128(t1, z1));
     Update(state, t0, t1);
   }
   if (left > 0) {
     uint8_t padded[kBlock] = {};
-    memcpy(padded, text, left);
+    memcpy(padded, plain, left);
     KeyStream(state, &z0, &z1);
     const __m128i t0 = Load(padded), t1 = Load(padded + 16);
     Store(padded, _mm_xor_si128(t0, z0));
@@ -141,7 +141,7 @@ bool WorksTheExample() {
   uint8_t aad[42], text[40], tag[16];
   for (size_t i = 0; i < sizeof aad; ++i) aad[i] = static_cast<uint8_t>(i);
   for (size_t i = 0; i < sizeof text; ++i) text[i] = static_cast<uint8_t>(0x10 + i);
-  Seal(key, nonce, aad, sizeof aad, text, sizeof text, tag);
+  Seal(key, nonce, aad, sizeof aad, text, text, sizeof text, tag);
   if (memcmp(text, sealed, sizeof text) != 0 || memcmp(tag, wanted, sizeof tag) != 0) return false;
   if (!AegisOpen(key, nonce, aad, sizeof aad, text, sizeof text, wanted)) return false;
   for (size_t i = 0; i < sizeof text; ++i)
@@ -157,8 +157,8 @@ bool HasAegis() {
 }
 
 bool AegisSeal(const uint8_t key[kAegisKeyLength], const uint8_t nonce[kAegisNonceLength], const uint8_t* aad,
-               size_t aad_length, uint8_t* text, size_t length, uint8_t tag[kAegisTagLength]) {
-  Seal(key, nonce, aad, aad_length, text, length, tag);
+               size_t aad_length, const uint8_t* plain, uint8_t* text, size_t length, uint8_t tag[kAegisTagLength]) {
+  Seal(key, nonce, aad, aad_length, plain, text, length, tag);
   return true;
 }
 
@@ -176,7 +176,7 @@ bool AegisOpen(const uint8_t key[kAegisKeyLength], const uint8_t nonce[kAegisNon
 
 // Not written for this processor: AES-256-GCM serves.
 bool HasAegis() { return false; }
-bool AegisSeal(const uint8_t*, const uint8_t*, const uint8_t*, size_t, uint8_t*, size_t, uint8_t*) { return false; }
+bool AegisSeal(const uint8_t*, const uint8_t*, const uint8_t*, size_t, const uint8_t*, uint8_t*, size_t, uint8_t*) { return false; }
 bool AegisOpen(const uint8_t*, const uint8_t*, const uint8_t*, size_t, uint8_t*, size_t, const uint8_t*) { return false; }
 
 #endif
