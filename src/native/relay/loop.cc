@@ -21,10 +21,13 @@ Loop::Loop(size_t index, Shared& shared)
 
 void Loop::Run() {
   while (!quit_) thread_.RunRound(this);
+}
+
+void Loop::Finish(ParcelWriter* parcel) {
   listeners_.Close();
   entry_.Stop();
   flows_.Freeze();
-  if (quit_->hands_over) HandOver(thread_, links_, flows_, shared_.parcel);
+  if (parcel != nullptr) HandOver(thread_, links_, flows_, *parcel);
   links_.Leave();
   for (Link* link : links_.Snapshot()) links_.Close(link, nullptr);
   for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
@@ -213,7 +216,7 @@ void Loop::Obey(const Order& order) {
       [this](const ResetAll&) {
         for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
       },
-      [this](const Quit& quit) { quit_ = quit; },
+      [this](const Quit&) { quit_ = true; },
       [this](const auto& other) { Apply(other); },
   };
   std::visit(obey, order);

@@ -15,8 +15,11 @@ class Loop final : private Thread::Handler, private Links::Handler {
 
   // False if the process had no descriptor left.
   bool usable() const { return thread_.usable() && mailbox_.fd >= 0; }
-  // Returns after Quit, with all links and flows closed.
+  // Returns after Quit.
   void Run();
+  // Closes all links and flows; with a parcel, the resumable flows go into it. Call it when all threads have ended, or one of
+  // them would report these flows as lost.
+  void Finish(ParcelWriter* parcel);
 
  private:
   void OnEvents(Pollable* one, uint32_t events) override;
@@ -65,7 +68,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Listeners listeners_;
   Pollable mailbox_{Pollable::Kind::kMail};
   Timer sampling_, beating_;
-  std::optional<Quit> quit_;
+  bool quit_ = false;
 };
 
 // For std::visit.

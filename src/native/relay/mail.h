@@ -16,10 +16,7 @@ struct SharedListener {
   bool captured;
   uint16_t port;
 };
-struct Quit {
-  // The resumable flows go into the parcel.
-  bool hands_over = false;
-};
+struct Quit {};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
                            ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, Quit>;
 

@@ -68,7 +68,6 @@ std::vector<int> Numbers(const std::vector<Descriptor>& descriptors) {
 }  // namespace
 
 void ParcelWriter::AddFlow(const StoredFlow& flow, int socket) {
-  const std::lock_guard lock(mutex_);
   if (socket >= 0) sockets_.emplace_back(socket);
   if (!state_) {
     state_.emplace(memfd_create("arctic-flows", MFD_CLOEXEC));
@@ -81,7 +80,6 @@ void ParcelWriter::AddFlow(const StoredFlow& flow, int socket) {
 }
 
 void ParcelWriter::AddRecollection(const std::string& peer, const Recollection& recollection) {
-  const std::lock_guard lock(mutex_);
   if (state_) Write(EncodeRecollection(peer, recollection));
 }
 
@@ -98,7 +96,6 @@ void ParcelWriter::Write(std::string_view bytes) {
 }
 
 void ParcelWriter::AddWitness(Descriptor link) {
-  const std::lock_guard lock(mutex_);
   // Any other link must not end with a bare FIN.
   const bool kept = witnesses_.size() < kMostWitnesses;
   SetResetOnClose(link.fd(), !kept);
@@ -106,8 +103,6 @@ void ParcelWriter::AddWitness(Descriptor link) {
 }
 
 int ParcelWriter::Seal(const std::vector<int>& listeners) {
-  const std::lock_guard lock(mutex_);
-  const std::vector<Descriptor> sockets = std::move(sockets_), witnesses = std::move(witnesses_);
   if (!state_) return -ENOENT;
   if (error_ != 0) return -error_;
   // A datagram socket does not hang up when its other end closes, so systemd keeps it.
@@ -117,7 +112,7 @@ int ParcelWriter::Seal(const std::vector<int>& listeners) {
   const Descriptor in(ends[1]);
   SetBuffer(in.fd(), SO_SNDBUFFORCE, SO_SNDBUF, kQueueBytes);
   const bool sent = Send(in.fd(), kListeners, listeners) && Send(in.fd(), kState, {state_->fd()}) &&
-                    Send(in.fd(), kSockets, Numbers(sockets)) && Send(in.fd(), kWitnesses, Numbers(witnesses));
+                    Send(in.fd(), kSockets, Numbers(sockets_)) && Send(in.fd(), kWitnesses, Numbers(witnesses_));
   return sent ? parcel.Release() : -errno;
 }
 

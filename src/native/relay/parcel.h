@@ -2,7 +2,6 @@
 // flow can be continued twice. When the last copy of the parcel closes, the kernel closes all that it holds.
 #pragma once
 
-#include <mutex>
 #include <vector>
 
 #include "sockets.h"
@@ -10,7 +9,6 @@
 
 namespace arctic::relay {
 
-// All threads add to it as they end.
 class ParcelWriter {
  public:
   // Takes over the socket, which is -1 for a flow without one.
@@ -26,7 +24,6 @@ class ParcelWriter {
  private:
   void Write(std::string_view bytes);
 
-  std::mutex mutex_;
   std::optional<Descriptor> state_;
   int error_ = 0;
   std::vector<Descriptor> sockets_, witnesses_;

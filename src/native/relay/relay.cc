@@ -46,7 +46,7 @@ int Relay::Start() {
   return -error;
 }
 
-void Relay::Stop() { Join(false); }
+void Relay::Stop() { Join(nullptr); }
 
 void Relay::HoldListeners() {
   for (const std::weak_ptr<Descriptor>& listener : carrier_listeners_) {
@@ -55,14 +55,13 @@ void Relay::HoldListeners() {
 }
 
 int Relay::HandOver() {
-  Join(true);
+  ParcelWriter parcel;
+  Join(&parcel);
   std::vector<int> listeners;
   for (const std::shared_ptr<Descriptor>& listener : held_listeners_) listeners.push_back(listener->fd());
-  ParcelWriter& parcel = shared_->parcel;
   shared_->rosters.ForEach([&](const std::string& peer, Roster& roster) { parcel.AddRecollection(peer, roster.Save()); });
-  const size_t connections = parcel.connections();
   const int sealed = parcel.Seal(listeners);
-  if (sealed >= 0) events().Emit("handed-over\t" + std::to_string(connections));
+  if (sealed >= 0) events().Emit("handed-over\t" + std::to_string(parcel.connections()));
   return sealed;
 }
 
@@ -78,9 +77,10 @@ void Relay::Adopt() {
   if (inheritance_ != nullptr) shared_->mail.Send(kFirstThread, std::move(inheritance_));
 }
 
-void Relay::Join(bool hands_over) {
-  shared_->mail.Broadcast(Quit{hands_over});
+void Relay::Join(ParcelWriter* parcel) {
+  shared_->mail.Broadcast(Quit{});
   for (const pthread_t thread : std::exchange(threads_, {})) pthread_join(thread, nullptr);
+  for (const std::unique_ptr<Loop>& loop : loops_) loop->Finish(parcel);
   loops_.clear();
 }
 

@@ -15,6 +15,7 @@ namespace arctic::relay {
 class Loop;
 struct Shared;
 class Inheritance;
+class ParcelWriter;
 
 class Relay {
  public:
@@ -41,7 +42,7 @@ class Relay {
   Events& events();
 
  private:
-  void Join(bool hands_over);
+  void Join(ParcelWriter* parcel);
 
   const std::unique_ptr<Shared> shared_;
   std::vector<std::unique_ptr<Loop>> loops_;

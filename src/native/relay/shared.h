@@ -6,7 +6,6 @@
 #include "capacity.h"
 #include "fairness.h"
 #include "mail.h"
-#include "parcel.h"
 #include "pool_ledger.h"
 #include "training.h"
 
@@ -21,7 +20,6 @@ struct Shared {
   Loads loads;
   Capacity capacity{counters, events};
   ReplayMemory replays{counters.retained};
-  ParcelWriter parcel;
   ByPeer<Roster> rosters;
   ByPeer<Presence> presences;
   ByPeer<PoolLedger> pools;
