@@ -8,8 +8,9 @@
 namespace arctic::relay {
 namespace {
 
-// A bulk flow is acknowledged after so many bytes. Pulse sends the acknowledgements of all others.
-constexpr uint64_t kAckEvery = 512 * 1024;
+// A bulk flow is acknowledged after so many bytes. Pulse sends the acknowledgements of all others. At 512 KiB the ACKs cost a
+// fast flow a tenth of its rate.
+constexpr uint64_t kAckEvery = 2 * 1024 * 1024;
 // A shorter read would waste too much of its piece, and is copied.
 constexpr size_t kBulkRead = 48 * 1024;
 // More than all buffers and windows on the way. A flow gets there only while its ACKs wait behind data that is not read.
