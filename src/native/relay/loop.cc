@@ -289,7 +289,6 @@ void Loop::Beat() {
   thread_.After(&beating_, Pulse::kEveryUs, [this] { Beat(); });
   pulse_.Check();
   resumption_.Review();
-  if (thread_.first()) shared_.replays.Trim();
 }
 
 void Loop::Sample() {

@@ -113,6 +113,7 @@ void Watchdog::CheckFlows() {
     malloc_trim(0);
 #endif
   }
+  if (thread_.first()) flows_.replays().Trim();
   const int64_t idle = Micros(limits.flow_idle_timeout);
   const int64_t keepalive = Micros(limits.keepalive);
   const int64_t longest_dial = (int64_t{limits.wait_timeout} + limits.connect_timeout + limits.user_timeout) * 1000;
