@@ -42,7 +42,8 @@ void Pulse::Check() {
       continue;
     }
     CheckLink(link);
-    if (link->dead || !CanAsk(link)) continue;
+    // A PING on a flow's link would hide from the exit that its data does not arrive.
+    if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->peer->counters->idle > 0)) continue;
     // The links take turns, so that each is tried in time.
     Link*& next = to_ask[link->peer];
     if (next == nullptr || link->pinged_at < next->pinged_at) next = link;

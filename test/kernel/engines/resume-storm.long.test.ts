@@ -1,10 +1,15 @@
-/** More seeds of the storm under AddressSanitizer and UBSan, and the relay's behaviour beside a peer that resumes nothing. */
+/** More seeds of the storm under AddressSanitizer and UBSan, a peer that resumes nothing, and a hopeless path. */
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { createBuilder } from '../../fuzz/relay/build.ts';
+import { failure } from '../../unit/engines/tproxy/stream-ends.ts';
 import { runCompliance } from './compliance.ts';
+import { SERVER, startLab } from './lab.ts';
+import { lineOf } from './line.ts';
+import { whenWarm } from './quiet.ts';
 import { runStorm } from './resume-storm.ts';
 
 t.setTimeout(3_600_000);
@@ -14,6 +19,19 @@ for (const transport of TRANSPORTS) {
     runCompliance(t, transport, false),
   );
 }
+
+await t.test('a flow that moves on no link is reset at last', { timeout: 300_000 }, async (t) => {
+  const lab = await startLab();
+  t.teardown(() => lab.stop());
+  await whenWarm(lab);
+  await lineOf(lab).fault('narrow', 'meta length > 1000 drop');
+  await lab.serve(4, 5_000, (socket) => socket.write(Buffer.alloc(50_000)));
+  await lab.serve(4, 5_001, (socket) => socket.resume());
+  const [download, upload] = [lab.dial(SERVER.v4, 5_000), lab.dial(SERVER.v4, 5_001)];
+  await once(upload, 'connect');
+  upload.write(Buffer.alloc(50_000));
+  t.same(await Promise.all([download, upload].map(failure)), ['ECONNRESET', 'ECONNRESET']);
+});
 
 const builder = createBuilder();
 t.teardown(() => builder.remove());
