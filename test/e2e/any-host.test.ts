@@ -21,7 +21,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
     );
   await shows('services list', /web .* applied\n.*payroll .* applied\n/);
   await lab.exec('sydney', ['ip', 'rule', 'del', 'pref', '92']);
-  t.match(await shows('drift --all', /Host sydney\n[\s\S]*ip rule 92/), {
+  t.match(await shows('drift --all', /Host sydney\n[\s\S]*Repaired since[\s\S]*ip rule 92/), {
     code: 0,
     stdout: /^Host paris: no difference\n/,
   });
