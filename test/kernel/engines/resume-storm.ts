@@ -8,7 +8,7 @@ import { consume, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { createRandom } from './compliance.ts';
 import { type Lab, SERVER, startLab, type Transport } from './lab.ts';
 import { type Line, lineOf } from './line.ts';
-import { whenQuiet, whenWarm } from './quiet.ts';
+import { whenWarm } from './quiet.ts';
 
 type Random = (below: number) => number;
 const CONNECTIONS = 200;
@@ -137,11 +137,10 @@ export async function runStorm(t: Test, transport: Transport, seed: number, roun
     if (due.length === 0 || JSON.stringify(seen) !== JSON.stringify(due)) wrong.push({ index, client, seen });
   }
   t.strictSame(wrong, [], `seed ${seed}: one dial each, and every byte and end arrives`);
-  await whenQuiet(lab);
-  for (const side of ['entry', 'exit'] as const) {
-    await t.resolves(
-      until(async () => (await lab[side].stats()).retained.bytes === 0, 'nothing is retained', 30),
-      `the ${side} retains nothing`,
+  // A flow whose last ACK was lost stays until keepalives end its link (30 s), and the next PING of an idle link comes (15 s).
+  const isEmpty = async (): Promise<boolean> =>
+    (await Promise.all([lab.entry.stats(), lab.exit.stats()])).every(
+      ({ retained, threads }) => retained.bytes === 0 && threads.every(({ flows }) => flows === 0),
     );
-  }
+  await t.resolves(until(isEmpty, 'both are empty', 90), 'no flow and no data is left');
 }
