@@ -1,5 +1,5 @@
 /**
- * A durable, signed append beside a bare SQLite insert. What is compared is measured in turn, in
+ * A durable, signed append beside a bare SQLite insert. The two are measured in turn, in
  * short blocks, so that what else the machine does falls on all alike.
  *
  *   node --import=tsx ops/bench/log.ts [--rounds 5] [--dir DIR]
