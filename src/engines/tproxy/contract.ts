@@ -1,6 +1,7 @@
 import type { EngineRoutes } from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
+import type { Line } from '../line/contract.ts';
 
 /**
  * The TCP engine as the rest of Arctic sees it. What crosses this boundary is configuration in and counters out; bytes never do.
@@ -233,6 +234,8 @@ export interface TproxyStats {
   >;
   /** Peers of services with transport `kcp` or `auto` from here. */
   readonly kcp: Readonly<Record<string, KcpStats>>;
+  /** By peer. */
+  readonly lines: Readonly<Record<string, Line>>;
   /** Memory for the data that resumed flows send again, and how often a flow had to drop some for lack of it. */
   readonly retained: { readonly bytes: number; readonly budget: number; readonly overflows: number };
   /** What belongs to no service: connections nobody redirected, carriers without a session, flows no rule allows. */

@@ -1,5 +1,7 @@
 /** The counters of the native relay: lines of tab-separated fields (`Counters::Stats` in src/native/relay/counters.cc). */
 import { type KcpStats, readKcpStats } from '../kcp/stats.ts';
+import type { Line } from '../line/contract.ts';
+import { readLineDirection } from '../line/stats.ts';
 import { type FlowCounters, OPEN_BOUNDS, type TproxyStats } from './contract.ts';
 
 type Sides = TproxyStats['services'][string];
@@ -19,6 +21,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
   const services: Record<string, { -readonly [Side in 'entry' | 'exit']: Sides[Side] }> = {};
   const carriers: Record<string, TproxyStats['carriers'][string]> = {};
   const kcp: Record<string, KcpStats> = {};
+  const lines: Record<string, Line> = {};
   let congestionControl = 'unknown';
   let refused: TproxyStats['refused'] = { connections: 0, carriers: 0, flows: 0 };
   let retained: TproxyStats['retained'] = { bytes: 0, budget: 0, overflows: 0 };
@@ -71,6 +74,11 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
       case 'kcp':
         kcp[fields[0] ?? ''] = readKcpStats(fields.slice(1));
         break;
+      case 'line': {
+        const [peerId = '', direction = ''] = fields;
+        lines[peerId] = { ...lines[peerId], [direction]: readLineDirection(fields.slice(2)) };
+        break;
+      }
       case 'peer':
         carriers[fields[0] ?? ''] = {
           idle: number(1),
@@ -90,5 +98,5 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
         break;
     }
   }
-  return { congestionControl, services, carriers, kcp, retained, refused, flows, threads };
+  return { congestionControl, services, carriers, kcp, lines, retained, refused, flows, threads };
 }

@@ -206,7 +206,13 @@ export function createHarness(
   };
 
   const traffic: TrafficSide = {
-    stats: () => ({ services: {}, carriers: {}, kcp: {}, retained: { bytes: 0, budget: 0, overflows: 0 } }),
+    stats: () => ({
+      services: {},
+      carriers: {},
+      kcp: {},
+      lines: {},
+      retained: { bytes: 0, budget: 0, overflows: 0 },
+    }),
     flows: async () => [],
     carriage: () => undefined,
     silentOverKcp: () => [],

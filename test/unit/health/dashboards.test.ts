@@ -20,6 +20,7 @@ async function exported(t: Parameters<typeof createHarness>[0]): Promise<Readonl
       services: {},
       carriers: {},
       kcp: {},
+      lines: {},
       retained: { bytes: 0, budget: 0, overflows: 0 },
       refused,
       threads: [],

@@ -9,6 +9,7 @@ t.test('operators see refusals without a service, and the load of each thread', 
     services: {},
     carriers: {},
     kcp: {},
+    lines: {},
     retained: { bytes: 0, budget: 0, overflows: 0 },
     threads: [
       { busyMs: 0, flows: 0 },

@@ -1,0 +1,71 @@
+// The line to one peer as all its senders share it: KCP associations, the TCP links of each relay thread, and the tunnel.
+// Any thread may call anything here.
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "model.h"
+
+namespace arctic::line {
+
+class Ledger {
+ public:
+  // `wall_us`: the wall clock minus the monotonic one.
+  explicit Ledger(int64_t wall_us = 0) : model_(wall_us) {}
+
+  View Outgoing(int64_t now_us) const;
+  // The other direction, as the peer has reported it.
+  View Incoming() const;
+  void SetIncoming(const View& view);
+
+ private:
+  friend class Share;
+  struct Account {
+    // Flows that the line holds back, and when that was said.
+    size_t flows = 0;
+    int64_t said_at = 0;
+    // Of a sender without such flows: its recent bytes, fading.
+    double used = 0;
+    bool backlogged = false;
+  };
+
+  mutable std::mutex mutex_;
+  Model model_;
+  std::list<Account> accounts_;
+  View incoming_;
+};
+
+// One sender's part of a line. Senders that the line holds back divide it by their flows, after the others have taken theirs.
+class Share {
+ public:
+  explicit Share(std::shared_ptr<Ledger> ledger);
+  ~Share();
+  Share(const Share&) = delete;
+  Share& operator=(const Share&) = delete;
+
+  void Report(int64_t now_us, const Feedback& feedback);
+  // `flows`: those of this sender that have more to send than they may. Ask again after a report, and at `until`.
+  Allowance Ask(int64_t now_us, size_t flows);
+  const Ledger& ledger() const { return *ledger_; }
+
+ private:
+  const std::shared_ptr<Ledger> ledger_;
+  std::list<Ledger::Account>::iterator account_;
+};
+
+// The lines to all peers, by the peer's id.
+class Atlas {
+ public:
+  std::shared_ptr<Ledger> Of(const std::string& peer);
+  std::map<std::string, std::shared_ptr<Ledger>> All() const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::string, std::shared_ptr<Ledger>> ledgers_;
+};
+
+}  // namespace arctic::line
