@@ -1,4 +1,5 @@
-/** What `transport_type: auto` decides for the path to one peer. Pure. */
+/** The transport of `transport_type: auto` to one peer, chosen from the model of the line. Pure. */
+import { FRESH_MS, type Line, LOCAL_RTT_MS } from '../line/contract.ts';
 
 export interface Transport {
   readonly transport: 'tcp' | 'kcp';
@@ -8,10 +9,27 @@ export interface Transport {
 export interface PathMeasure {
   readonly state: 'trying' | 'up' | 'unreachable';
   readonly roundTripMs: number;
-  /** Share of datagrams that do not arrive, of the worse direction; null while it is not known. */
+  /** The line's own loss, of the worse direction; null while it is not known. */
   readonly loss: number | null;
   /** How many datagrams that figure rests on. */
   readonly lossSamples: number;
+}
+
+export interface Evidence {
+  readonly path: PathMeasure;
+  readonly line: Line;
+  /** The peer's sender follows the model, as agents do from 1.6 on. */
+  readonly modelled: boolean;
+}
+
+/** Findings that outlast the figures that showed them. */
+interface Memory {
+  /** The direction that has carried FAST_BITS. */
+  readonly fast?: keyof Line;
+  /** KCP had no CPU time left at the last look. */
+  readonly strained?: boolean;
+  /** When KCP last ran out of CPU time, and the line's known rate then. */
+  readonly ceiling?: { readonly at: number; readonly bits: number };
 }
 
 export interface Choice extends Transport {
@@ -19,48 +37,111 @@ export interface Choice extends Transport {
   readonly reason: string;
   /** Milliseconds of the clock it was decided with: how long the transport has been this one; undefined before the first figures. */
   readonly since: number | undefined;
+  readonly memory?: Memory;
 }
 
-/**
- * TCP with BBR carries more up to some two percent of loss and takes a fifth of the CPU; beyond, or where a lost packet
- * costs a long round trip, KCP does (ops/bench/README.md). Between the two pairs of bounds the last choice stays.
- */
+type Wish = Pick<Choice, 'transport' | 'reason'> & { readonly atOnce?: boolean };
+
+/** From this loss on, KCP's parity is worth its CPU time at any rate. Between two bounds of a pair, the last choice stays. */
 export const ENTER_LOSS = 0.02;
 export const LEAVE_LOSS = 0.01;
+/** Beside an older peer, loss calls for KCP only where a lost packet costs such a round trip. */
 export const ENTER_ROUND_TRIP_MS = 20;
 export const LEAVE_ROUND_TRIP_MS = 12;
+/** A path this long is taken for a bottleneck before any transfer has shown it. */
+export const ENTER_LONG_MS = 10;
+export const LEAVE_LONG_MS = 7;
+/** Beyond this rate TCP wins: it takes a fifth of the CPU time. A line counts as slower again once its limit is under SLOW_BITS. */
+export const FAST_BITS = 600e6;
+export const SLOW_BITS = 400e6;
+/** Milliseconds after which KCP gets another try, unless TCP has carried more meanwhile: other work may have taken the CPU. */
+export const CPU_HOLD_MS = 600_000;
 /** Datagrams before a figure is believed: at two percent, five of them lost. */
 export const LEAST_SAMPLES = 256;
 /** Milliseconds a choice made by figures stands at least. */
 export const DWELL_MS = 30_000;
 
+const DIRECTIONS = ['out', 'in'] as const;
 const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;
+const megabits = (bits: number): string => `${(bits / 1e6).toFixed(0)} Mbit/s`;
+const bestRate = (line: Line): number => Math.max(line.out?.rateBits ?? 0, line.in?.rateBits ?? 0);
 
-export function chooseTransport(path: PathMeasure, last: Choice | undefined, now: number): Choice {
+export function chooseTransport(seen: Evidence, last: Choice | undefined, now: number): Choice {
+  const current = last?.transport ?? 'tcp';
+  const memory = remember(seen.line, current, last?.memory ?? {}, now);
   const decide = (transport: 'tcp' | 'kcp', reason: string): Choice => ({
     transport,
     reason,
-    since: last === undefined || last.transport === transport ? last?.since : now,
+    since: last === undefined || current === transport ? last?.since : now,
+    memory,
   });
-  if (path.state === 'unreachable') return decide('tcp', 'the peer does not answer over UDP');
-  if (path.state === 'trying') return decide('tcp', 'the peer has not answered over UDP yet');
-  const { loss } = path;
-  if (loss === null || path.lossSamples < LEAST_SAMPLES) {
-    return decide(last?.transport ?? 'tcp', 'the path is being measured');
-  }
-  const measured = `${percent(loss)} loss, ${path.roundTripMs.toFixed(0)} ms`;
-  const current = last?.transport ?? 'tcp';
-  const wanted = wantedOn(loss, path.roundTripMs, current);
+  if (seen.path.state === 'unreachable') return decide('tcp', 'the peer does not answer over UDP');
+  if (seen.path.state === 'trying') return decide('tcp', 'the peer has not answered over UDP yet');
+  const wish = seen.modelled ? wishByModel(seen, current, memory) : wishByLoss(seen, current);
+  if (wish === undefined) return decide(current, 'the path is being measured');
   // The first figures decide at once: what stood before them was no choice.
-  if (wanted !== current && last?.since !== undefined && now - last.since < DWELL_MS) {
-    return decide(current, `${measured}; the last change was less than ${DWELL_MS / 1_000} s ago`);
+  if (
+    wish.transport !== current &&
+    !wish.atOnce &&
+    last?.since !== undefined &&
+    now - last.since < DWELL_MS
+  ) {
+    return decide(current, `${wish.reason}; the last change was less than ${DWELL_MS / 1_000} s ago`);
   }
-  const choice = decide(wanted, measured);
+  const choice = decide(wish.transport, wish.reason);
   return { ...choice, since: choice.since ?? now };
 }
 
-function wantedOn(loss: number, roundTripMs: number, current: 'tcp' | 'kcp'): 'tcp' | 'kcp' {
-  if (loss >= ENTER_LOSS && roundTripMs >= ENTER_ROUND_TRIP_MS) return 'kcp';
-  if (loss <= LEAVE_LOSS || roundTripMs <= LEAVE_ROUND_TRIP_MS) return 'tcp';
-  return current;
+function remember(line: Line, current: 'tcp' | 'kcp', before: Memory, now: number): Memory {
+  const slowed = (way: keyof Line): boolean =>
+    line[way]?.limitFound === true && line[way].rateBits < SLOW_BITS;
+  const fast =
+    DIRECTIONS.find((way) => (line[way]?.rateBits ?? 0) > FAST_BITS) ??
+    (before.fast && !slowed(before.fast) ? before.fast : undefined);
+  const fresh = DIRECTIONS.flatMap((way) => line[way] ?? []).filter(({ ageMs }) => ageMs < FRESH_MS);
+  // A busy thread that still fills the line costs no speed.
+  const strained = current === 'kcp' && fresh.some((one) => one.cpuBound) && !fresh.some((one) => one.full);
+  const { ceiling: old } = before;
+  const holds = old && (now - old.at < CPU_HOLD_MS || bestRate(line) > old.bits * 1.1);
+  const ceiling = strained && before.strained ? { at: now, bits: bestRate(line) } : holds && old;
+  return { strained, ...(fast && { fast }), ...(ceiling && { ceiling }) };
+}
+
+/** Of the worse direction; undefined while no figure rests on enough packets. */
+function ownLoss({ path, line }: Evidence): number | undefined {
+  const probed = path.lossSamples < LEAST_SAMPLES ? null : path.loss;
+  const known = [probed, line.out?.ownLoss, line.in?.ownLoss].flatMap((loss) => loss ?? []);
+  return known.length === 0 ? undefined : Math.max(...known);
+}
+
+/** KCP follows the model packet by packet, so it is the better transport wherever the line is the bottleneck. */
+function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: Memory): Wish {
+  const { line } = seen;
+  const onKcp = current === 'kcp';
+  const rtt = line.out?.baseRttMs || seen.path.roundTripMs;
+  const ms = `${rtt.toFixed(rtt < ENTER_LONG_MS ? 1 : 0)} ms`;
+  // A busy host can make a first round trip look long, and no line can make one look short.
+  if (rtt < LOCAL_RTT_MS) return { transport: 'tcp', reason: `a local path, ${ms}`, atOnce: true };
+  const loss = ownLoss(seen) ?? 0;
+  const lossy = onKcp ? loss > LEAVE_LOSS : loss >= ENTER_LOSS;
+  if (fast && !lossy) return { transport: 'tcp', reason: `a fast line, ${megabits(bestRate(line))}` };
+  if (ceiling && !lossy) return { transport: 'tcp', reason: 'KCP ran out of CPU time on this line' };
+  if (rtt >= (onKcp ? LEAVE_LONG_MS : ENTER_LONG_MS)) {
+    return { transport: 'kcp', reason: lossy ? `${percent(loss)} loss, ${ms}` : `a long path, ${ms}` };
+  }
+  const limited = DIRECTIONS.map((way) => line[way]).find((one) => one?.limitFound);
+  return limited
+    ? { transport: 'kcp', reason: `a line of ${megabits(limited.rateBits)}, ${ms}` }
+    : { transport: 'tcp', reason: `a short path that has carried all traffic, ${ms}` };
+}
+
+/** The KCP sender of an older peer floods a policed line, so only loss is a reason to use it. */
+function wishByLoss(seen: Evidence, current: 'tcp' | 'kcp'): Wish | undefined {
+  const loss = ownLoss(seen);
+  if (loss === undefined) return undefined;
+  const { roundTripMs } = seen.path;
+  const reason = `${percent(loss)} loss, ${roundTripMs.toFixed(0)} ms`;
+  if (loss >= ENTER_LOSS && roundTripMs >= ENTER_ROUND_TRIP_MS) return { transport: 'kcp', reason };
+  if (loss <= LEAVE_LOSS || roundTripMs <= LEAVE_ROUND_TRIP_MS) return { transport: 'tcp', reason };
+  return { transport: current, reason };
 }

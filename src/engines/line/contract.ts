@@ -1,5 +1,10 @@
 /** The model of the line to one peer (`src/native/line`), as the rest of Arctic sees it. */
 
+/** Under this round trip a path is local: `kLocalUs` of src/native/line/feedback.h. */
+export const LOCAL_RTT_MS = 2;
+/** Figures younger than this describe the present: three of a peer's reports. */
+export const FRESH_MS = 3_000;
+
 /** One direction, measured by the host that sends in it. */
 export interface LineDirection {
   /** Bits a second on the wire that Arctic can send; beside other users, its share. 0 before any transfer. */

@@ -114,7 +114,11 @@ export function createTproxyEngine(
   const selection = createSelection({
     clock,
     peers: () => config.entries.filter(({ transport }) => transport === 'auto').flatMap(exitsOf),
-    pathTo: (peerId) => pathTo(peerId),
+    evidence: (peerId) => ({
+      path: pathTo(peerId) ?? { state: 'trying', roundTripMs: 0, loss: null, lossSamples: 0 },
+      line: counters().lines[peerId] ?? {},
+      modelled: keys.current(peerId)?.resumes === true,
+    }),
     changed(peerId, choice) {
       logger.info(
         { peer: peerId, transport: choice.transport, reason: choice.reason },
@@ -202,6 +206,7 @@ export function createTproxyEngine(
       else if (kind === 'hub') command(encodeOwnVerdict(subject, hubVerdict(subject, config, warnSeldom)));
       else if (kind !== '') {
         logEvent(kind, subject, rest);
+        if (kind === 'kcp') selection.review();
         if (kind === 'full') turnedAway.set(rest[0] ?? '', { limit: subject, at: clock.monotonic() });
         if (kind === 'exit-full') turnedAway.set(subject, { limit: 'the exit', at: clock.monotonic() });
         if (kind === 'timeout') timedOut.set(subject, { destination: rest[0] ?? '', at: clock.monotonic() });

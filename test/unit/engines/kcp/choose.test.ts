@@ -3,7 +3,7 @@ import t from 'tap';
 import { carriageOf } from '../../../../src/engines/kcp/carriage.ts';
 import {
   type Choice,
-  chooseTransport,
+  chooseTransport as chooseBy,
   DWELL_MS,
   ENTER_LOSS,
   ENTER_ROUND_TRIP_MS,
@@ -29,6 +29,10 @@ const up = (loss: number, roundTripMs = 100): PathMeasure => ({
   roundTripMs,
   lossSamples: 10_000,
 });
+
+/** Beside a peer before 1.6. The rule for newer ones is in choose-by-model.test.ts. */
+const chooseTransport = (path: PathMeasure, last: Choice | undefined, now: number): Choice =>
+  chooseBy({ path, line: {}, modelled: false }, last, now);
 
 /** Every choice of a life, with what it was made from. */
 function live(life: readonly (readonly [PathMeasure, number])[]) {
@@ -155,7 +159,7 @@ t.test('a selection looks from time to time, and says only changes', async (t) =
   const selection = createSelection({
     clock,
     peers: () => peers,
-    pathTo: () => measured,
+    evidence: () => ({ path: measured, line: {}, modelled: false }),
     changed: (peer, choice) => said.push(`${peer} ${choice.transport}`),
   });
   selection.start();
