@@ -89,7 +89,7 @@ function cpuSeconds(roots: readonly number[]): number {
 
 export type Transport = keyof typeof TARGETS;
 
-async function addService(cluster: TestCluster, transport: Transport): Promise<string> {
+export async function addService(cluster: TestCluster, transport: string, target: string): Promise<void> {
   const [entry, exit] = [cluster.member(0), cluster.member(1)];
   const created = await entry.agent.request('POST', '/v1/services', {
     token: entry.token,
@@ -99,11 +99,10 @@ async function addService(cluster: TestCluster, transport: Transport): Promise<s
   const { id } = created.json<{ id: string }>();
   const routed = await entry.agent.request('POST', `/v1/services/${id}/routes`, {
     token: entry.token,
-    body: { routes: [{ priority: 100, dest_cidr: `${TARGETS[transport]}/32` }] },
+    body: { routes: [{ priority: 100, dest_cidr: `${target}/32` }] },
   });
   if (routed.status !== 201) throw new Error(`route: ${routed.status} ${routed.text}`);
   await untilApplied(cluster, id);
-  return id;
 }
 
 async function untilApplied(cluster: TestCluster, id: string): Promise<void> {
@@ -221,8 +220,7 @@ export async function createTcpLab(
       contenders.push({ name, address: lan, port: plan.listen, congestion: 'cubic', processes });
     }
 
-    let _service = '';
-    for (const transport of transports) _service = await addService(cluster, transport);
+    for (const transport of transports) await addService(cluster, transport, TARGETS[transport]);
     const agents = cluster.members.map(({ agent }) => agent.process).reverse();
     for (const transport of transports) {
       contenders.push({

@@ -42,6 +42,8 @@ export interface PeerPlan {
   readonly target: string;
   /** HAProxy's `nbthread`; undefined is one for each core. */
   readonly threads: number | undefined;
+  /** kcptun's windows in packets; 4,096 each by default. */
+  readonly windows?: { readonly down: number; readonly up: number };
 }
 
 type StartPeer = (lab: Lab, plan: PeerPlan, start: StartProgram) => Promise<readonly LabProcess[]>;
@@ -102,13 +104,21 @@ listen bench
 
 /** Its usual tuning for lossy lines: mode `fast2`, ten data to three parity shards, AES, windows that fill 200 Mbit/s. */
 export const kcptun: StartPeer = async (_lab, plan, start) => {
-  const tuning =
-    '--mode fast2 --crypt aes --ds 10 --ps 3 --nocomp --sndwnd 4096 --rcvwnd 4096 --sockbuf 16777216';
+  const tuning = '--mode fast2 --crypt aes --ds 10 --ps 3 --nocomp --sockbuf 16777216';
+  const { down, up } = plan.windows ?? { down: 4_096, up: 4_096 };
   const buffers = '--smuxver 2 --smuxbuf 33554432 --streambuf 16777216 --quiet';
-  const options = `${tuning} ${buffers}`.split(' ');
+  const options = (send: number, receive: number): string[] =>
+    `${tuning} ${buffers} --sndwnd ${send} --rcvwnd ${receive}`.split(' ');
   const carrier = `${plan.exit}:${plan.carrier}`;
   return [
-    start('exit', ['kcptun-server', '-l', carrier, '-t', plan.target, ...options]),
-    start('entry', ['kcptun-client', '-l', `${plan.entry}:${plan.listen}`, '-r', carrier, ...options]),
+    start('exit', ['kcptun-server', '-l', carrier, '-t', plan.target, ...options(down, up)]),
+    start('entry', [
+      'kcptun-client',
+      '-l',
+      `${plan.entry}:${plan.listen}`,
+      '-r',
+      carrier,
+      ...options(up, down),
+    ]),
   ];
 };

@@ -44,6 +44,8 @@ export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 /** A long, lossy, rate-limited link in place of the wire between entry and exit; see linkemulator.c. */
 export interface LinkOptions {
   readonly rateMbit: number;
+  /** From the entry to the exit; `rateMbit` by default. */
+  readonly upMbit?: number;
   /** One way, milliseconds. */
   readonly delayMs: number;
   readonly jitterMs?: number;
@@ -53,6 +55,10 @@ export interface LinkOptions {
   /** Mean length of a burst of losses, in packets; 1 is independent loss. */
   readonly burst?: number;
   readonly seed?: number;
+  /** A token bucket of this size replaces the queue. */
+  readonly policerKb?: number;
+  /** A cycle of factors of both rates; 0 drops everything. */
+  readonly steps?: readonly (readonly [ms: number, factor: number])[];
 }
 
 export interface LabOptions {
@@ -179,6 +185,9 @@ function emulatorArguments(link: LinkOptions): string[] {
     link.queueMs ?? 50,
     link.seed ?? 1,
     link.burst ?? 1,
+    link.upMbit ?? link.rateMbit,
+    link.policerKb ?? 0,
+    ...(link.steps ?? []).flat(),
   ].map(String);
 }
 

@@ -1,11 +1,15 @@
 // Emulates a long, lossy, rate-limited link between two network namespaces, TUN to TUN, where the kernel has no netem.
 //
 //   linkemulator NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS SEED BURST
+//                [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]
 //
 // NETNS is a path. Each direction is a FIFO of its own: rate limiter with tail drop beyond QUEUE_MS, then loss, then
 // DELAY_MS one way plus up to JITTER_MS, never reordering. BURST is the mean length of a run of losses (Gilbert model);
 // 1 makes losses independent. Prints "ready" when both interfaces exist, and counters when it ends. It takes about
 // 0.4 of a core at 190 Mbit/s; more than 400 Mbit/s is more than it can keep up with.
+//
+// UP_MBIT is the rate from A to B. A POLICER_KB above 0 replaces the queue by a token bucket of that size. The steps
+// repeat, and each multiplies both rates for a time. The queue keeps its size in bytes; a factor of 0 drops everything.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -30,6 +34,7 @@ enum {
   READ_BUDGET = 64,
   TX_QUEUE_LENGTH = 20000,
   MAX_RING = 262144,
+  MAX_STEPS = 64,
 };
 
 #define NANOSECONDS_PER_MS 1e6
@@ -49,15 +54,22 @@ struct direction {
   int in, out;
   struct packet* ring;
   uint32_t head, tail, mask;
-  uint64_t departed, last_due;
+  double bytes_per_ns, tokens;
+  uint64_t departed, last_due, refilled;
   int losing;
   uint64_t received, sent, lost, dropped, failed, bytes;
 };
 
+struct step {
+  uint64_t until;
+  double factor;
+};
+
 struct link {
-  double bytes_per_ns;
   uint64_t delay, jitter, queue;
-  double loss, enter_burst, leave_burst;
+  double loss, enter_burst, leave_burst, bucket;
+  struct step steps[MAX_STEPS];
+  int step_count;
 };
 
 static volatile sig_atomic_t stopping;
@@ -119,6 +131,31 @@ static int loses(const struct link* link, struct direction* d) {
   return d->losing;
 }
 
+static double factor_at(const struct link* link, uint64_t t) {
+  if (link->step_count == 0) return 1;
+  const struct step* step = link->steps;
+  for (t %= link->steps[link->step_count - 1].until; t >= step->until;) step++;
+  return step->factor;
+}
+
+// Sets the packet's time of departure. False if the queue or the policer drops it.
+static int admit(const struct link* link, struct direction* d, double length) {
+  uint64_t t = now();
+  uint64_t begin = d->departed > t ? d->departed : t;
+  double factor = factor_at(link, begin);
+  if (factor <= 0 || (double)(begin - t) * factor > (double)link->queue) return 0;
+  if (link->bucket <= 0) {
+    d->departed = begin + (uint64_t)(length / (d->bytes_per_ns * factor));
+    return 1;
+  }
+  d->tokens += (double)(t - d->refilled) * d->bytes_per_ns * factor;
+  if (d->tokens > link->bucket) d->tokens = link->bucket;
+  d->refilled = d->departed = t;
+  if (d->tokens < length) return 0;
+  d->tokens -= length;
+  return 1;
+}
+
 static void take_in(const struct link* link, struct direction* d) {
   for (int budget = 0; budget < READ_BUDGET; budget++) {
     uint8_t overflow[PACKET_SIZE];
@@ -127,13 +164,10 @@ static void take_in(const struct link* link, struct direction* d) {
     ssize_t length = read(d->in, full ? overflow : slot->data, PACKET_SIZE);
     if (length <= 0) return;
     d->received++;
-    uint64_t t = now();
-    uint64_t begin = d->departed > t ? d->departed : t;
-    if (full || begin - t > link->queue) {
+    if (full || !admit(link, d, (double)length)) {
       d->dropped++;
       continue;
     }
-    d->departed = begin + (uint64_t)((double)length / link->bytes_per_ns);
     if (loses(link, d)) {
       d->lost++;
       continue;
@@ -176,22 +210,28 @@ static void wait_until(uint64_t due, int a, int b) {
 }
 
 int main(int argc, char** argv) {
-  if (argc != 12) {
+  if (argc < 12 || argc % 2 != 0 || argc > 14 + 2 * MAX_STEPS) {
     fprintf(stderr,
             "usage: linkemulator NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS "
-            "SEED BURST\n");
+            "SEED BURST [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]\n");
     return 2;
   }
   double burst = atof(argv[11]);
+  double down = atof(argv[5]) * 1e6 / 8 / 1e9, up = argc > 12 ? atof(argv[12]) * 1e6 / 8 / 1e9 : down;
   struct link link = {
-      .bytes_per_ns = atof(argv[5]) * 1e6 / 8 / 1e9,
+      .bucket = argc > 12 ? atof(argv[13]) * 1000 : 0,
       .delay = (uint64_t)(atof(argv[6]) * NANOSECONDS_PER_MS),
       .jitter = (uint64_t)(atof(argv[7]) * NANOSECONDS_PER_MS),
       .loss = atof(argv[8]) / 100,
       .queue = (uint64_t)(atof(argv[9]) * NANOSECONDS_PER_MS),
   };
-  if (link.bytes_per_ns <= 0 || link.loss < 0 || link.loss >= 1 || burst < 1) {
-    fprintf(stderr, "linkemulator: rate must be positive, loss within 0 to 100, burst at least 1\n");
+  uint64_t cycle = 0;
+  for (int i = 14; i < argc; i += 2) {
+    cycle += (uint64_t)(atof(argv[i]) * NANOSECONDS_PER_MS);
+    link.steps[link.step_count++] = (struct step){.until = cycle, .factor = atof(argv[i + 1])};
+  }
+  if (down <= 0 || up <= 0 || (link.step_count > 0 && cycle == 0) || link.loss < 0 || link.loss >= 1 || burst < 1) {
+    fprintf(stderr, "linkemulator: rates and steps must be positive, loss within 0 to 100, burst at least 1\n");
     return 2;
   }
   // The chances that give the asked mean loss and mean run; independent loss enters and leaves at each packet anew.
@@ -204,10 +244,10 @@ int main(int argc, char** argv) {
   int a = open_tun(argv[1], argv[2]), b = open_tun(argv[3], argv[4]);
 
   // Room for everything under way, reckoned in the smallest packets, up to a bound of memory.
-  double wanted = link.bytes_per_ns * (double)(link.queue + link.delay + link.jitter + 30000000) / 60 + 4096;
+  double wanted = (up > down ? up : down) * (double)(link.queue + link.delay + link.jitter + 30000000) / 60 + 4096;
   uint32_t size = 1;
   while (size < wanted && size < MAX_RING) size <<= 1;
-  struct direction directions[2] = {{.in = a, .out = b}, {.in = b, .out = a}};
+  struct direction directions[2] = {{.in = a, .out = b, .bytes_per_ns = up}, {.in = b, .out = a, .bytes_per_ns = down}};
   for (int i = 0; i < 2; i++) {
     directions[i].mask = size - 1;
     directions[i].ring = malloc((size_t)size * sizeof(struct packet));

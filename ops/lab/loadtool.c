@@ -209,6 +209,8 @@ static void open_connection(struct connection* c) {
   *c = (struct connection){.begun = now(), .wants_write = 1};
   c->fd = socket(target->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   no_delay(c->fd);
+  // An upload ends with a reset. Otherwise its send buffer would fill a slow line for a minute more.
+  if (demand.mode == UP) setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
   if (connect(c->fd, target->ai_addr, target->ai_addrlen) && errno != EINPROGRESS) {
     errors++;
     drop(c);

@@ -1,0 +1,151 @@
+/**
+ * Arctic beside direct connections and kcptun, on emulated lines of the kinds that sites have. Prints Markdown.
+ *
+ *   node --import=tsx ops/bench/lines.ts [--lines=dsl,geo] [--ways=bbr,auto] [--works=one,eight] [--seconds=15] [--rounds=3]
+ *                                        [--side-by-side=4] [--json=FILE] [--program=ANOTHER/dist/cli/main.js] [--list]
+ *
+ * Needs root. `--list` names the lines, ways and works; all run by default. README.md has the method.
+ */
+import './lab-programs.ts';
+import { setMaxListeners } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
+import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { requirePrograms } from '../lab/packages.ts';
+import { LINES, runsAlone } from './lines/kinds.ts';
+import { installPrograms, PROGRAMS } from './lines/programs.ts';
+import { createSites, WAYS } from './lines/sites.ts';
+import { type Result, table } from './lines/tables.ts';
+import { LOADS } from './lines/works.ts';
+import { describeMachine } from './machine.ts';
+
+/** The agents open their links and choose a transport meanwhile. */
+const SETTLE_MS = 5_000;
+const SET_UPS_AT_ONCE = 8;
+
+const { values: options } = parseArgs({
+  options: {
+    lines: { type: 'string' },
+    ways: { type: 'string' },
+    works: { type: 'string' },
+    seconds: { type: 'string', default: '15' },
+    rounds: { type: 'string', default: '3' },
+    'side-by-side': { type: 'string', default: '4' },
+    json: { type: 'string' },
+    program: { type: 'string' },
+    list: { type: 'boolean', default: false },
+  },
+});
+
+function count(option: 'seconds' | 'rounds' | 'side-by-side'): number {
+  if (!/^[1-9]\d*$/.test(options[option])) throw new Error(`--${option} takes a whole number from 1`);
+  return Number(options[option]);
+}
+
+function chosen<T>(option: 'lines' | 'ways' | 'works', all: Readonly<Record<string, T>>): [string, T][] {
+  const names = Object.keys(all);
+  if (options.list) console.log(`--${option}=${names}`);
+  const wanted = options[option]?.split(',') ?? names;
+  const unknown = wanted.filter((name) => !names.includes(name));
+  if (unknown.length > 0) throw new Error(`--${option} has no ${unknown}; choose from ${names}`);
+  return Object.entries(all).filter(([name]) => wanted.includes(name));
+}
+
+/** Runs at most `size` jobs at once, in the order of their arrival. */
+function createSlots(size: number): <T>(job: () => Promise<T>) => Promise<T> {
+  const waiting: (() => void)[] = [];
+  let free = size;
+  return async (job) => {
+    if (free > 0) free -= 1;
+    else await new Promise<void>((wake) => waiting.push(wake));
+    return job().finally(() => {
+      const next = waiting.shift();
+      if (next === undefined) free += 1;
+      else next();
+    });
+  };
+}
+
+/** Milliseconds of all cores since the machine's start. */
+function processorTime(): { readonly idle: number; readonly all: number } {
+  const times = cpus().map((core) => core.times);
+  const sum = (values: number[]): number => values.reduce((total, value) => total + value, 0);
+  return { idle: sum(times.map(({ idle }) => idle)), all: sum(times.flatMap(Object.values)) };
+}
+
+const [seconds, rounds, sideBySide] = [count('seconds'), count('rounds'), count('side-by-side')];
+const ways = chosen('ways', Object.fromEntries(WAYS.map((way) => [way, way]))).map(([way]) => way);
+const works = chosen('works', { ...LOADS, ...PROGRAMS });
+const worksOn = (line: string) => works.filter(([work]) => work in PROGRAMS === (line === 'programs'));
+const lines = chosen('lines', LINES).filter(([line]) => worksOn(line).length > 0);
+if (options.list) process.exit();
+if (lines.length === 0)
+  throw new Error('nothing to run: real programs run on the line "programs", and loads on the others');
+
+const results: Result[] = [];
+
+/** Builds all labs first, because starting agents would disturb a measurement. A lab drains while another has its slot. */
+async function play(group: typeof lines, width: number): Promise<void> {
+  const [setUp, measure] = [createSlots(SET_UPS_AT_ONCE), createSlots(width)];
+  const program = options.program && resolve(options.program);
+  const labs = await Promise.all(
+    group.flatMap(([line, link]) =>
+      ways.map(async (way) => {
+        const rows = worksOn(line).map(([work, { run }]) => ({
+          run,
+          result: { line, way, work, rounds: [] } as Result,
+        }));
+        results.push(...rows.map(({ result }) => result));
+        return { rows, sites: await setUp(() => createSites(way, link, program)) };
+      }),
+    ),
+  );
+  if (labs.some(({ sites }) => sites.lab.agents.length > 0)) await sleep(SETTLE_MS);
+  await Promise.all(
+    labs.map(async ({ rows, sites }) => {
+      for (let round = 0; round < rounds; round += 1) {
+        for (const { run, result } of rows) {
+          if (result.work === 'idle' && round > 0) continue;
+          await sites.drain();
+          const job = async (): Promise<void> => {
+            const before = processorTime();
+            const figures = await run(sites, seconds);
+            const after = processorTime();
+            const busy = 100 * (1 - (after.idle - before.idle) / (after.all - before.all));
+            result.rounds.push({ ...figures, 'machine busy, %': busy });
+            const shown = JSON.stringify(result.rounds.at(-1), (_, value) =>
+              typeof value === 'number' ? Number(value.toFixed(2)) : value,
+            );
+            process.stderr.write(`${result.line} ${result.way} ${result.work}: ${shown}\n`);
+            if (options.json !== undefined) writeFileSync(options.json, JSON.stringify({ seconds, results }));
+          };
+          // An idle line costs no CPU, and needs no slot.
+          await (result.work === 'idle' ? job() : measure(job));
+        }
+      }
+    }),
+  );
+  await Promise.all(labs.map(({ sites }) => sites.lab.destroy()));
+}
+
+process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
+// Each lab listens for the end of this process.
+setMaxListeners(0, process);
+if (ways.includes('kcptun')) requirePrograms({ 'kcptun-server': 'kcptun' });
+if (lines.some(([line]) => line === 'programs')) installPrograms();
+await play(
+  lines.filter(([, link]) => !runsAlone(link)),
+  sideBySide,
+);
+await play(
+  lines.filter(([, link]) => runsAlone(link)),
+  1,
+);
+
+console.log(`${describeMachine()}\n${rounds} rounds of ${seconds} s, ${sideBySide} side by side`);
+for (const [name, { title }] of works) {
+  const rows = results.filter(({ work }) => work === name);
+  if (rows.length > 0) console.log(`\n### ${title}\n\n${table(rows)}`);
+}

@@ -1,0 +1,154 @@
+/** Two sites on one emulated line, with one way between them. No two ways share a line or an agent. */
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createCluster, eventually } from '../../../test/e2e/cluster.ts';
+import { compileTool, preloadTool } from '../../lab/build-tools.ts';
+import { createLab, type ExecResult, type Lab, type LabProcess, type LinkOptions } from '../../lab/lab.ts';
+import { writeSysctls } from '../../lab/namespaces.ts';
+import { addService } from '../tcp-lab.ts';
+import { kcptun } from '../tcp-peers.ts';
+
+const TRANSPORTS = ['tcp', 'kcp', 'auto'];
+export const WAYS = ['cubic', 'bbr', 'bbr-tuned', 'kcptun', ...TRANSPORTS];
+
+export const SERVER = '10.91.3.2';
+/** The server's second address, which no service routes. */
+const BYPASS = '10.91.3.3';
+const ENTRY = '10.91.1.1';
+const LOAD_PORT = 9_000;
+const NEIGHBOUR_PORT = 9_001;
+const TUNED_BUFFERS = {
+  'net.ipv4.tcp_rmem': '4096 131072 67108864',
+  'net.ipv4.tcp_wmem': '4096 16384 67108864',
+};
+/** Bytes a millisecond. The slowest line carries 62 under load. */
+const QUIET_RATE = 20;
+
+export type Endpoint = readonly [address: string, port: number];
+
+/** Fields of loadtool's answer. */
+export interface Load {
+  readonly bytes: number;
+  readonly mbit: number;
+  readonly ops: number;
+  readonly p50_us: number;
+  readonly errors: number;
+}
+
+export interface Sites {
+  readonly lab: Lab;
+  readonly link: LinkOptions;
+  /** Starts a program on the server. Returns the endpoint at which the client reaches its port by this way. */
+  serve(port: number, argv: readonly string[]): Promise<Endpoint>;
+  /** Runs a program on the client. A failure is a result. */
+  run(argv: readonly string[], seconds: number): Promise<ExecResult>;
+  load(mode: string, ...what: readonly number[]): Promise<Load>;
+  /** One direct cubic download. */
+  neighbour(seconds: number): Promise<Load>;
+  /** Bytes that the exit has put on the line, with IP headers and with those that the line dropped. */
+  sent(): number;
+  /** Bytes that the load server has read. */
+  uploaded(): number;
+  /** Waits for the line to be quiet, for a minute at most. */
+  drain(): Promise<void>;
+}
+
+/** Twice the bandwidth-delay product: kcptun has no congestion control, so its user fits the windows to the line. */
+function kcptunWindows({ rateMbit, upMbit = rateMbit, delayMs }: LinkOptions): { down: number; up: number } {
+  const packets = (mbit: number): number => Math.max(32, Math.round((2 * mbit * 125 * 2 * delayMs) / 1_350));
+  return { down: packets(rateMbit), up: packets(upMbit) };
+}
+
+async function createHosts(way: string, link: LinkOptions, program: string | undefined): Promise<Lab> {
+  if (!TRANSPORTS.includes(way)) return createLab({ link });
+  const cluster = await createCluster({
+    link,
+    ...(program === undefined ? {} : { programOf: async () => [program] }),
+  });
+  await addService(cluster, way, SERVER);
+  return cluster.lab;
+}
+
+/** `program`: another `arctic` than that of this tree. A lab that fails here is removed when the process ends. */
+export async function createSites(way: string, link: LinkOptions, program?: string): Promise<Sites> {
+  const loadtool = await compileTool('loadtool');
+  const lab = await createHosts(way, link, program);
+  const preload = await preloadTool('congestion', lab.directory);
+  const cubic = { LD_PRELOAD: preload, TCP_CC: 'cubic' };
+  const own = { ...cubic, TCP_CC: way.startsWith('bbr') ? 'bbr' : 'cubic' };
+  const onExit = lab.spawn('exit', ['sleep', 'infinity']);
+  await lab.exec('server', ['ip', 'address', 'add', `${BYPASS}/24`, 'dev', 'eth0']);
+  for (const host of ['client', 'server']) {
+    await writeSysctls(lab.host(host).namespace, {
+      'net.ipv4.tcp_no_metrics_save': '1',
+      ...(way === 'bbr-tuned' ? TUNED_BUFFERS : {}),
+    });
+  }
+
+  const listening = (host: string, port: number): Promise<boolean> =>
+    eventually(`port ${port} on the ${host}`, async () => {
+      return (await lab.exec(host, ['ss', '-Hltn', `sport = :${port}`])).stdout !== '';
+    });
+
+  async function listen(port: number, argv: readonly string[], env = own): Promise<LabProcess> {
+    const server = lab.spawn('server', argv, env);
+    await listening('server', port).catch((cause: unknown) => {
+      throw new Error(`${argv.join(' ')} does not listen:\n${server.output()}`, { cause });
+    });
+    return server;
+  }
+
+  async function reach(port: number): Promise<Endpoint> {
+    if (way !== 'kcptun') return [SERVER, port];
+    const ends = { entry: ENTRY, exit: lab.host('exit').address.ipv4, target: `${SERVER}:${port}` };
+    const plan = { ...ends, name: way, listen: port, carrier: port, threads: undefined };
+    await kcptun(lab, { ...plan, windows: kcptunWindows(link) }, (host, argv) => lab.spawn(host, argv));
+    await listening('entry', port);
+    return [ENTRY, port];
+  }
+
+  function run(argv: readonly string[], seconds: number, env = own): Promise<ExecResult> {
+    const settings = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+    const limited = ['timeout', '--kill-after=1', String(seconds), 'env', ...settings, ...argv];
+    return lab.exec('client', limited, { check: false, timeout: (seconds + 10) * 1_000 });
+  }
+
+  async function load(to: Endpoint, mode: string, what: readonly number[], env = own): Promise<Load> {
+    const { code, stdout, stderr } = await run([loadtool, mode, ...[...to, ...what].map(String)], 3_600, env);
+    if (code !== 0) throw new Error(`loadtool ${mode} failed on the way ${way}: ${stderr}`);
+    return JSON.parse(stdout) as Load;
+  }
+
+  /** proc(5): the interface's received bytes are its first figure, the sent bytes its ninth. */
+  function counters(): { readonly received: number; readonly sent: number } {
+    const row = /wan0:(.*)/.exec(readFileSync(`/proc/${onExit.pid}/net/dev`, 'utf8'))?.[1] ?? '';
+    const figures = row.trim().split(/\s+/);
+    return { received: Number(figures[0]), sent: Number(figures[8]) };
+  }
+
+  async function drain(): Promise<void> {
+    const window = 2 * link.delayMs + 300;
+    for (let waited = 0; waited < 60_000; waited += window) {
+      const before = counters();
+      await sleep(window);
+      const after = counters();
+      if (after.sent + after.received - before.sent - before.received < QUIET_RATE * window) return;
+    }
+    process.stderr.write(`the way ${way} still sends a minute after its load has ended\n`);
+  }
+
+  const server = await listen(LOAD_PORT, [loadtool, 'serve', String(LOAD_PORT)]);
+  await listen(NEIGHBOUR_PORT, [loadtool, 'serve', String(NEIGHBOUR_PORT)], cubic);
+  const target = await reach(LOAD_PORT);
+  return {
+    lab,
+    link,
+    run,
+    drain,
+    serve: (port, argv) => listen(port, argv).then(() => reach(port)),
+    load: (mode, ...what) => load(target, mode, what),
+    neighbour: (seconds) => load([BYPASS, NEIGHBOUR_PORT], 'down', [1, seconds], cubic),
+    sent: () => counters().sent,
+    uploaded: () => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${server.pid}/io`, 'utf8'))?.[1]),
+  };
+}
