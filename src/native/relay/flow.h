@@ -28,6 +28,8 @@ struct Ration {
   // Its place in the line, if it had to wait. `since` is 0 once its turn has come.
   std::optional<TokenBucket::Ticket> ticket;
   int64_t since = 0;
+  // Its recent bytes count against it until this time.
+  int64_t busy_until = 0;
   Timer timer;
   uint64_t waits = 0, wait_us = 0;
 };

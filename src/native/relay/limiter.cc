@@ -7,6 +7,17 @@ namespace {
 
 // A flow checks its place this often, because the flows before it may have ended.
 constexpr int64_t kLongestSleepUs = 250 * 1000;
+// A sparse flow sends at most this part of the limit, in bursts of up to TokenBucket::kMostAhead.
+constexpr double kSparseShare = 1.0 / 32;
+
+// The time at which the flow's recent bytes and `bytes` more would have passed at a sparse flow's rate.
+int64_t BusyUntil(const Ration& ration, size_t bytes, int64_t now) {
+  return std::max(ration.busy_until, now) + static_cast<int64_t>(ration.bucket->Microseconds(bytes) / kSparseShare);
+}
+
+int64_t SparseUntil(const Ration& ration, int64_t now) {
+  return now + static_cast<int64_t>(ration.bucket->Microseconds(TokenBucket::kMostAhead) / kSparseShare);
+}
 
 }  // namespace
 
@@ -16,10 +27,16 @@ size_t Limiter::Allow(Flow* flow, size_t most) {
     ration.bucket = flow->service->bucket;
     ration.bytes = ration.bucket->Quantum(most);
     if (ration.bucket->TryTake(ration.bytes, thread_.now())) return ration.bytes;
+    int queued = 0;
+    ioctl(flow->fd, FIONREAD, &queued);
+    const auto unread = static_cast<size_t>(queued);
+    const bool sparse = unread > 0 && BusyUntil(ration, unread, thread_.now()) <= SparseUntil(ration, thread_.now());
+    if (sparse && ration.bucket->TakeAhead(unread)) {
+      ration.bytes = unread;
+      return std::min(unread, most);
+    }
     // A small message must not delay the flows behind it by a whole quantum.
-    int unread = 0;
-    ioctl(flow->fd, FIONREAD, &unread);
-    const size_t wanted = std::clamp<size_t>(static_cast<size_t>(unread), 1, ration.bytes);
+    const size_t wanted = std::clamp<size_t>(unread, 1, ration.bytes);
     ration.ticket = ration.bucket->Reserve(wanted, wanted == ration.bytes);
     ration.bytes = (*ration.ticket)->bytes;
     // The end of the stream need not wait.
@@ -47,8 +64,10 @@ void Limiter::EndWait(Flow* flow) {
 }
 
 void Limiter::Spend(Flow* flow, size_t read, bool drained) {
-  flow->ration.bytes -= read;
-  if (drained || flow->ration.bytes == 0) Settle(flow);
+  Ration& ration = flow->ration;
+  ration.busy_until = std::min(BusyUntil(ration, read, thread_.now()), SparseUntil(ration, thread_.now()));
+  ration.bytes -= read;
+  if (drained || ration.bytes == 0) Settle(flow);
 }
 
 void Limiter::Settle(Flow* flow) {

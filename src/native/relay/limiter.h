@@ -1,4 +1,5 @@
 // Holds flows to the bandwidth limit of their service. A flow that has to wait is not read, so TCP slows its sender down.
+// A small message of a flow that has sent little lately does not wait.
 #pragma once
 
 #include "flow.h"

@@ -179,12 +179,55 @@ export async function runThreads(t: Test): Promise<void> {
     await t.resolves(Promise.all(ended), 'no flow waits for a limit that is gone');
   });
 
+  /** A new rate begins without a burst. */
+  const limitEntry = (limitBitsPerSecond: number) =>
+    reconfigure(lab.entry, ({ entries }) => ({
+      entries: entries.map((service) => ({ ...service, limitBitsPerSecond })),
+    }));
+
+  await t.test('a terminal passes the bulk flows of a limited service', async (t) => {
+    await restart();
+    // 100 turns take 20 s at this rate.
+    await limitEntry(80_000);
+    const accepted: Socket[] = [];
+    await lab.serve(4, LIMITED_ECHO + 2, (socket) => accepted.push(socket.resume()));
+    const crowd = times(100, () =>
+      failure(lab.dial(SERVER.v4, LIMITED_ECHO + 2).end(Buffer.alloc(FRAME / 2))),
+    );
+    await until(() => accepted.length === crowd.length, 'the server has them all');
+    const terminal = lab.dial(SERVER.v4, LIMITED_ECHO);
+    for (let key = 0; key < 30; key += 1) {
+      terminal.write('x');
+      await once(terminal, 'data');
+    }
+    t.ok(
+      accepted.some(({ bytesRead }) => bytesRead === 0),
+      '30 keys are echoed before each bulk flow has had one turn',
+    );
+    for (const socket of [terminal, ...accepted]) resetSocket(socket);
+  });
+
+  await t.test('many small flows neither break a limit nor starve a bulk flow', async (t) => {
+    await restart();
+    const bitsPerSecond = 8_000_000;
+    const begun = performance.now();
+    await limitEntry(bitsPerSecond);
+    // Together they are sparse up to nine times the limit.
+    const small = times(300, () => lab.dial(SERVER.v4, LIMITED_ECHO));
+    const busy = small.map(chatter);
+    const bulk = lab.dial(SERVER.v4, LIMITED_ECHO).resume();
+    bulk.write(Buffer.alloc(FRAME / 2));
+    await until(() => bulk.bytesRead === FRAME / 2, 'the bulk flow has had its turns');
+    const bytes = sum([bulk, ...small].map(({ bytesRead }) => bytesRead));
+    t.ok(bytes <= (bitsPerSecond / 8_000) * (performance.now() - begun) + FRAME, `${bytes} bytes`);
+    await Promise.all(busy.map((one) => one.stop()));
+    for (const socket of [bulk, ...small]) resetSocket(socket);
+  });
+
   await t.test('a limited flow does not wait for the turns of flows that have ended', async (t) => {
     await restart();
-    // A turn takes 2 s at this rate. A new rate begins without a burst.
-    await reconfigure(lab.entry, ({ entries }) => ({
-      entries: entries.map((service) => ({ ...service, limitBitsPerSecond: 8_000 })),
-    }));
+    // A turn takes 2 s at this rate.
+    await limitEntry(8_000);
     const whenWaiting = (count: number) =>
       until(async () => {
         const flows = (await lab.entry.call({ verb: 'flows' })) as readonly FlowView[];
@@ -198,11 +241,15 @@ export async function runThreads(t: Test): Promise<void> {
       failure(lab.dial(SERVER.v4, LIMITED_ECHO + 1).end(Buffer.alloc(FRAME / 2))),
     );
     await whenWaiting(crowd.length);
-    const last = lab.dial(SERVER.v4, LIMITED_ECHO).end('x').resume();
+    const last = lab
+      .dial(SERVER.v4, LIMITED_ECHO)
+      .end(Buffer.alloc(FRAME / 2))
+      .resume();
     await whenWaiting(crowd.length + 1);
     await until(() => accepted.length === crowd.length, 'the server has them all');
     for (const socket of accepted) resetSocket(socket);
-    await t.resolves(until(() => last.bytesRead === 1, 'the last flow has its turn'));
+    await t.resolves(until(() => last.bytesRead > 0, 'the last flow has its turn'));
+    resetSocket(last);
   });
 
   await t.test('the dial for a held SYN meets its connection on any thread', async (t) => {
