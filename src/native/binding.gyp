@@ -42,7 +42,6 @@
         "relay/entry.cc",
         "relay/events.cc",
         "relay/exit.cc",
-        "relay/fairness.cc",
         "relay/flow_list.cc",
         "relay/flow_resume.cc",
         "relay/flows.cc",
@@ -50,6 +49,7 @@
         "relay/handover.cc",
         "relay/handshake.cc",
         "relay/limiter.cc",
+        "relay/line_reports.cc",
         "relay/lines.cc",
         "relay/link_keys.cc",
         "relay/links.cc",
@@ -58,6 +58,7 @@
         "relay/mail.cc",
         "relay/memory.cc",
         "relay/own_host.cc",
+        "relay/pacing.cc",
         "relay/parcel.cc",
         "relay/path_sample.cc",
         "relay/paths.cc",
@@ -83,10 +84,11 @@
         "kcp/gf256.cc",
         "kcp/groups.cc",
         "kcp/keys.cc",
-        "kcp/rate_control.cc",
         "kcp/reed_solomon.cc",
         "kcp/sending.cc",
-        "kcp/stream.cc"
+        "kcp/stream.cc",
+        "line/ledger.cc",
+        "line/model.cc"
       ]
     }
   ]

@@ -38,6 +38,8 @@ t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, as
     join(HERE, 'kcp', 'paths.cc'),
     join(HERE, 'kcp', 'association.cc'),
     ...core.map((name) => join(NATIVE, 'kcp', name)),
+    join(NATIVE, 'line', 'ledger.cc'),
+    join(NATIVE, 'line', 'model.cc'),
     join(NATIVE, 'relay', 'link_keys.cc'),
     join(NATIVE, 'relay', 'frames.cc'),
     join(NATIVE, 'tunnel', 'aegis128l.cc'),

@@ -6,7 +6,9 @@
 namespace arctic::kcp {
 namespace {
 
-constexpr int64_t kAckDelayUs = 2000;
+// An acknowledgement waits a sixteenth of the round trip, within these bounds: the way back may be far slower than the way here.
+constexpr int64_t kAckDelayUs = 2000, kMostAckDelayUs = 10'000;
+constexpr int64_t kMostAckGapUs = 100'000;
 constexpr uint64_t kAckEvery = 20;
 
 }  // namespace
@@ -19,18 +21,31 @@ Association::Association(bool dialer, const Key& seal, const Key& open, uint32_t
       pool_(settings.holdings == nullptr ? std::make_shared<Holdings>() : settings.holdings),
       sealer_(seal, settings.suite),
       opener_(open, settings.suite),
-      rate_(now_us, rtt_us),
+      share_(settings.ledger == nullptr ? std::make_shared<line::Ledger>() : settings.ledger),
+      allowance_(share_.Ask(now_us, 0)),
+      srtt_(std::max<int64_t>(rtt_us, 50)),
+      rtt_variance_(srtt_ / 2),
       confirmed_at_(now_us),
-      keyed_at_(now_us) {}
+      keyed_at_(now_us),
+      heard_at_(now_us),
+      moved_at_(now_us) {}
 
 Association::~Association() {
   if (!dialer_) pool_.holdings().conversations -= streams_.size();
 }
 
+// A new conversation may receive at the rate that the peer knows, as far as its share goes.
+uint32_t Association::FirstReceiveWindow() const {
+  const line::View view = share_.ledger().Incoming();
+  const double segments = 2 * static_cast<double>(view.bytes_per_second) * view.base_rtt_us / 1e6 / kMostSegment;
+  const uint32_t share = kFirstInAll / static_cast<uint32_t>(streams_.size() + 2);
+  return std::max(FirstWindow(), static_cast<uint32_t>(std::min<double>(segments, share)));
+}
+
 Stream* Association::Open() {
   if (dead() || ended_ || streams_.size() >= settings_.most_streams) return nullptr;
   last_conversation_ += 1;
-  auto stream = std::make_unique<Stream>(last_conversation_, &pool_, FirstWindow());
+  auto stream = std::make_unique<Stream>(last_conversation_, &pool_, FirstWindow(), FirstReceiveWindow());
   Stream* raw = stream.get();
   streams_.emplace(last_conversation_, std::move(stream));
   return raw;
@@ -39,7 +54,8 @@ Stream* Association::Open() {
 void Association::Write(Stream* stream, const uint8_t* bytes, size_t length) {
   if (length == 0) return;
   stream->send.Write(bytes, length, MostSegment());
-  Activate(stream);
+  if (std::exchange(stream->active, true)) return;
+  active_.insert(active_.begin() + static_cast<ptrdiff_t>(sparse_++), stream);
 }
 
 void Association::Consume(Stream* stream, size_t length, int64_t now_us) {
@@ -47,7 +63,7 @@ void Association::Consume(Stream* stream, size_t length, int64_t now_us) {
   const size_t room = kManyHeld > all.segments ? kManyHeld - all.segments : 0;
   const size_t share = std::min<size_t>(kSegmentsInAll, room) / (streams_.size() + 1);
   const size_t taken = all.segments + all.promised, spare = kPromised > taken ? (kPromised - taken) / 2 : 0;
-  stream->receive.Consume(length, now_us, rate_.smoothed_rtt(), static_cast<uint32_t>(share + spare));
+  stream->receive.Consume(length, now_us, srtt_, static_cast<uint32_t>(share + spare));
   if (ended_ && !stream->receive.readable()) GiveUp(stream);
   if (!stream->receive.ought_tell()) return;
   stream->tell_again = 2;
@@ -112,7 +128,9 @@ void Association::Activate(Stream* stream) {
 void Association::Deactivate(Stream* stream) {
   if (!stream->active) return;
   stream->active = false;
-  active_.erase(std::remove(active_.begin(), active_.end(), stream), active_.end());
+  const auto place = std::find(active_.begin(), active_.end(), stream);
+  if (static_cast<size_t>(place - active_.begin()) < sparse_) sparse_ -= 1;
+  active_.erase(place);
 }
 
 void Association::TellReadable(Stream* stream) {
@@ -136,6 +154,7 @@ bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us) {
     return false;
   }
   NoteLossHere();
+  heard_at_ = now_us;
   totals_.received += 1;
   totals_.received_bytes += length;
   const uint8_t* at = bytes + kHeader;
@@ -166,8 +185,9 @@ void Association::NoteArrival(uint64_t counter, size_t length, int64_t now_us) {
   if (counter > receipts_.largest()) largest_at_ = now_us;
   unacknowledged_ += 1;
   // The first after a pause is answered at once: somebody may wait for just that.
-  const bool paused = now_us - acked_at_ > rate_.smoothed_rtt();
-  const int64_t wanted = unacknowledged_ >= kAckEvery || paused ? now_us : now_us + kAckDelayUs;
+  const bool paused = now_us - acked_at_ > srtt_;
+  const int64_t delay = std::clamp(allowance_.base_rtt_us / 16, kAckDelayUs, kMostAckDelayUs);
+  const int64_t wanted = unacknowledged_ >= kAckEvery || paused ? now_us : now_us + delay;
   ack_at_ = std::min(ack_at_, wanted);
 }
 
@@ -190,12 +210,13 @@ bool Association::Segments(const uint8_t* text, size_t length, int64_t now_us) {
   while (reader.Next(&segment, &payload)) {
     switch (segment.command) {
       case Command::kPush:
+        moved_at_ = now_us;
         if (!OnPush(segment, payload)) return false;
         break;
       case Command::kAck: {
         Ack ack;
         if (!DecodeAck(payload, segment.length, &ack)) return false;
-        OnAck(ack, segment.time, now_us);
+        OnAck(ack, segment, now_us);
         break;
       }
       case Command::kAskWindow:
@@ -256,7 +277,7 @@ Stream* Association::Accept(uint32_t conversation) {
     return nullptr;
   }
   pool_.holdings().conversations += 1;
-  auto stream = std::make_unique<Stream>(conversation, &pool_, FirstWindow());
+  auto stream = std::make_unique<Stream>(conversation, &pool_, FirstWindow(), FirstReceiveWindow());
   Stream* raw = stream.get();
   streams_.emplace(conversation, std::move(stream));
   opened.push_back(raw);
@@ -291,7 +312,7 @@ bool Association::OnPush(const SegmentHeader& segment, const uint8_t* payload) {
   return true;
 }
 
-void Association::OnAck(const Ack& ack, uint32_t delay_us, int64_t now_us) {
+void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t now_us) {
   // Of something that was never sent: nonsense, but harmless.
   if (ack.largest >= counter_) return;
   uint64_t newest = 0;
@@ -302,7 +323,7 @@ void Association::OnAck(const Ack& ack, uint32_t delay_us, int64_t now_us) {
       Sent* sent = SentOf(ack.largest - back);
       if (sent == nullptr || sent->acked) continue;
       sent->acked = true;
-      path_.OnAcked(ack.largest - back, sent->bytes, sent->mark.sent_at);
+      path_.OnAcked(ack.largest - back, sent->bytes, sent->at);
       if (sent->lost) {
         // It was only late: wait longer from now on.
         reordering_ = std::min<uint64_t>(reordering_ + 4, 256);
@@ -321,32 +342,54 @@ void Association::OnAck(const Ack& ack, uint32_t delay_us, int64_t now_us) {
     }
   }
   largest_acked_ = std::max(largest_acked_, ack.largest);
-  if (ack.largest > reported_ && ack.received >= reported_received_ && ack.received_bytes >= reported_bytes_) {
-    const uint64_t covered = ack.largest - reported_, arrived = ack.received - reported_received_;
-    const uint64_t missing = covered > arrived ? covered - arrived : 0;
-    totals_.missing += missing;
-    rate_.OnReport(covered, missing);
-    reported_ = ack.largest;
-    reported_received_ = ack.received;
-    reported_bytes_ = ack.received_bytes;
-  }
   if (newest != 0) {
+    line::Feedback feedback = CountArrivals(ack);
+    const Sent& sent = *SentOf(newest);
+    feedback.backlogged = std::exchange(acked_backlog_at_, sent.backlog_at) == sent.backlog_at;
+    // Only the largest has come without waiting for others; the delay is its own.
+    if (newest == ack.largest) {
+      feedback.rtt_us = std::max<int64_t>(now_us - sent.at - segment.time, 50);
+      if (segment.window == kHasClock) feedback.one_way_us = segment.una - static_cast<uint32_t>(sent.at);
+      NoteRoundTrip(feedback.rtt_us);
+    }
+    share_.Report(now_us, feedback);
+    const int64_t gap = feedback.backlogged && allowance_.binding ? std::min(now_us - confirmed_at_, kMostAckGapUs) : 0;
+    ack_gap_ = std::max(gap, ack_gap_ - ack_gap_ / 16);
     backoff_ = 0;
     confirmed_at_ = now_us;
     unanswered_since_ = in_flight_ > 0 ? now_us : kNever;
-    const Sent& sent = *SentOf(newest);
-    // Only the largest has come without waiting for others; the delay is its own.
-    const int64_t rtt = newest == ack.largest ? now_us - sent.mark.sent_at - delay_us : rate_.smoothed_rtt();
-    rate_.OnAck(now_us, reported_bytes_, sent.mark, std::max<int64_t>(rtt, 0), in_flight_);
     timeout_at_ = in_flight_ > 0 ? now_us + Timeout() : kNever;
   }
   FindLost(now_us);
   ReleaseOld();
 }
 
+// The peer's totals count only as far as they can be true. A late datagram makes up for one that was reported missing.
+line::Feedback Association::CountArrivals(const Ack& ack) {
+  line::Feedback feedback;
+  if (ack.largest <= reported_ || ack.received < reported_received_ || ack.received_bytes < reported_bytes_) return feedback;
+  const uint64_t received = std::min(ack.received, ack.largest), arrived = received - std::min(received, reported_received_);
+  const uint64_t missing = std::max(ack.largest - received, totals_.missing);
+  feedback.packets = ack.largest - std::exchange(reported_, ack.largest);
+  feedback.lost = missing - std::exchange(totals_.missing, missing);
+  feedback.delivered = std::min(ack.received_bytes - reported_bytes_, arrived * kMostDatagram) + arrived * kUdpOverhead;
+  reported_received_ = received;
+  reported_bytes_ = ack.received_bytes;
+  return feedback;
+}
+
+void Association::NoteRoundTrip(int64_t rtt_us) {
+  if (!std::exchange(measured_, true)) {
+    srtt_ = rtt_us;
+    rtt_variance_ = rtt_us / 2;
+  }
+  rtt_variance_ += (std::abs(srtt_ - rtt_us) - rtt_variance_) / 4;
+  srtt_ += (rtt_us - srtt_) / 8;
+}
+
 void Association::FindLost(int64_t now_us) {
   loss_at_ = kNever;
-  const int64_t patience = rate_.smoothed_rtt() + rate_.smoothed_rtt() / 4 + 10000;
+  const int64_t patience = srtt_ + srtt_ / 4 + 10000;
   while (unresolved_ < sent_base_) unresolved_ += 1;
   bool leading = true;
   for (uint64_t counter = unresolved_; counter < largest_acked_; counter += 1) {
@@ -355,7 +398,7 @@ void Association::FindLost(int64_t now_us) {
     if (!sent->acked && !sent->lost) {
       // What parity may still bring is not lost.
       const bool overtaken = sent->group_end < largest_acked_ && largest_acked_ - sent->group_end >= reordering_;
-      const int64_t due = sent->mark.sent_at + patience;
+      const int64_t due = sent->at + patience;
       if (overtaken || due <= now_us) {
         Lose(counter, sent, now_us);
       } else {
@@ -371,7 +414,7 @@ void Association::Lose(uint64_t counter, Sent* sent, int64_t now_us) {
   sent->lost = true;
   in_flight_ -= sent->bytes;
   totals_.lost += 1;
-  path_.OnLost(counter, sent->bytes, sent->mark.sent_at, now_us);
+  path_.OnLost(counter, sent->bytes, sent->at, now_us);
   for (uint64_t ref = sent->refs; ref < sent->refs + sent->ref_count; ref += 1) {
     const Ref& of = refs_[ref - refs_base_];
     if (of.kill) {

@@ -10,10 +10,11 @@
 #include <unordered_set>
 #include <vector>
 
+#include "../line/ledger.h"
 #include "groups.h"
 #include "keys.h"
+#include "pacer.h"
 #include "path_size.h"
-#include "rate_control.h"
 #include "receipts.h"
 #include "stream.h"
 
@@ -23,7 +24,7 @@ namespace arctic::kcp {
 struct Settings {
   uint64_t rekey_datagrams = 1 << 20;
   int64_t rekey_after = 3'600'000'000;
-  // The peer of one that sends nothing is asked whether it hears.
+  // The peer of one that sends nothing is asked whether it hears; less often after a long rest (PingAt).
   int64_t ping_every = 5'000'000;
   // Nothing acknowledged for this long though something should have been.
   int64_t silence = 10'000'000;
@@ -34,6 +35,8 @@ struct Settings {
   Suite suite = Suite::kAes256Gcm;
   // Shared with the other associations of the peer; null for one alone.
   std::shared_ptr<Holdings> holdings;
+  // Shared with all senders to the peer; null for one alone.
+  std::shared_ptr<line::Ledger> ledger;
 };
 
 // Datagrams ready to be sent, back to back.
@@ -106,7 +109,9 @@ class Association {
   const char* reason() const { return dead_; }
   bool dialer() const { return dialer_; }
   size_t streams() const { return streams_.size(); }
-  const RateControl& rate() const { return rate_; }
+  int64_t smoothed_rtt() const { return srtt_; }
+  // The line as of the last sending.
+  const line::Allowance& allowance() const { return allowance_; }
   const Totals& totals() const { return totals_; }
   // Segments in memory, of both directions.
   size_t held() const { return pool_.holdings().segments; }
@@ -115,7 +120,7 @@ class Association {
     return other.unanswered_since_ != kNever && confirmed_at_ - other.unanswered_since_ > kDoubtUs;
   }
   // Share of parity in the groups sent now.
-  size_t parity() const { return ParityOf(settings_.group, false); }
+  size_t parity() const { return saturated_ ? 0 : ParityOf(settings_.group, false); }
   // The peer has acknowledged nothing for so long that whoever can should go another way.
   bool Doubtful(int64_t now_us) const { return unanswered_since_ != kNever && now_us - unanswered_since_ > kDoubtUs; }
   int64_t UnansweredFor(int64_t now_us) const { return unanswered_since_ == kNever ? 0 : now_us - unanswered_since_ + 1; }
@@ -124,7 +129,7 @@ class Association {
   bool unusable() const { return unusable_; }
   // Has the peer acknowledge something.
   void Ping() { want_ping_ = true; }
-  // Small datagrams all the time, so that the loss of a path without traffic is known, too.
+  // Small datagrams until the loss of the line is known, also without traffic.
   void SetProbing(bool probing) { probing_ = probing; }
   // Share of the peer's datagrams that do not arrive here, smoothed.
   double loss_here() const { return loss_here_; }
@@ -150,7 +155,9 @@ class Association {
     bool kill;
   };
   struct Sent {
-    SendMark mark;
+    int64_t at = 0;
+    // Pacer::backlog_at when it left.
+    int64_t backlog_at = 0;
     // Counter of the last shard of its group; the largest number while the group is open.
     uint64_t group_end = std::numeric_limits<uint64_t>::max();
     uint64_t refs = 0;
@@ -166,6 +173,7 @@ class Association {
     const uint32_t share = kFirstInAll / static_cast<uint32_t>(streams_.size() + 1);
     return std::max(ReceiveQueue::kLeastWindow, std::min(ReceiveQueue::kFirstWindow, share));
   }
+  uint32_t FirstReceiveWindow() const;
   // Of a datagram, and of a segment that is cut now.
   size_t MostText() const { return path_.most() - kHeader - kTag; }
   size_t MostSegment() const { return MostText() - kSegmentHeader; }
@@ -180,13 +188,19 @@ class Association {
                         expected_.size() > kMostMissing);
   }
   Stream* Accept(uint32_t conversation);
-  void OnAck(const Ack& ack, uint32_t delay_us, int64_t now_us);
+  void OnAck(const Ack& ack, const SegmentHeader& segment, int64_t now_us);
+  line::Feedback CountArrivals(const Ack& ack);
+  void NoteRoundTrip(int64_t rtt_us);
   void FindLost(int64_t now_us);
   void Lose(uint64_t counter, Sent* sent, int64_t now_us);
   void NoteArrival(uint64_t counter, size_t length, int64_t now_us);
   void ReleaseOld();
   void Tick(int64_t now_us, Batch* out);
   bool HasData();
+  void AskLine(int64_t now_us);
+  bool WindowOpen() const { return in_flight_ < (sparse_ > 0 ? 2 : 1) * allowance_.window; }
+  int64_t PingAt() const;
+  bool Probes() const { return probing_ && !allowance_.own_loss; }
   void SendControl(int64_t now_us, Batch* out);
   void SendData(int64_t now_us, Batch* out);
   uint64_t SendPing(int64_t now_us, size_t text, Batch* out);
@@ -194,6 +208,7 @@ class Association {
   void Leave(int64_t now_us, DatagramHeader header, size_t text, Batch* out);
   int64_t GroupDue() const;
   void Rest(Stream* stream);
+  void EndTurn();
   void AskWindows(int64_t now_us);
   void Activate(Stream* stream);
   void Deactivate(Stream* stream);
@@ -205,7 +220,7 @@ class Association {
   void Fail(const char* why) {
     if (dead_ == nullptr) dead_ = why;
   }
-  int64_t Timeout() const { return rate_.smoothed_rtt() + std::max<int64_t>(4 * rate_.rtt_variance(), 5000) + 10000; }
+  int64_t Timeout() const { return srtt_ + std::max<int64_t>(4 * rtt_variance_, 5000) + 15000; }
   Sent* SentOf(uint64_t counter) {
     return counter < sent_base_ || counter - sent_base_ >= sent_.size() ? nullptr : &sent_[counter - sent_base_];
   }
@@ -219,15 +234,30 @@ class Association {
   SegmentPool pool_;
   Sealer sealer_;
   Opener opener_;
-  RateControl rate_;
+  line::Share share_;
+  line::Allowance allowance_;
+  Pacer pacer_;
+  // As in RFC 6298. The handshake's guess holds until a datagram has measured it.
+  int64_t srtt_, rtt_variance_;
+  bool measured_ = false;
+  // Data has waited for the line for more than a round trip.
+  bool saturated_ = false;
+  // Of the newest datagram that was acknowledged.
+  int64_t acked_backlog_at_ = -1;
+  // The longest recent wait between two acknowledgements, fading.
+  int64_t ack_gap_ = 0;
   PathSize path_;
   bool unusable_ = false;
   Totals totals_;
   // When the peer has last acknowledged anything new.
   int64_t confirmed_at_, keyed_at_, pinged_at_ = 0;
+  // When the peer last sent anything, and when a conversation last moved in either direction.
+  int64_t heard_at_, moved_at_;
 
   std::unordered_map<uint32_t, std::unique_ptr<Stream>> streams_;
+  // They take turns. The first `sparse_` had nothing to send a moment ago, and go before the others (RFC 8290, 4.2).
   std::deque<Stream*> active_;
+  size_t sparse_ = 0;
   std::vector<Stream*> telling_;
   // Conversations whose peer has shut the window, and those to ask about it now.
   std::unordered_set<uint32_t> blocked_;

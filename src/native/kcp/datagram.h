@@ -28,6 +28,10 @@ constexpr size_t kBaseDatagram = 1200;
 constexpr size_t kMostText = kMostDatagram - kHeader - kTag;
 constexpr size_t kSegmentHeader = 24;
 constexpr size_t kMostSegment = kMostText - kSegmentHeader;
+// The headers of IPv4 and UDP.
+constexpr size_t kUdpOverhead = 28;
+// In the `window` of an ACK segment: its `una` is the clock of its sender at the arrival of the largest, in microseconds.
+constexpr uint16_t kHasClock = 1;
 // The numbers of control datagrams are apart from those of the others by this bit; so nonces stay apart, too.
 constexpr uint64_t kControlBit = uint64_t{1} << 63;
 

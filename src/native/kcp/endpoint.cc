@@ -178,6 +178,7 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
 Settings Endpoint::SettingsFor(Suite suite, const std::string& peer) {
   Settings settings = settings_;
   settings.suite = suite;
+  settings.ledger = owner_->LedgerOf(peer);
   std::weak_ptr<Holdings>& known = holdings_[peer];
   settings.holdings = known.lock();
   if (settings.holdings == nullptr) known = settings.holdings = std::make_shared<Holdings>();

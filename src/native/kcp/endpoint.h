@@ -52,6 +52,7 @@ class Owner {
   virtual ~Owner() = default;
   // Null when it is not known (yet); with `ask` it then finds out.
   virtual std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) = 0;
+  virtual std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) = 0;
   // The association this host dials has come up.
   virtual void OnLineUp(const std::string& peer) = 0;
   virtual void OnStanding(const std::string& peer, Standing standing) = 0;
@@ -90,7 +91,7 @@ class Endpoint {
   // Sends what has come together since.
   void Flush();
 
-  // Keeps a line to the peer from now on, with `probed` one that measures the path all the time; `session` null while there is none.
+  // Keeps a line to the peer from now on, with `probed` one that measures the loss at once; `session` null while there is none.
   void Want(const std::string& peer, const sockaddr_storage& to, socklen_t length, std::shared_ptr<Session> session,
             bool probed);
   void Renew(const std::string& peer, std::shared_ptr<Session> session);

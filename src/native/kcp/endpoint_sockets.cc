@@ -107,7 +107,7 @@ Endpoint::Taken Endpoint::Read(int socket) {
       End(line, line->association->reason());
       continue;
     }
-    const int64_t patience = std::min(kMostPatienceUs, line->association->rate().least_rtt() / 64);
+    const int64_t patience = std::min(kMostPatienceUs, line->association->allowance().base_rtt_us / 64);
     result.patience_us = result.patience_us == 0 ? patience : std::min(result.patience_us, patience);
     owner_->OnStreams(line);
   }

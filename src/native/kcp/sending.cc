@@ -13,7 +13,8 @@ namespace {
 constexpr double kResidual = 0.02, kUrgentResidual = 0.002;
 // Segments that are the beginning of a flow: 2 MB.
 constexpr uint64_t kBeginning = 1500;
-constexpr double kNoLoss = 0.0005;
+// Until the line's own loss is known, it is taken to be this.
+constexpr double kNoLoss = 0.0005, kUnknownLoss = 0.02;
 // The end of a burst gets its parity so soon after it.
 constexpr int64_t kTailUs = 2000;
 constexpr int64_t kLongestTimeoutUs = 2'000'000;
@@ -28,8 +29,23 @@ bool Association::Urgent() const {
 }
 
 size_t Association::ParityOf(size_t data, bool urgent) const {
-  const double loss = rate_.loss();
-  return loss < kNoLoss ? 0 : ParityFor(data, std::min(loss, 0.4), urgent ? kUrgentResidual : kResidual);
+  const double loss = allowance_.own_loss.value_or(kUnknownLoss);
+  return loss < kNoLoss ? 0 : std::max<size_t>(1, ParityFor(data, loss, urgent ? kUrgentResidual : kResidual));
+}
+
+void Association::AskLine(int64_t now_us) {
+  allowance_ = share_.Ask(now_us, active_.size());
+  // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
+  allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
+  pacer_.Advance(now_us, allowance_.rate);
+  saturated_ = allowance_.binding && now_us - pacer_.backlog_at() > srtt_;
+}
+
+// After a long rest only the dialer asks, often enough for a NAT that forgets in 30 s. The acceptor asks once that has stopped.
+int64_t Association::PingAt() const {
+  const int64_t last = std::max(confirmed_at_, pinged_at_), every = settings_.ping_every;
+  if (last - moved_at_ < 6 * every || in_flight_ > 0) return last + every;
+  return dialer_ ? last + 5 * every : std::max(last, heard_at_) + 12 * every;
 }
 
 bool Association::HasData() {
@@ -70,11 +86,11 @@ void Association::Tick(int64_t now_us, Batch* out) {
     // What is long may be lost for its length.
     want_short_ = true;
   }
-  if (now_us - std::max(confirmed_at_, pinged_at_) >= settings_.ping_every) {
+  if (now_us >= PingAt()) {
     pinged_at_ = now_us;
     want_ping_ = true;
   }
-  if (probing_ && now_us - probed_at_ >= kProbeEveryUs) {
+  if (Probes() && now_us - probed_at_ >= kProbeEveryUs) {
     probed_at_ = now_us;
     want_ping_ = true;
   }
@@ -98,8 +114,13 @@ void Association::AskWindows(int64_t now_us) {
 // Out of the turn: it has nothing that may leave.
 void Association::Rest(Stream* stream) {
   stream->active = false;
-  active_.pop_front();
+  EndTurn();
   if (stream->send.blocked()) blocked_.insert(stream->conversation);
+}
+
+void Association::EndTurn() {
+  active_.pop_front();
+  if (sparse_ > 0) sparse_ -= 1;
 }
 
 void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batch* out) {
@@ -124,7 +145,9 @@ void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batc
   out->Add(length);
   if (header.type == Type::kControl) return;
   Sent sent;
-  sent.mark = rate_.OnSend(now_us, length, in_flight_);
+  sent.at = now_us;
+  sent.backlog_at = pacer_.backlog_at();
+  pacer_.OnSent(length + kUdpOverhead);
   sent.bytes = static_cast<uint16_t>(length);
   sent.refs = refs_base_ + refs_.size() - pending_refs_;
   sent.ref_count = pending_refs_;
@@ -150,6 +173,8 @@ void Association::SendControl(int64_t now_us, Batch* out) {
     SegmentHeader segment;
     segment.command = Command::kAck;
     segment.time = static_cast<uint32_t>(now_us - largest_at_);
+    segment.window = kHasClock;
+    segment.una = static_cast<uint32_t>(largest_at_);
     segment.number = static_cast<uint32_t>(ack.largest);
     segment.length = static_cast<uint32_t>(EncodeAck(ack, at + kSegmentHeader));
     EncodeSegment(segment, at);
@@ -234,8 +259,9 @@ void Association::SendData(int64_t now_us, Batch* out) {
     stream->send.OnSent(piece, counter_);
     note(stream->conversation, piece->number, false);
     TellWritable(stream);
+    moved_at_ = now_us;
     // One segment each in turn.
-    active_.pop_front();
+    EndTurn();
     active_.push_back(stream);
   }
   if (used == 0) {
@@ -250,8 +276,9 @@ void Association::SendData(int64_t now_us, Batch* out) {
     group_base_ = counter_;
     group_count_ = 0;
     group_at_ = now_us;
-    group_urgent_ = Urgent();
-    encoder_.Begin(std::max<size_t>(ParityOf(settings_.group, group_urgent_), rate_.loss() < kNoLoss ? 0 : 1));
+    group_urgent_ = !saturated_ && Urgent();
+    // On a full line parity would displace data, and a repetition delays no transfer that goes on behind it.
+    encoder_.Begin(saturated_ ? 0 : ParityOf(settings_.group, group_urgent_));
   }
   DatagramHeader header;
   header.type = Type::kData;
@@ -301,6 +328,7 @@ void Association::CloseGroup(int64_t now_us, Batch* out) {
 
 void Association::Send(int64_t now_us, Batch* out) {
   if (dead() || ended_) return;
+  AskLine(now_us);
   Tick(now_us, out);
   while (!dead() && out->room() > kMostParity + 2) {
     if (now_us >= ack_at_ || !asking_.empty()) SendControl(now_us, out);
@@ -311,12 +339,12 @@ void Association::Send(int64_t now_us, Batch* out) {
       continue;
     }
     if (!HasData()) {
-      if (in_flight_ < rate_.window()) rate_.OnAppLimited(in_flight_);
+      pacer_.OnDry();
       break;
     }
     if (probes_ > 0) {
       probes_ -= 1;
-    } else if (in_flight_ >= rate_.window() || !rate_.MaySend(now_us)) {
+    } else if (!WindowOpen() || !pacer_.MaySend(sparse_ > 0)) {
       break;
     }
     SendData(now_us, out);
@@ -330,17 +358,16 @@ void Association::Send(int64_t now_us, Batch* out) {
 // More to come is waited for longer than for nothing.
 int64_t Association::GroupDue() const {
   const bool more = !active_.empty();
-  return group_at_ + (more ? std::max<int64_t>(kTailUs, rate_.least_rtt() / 4) : kTailUs);
+  return group_at_ + (more ? std::max<int64_t>(kTailUs, allowance_.base_rtt_us / 4) : kTailUs);
 }
 
 int64_t Association::NextAt(int64_t now_us) const {
   if (dead() || ended_) return kNever;
-  int64_t next = std::min({ack_at_, loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever,
-                           std::max(confirmed_at_, pinged_at_) + settings_.ping_every});
+  int64_t next = std::min({ack_at_, loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
-  if (probing_) next = std::min(next, probed_at_ + kProbeEveryUs);
+  if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
   const bool waiting = !active_.empty() || !kills_.empty() || want_ping_;
-  if (waiting && in_flight_ < rate_.window()) next = std::min(next, rate_.NextSendAt(now_us));
+  if (waiting && WindowOpen()) next = std::min({next, std::max(now_us, pacer_.NextAt()), allowance_.until});
   if (!blocked_.empty()) next = std::min(next, asked_at_ + 4 * Timeout());
   return next;
 }

@@ -172,9 +172,9 @@ void ReceiveQueue::Consume(size_t length, int64_t now_us, int64_t rtt_us, uint32
     taken_ = 0;
     consumed_ += 1;
   }
+  // Six round trips' worth: a segment that is lost again and again must not stop those behind it.
+  size_ = std::max(size_, consumed_ * 6);
   if (now_us - measured_at_ >= rtt_us) {
-    // Four round trips' worth: a segment that is lost twice must not stop those behind it.
-    if (measured_at_ != 0) size_ = std::max(size_, std::min(consumed_ * 4, 2 * size_));
     consumed_ = 0;
     measured_at_ = now_us;
   }

@@ -1,6 +1,7 @@
 // One conversation: KCP's ordered, reliable stream of bytes in numbered segments, each direction with its own window.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -99,9 +100,11 @@ class ReceiveQueue {
   // The most a sender starts with, in segments: so many are taken whatever was promised.
   static constexpr uint32_t kFirstWindow = 1024;
   static constexpr uint32_t kLeastWindow = 8;
-  static constexpr uint32_t kMostWindow = 16384;
+  static constexpr uint32_t kMostWindow = 32768;
 
-  ReceiveQueue(SegmentPool* pool, uint32_t first) : pool_(pool), size_(first), promised_(first) { CountPromised(first); }
+  ReceiveQueue(SegmentPool* pool, uint32_t first) : pool_(pool), size_(first), promised_(std::min(first, kFirstWindow)) {
+    CountPromised(promised_);
+  }
   ~ReceiveQueue() { Clear(); }
 
   // False when it lies beyond the window that was promised.
@@ -144,7 +147,8 @@ class ReceiveQueue {
 };
 
 struct Stream {
-  Stream(uint32_t number, SegmentPool* pool, uint32_t first) : conversation(number), send(pool, first), receive(pool, first) {}
+  Stream(uint32_t number, SegmentPool* pool, uint32_t first_sent, uint32_t first_received)
+      : conversation(number), send(pool, first_sent), receive(pool, first_received) {}
 
   const uint32_t conversation;
   // Whoever reads and writes it; null once it has let go.

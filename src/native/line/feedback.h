@@ -36,6 +36,9 @@ struct Allowance {
   int64_t until = 0;
   // The model has found the line's limit. Until then a sender with its own congestion control need not obey.
   bool binding = false;
+  // The round trip without queues, and the share of packets that the line loses at any load. 0 and empty while unknown.
+  int64_t base_rtt_us = 0;
+  std::optional<double> own_loss = std::nullopt;
 };
 
 // One direction of a line, for people and for the peer (src/engines/line/contract.ts).

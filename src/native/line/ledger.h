@@ -21,6 +21,8 @@ class Ledger {
   // The other direction, as the peer has reported it.
   View Incoming() const;
   void SetIncoming(const View& view);
+  // A thread that carries this peer's flows has no time left.
+  void NoteCpuBound(int64_t now_us);
 
  private:
   friend class Share;
@@ -28,13 +30,15 @@ class Ledger {
     // Flows that the line holds back, and when that was said.
     size_t flows = 0;
     int64_t said_at = 0;
-    // Of a sender without such flows: its recent bytes, fading.
+    // As of its last feedback. `used` is its recent bytes, fading.
+    int64_t reported_at = 0, lag_us = 0;
     double used = 0;
     bool backlogged = false;
   };
 
   mutable std::mutex mutex_;
   Model model_;
+  int64_t now_us_ = 0, cpu_bound_until_ = 0;
   std::list<Account> accounts_;
   View incoming_;
 };

@@ -102,7 +102,7 @@ napi_value RelayStats(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   Relay* relay = Find(args.Int(0));
   if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->counters().Stats());
+  return Text(env, relay == nullptr ? std::string() : relay->Stats());
 }
 
 // The view that an event `flows` has announced.

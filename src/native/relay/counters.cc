@@ -8,6 +8,16 @@ void Field(std::string* line, uint64_t value) {
   *line += std::to_string(value);
 }
 
+void AddLine(std::string* text, const std::string& peer, const char* direction, const line::View& view, int64_t now_us) {
+  if (view.at == 0) return;
+  *text += "line\t" + peer + '\t' + direction;
+  Field(text, view.bytes_per_second);
+  for (const uint32_t value : {view.base_rtt_us, view.queue_us, view.own_loss_ppm, view.congestion_loss_ppm}) Field(text, value);
+  Field(text, view.flags);
+  Field(text, static_cast<uint64_t>(std::max<int64_t>(now_us - view.at, 0)));
+  *text += '\n';
+}
+
 }  // namespace
 
 std::shared_ptr<ServiceCounters> Counters::Service(const std::string& id, const char* side) {
@@ -46,7 +56,7 @@ void Counters::SetCongestionControl(const std::string& name) {
   congestion_control_ = name;
 }
 
-std::string Counters::Stats() const {
+std::string Counters::Stats(int64_t now_us) const {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::string text = "congestion\t" + congestion_control_ + "\nrefused";
   Field(&text, stray_connections);
@@ -92,6 +102,10 @@ std::string Counters::Stats() const {
       Field(&text, *value);
     }
     text += '\n';
+  }
+  for (const auto& [id, ledger] : atlas->All()) {
+    AddLine(&text, id, "out", ledger->Outgoing(now_us), now_us);
+    AddLine(&text, id, "in", ledger->Incoming(), now_us);
   }
   return text;
 }

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "../line/ledger.h"
+
 namespace arctic::relay {
 
 // Upper bounds of the buckets of open latency, in microseconds; one more bucket is beyond. OPEN_BOUNDS in contract.ts.
@@ -65,12 +67,13 @@ class Counters {
   void ForgetLine(const std::string& peer);
   void SetCongestionControl(const std::string& name);
   // Lines of tab-separated fields; see src/engines/tproxy/native-stats.ts.
-  std::string Stats() const;
+  std::string Stats(int64_t now_us) const;
 
   std::atomic<uint64_t> stray_connections{0}, refused_carriers{0}, refused_flows{0};
   // Flows and KCP conversations. Stopping loses nothing when both are 0.
   std::atomic<uint64_t> flows{0}, streams{0};
   RetainedCounters retained;
+  const std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>();
   std::vector<ThreadCounters> threads;
 
  private:

@@ -112,6 +112,7 @@ Peer* Directory::PeerOf(const std::string& id) {
     peer = std::make_unique<Peer>();
     peer->id = id;
     peer->counters = counters_.Peer(id);
+    peer->ledger = counters_.atlas->Of(id);
     peer->roster = &rosters_.Of(id);
     peer->presence = &presences_.Of(id);
   }

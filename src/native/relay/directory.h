@@ -47,6 +47,7 @@ struct Peer {
   PathKind path = PathKind::kUnknown;
   // All threads share these.
   std::shared_ptr<PeerCounters> counters;
+  std::shared_ptr<line::Ledger> ledger;
   Roster* roster = nullptr;
   Presence* presence = nullptr;
 };

@@ -32,12 +32,12 @@ FlowPath PathUnder(const Link& link) {
   // Of the association, which other flows share. Its congestion control is its own and has no name.
   path.transport = "kcp";
   const kcp::Association& association = *link.line->association;
-  path.sample.rtt_us = static_cast<uint32_t>(association.rate().smoothed_rtt());
-  path.sample.min_rtt_us = static_cast<uint32_t>(association.rate().least_rtt());
+  path.sample.rtt_us = static_cast<uint32_t>(association.smoothed_rtt());
+  path.sample.min_rtt_us = static_cast<uint32_t>(association.allowance().base_rtt_us);
   path.sample.bytes_sent = association.totals().sent_bytes;
   path.sample.bytes_retransmitted = association.totals().repeated_bytes;
   path.sample.retransmissions = association.totals().repeated;
-  if (association.rate().loss_samples() > 0) path.loss = association.rate().loss();
+  path.loss = association.allowance().own_loss;
   return path;
 }
 

@@ -4,8 +4,6 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
-#include "fairness.h"
-
 namespace arctic::relay {
 namespace {
 
@@ -350,7 +348,6 @@ void Flows::ReleaseWhenDone(Flow* flow) {
   if (flow->dead || flow->sent == Ended::kNo || flow->received == Ended::kNo || flow->link == nullptr || flow->behind()) return;
   Link* link = flow->link;
   paths_.NoteWorth(link, flow);
-  Fairness::CapRate(link, 0);
   CloseLocal(flow, flow->sent == Ended::kReset || flow->received == Ended::kReset ? ECONNRESET : 0);
   // A server that has ended its direction may read the other slowly or not at all: the next flow would wait behind that.
   const bool unread = flow->side == Side::kEntry && flow->received == Ended::kFinished && flow->bytes_in > kTakenAtOnce;

@@ -28,6 +28,7 @@ constexpr Range kLengths[] = {
     {kMissingLength, kMissingLength},        // MISSING
     {kLostLength, kLostLength},              // LOST
     {0, 0},                                  // BYE
+    {kLineLength, kLineLength},              // LINE
 };
 
 static_assert(WholeSegments(1448) == 45 * 1448 - 20 && WholeSegments(1460) == 44 * 1460 - 20, "a path of 1,500 bytes");
@@ -46,7 +47,7 @@ bool IsMapped(const Address& address) {
 bool DecodeHeader(const uint8_t* bytes, Header* header) {
   const uint8_t type = bytes[0];
   const uint32_t length = Load32(bytes) & 0xffffff;
-  if (type == 0 || type > static_cast<uint8_t>(FrameType::kBye)) return false;
+  if (type == 0 || type > static_cast<uint8_t>(FrameType::kLine)) return false;
   if (length < kLengths[type].least || length > kLengths[type].most) return false;
   header->type = static_cast<FrameType>(type);
   header->length = length;
@@ -56,6 +57,20 @@ bool DecodeHeader(const uint8_t* bytes, Header* header) {
 void EncodeHeader(FrameType type, uint32_t length, uint8_t* bytes) {
   Store32(bytes, length);
   bytes[0] = static_cast<uint8_t>(type);
+}
+
+line::View DecodeLine(const uint8_t* payload) {
+  const auto ppm = [](const uint8_t* at) { return std::min<uint32_t>(Load32(at), 1'000'000); };
+  return {Load64(payload), Load32(payload + 8), Load32(payload + 12), ppm(payload + 16), ppm(payload + 20), payload[24]};
+}
+
+void EncodeLine(const line::View& view, uint8_t* payload) {
+  Store64(payload, view.bytes_per_second);
+  Store32(payload + 8, view.base_rtt_us);
+  Store32(payload + 12, view.queue_us);
+  Store32(payload + 16, view.own_loss_ppm);
+  Store32(payload + 20, view.congestion_loss_ppm);
+  payload[24] = view.flags;
 }
 
 bool IsServiceId(std::string_view text) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "../byte_order.h"
+#include "../line/feedback.h"
 
 namespace arctic::relay {
 
@@ -29,6 +30,7 @@ enum class FrameType : uint8_t {
   kMissing = 13,
   kLost = 14,
   kBye = 15,
+  kLine = 16,
 };
 
 constexpr size_t kHeaderLength = 4;
@@ -40,7 +42,7 @@ constexpr size_t kOpenFixed = 11;
 constexpr size_t kMaxOpen = kOpenFixed + 16 + 16 + kMaxServiceId + sizeof(uint64_t);
 constexpr size_t kResetLength = 6;
 constexpr size_t kFlowLength = 4;
-constexpr size_t kAckLength = 13, kResumeLength = 40, kMissingLength = 12, kLostLength = 8;
+constexpr size_t kAckLength = 13, kResumeLength = 40, kMissingLength = 12, kLostLength = 8, kLineLength = 25;
 
 // What Linux sends at once: 64 KiB without MAX_TCP_HEADER, which is at most 320, and one byte (net/core/sock.c, sk_setup_caps).
 constexpr size_t kLargePacket = 65536 - 320 - 1;
@@ -114,6 +116,8 @@ Resume DecodeResume(const uint8_t* payload);
 void EncodeResume(const Resume& resume, uint8_t* payload);
 Missing DecodeMissing(const uint8_t* payload);
 void EncodeMissing(const Missing& missing, uint8_t* payload);
+line::View DecodeLine(const uint8_t* payload);
+void EncodeLine(const line::View& view, uint8_t* payload);
 
 bool IsServiceId(std::string_view text);
 std::string AddressText(const Address& address);

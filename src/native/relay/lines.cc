@@ -175,15 +175,17 @@ void Lines::Count() {
     const kcp::Line* line = endpoint_->UpTo(id);
     if (line == nullptr) continue;
     const kcp::Association& association = *line->association;
-    const kcp::RateControl& rate = association.rate();
+    const std::optional<double> loss_there = association.allowance().own_loss;
     const kcp::Totals& totals = association.totals();
     LineCounters& counters = *thread_.counters().Line(id);
-    counters.rtt_us = static_cast<uint64_t>(rate.smoothed_rtt());
-    const double loss_there = rate.loss_samples() > 0 ? rate.loss() : 0;
-    counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there, association.loss_here()) * 1e6);
-    counters.samples = rate.loss_samples();
+    counters.rtt_us = static_cast<uint64_t>(association.smoothed_rtt());
+    // Loss on the way here includes congestion, unless the peer has told the two apart.
+    const line::View here = peer->ledger->Incoming();
+    const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
+    counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there.value_or(0), loss_here) * 1e6);
+    counters.samples = loss_there ? std::max(totals.sent, line::Loss::kKnown) : 0;
     counters.streams = association.streams();
-    counters.bandwidth = rate.bandwidth() * 8;
+    counters.bandwidth = peer->ledger->Outgoing(thread_.now()).bytes_per_second * 8;
     counters.parity = association.parity();
     counters.sent = totals.sent;
     counters.sent_bytes = totals.sent_bytes;

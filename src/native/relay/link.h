@@ -33,11 +33,17 @@ struct LinkPath {
   uint32_t least_rtt_us = 0;
 };
 
-// The notes of Fairness on a link: its last sample, and the cap that it has set.
+// The notes of Pacing on a link.
 struct LinkShare {
-  uint64_t looked_at_bytes = 0, rwnd_limited_before = 0, cap = 0;
-  uint32_t delivered_before = 0;
-  int64_t looked_at = 0, searched_at = 0;
+  // It sends bulk data on a long path, and is sampled.
+  bool bulk = false;
+  // The kernel's totals at the last sample.
+  int64_t looked_at = 0;
+  uint64_t rwnd_limited_us = 0, retransmissions = 0;
+  uint32_t delivered = 0, least_rtt_us = 0;
+  uint64_t cap = 0;
+  // When BBR's estimate last was near the link's share.
+  int64_t kept_up_at = 0;
 };
 
 struct Link : Pollable {
@@ -104,7 +110,7 @@ struct Link : Pollable {
   // Received and not yet taken: in[begin, end). Only there while needed.
   BufferPool::Buffer in;
   size_t begin = 0, end = 0;
-  // Bytes of one DATA frame at most; fairness.cc keeps it in whole segments of the link's own.
+  // Bytes of one DATA frame at most; paths.cc keeps it in whole segments of the link's own.
   size_t record = WholeSegments(kOrdinarySegment);
   // Sealed and not yet sent: out from sent on.
   std::vector<uint8_t> out;

@@ -66,6 +66,7 @@ void Loop::OnRoundEnd() {
   lines_.Flush();
   // The other threads may be gone.
   if (quit_) return;
+  if (paths_.TakeBulk()) pacing_.Wake();
   pool_.Exchange();
   resumption_.Exchange();
   for (const Balancer::Move& move : balancer_.Plan()) {
@@ -118,6 +119,9 @@ bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t le
 bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t length) {
   switch (type) {
     case FrameType::kPing:
+      return true;
+    case FrameType::kLine:
+      line_reports_.OnFrame(link, payload);
       return true;
     case FrameType::kAck: {
       Ack ack;
@@ -289,11 +293,12 @@ void Loop::Beat() {
   thread_.After(&beating_, Pulse::kEveryUs, [this] { Beat(); });
   pulse_.Check();
   resumption_.Review();
+  line_reports_.Send();
 }
 
 void Loop::Sample() {
-  thread_.After(&sampling_, Fairness::kEveryUs - thread_.now() % Fairness::kEveryUs, [this] { Sample(); });
-  fairness_.Share(links_.all());
+  thread_.After(&sampling_, 2 * Pulse::kEveryUs, [this] { Sample(); });
+  paths_.Review(links_.all());
   // A buffer cannot grow: the window's scale was agreed on when the link began.
   if (memory_.Review(links_.all())) pool_.Retire([this](const Link* link) { return link->receive_buffer < memory_.receive_buffer(); });
 }

@@ -1,7 +1,9 @@
 // One thread of the relay. It wires the parts together, and routes events, letters and orders to them.
 #pragma once
 
+#include "line_reports.h"
 #include "listeners.h"
+#include "pacing.h"
 #include "pulse.h"
 #include "resumption.h"
 #include "shared.h"
@@ -51,11 +53,12 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Thread thread_;
   Directory directory_{shared_.counters, shared_.rosters, shared_.presences};
   OwnHost own_host_{shared_.events};
-  Paths paths_{thread_, shared_.bandwidths};
-  Fairness fairness_{thread_, paths_, shared_.paths};
+  Paths paths_{thread_};
   Memory memory_{thread_, shared_.unread};
   Balancer balancer_{thread_, shared_.loads};
   Links links_{thread_, *this, directory_, shared_.capacity, paths_, memory_, balancer_};
+  Pacing pacing_{thread_, links_.all()};
+  LineReports line_reports_{thread_, links_};
   Training training_{thread_, links_, shared_.trainings};
   Flows flows_{thread_, links_, paths_, shared_.capacity, shared_.replays};
   Watchdog watchdog_{thread_, links_, flows_, paths_};

@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <string>
 
+#include "../line/feedback.h"
+
 namespace arctic::relay {
 
 // Below this round trip a window fills within a few milliseconds, whatever the estimate was.
-constexpr uint32_t kLongPathUs = 2000;
+constexpr uint32_t kLongPathUs = line::kLocalUs;
 
 // From TCP_INFO and TCP_CC_INFO (linux/tcp.h, linux/inet_diag.h).
 struct PathSample {

@@ -13,20 +13,11 @@ constexpr uint64_t kTeaches = 14 * 1024;
 // Windows that a flow fills one after the other before its estimate is believed.
 constexpr uint64_t kProvingWindows = 10;
 constexpr uint64_t kTellsWorth = 256 * 1024;
-constexpr int64_t kBestHoldsUs = 60 * 1000 * 1000;
+// One read of this size is bulk, and so are smaller ones that fill a socket.
+constexpr size_t kBulkRead = 8 * 1024;
 constexpr int64_t kSilenceUs = 1000 * 1000;
 
 }  // namespace
-
-void BestBandwidth::Offer(Proof proof) {
-  const std::lock_guard lock(mutex_);
-  if (proof.bytes_per_second >= best_.bytes_per_second || proof.at - best_.at >= kBestHoldsUs) best_ = proof;
-}
-
-BestBandwidth::Proof BestBandwidth::Get() const {
-  const std::lock_guard lock(mutex_);
-  return best_;
-}
 
 // A socket begins with the short path's choice: what BBR sets up for its pacing stays with a socket it is taken from.
 void Paths::SetCongestion(int fd, bool short_path) {
@@ -56,11 +47,27 @@ void Paths::ChooseCongestion(Link* link) {
   SetCongestion(link->fd, short_path);
 }
 
+void Paths::Review(const LinkSet& links) {
+  for (Link* link : links) {
+    const bool sends = link->path.sent_at > 0 && (!link->writable || thread_.now() - link->path.sent_at < 2 * kSilenceUs);
+    if (link->dead || !link->sending || !sends) continue;
+    Follow(link);
+    // Also a link that another thread has sampled so far.
+    if (link->share.bulk || !link->writable) NoteBulk(link);
+  }
+}
+
+void Paths::NoteBulk(Link* link) {
+  if (link->path.least_rtt_us >= kLongPathUs) bulk_ = link->share.bulk = true;
+}
+
 // The kernel forgets a link's least round trip after net.ipv4.tcp_min_rtt_wlen, but only when the link sends whole segments. So
 // only a value that has just changed describes the path as it is now.
 void Paths::Follow(Link* link) {
   PathSample path;
-  if (!SamplePath(link->fd, &path) || path.min_rtt_us == link->path.least_rtt_us) return;
+  if (!SamplePath(link->fd, &path)) return;
+  if (link->path.sent_at > 0) link->record = WholeSegments(path.mss);
+  if (path.min_rtt_us == link->path.least_rtt_us) return;
   const uint32_t before = std::exchange(link->path.least_rtt_us, path.min_rtt_us);
   link->peer->counters->least_rtt_us = path.min_rtt_us;
   if (before == 0 || path.min_rtt_us < std::max(kLongerPath * before, kLongPathUs)) return;
@@ -98,8 +105,7 @@ void Paths::RenewEstimate(Link* link) {
   const uint64_t window = path.BandwidthDelay();
   const uint64_t longest = std::max(link->path.longest, link->path.in_flow);
   const bool proven = !path.startup && longest >= kProvingWindows * window;
-  if (proven) best_.Of(link->peer->id).Offer({path.bandwidth, thread_.now()});
-  const uint64_t best_bandwidth = Best(link->peer).bytes_per_second;
+  const uint64_t best_bandwidth = link->peer->ledger->Outgoing(thread_.now()).bytes_per_second;
   link->path.taught = 0;
   if (path.startup || (proven && path.bandwidth >= best_bandwidth / 4 * 3)) return;
   // A window that is large already would leave in one burst.
@@ -115,6 +121,7 @@ void Paths::NoteSent(Link* link, size_t bytes) {
   link->path.sent_at = thread_.now();
   link->path.taught += bytes;
   link->path.in_flow += bytes;
+  if (bytes >= kBulkRead) NoteBulk(link);
 }
 
 // A flow is over. One that fits the first windows says nothing about its link.

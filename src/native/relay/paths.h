@@ -6,46 +6,34 @@
 #pragma once
 
 #include "flow.h"
-#include "locked.h"
 #include "path_sample.h"
 
 namespace arctic::relay {
 
-// The highest bandwidth that a long flow to one peer has proved lately, on any thread.
-class BestBandwidth {
- public:
-  struct Proof {
-    uint64_t bytes_per_second = 0;
-    int64_t at = 0;
-  };
-  void Offer(Proof proof);
-  Proof Get() const;
-
- private:
-  mutable std::mutex mutex_;
-  Proof best_;
-};
-
 class Paths {
  public:
-  Paths(Thread& thread, ByPeer<BestBandwidth>& best) : thread_(thread), best_(best) {}
+  explicit Paths(Thread& thread) : thread_(thread) {}
 
   void SetCongestion(int fd, bool short_path);
   void OnEstablished(Link* link);
   void ChooseCongestion(Link* link);
-  // Notices a path that has become longer.
-  void Follow(Link* link);
+  // Notices paths that have become longer, and segments of another size. Call it about twice a second.
+  void Review(const LinkSet& links);
   // Adds the link's sending to its peer's counters.
   void Count(Link* link);
   // A flow begins.
   void RenewEstimate(Link* link);
   void NoteSent(Link* link, size_t bytes);
   void NoteWorth(Link* link, const Flow* flow);
-  BestBandwidth::Proof Best(const Peer* peer) { return best_.Of(peer->id).Get(); }
+  // Whether a link has sent bulk data on a long path since the last call.
+  bool TakeBulk() { return std::exchange(bulk_, false); }
 
  private:
+  void Follow(Link* link);
+  void NoteBulk(Link* link);
+
   Thread& thread_;
-  ByPeer<BestBandwidth>& best_;
+  bool bulk_ = false;
 };
 
 }  // namespace arctic::relay

@@ -55,6 +55,8 @@ class Presence {
   Latest watched, pinged, doubted;
   // Resumption: when flows last waited for a link, and when the peer was asked for missing ones.
   Latest awaited, asked;
+  // LineReports: when the peer last got one.
+  Latest reported;
   // The last lines for the log.
   Latest told_suspended, told_resumed;
 

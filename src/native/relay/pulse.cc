@@ -74,7 +74,7 @@ void Pulse::CheckStream(Link* link) {
     link->endpoint->Touch(link->line);
   }
   // The flow may soon need a TCP link that works.
-  if (link->dialer && unanswered > kEveryUs + association.rate().smoothed_rtt()) presence.watched.Note(thread_.now());
+  if (link->dialer && unanswered > kEveryUs + association.smoothed_rtt()) presence.watched.Note(thread_.now());
   if (association.Doubtful(thread_.now())) links_.Close(link, "the peer does not answer over KCP");
 }
 

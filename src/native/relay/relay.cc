@@ -23,6 +23,8 @@ Relay::~Relay() { Stop(); }
 
 Counters& Relay::counters() { return shared_->counters; }
 
+std::string Relay::Stats() { return counters().Stats(MonotonicUs()); }
+
 Events& Relay::events() { return shared_->events; }
 
 int Relay::Start() {

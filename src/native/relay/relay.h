@@ -39,6 +39,8 @@ class Relay {
   // Enters the service of this mark with a flow of a line test. Answers the caller's end of it, or -errno.
   int OpenTestFlow(uint32_t mark);
   Counters& counters();
+  std::string Stats();
+  std::shared_ptr<line::Atlas> atlas() { return counters().atlas; }
   Events& events();
 
  private:

@@ -4,7 +4,6 @@
 #include "admission.h"
 #include "balancer.h"
 #include "capacity.h"
-#include "fairness.h"
 #include "mail.h"
 #include "pool_ledger.h"
 #include "training.h"
@@ -24,8 +23,6 @@ struct Shared {
   ByPeer<Presence> presences;
   ByPeer<PoolLedger> pools;
   ByPeer<TrainingQuota> trainings;
-  ByPeer<BestBandwidth> bandwidths;
-  ByPeer<SharedPath> paths;
   Destinations destinations;
   // The connections that the exit has dialed.
   KeySet dialed;

@@ -39,6 +39,7 @@ export const DECODERS = [
 /** Associations of KCP, without their sockets. */
 export const ASSOCIATIONS = [
   ...below('kcp', ['endpoint.cc', 'endpoint_sockets.cc']),
+  ...below('line'),
   ...['frames', 'link_keys'].map((name) => join(NATIVE, 'relay', `${name}.cc`)),
   join(NATIVE, 'tunnel', 'aegis128l.cc'),
 ];
@@ -46,6 +47,7 @@ export const ASSOCIATIONS = [
 export const RELAY = [
   ...below('relay', ['binding.cc']),
   ...below('kcp'),
+  ...below('line'),
   join(NATIVE, 'tunnel', 'aegis128l.cc'),
 ];
 

@@ -1,0 +1,48 @@
+// Spaces an association's datagrams at the rate that the line allows, and knows whether that rate was used.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+namespace arctic::kcp {
+
+class Pacer {
+ public:
+  // Bytes a microsecond. Call it before each round of sending.
+  void Advance(int64_t now_us, double rate) {
+    if (held_until_ > 0 && now_us >= held_until_) late_ += (std::min(now_us - held_until_, kMostLateUs) - late_) / 8;
+    const double most = std::max(dry_ ? kFirstBurst : kLeastBurst, rate * static_cast<double>(kBurstUs + late_));
+    credit_ += rate_ * static_cast<double>(now_us - at_);
+    if (dry_ && credit_ >= std::max(kLeastBurst, rate * kBurstUs)) backlog_at_ = now_us;
+    credit_ = std::min(credit_, most);
+    at_ = now_us;
+    rate_ = rate;
+    held_until_ = 0;
+    dry_ = false;
+  }
+  // A sparse conversation may borrow from the others.
+  bool MaySend(bool sparse) {
+    if (credit_ > (sparse ? -std::max(kLeastBurst * 2, rate_ * kBurstUs) : 0)) return true;
+    held_until_ = NextAt();
+    return false;
+  }
+  void OnSent(size_t bytes) { credit_ -= static_cast<double>(bytes); }
+  // Nothing waits to be sent.
+  void OnDry() { dry_ = true; }
+
+  int64_t NextAt() const { return credit_ > 0 ? at_ : at_ + static_cast<int64_t>((1 - credit_) / rate_) + 1; }
+  // Since then no allowance was wasted for lack of data.
+  int64_t backlog_at() const { return backlog_at_; }
+
+ private:
+  // A late wake-up may make up for this time, beside the lateness that is usual here. A busier host sends less.
+  static constexpr int64_t kBurstUs = 4000, kMostLateUs = 50'000;
+  // After a rest, the first window of TCP (RFC 6928) leaves at once.
+  static constexpr double kLeastBurst = 2 * 1500, kFirstBurst = 10 * 1500;
+
+  double rate_ = 1, credit_ = kFirstBurst;
+  int64_t at_ = 0, held_until_ = 0, late_ = 0, backlog_at_ = 0;
+  bool dry_ = true;
+};
+
+}  // namespace arctic::kcp

@@ -1,0 +1,109 @@
+#include "ledger.h"
+
+#include <time.h>
+
+namespace arctic::line {
+namespace {
+
+// A sender that has said nothing for so long claims nothing.
+constexpr int64_t kClaimHoldsUs = 500'000;
+constexpr double kFadeUs = 200'000;
+
+double Faded(double bytes, int64_t passed_us) {
+  return bytes * std::exp(-static_cast<double>(std::max<int64_t>(passed_us, 0)) / kFadeUs);
+}
+
+int64_t Micros(clockid_t clock) {
+  timespec now;
+  clock_gettime(clock, &now);
+  return int64_t{now.tv_sec} * 1'000'000 + now.tv_nsec / 1000;
+}
+
+}  // namespace
+
+View Ledger::Outgoing(int64_t now_us) const {
+  const std::lock_guard lock(mutex_);
+  View view = model_.Show(now_us);
+  if (now_us < cpu_bound_until_) view.flags |= View::kCpuBound;
+  return view;
+}
+
+void Ledger::NoteCpuBound(int64_t now_us) {
+  const std::lock_guard lock(mutex_);
+  cpu_bound_until_ = now_us + kClaimHoldsUs;
+}
+
+View Ledger::Incoming() const {
+  const std::lock_guard lock(mutex_);
+  return incoming_;
+}
+
+void Ledger::SetIncoming(const View& view) {
+  const std::lock_guard lock(mutex_);
+  incoming_ = view;
+}
+
+Share::Share(std::shared_ptr<Ledger> ledger) : ledger_(std::move(ledger)) {
+  const std::lock_guard lock(ledger_->mutex_);
+  account_ = ledger_->accounts_.emplace(ledger_->accounts_.end());
+}
+
+Share::~Share() {
+  const std::lock_guard lock(ledger_->mutex_);
+  ledger_->accounts_.erase(account_);
+}
+
+void Share::Report(int64_t now_us, const Feedback& feedback) {
+  const std::lock_guard lock(ledger_->mutex_);
+  // Another thread may have read the clock later.
+  now_us = ledger_->now_us_ = std::max(ledger_->now_us_, now_us);
+  account_->used = Faded(account_->used, now_us - account_->reported_at) + static_cast<double>(feedback.delivered);
+  account_->reported_at = now_us;
+  account_->backlogged = feedback.backlogged;
+  account_->lag_us = feedback.lag_us;
+  // One backlogged sender takes all that the others leave. The delay of the most exact one counts.
+  Feedback all = feedback;
+  for (const Ledger::Account& other : ledger_->accounts_) {
+    if (&other == &*account_ || !other.backlogged || now_us - other.reported_at > kClaimHoldsUs) continue;
+    if (!all.backlogged || other.lag_us < all.lag_us) all.lag_us = other.lag_us;
+    all.backlogged = true;
+  }
+  if (feedback.lag_us > all.lag_us) all.rtt_us = 0;
+  ledger_->model_.Report(now_us, all);
+}
+
+Allowance Share::Ask(int64_t now_us, size_t flows) {
+  const std::lock_guard lock(ledger_->mutex_);
+  account_->flows = flows;
+  account_->said_at = now_us;
+  Allowance allowance = ledger_->model_.Allow(now_us);
+  size_t others = 0;
+  double taken = 0;
+  for (const Ledger::Account& other : ledger_->accounts_) {
+    if (&other == &*account_) continue;
+    if (other.flows > 0 && now_us - other.said_at <= kClaimHoldsUs) {
+      others += other.flows;
+    } else {
+      taken += Faded(other.used, now_us - other.reported_at) / kFadeUs;
+    }
+  }
+  const double own = static_cast<double>(std::max<size_t>(flows, 1));
+  const double part = std::max(1 - taken / allowance.rate, 0.25) * own / (own + static_cast<double>(others));
+  allowance.rate *= part;
+  allowance.window = static_cast<uint64_t>(std::max(static_cast<double>(allowance.window) * part, 4 * kPacket));
+  return allowance;
+}
+
+std::shared_ptr<Ledger> Atlas::Of(const std::string& peer) {
+  const std::lock_guard lock(mutex_);
+  std::shared_ptr<Ledger>& ledger = ledgers_[peer];
+  if (ledger == nullptr) ledger = std::make_shared<Ledger>(Micros(CLOCK_REALTIME) - Micros(CLOCK_MONOTONIC));
+  return ledger;
+}
+
+std::map<std::string, std::shared_ptr<Ledger>> Atlas::All() const {
+  const std::lock_guard lock(mutex_);
+  return ledgers_;
+}
+
+}  // namespace arctic::line
