@@ -97,7 +97,6 @@ t.test('traffic names services and sides; what the fallback does not measure is 
   const { admin, send, admit } = createHarness(t, {
     traffic: {
       stats: () => ({
-        lines: {},
         retained: { bytes: 700, budget: 9_000, overflows: 6 },
         services: {
           [service]: {
