@@ -85,7 +85,7 @@ const TABLE = {
     placeholder: 'TYPE',
     key: 'transport_type',
     title: 'Transport',
-    help: 'Transport between the peers: kcp for lossy links, auto to have the path measured.',
+    help: 'Transport between the peers. auto takes kcp (UDP) on long or slow lines, and else tcp.',
   },
   fully_transparent: {
     kind: 'boolean',

@@ -185,7 +185,7 @@ export const setup: Run = async (outer, input) => {
     return networks === 'old' ? [] : (networks ?? []);
   };
   const around = { peers, networksOf, services: await services() };
-  const wanted = await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan.onFailure));
+  const wanted = await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan));
   const outcome = await interruptibly(context, () => findOutcome(work, client, { peers, member, wanted }));
 
   const commands = equivalentCommands(plan, wanted, work);

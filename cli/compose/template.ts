@@ -19,7 +19,7 @@ services:
   - name: london-paris
     source_peer: london
     target_peer: paris
-    transport_type: tcp # or kcp, for lossy links, or auto
+    transport_type: tcp # or kcp, or auto, which chooses by the line
     # fully_transparent: true   # servers see the client's address; needs tcp and an interface
     # interface:
     #   enabled: true

@@ -5,6 +5,7 @@ import type { Context } from '../context.ts';
 import { type TlsAnswer, tlsFiles } from './certificate.ts';
 
 export type OnFailure = 'direct' | 'reject';
+export type Transport = 'tcp' | 'kcp' | 'auto';
 
 /** What setup was told about this host. Written to the state file after every answer; it holds no secret. */
 export interface Answers {
@@ -22,6 +23,8 @@ export interface Answers {
   /** The new cluster requires invitations. */
   readonly closed?: boolean;
   readonly onFailure?: OnFailure | undefined;
+  /** Of a new service. Undefined: the API's default. */
+  readonly transport?: Transport | undefined;
 }
 
 /** The member to join through. Never saved: the secret or the license is enough to join. */
@@ -71,6 +74,7 @@ export interface ServiceAnswer {
   /** One or more networks, with commas between them. */
   readonly destination: string;
   readonly onFailure?: OnFailure;
+  readonly transport?: Transport;
   /** ADDRESS:PORT of a server behind the exit. */
   readonly prove?: string | undefined;
   /** At most the route is new. */

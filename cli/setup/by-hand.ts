@@ -44,9 +44,10 @@ export function equivalentCommands(
   if (service) {
     const { name: serviceName, targetName, destination } = service;
     const reject = service.onFailure === 'reject' ? ' --on-failure reject' : '';
+    const transport = service.transport ? ` --transport ${service.transport}` : '';
     if (!service.existed)
       commands.push(
-        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${reject}`,
+        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${transport}${reject}`,
       );
     commands.push(
       `arctic routes add --service ${shellWord(serviceName)} --priority 100 --dest-cidr ${destination}`,

@@ -244,7 +244,12 @@ export async function makeService(work: Work, client: Client, service: ServiceAn
   let row = await serviceNamed(client, name);
   if (row === undefined) {
     row = await client.post('/v1/services', {
-      body: { name, target_peer_id: target, on_failure: service.onFailure },
+      body: {
+        name,
+        target_peer_id: target,
+        on_failure: service.onFailure,
+        transport_type: service.transport,
+      },
     });
     did(`made service ${name} to ${targetName}`);
   }

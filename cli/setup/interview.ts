@@ -8,7 +8,7 @@ import { certificateFault, type TlsAnswer } from './certificate.ts';
 import { type Fault, nameFault } from './checks.ts';
 import { askCluster, findCluster } from './join-interview.ts';
 import { askLicense, expiryFault, findLicense } from './license-interview.ts';
-import { addressOf, fixedFacts, isBehindNat, type Line, planOf, summaryOf } from './summary.ts';
+import { addressOf, fixedFacts, isBehindNat, type Line, planOf, summaryOf, TRANSPORTS } from './summary.ts';
 import { checkedFlag, pathOf, refuseFlag, type World } from './world.ts';
 
 const addressFault = (text: string): Fault =>
@@ -55,6 +55,7 @@ function flagged(world: World, saved: Answers): Answers {
     tls: flaggedTls(world),
     closed: input.flag('closed') || undefined,
     onFailure: input.text('on-failure'),
+    transport: input.text('transport'),
   };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
@@ -146,6 +147,15 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       ];
       const chosen = await asker.choose({ message: 'While the exit is unreachable', choices });
       return { onFailure: chosen === 'reject' ? chosen : 'direct' };
+    }
+    case 'transport': {
+      const chosen = await asker.choose({
+        message: 'Transport between the hosts',
+        help: `UDP (KCP) keeps delay lower on a full line, but takes more CPU time and needs UDP port ${world.settings.tproxyPort} open; without it, TCP is used.`,
+        choices: Object.entries(TRANSPORTS).map(([value, name]) => ({ name, value })),
+        fallback: plan.transport,
+      });
+      return { transport: chosen === 'tcp' || chosen === 'kcp' ? chosen : 'auto' };
     }
     case 'expires': {
       const help =

@@ -3,7 +3,7 @@ import { checkNetwork } from '../../events/cidr.ts';
 import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { Peer, Service } from '../answers.ts';
 import { printable } from '../terminal.ts';
-import type { OnFailure, ServiceAnswer } from './answers.ts';
+import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, freeName, insideFault } from './checks.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
@@ -105,7 +105,7 @@ function serviceToProve(around: Surroundings, prove: string): ServiceAnswer | nu
 export async function askService(
   world: World,
   around: Surroundings,
-  onFailure: OnFailure | undefined,
+  { onFailure, transport }: Pick<Plan, 'onFailure' | 'transport'>,
 ): Promise<ServiceAnswer | null> {
   const { input, asker } = world;
   const given = input.list('dest-cidr')?.join();
@@ -142,11 +142,17 @@ export async function askService(
       );
   }
   const existing = around.services.find((service) => service.name === name);
-  if (existing === undefined) return { name, ...where, onFailure: onFailure ?? 'direct' };
+  if (existing === undefined)
+    return { name, ...where, onFailure: onFailure ?? 'direct', ...(transport && { transport }) };
   if ((onFailure ?? existing.on_failure) !== existing.on_failure)
     refuseFlag(
       'on-failure',
       `service ${name} exists with '${existing.on_failure}'; 'arctic services update' changes it.`,
+    );
+  if ((input.text('transport') ?? existing.transport_type) !== existing.transport_type)
+    refuseFlag(
+      'transport',
+      `service ${name} exists with '${existing.transport_type}'; 'arctic services update' changes it.`,
     );
   return { name, ...where, existed: true };
 }

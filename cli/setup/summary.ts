@@ -1,7 +1,7 @@
 /** The defaults of `arctic setup`, and the summary that shows them. Pure. */
 import { join } from 'node:path';
 import { formatAddress, splitAddress } from '../../events/address.ts';
-import { type Answers, expiryDate, type Joining, LIMITS, type Plan } from './answers.ts';
+import { type Answers, expiryDate, type Joining, LIMITS, type Plan, type Transport } from './answers.ts';
 import type { World } from './world.ts';
 
 const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
@@ -12,7 +12,7 @@ const interfaceWith = ({ interfaces }: World, host: string | undefined) =>
 /** A new certificate takes effect only in an agent that starts with it. */
 const mayChooseTls = ({ running, settings }: World): boolean => !running && settings.tls === undefined;
 
-/** A script gets the defaults that it always had. A person gets TLS, invitations, and the interface that leads to the member. */
+/** A script gets the defaults that it always had. A person gets TLS, invitations, `auto`, and the interface that leads to the member. */
 export function planOf(world: World, answers: Answers, joining: Joining | null): Plan {
   const { standing, interfaces, hostName } = world;
   const attended = world.asker !== undefined;
@@ -29,6 +29,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     closed:
       joining === null && (answers.closed ?? (attended && (standing === undefined || standing.others === 0))),
     onFailure: answers.onFailure,
+    transport: answers.transport ?? (attended ? 'auto' : undefined),
   };
 }
 
@@ -60,6 +61,7 @@ export interface Line {
     | 'tls'
     | 'closed'
     | 'onFailure'
+    | 'transport'
     | 'license'
     | 'expires'
     | 'root';
@@ -86,6 +88,12 @@ function licenseLines({ now, standing }: World, { license, joining }: Plan): rea
     : [];
 }
 
+export const TRANSPORTS: Readonly<Record<Transport, string>> = {
+  auto: 'auto: UDP on long or slow lines, else TCP',
+  tcp: 'tcp: always TCP, with the least CPU time',
+  kcp: 'kcp: UDP wherever it passes',
+};
+
 /** A line for each answer that can still be changed. */
 export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const { standing, input } = world;
@@ -98,6 +106,8 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const exitDown =
     plan.onFailure === 'reject' ? 'traffic is refused' : 'traffic goes directly, NOT encrypted';
   const isFirst = alone && joining === null;
+  const offersService = !isFirst && input.toggle('service') !== false;
+  const forService = (text: string): string => (alone ? text : `${text} (for a new service)`);
   return [
     (alone || joining) &&
       line('join', 'Cluster', joining ? `join ${member}` : 'a new one, with this host as its first'),
@@ -106,9 +116,8 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
-    !isFirst &&
-      input.toggle('service') !== false &&
-      line('onFailure', 'Exit down', alone ? exitDown : `${exitDown} (for a new service)`),
+    offersService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
+    offersService && line('onFailure', 'Exit down', forService(exitDown)),
     ...licenseLines(world, plan),
   ].filter((one): one is Line => Boolean(one));
 }

@@ -109,6 +109,13 @@ export const SETUP: Group = {
           summary: 'Name of the service (default NAME-PEER).',
         },
         {
+          name: 'transport',
+          type: 'text',
+          value: 'TYPE',
+          choices: ['tcp', 'kcp', 'auto'],
+          summary: 'Transport of a new service (default: auto at a terminal, tcp with --yes).',
+        },
+        {
           name: 'on-failure',
           type: 'text',
           value: 'ACTION',

@@ -52,7 +52,11 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   const services = await lab.cli('entry', ['services', 'list', '--json', '--url', 'https://10.91.2.2:8080'], {
     env: { ...entry.env, NODE_EXTRA_CA_CERTS: join(exit.configDir, 'api.crt') },
   });
-  t.match(JSON.parse(services.stdout), [{ on_failure: 'reject' }], 'another host can verify the certificate');
+  t.match(
+    JSON.parse(services.stdout),
+    [{ on_failure: 'reject', transport_type: 'auto' }],
+    'another host can verify the certificate',
+  );
 
   const arctic = (line: string) =>
     lab.cli('entry', line.split(' '), { env: entry.env, check: false, timeout: 60_000 });

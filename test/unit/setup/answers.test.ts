@@ -62,8 +62,15 @@ t.test('the same by hand, and as a file', async (t) => {
     tls: null,
     closed: false,
     onFailure: undefined,
+    transport: 'auto',
   } as const;
-  const wanted = { name: 'entry-exit', target: 'peer_2', targetName: 'exit', destination: '10.9.0.0/16' };
+  const wanted = {
+    name: 'entry-exit',
+    target: 'peer_2',
+    targetName: 'exit',
+    destination: '10.9.0.0/16',
+    transport: 'auto',
+  } as const;
   t.same(
     equivalentCommands(plan, wanted, { url: 'http://localhost:8080', configDir: '/etc/arctic', unit: true }),
     [
@@ -73,7 +80,7 @@ t.test('the same by hand, and as a file', async (t) => {
       'arctic agent install --set PARENT_INTERFACE=eth0',
       'arctic bootstrap --url http://localhost:8080 --license-file /etc/arctic/license.json --name entry',
       'arctic peers add 10.0.0.2:8080',
-      'arctic services create --name entry-exit --target-peer exit',
+      'arctic services create --name entry-exit --target-peer exit --transport auto',
       'arctic routes add --service entry-exit --priority 100 --dest-cidr 10.9.0.0/16',
     ],
   );
