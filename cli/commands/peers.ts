@@ -11,6 +11,7 @@ import { idColumn } from '../id-column.ts';
 import { rememberPeers } from '../known-peers.ts';
 import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
 import type { Column } from '../output.ts';
+import { lineText, withServices } from '../peer-line.ts';
 import { peerId } from '../resolve.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
@@ -71,8 +72,8 @@ export const list: Run = async (context, input) => {
 export const get: Run = async (context, input) => {
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
-  const row = await client.get(`/v1/peers/${encodeURIComponent(id)}`);
-  await context.output.fields(row, fieldsOf(row));
+  const row = await withServices(client, await client.get(`/v1/peers/${encodeURIComponent(id)}`));
+  await context.output.either(row, () => context.output.renderFields(fieldsOf(row)) + lineText(row, context));
   return EXIT.success;
 };
 

@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { paceText } from '../../events/throughput.ts';
 import type { BriefService, Service } from '../answers.ts';
 import { briefServices } from '../brief-services.ts';
 import type { Run } from '../command.ts';
@@ -80,7 +81,11 @@ function carriedBy(row: Service): readonly (readonly [string, string])[] {
   }
   const now = row.carried_by;
   if (!now) return [];
-  return [['Carried By', `${show(now, 'transport')}: ${show(now, 'reason')}`]];
+  return [
+    ['Carried By', `${show(now, 'transport')}: ${show(now, 'reason')}`],
+    ...(now.download ? [['Download', paceText(now.download)] as const] : []),
+    ...(now.upload ? [['Upload', paceText(now.upload)] as const] : []),
+  ];
 }
 
 /** For a service with fallbacks, as its source knows it. */

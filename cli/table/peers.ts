@@ -26,9 +26,12 @@ export const PEERS: Group = {
       name: 'peers get',
       aliases: ['peers show'],
       summary: 'Show one peer.',
+      description:
+        'Shows a peer, the model of the line between it and the asked host, and the present limit of each service ' +
+        'that moves data between the two.',
       args: [PEER],
       examples: [{ line: 'arctic peers get london', says: 'everything known about one member' }],
-      json: { api: 'Peer' },
+      json: { api: 'PeerWithServices' },
       load: async () => (await import('../commands/peers.ts')).get,
     },
     {
@@ -36,7 +39,7 @@ export const PEERS: Group = {
       summary: 'Handshake with another agent and admit it.',
       description:
         'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
-        'with licenses of one customer. TCP 8080, TCP 61000 and UDP 51840 must be open in both directions. ' +
+        'with licenses of one customer. TCP 8080, TCP and UDP 61000, and UDP 51840 must be open in both directions. ' +
         "The data ports are probed: a closed port and its direction appear under Reason, here and in 'cluster " +
         "status', until it is open. If the other agent brings more than itself, the command lists its peers, credentials, " +
         'services and invitations first, and asks at a terminal.',
@@ -110,7 +113,7 @@ export const PEERS: Group = {
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'it has moved' },
         { line: 'arctic peers update paris --api-access internal', says: 'close its API to clients' },
       ],
-      json: { api: 'Peer' },
+      json: { api: 'PeerWithLine' },
       load: async () => (await import('../commands/peers.ts')).update,
     },
     {

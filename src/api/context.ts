@@ -22,6 +22,7 @@ import type { HeldBytes } from './held-bytes.ts';
 import { expectedOf, fenceOf, idempotencyOf } from './http/preconditions.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import type { Refusals } from './refusals.ts';
+import type { ThroughputMeter } from './throughput.ts';
 
 /** Who sent a request, settled before its body is read. */
 export interface Caller {
@@ -62,6 +63,7 @@ export interface ApiContext extends ApiDeps {
   readonly tokens: Tokens;
   readonly credentialUse: CredentialUse;
   readonly refusals: Refusals;
+  readonly throughput: ThroughputMeter;
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
 }

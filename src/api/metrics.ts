@@ -1,5 +1,6 @@
 import { Counter, Gauge, Histogram } from 'prom-client';
 import { inSlices, nextSlice } from '../../events/slices.ts';
+import { nameOfService } from '../../projections/names.ts';
 import { isMember } from '../commands/peers.ts';
 import { evaluate } from '../health/evaluate.ts';
 import { CONDITIONS } from '../health/table.ts';
@@ -90,6 +91,20 @@ export function metricEndpoints(app: App, context: ApiContext): void {
         if (judged.has(code))
           this.set({ code, severity }, findings.filter((one) => one.code === code).length);
       }
+    },
+  });
+  new Gauge({
+    name: 'arctic_service_limited',
+    help: 'The present limit of a service: line, bandwidth_limit, cpu, application or unknown. An idle direction has no series.',
+    labelNames: ['service', 'name', 'direction', 'by'],
+    registers,
+    collect() {
+      this.reset();
+      for (const [service, now] of context.throughput.now())
+        for (const direction of ['download', 'upload'] as const) {
+          const by = now[direction].limited_by;
+          if (by !== 'idle') this.set({ service, name: nameOfService(views, service), direction, by }, 1);
+        }
     },
   });
   const answers = new Counter({

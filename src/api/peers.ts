@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import type { PeerId } from '../../events/brand.ts';
+import type { PeerView } from '../../projections/views.ts';
 import {
   decideInvitePeer,
   decideLeave,
@@ -11,11 +12,16 @@ import { type ApiContext, type App, actorOf, commandOf, etag } from './context.t
 import { PagingQuery, pageOf } from './paging.ts';
 import { peerResource } from './resources.ts';
 import { AddPeerBody, PeerParams, PreviewPeerBody, UpdatePeerBody } from './schemas/peers.ts';
+import { lineOf } from './traffic.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
 export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
+  const withLine = (peer: PeerView) => {
+    const line = context.traffic.stats().lines[peer.id];
+    return { ...peerResource(context, peer), ...(line && { line: lineOf(line) }) };
+  };
 
   app.get('/v1/peers', { schema: { querystring: ListQuery } }, (request) => {
     const { items, next_cursor } = pageOf(views.peers.list(), request.query, (peer) => ({
@@ -44,14 +50,14 @@ export function peerEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/peers/:id', { schema: { params: PeerParams } }, (request, reply) => {
     const peer = requirePeer(views, request.params.id as PeerId);
-    return reply.header('etag', etag(peer.version)).send(peerResource(context, peer));
+    return reply.header('etag', etag(peer.version)).send(withLine(peer));
   });
 
   app.put('/v1/peers/:id', { schema: { params: PeerParams, body: UpdatePeerBody } }, (request, reply) => {
     const id = request.params.id as PeerId;
     executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, request.body, at));
     const peer = requirePeer(views, id);
-    return reply.header('etag', etag(peer.version)).send(peerResource(context, peer));
+    return reply.header('etag', etag(peer.version)).send(withLine(peer));
   });
 
   app.delete('/v1/peers/:id', { schema: { params: PeerParams } }, (request) => {

@@ -136,6 +136,7 @@ function carriedBy(context: ApiContext, { id, fallback_peer_ids }: ServiceView, 
   const carriage = context.traffic.carriage(id);
   if (carriage === undefined) return null;
   const { transport, reason, roundTripMs, loss } = carriage;
+  const now = context.throughput.now().get(id);
   return {
     transport,
     reason,
@@ -143,6 +144,7 @@ function carriedBy(context: ApiContext, { id, fallback_peer_ids }: ServiceView, 
     loss_percent: loss === null ? null : Math.round(loss * 1_000) / 10,
     ...(fallback_peer_ids && path && { peer_id: path.exit }),
     ...skippedBy(path),
+    ...(now && { download: now.download, upload: now.upload }),
   };
 }
 

@@ -52,7 +52,7 @@ import { routeEndpoints } from './routes.ts';
 import { operationOf } from './schemas/operations.ts';
 import { serviceEndpoints } from './services.ts';
 import { timelineEndpoints } from './timeline/endpoints.ts';
-import { sampleTraffic, trafficEndpoints } from './traffic.ts';
+import { meterThroughput, sampleTraffic, trafficEndpoints } from './traffic.ts';
 import { validatorCompiler } from './validation.ts';
 
 /** Is there when the kernel has IPv6 (proc_pid_net(5)). */
@@ -95,6 +95,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     }),
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
     refusals: createRefusals({ clock, log, logger }),
+    throughput: meterThroughput(deps),
     heldBytes: createHeldBytes(),
   };
   const rows = createEventRows(context);
@@ -193,12 +194,14 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
         throw listenRefusal(options, error);
       }
       sampler.start();
+      context.throughput.start();
       const { address, port } = app.server.address() as AddressInfo;
       logger.info({ address, port, tls: options.tls !== undefined }, 'the API is listening');
       return { host: address, port };
     },
     async stop() {
       sampler.stop();
+      context.throughput.stop();
       const cancel = clock.after(STOP_GRACE_MS, () => {
         app.server.closeAllConnections();
         sharedPort?.closeAll();

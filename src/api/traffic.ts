@@ -1,12 +1,23 @@
 import type { Static } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { isoTime } from '../../events/hlc.ts';
+import { rounded } from '../../events/line-test.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { requireService } from '../commands/services.ts';
+import type { Line, LineDirection } from '../engines/line/contract.ts';
 import type { ApiContext, App } from './context.ts';
-import type { TrafficSide, TunnelSide } from './ports.ts';
+import type { ApiDeps, TrafficSide, TunnelSide } from './ports.ts';
 import { ServiceParams } from './schemas/services.ts';
-import type { FlowNow, LinksTraffic, Resumption, SidesTraffic, TunnelNow } from './schemas/traffic.ts';
+import type {
+  FlowNow,
+  LineFigures,
+  LineNow,
+  LinksTraffic,
+  Resumption,
+  SidesTraffic,
+  TunnelNow,
+} from './schemas/traffic.ts';
+import { createThroughputMeter, type ThroughputMeter } from './throughput.ts';
 import { createSampler, type Sampler } from './traffic-samples.ts';
 
 /** What goes through the engines of this agent, now. Each end of a service sees its own side. */
@@ -25,7 +36,8 @@ export function trafficEndpoints(app: App, context: ApiContext): void {
 function trafficNow(context: ApiContext) {
   const { traffic, tunnels, views, clock } = context;
   const stats = traffic.stats();
-  const { services, carriers, kcp } = stats;
+  const { services, carriers, kcp, lines } = stats;
+  const paces = context.throughput.now();
   return {
     at: isoTime(clock.now()),
     implementation: 'native' as const,
@@ -35,11 +47,13 @@ function trafficNow(context: ApiContext) {
         .map((side) => ({
           ...sideOf(id, views.services.get(id as ServiceId)?.name ?? null, side, sides[side]),
           ...(side === 'entry' && { first_client: sides.firstClient ?? null }),
+          ...(paces.has(id) && isOurSide(context, id, side) && { throughput: paces.get(id) }),
         })),
     ),
     links: [...Object.entries(carriers).map(linksOf), ...Object.entries(kcp).filter(isUp).map(associationOf)],
     tunnels: tunnels.stats().peers.map(tunnelOf),
     resumption: resumptionOf(stats),
+    lines: Object.entries(lines).map(([peer_id, line]) => ({ peer_id, ...lineOf(line) })),
   };
 }
 
@@ -55,6 +69,42 @@ export const sampleTraffic = (context: ApiContext): Sampler =>
     },
     onError: (err) => context.logger.warn({ err }, 'a traffic sample could not be taken'),
   });
+
+export const meterThroughput = (deps: ApiDeps): ThroughputMeter =>
+  createThroughputMeter({
+    ...deps,
+    endOf(id) {
+      const service = deps.projections.views.services.get(id as ServiceId);
+      if (service === undefined) return undefined;
+      const limitBits = service.bandwidth_limit_mbps * 1e6;
+      const { peerId } = deps.identity;
+      if (service.source_peer_id === peerId) {
+        const inUse = service.fallback_peer_ids && deps.serviceState(service).paths?.tcp.exit;
+        return { side: 'entry', peerId: inUse ?? service.target_peer_id, limitBits };
+      }
+      if (!namedExits(service).includes(peerId)) return undefined;
+      return { side: 'exit', peerId: service.source_peer_id, limitBits };
+    },
+    onError: (err) => deps.logger.warn({ err }, 'the throughput of the services could not be measured'),
+  });
+
+const figuresOf = (line: LineDirection): Static<typeof LineFigures> => ({
+  rate_mbps: line.rateBits === 0 ? null : rounded(line.rateBits / 1e6),
+  limit_found: line.limitFound,
+  base_rtt_ms: rounded(line.baseRttMs),
+  queue_ms: line.fresh ? rounded(line.queueMs) : null,
+  own_loss_percent: line.ownLoss === null ? null : rounded(line.ownLoss * 100),
+  congestion_loss_percent: line.fresh ? rounded(line.congestionLoss * 100) : null,
+  full: line.full,
+  shared: line.shared,
+  cpu_bound: line.cpuBound,
+  age_ms: Math.round(line.ageMs),
+});
+
+export const lineOf = (line: Line): Static<typeof LineNow> => ({
+  out: line.out ? figuresOf(line.out) : null,
+  in: line.in ? figuresOf(line.in) : null,
+});
 
 function isOurSide({ views, identity }: ApiContext, id: string, side: 'entry' | 'exit'): boolean {
   const service = views.services.get(id as ServiceId);

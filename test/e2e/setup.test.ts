@@ -152,4 +152,6 @@ t.test('unattended: the token alone joins, also with an agent that runs already'
   t.notMatch(stdout + stderr, 'sec_');
   const peers: { address: string }[] = JSON.parse((await run('exit', 'peers list --json')).stdout);
   t.same(peers.map(({ address }) => address).sort(), ['10.91.1.1:8080', '10.91.2.2:8080']);
+  const services = JSON.parse((await run('entry', 'services list --json')).stdout);
+  t.match(services, [{ transport_type: 'tcp' }], 'a script gets the released transport');
 });

@@ -3,8 +3,10 @@ import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { Nullable, strict } from './fields.ts';
+import { PeerWithLine } from './peers.ts';
 import { History, Status } from './questions.ts';
 import { Service } from './services.ts';
+import { Pace } from './traffic.ts';
 
 const member = {
   name: Type.String(),
@@ -25,6 +27,25 @@ const AtEntry = Type.Object(
   },
 );
 export const CheckedService = Type.Object({ ...Service.properties, entry: AtEntry }, strict);
+
+export const PeerWithServices = Type.Object(
+  {
+    ...PeerWithLine.properties,
+    services: Type.Optional(
+      Type.Array(
+        Type.Object(
+          { service_id: Type.String(), name: Nullable(Type.String()), download: Pace, upload: Pace },
+          strict,
+        ),
+        {
+          description:
+            'Between the asked host and the peer. Absent if there are none, or without `services.read`.',
+        },
+      ),
+    ),
+  },
+  strict,
+);
 
 export const ClusterHistory = Type.Object(
   {

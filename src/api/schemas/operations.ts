@@ -11,7 +11,7 @@ import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
-import { MergePreview, Peer, RemovedPeer } from './peers.ts';
+import { MergePreview, Peer, PeerWithLine, RemovedPeer } from './peers.ts';
 import { Activity, Found, History, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
@@ -145,13 +145,18 @@ export const OPERATIONS = {
     scope: 'peers.write',
     answers: { 200: MergePreview },
   },
-  'GET /v1/peers/:id': { id: 'getPeer', summary: 'Show a peer', scope: 'peers.read', answers: { 200: Peer } },
+  'GET /v1/peers/:id': {
+    id: 'getPeer',
+    summary: 'Show a peer',
+    scope: 'peers.read',
+    answers: { 200: PeerWithLine },
+  },
   'PUT /v1/peers/:id': {
     id: 'updatePeer',
     versioned: true,
     summary: 'Change a peer',
     scope: 'peers.write',
-    answers: { 200: Peer },
+    answers: { 200: PeerWithLine },
   },
   'DELETE /v1/peers/:id': {
     id: 'removePeer',

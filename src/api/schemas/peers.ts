@@ -8,6 +8,7 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
+import { LineNow } from './traffic.ts';
 
 export const ApiAccess = Type.Union([Type.Literal('open'), Type.Literal('internal')]);
 export const ClosedPort = Type.Object(
@@ -65,6 +66,8 @@ export const Peer = Type.Object(
   },
   strict,
 );
+/** The answer about one peer. `line` is absent until something was measured. */
+export const PeerWithLine = Type.Object({ ...Peer.properties, line: Type.Optional(LineNow) }, strict);
 export const PeerParams = Type.Object({ id: PeerIdField }, strict);
 export const RemovedPeer = Type.Object(
   {

@@ -4,6 +4,7 @@ import { schemaOf, settingSchemas } from '../../../events/catalogue/service.ts';
 import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../../events/service-settings.ts';
 import { CidrText, Nullable, strict, Time, Version } from './fields.ts';
 import { Route } from './routes.ts';
+import { Pace } from './traffic.ts';
 
 export const ReconcileState = Type.Object(
   {
@@ -30,6 +31,8 @@ const CarriedBy = Type.Object(
     /** The exit in use; only for a service with fallbacks. */
     peer_id: Type.Optional(PeerIdField),
     skipped: Type.Optional(SkippedExits),
+    download: Type.Optional(Pace),
+    upload: Type.Optional(Pace),
   },
   strict,
 );

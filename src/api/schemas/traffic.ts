@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { LIMITS } from '../../../events/throughput.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 const Side = Type.Union([Type.Literal('entry'), Type.Literal('exit')]);
@@ -19,6 +20,55 @@ const NotResumed = Type.Integer({
   minimum: 0,
   description: 'Connections that lost their link and were reset.',
 });
+
+export const Pace = Type.Object(
+  {
+    mbps: Type.Number({ minimum: 0, description: 'TCP payload in the last 2 s.' }),
+    limited_by: Type.Enum(LIMITS, {
+      description: '`unknown`: on a local path, or beside an agent before 1.6, the figures may not tell.',
+    }),
+  },
+  strict,
+);
+
+export const Throughput = Type.Object(
+  { peer_id: Type.String({ description: 'The other end.' }), download: Pace, upload: Pace },
+  { ...strict, description: 'A download runs from the exit to the entry.' },
+);
+
+export const LineFigures = Type.Object(
+  {
+    rate_mbps: Nullable(
+      Type.Number({
+        minimum: 0,
+        description: "Arctic's share of the line, headers included. Null before the first transfer.",
+      }),
+    ),
+    limit_found: Type.Boolean({ description: 'False while `rate_mbps` is only a lower bound.' }),
+    base_rtt_ms: Type.Number({ minimum: 0, description: 'The round trip without queues.' }),
+    queue_ms: Nullable(Type.Number({ minimum: 0, description: 'Null when the figures are older than 3 s.' })),
+    own_loss_percent: Nullable(
+      Type.Number({ minimum: 0, description: 'Lost at any load. Null until enough packets were sent.' }),
+    ),
+    congestion_loss_percent: Nullable(
+      Type.Number({ minimum: 0, description: 'Lost because the line was full. Null like `queue_ms`.' }),
+    ),
+    full: Type.Boolean({ description: 'The line holds connections back now.' }),
+    shared: Type.Boolean({ description: 'Other traffic keeps a queue on the line now.' }),
+    cpu_bound: Type.Boolean({ description: 'A relay thread of the sending host is saturated now.' }),
+    age_ms: Type.Number({ minimum: 0, description: 'Since the figures were measured.' }),
+  },
+  strict,
+);
+
+export const LineNow = Type.Object(
+  { out: Nullable(LineFigures), in: Nullable(LineFigures) },
+  {
+    ...strict,
+    description:
+      'The model of the line from the asked host to the peer (`out`) and back (`in`). A peer before 1.6 reports no `in`.',
+  },
+);
 
 export const Resumption = Type.Object(
   {
@@ -60,6 +110,7 @@ export const SidesTraffic = Type.Object(
     waiting: Type.Optional(Waiting),
     resumed: Type.Optional(Resumed),
     not_resumed: Type.Optional(NotResumed),
+    throughput: Type.Optional(Throughput),
     first_client: Type.Optional(
       Nullable(
         Type.String({
@@ -128,6 +179,7 @@ export const Traffic = Type.Object(
     links: Type.Array(LinksTraffic),
     tunnels: Type.Array(TunnelNow),
     resumption: Type.Optional(Resumption),
+    lines: Type.Optional(Type.Array(Type.Object({ peer_id: Type.String(), ...LineNow.properties }, strict))),
   },
   strict,
 );

@@ -2,6 +2,7 @@ import { isoTime } from '../../../events/hlc.ts';
 import type { Network, Samples } from '../answers.ts';
 import { EventTable } from '../event-list.tsx';
 import { NOTABLE, rateText, rounded, siteName } from '../format.ts';
+import { LineNow } from '../line-now.tsx';
 import { Empty, NeedsScope, Problem } from '../parts.tsx';
 import { rangeOf } from '../place.ts';
 import { Plot } from '../plot.tsx';
@@ -87,7 +88,7 @@ export function TrafficPage({ network }: { readonly network: Network }) {
         {name}
       </option>
     ));
-  const [nearName, farName] = [near, far].map((end) => siteName(network, end));
+  const [nearName, farName] = [siteName(network, near), siteName(network, far)];
   return (
     <div class="stack" aria-busy={stale}>
       <div class="heading directions">
@@ -109,6 +110,13 @@ export function TrafficPage({ network }: { readonly network: Network }) {
         </span>
       </div>
       <Problem error={error} />
+      {!place.at && (
+        <LineNow
+          near={{ id: near, name: nearName }}
+          far={{ id: far, name: farName }}
+          serviceId={service?.id}
+        />
+      )}
       {data &&
         (data.times.length < 2 ? (
           <Empty>

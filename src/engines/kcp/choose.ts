@@ -1,5 +1,5 @@
 /** The transport of `transport_type: auto` to one peer, chosen from the model of the line. Pure. */
-import { FRESH_MS, type Line, LOCAL_RTT_MS } from '../line/contract.ts';
+import { type Line, LOCAL_RTT_MS } from '../line/contract.ts';
 
 export interface Transport {
   readonly transport: 'tcp' | 'kcp';
@@ -98,9 +98,7 @@ function remember(line: Line, current: 'tcp' | 'kcp', before: Memory, now: numbe
   const fast =
     DIRECTIONS.find((way) => (line[way]?.rateBits ?? 0) > FAST_BITS) ??
     (before.fast && !slowed(before.fast) ? before.fast : undefined);
-  const fresh = DIRECTIONS.flatMap((way) => line[way] ?? []).filter(({ ageMs }) => ageMs < FRESH_MS);
-  // A busy thread that still fills the line costs no speed.
-  const strained = current === 'kcp' && fresh.some((one) => one.cpuBound) && !fresh.some((one) => one.full);
+  const strained = current === 'kcp' && DIRECTIONS.some((way) => line[way]?.cpuBound);
   const { ceiling: old } = before;
   const holds = old && (now - old.at < CPU_HOLD_MS || bestRate(line) > old.bits * 1.1);
   const ceiling = strained && before.strained ? { at: now, bits: bestRate(line) } : holds && old;

@@ -2,8 +2,6 @@
 
 /** Under this round trip a path is local: `kLocalUs` of src/native/line/feedback.h. */
 export const LOCAL_RTT_MS = 2;
-/** Figures younger than this describe the present: three of a peer's reports. */
-export const FRESH_MS = 3_000;
 
 /** One direction, measured by the host that sends in it. */
 export interface LineDirection {
@@ -24,8 +22,10 @@ export interface LineDirection {
   readonly shared: boolean;
   /** A relay thread of the sending host has no time left. */
   readonly cpuBound: boolean;
-  /** Since the figures were measured. `full`, `shared`, `cpuBound` and `queueMs` of an old report say nothing about now. */
+  /** Since the figures were measured. */
   readonly ageMs: number;
+  /** They describe the present. Otherwise `full`, `shared` and `cpuBound` are false, and queue and congestion are history. */
+  readonly fresh: boolean;
 }
 
 export interface Line {

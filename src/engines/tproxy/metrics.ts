@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client';
 import { registerKcpMetrics } from '../kcp/metrics.ts';
+import { registerLineMetrics } from '../line/metrics.ts';
 import { registerFigures, registerHistogram } from '../metric-family.ts';
 import { oncePerTick } from '../once-per-tick.ts';
 import {
@@ -73,6 +74,7 @@ export function registerTproxyMetrics(
 ): void {
   const stats = oncePerTick(() => engine.stats());
   registerKcpMetrics(registry, { stats });
+  registerLineMetrics(registry, { stats });
   const services = (
     give: (labels: Record<string, string>, flow: FlowCounters & { detail?: FlowDetail }) => void,
   ) => {

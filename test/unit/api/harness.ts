@@ -211,6 +211,7 @@ export function createHarness(
       carriers: {},
       kcp: {},
       lines: {},
+      threads: [],
       retained: { bytes: 0, budget: 0, overflows: 0 },
     }),
     flows: async () => [],

@@ -128,6 +128,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
           peer_y: { ...links, idle: 0, leased: 0 },
         },
         lines: {},
+        threads: [],
         kcp: {
           peer_x: {
             ...readKcpStats([]),

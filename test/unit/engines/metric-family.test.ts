@@ -43,6 +43,7 @@ const stats = {
   },
   refused: { connections: 0, carriers: 2, flows: 0 },
   kcp: {},
+  lines: {},
   retained: { bytes: 70, budget: 900, overflows: 1 },
   threads: [],
 };

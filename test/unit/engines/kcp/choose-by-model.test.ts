@@ -51,15 +51,12 @@ t.test('a fast line stays on TCP until the fast direction has a lower limit', as
   t.equal(look(upload, { rateBits: 500e6, limitFound: true }).transport, 'kcp');
 });
 
-t.test('a lack of CPU time counts when it lasts and costs speed', async (t) => {
+t.test('a lack of CPU time counts when it lasts', async (t) => {
   const look = peer();
   const strained = { rateBits: 200e6, cpuBound: true };
   look({});
   t.equal(look(strained).transport, 'kcp', 'one look');
-  for (const harmless of [{ full: true }, { ageMs: 60_000 }]) {
-    look({ ...strained, ...harmless });
-    t.equal(look({ ...strained, ...harmless }).transport, 'kcp');
-  }
+  look({});
   look({}, strained);
   t.has(look({}, strained), { transport: 'tcp', reason: 'KCP ran out of CPU time on this line' });
   t.equal(look({}, { rateBits: 200e6 }).transport, 'tcp', 'TCP leaves the CPU idle, which is no news');

@@ -12,5 +12,6 @@ export const direction = (changes: Partial<LineDirection> = {}): LineDirection =
   shared: false,
   cpuBound: false,
   ageMs: 0,
+  fresh: true,
   ...changes,
 });

@@ -1,0 +1,123 @@
+import t from 'tap';
+import { LINE_ROWS, paceText } from '../../../events/throughput.ts';
+import { limitOf, type Observed } from '../../../src/api/bottleneck.ts';
+import { createThroughputMeter } from '../../../src/api/throughput.ts';
+import { lineOf } from '../../../src/api/traffic.ts';
+import type { Line } from '../../../src/engines/line/contract.ts';
+import { readLineDirection } from '../../../src/engines/line/stats.ts';
+import { NO_FLOWS, parseStats } from '../../../src/engines/tproxy/native-stats.ts';
+import { direction } from '../engines/line/direction.ts';
+import { createVirtualClock } from '../engines/tproxy/virtual-clock.ts';
+
+const ROOM = direction({ rateBits: 30e6, limitFound: true });
+const FULL = { ...ROOM, full: true };
+
+/** A lone download of one connection, seen at the entry. */
+const download = (mbps: number, line: Line, changes: Partial<Observed> = {}) =>
+  limitOf({
+    way: 'in',
+    bits: mbps * 1e6,
+    limitBits: 0,
+    waiting: 0,
+    suspended: false,
+    line,
+    peer: { bits: mbps * 1e6, flowBits: mbps * 1e6 },
+    host: { busy: 0.1, flowBits: mbps * 1e6 },
+    ...changes,
+  });
+
+t.test('each limit is named', async (t) => {
+  const full = { out: ROOM, in: FULL };
+  const room = { out: ROOM, in: ROOM };
+  t.equal(download(0, full), 'idle');
+  t.equal(download(0, {}, { suspended: true }), 'line', 'an outage');
+  t.equal(download(28, full), 'line');
+  t.equal(download(28, full, { way: 'out' }), 'application', 'the other direction has room');
+  t.equal(download(28, full, { limitBits: 100e6 }), 'line', 'a limit above the line');
+  t.equal(download(9.5, room, { limitBits: 10e6 }), 'bandwidth_limit', "the far side's shows in the rate");
+  t.equal(download(7, room, { limitBits: 10e6, way: 'out', waiting: 0.7 }), 'bandwidth_limit');
+  t.equal(download(7, room, { limitBits: 10e6 }), 'application');
+  t.equal(download(6, full), 'application', 'bursts fill the line only for moments');
+  t.equal(download(1, full, { peer: { bits: 28e6, flowBits: 27e6 } }), 'application', 'beside a busy one');
+  t.equal(download(3, full, { peer: { bits: 28e6, flowBits: 3e6 } }), 'line', 'one of nine connections');
+});
+
+t.test("either host's CPU limits only the services that load it", async (t) => {
+  const far = { out: ROOM, in: { ...ROOM, cpuBound: true } };
+  t.equal(download(300, far), 'cpu');
+  t.equal(download(300, far, { way: 'out' }), 'cpu', 'as the receiver');
+  t.equal(download(1, far), 'application');
+  t.equal(download(300, { in: FULL }, { host: { busy: 0.97, flowBits: 300e6 } }), 'cpu');
+  t.equal(download(20, { in: ROOM }, { host: { busy: 0.97, flowBits: 900e6 } }), 'application');
+});
+
+t.test('without figures nothing is guessed', async (t) => {
+  t.equal(download(20, {}), 'unknown', 'a local path');
+  t.equal(download(20, { out: FULL }), 'unknown', 'an older peer sends');
+  t.equal(download(20, { out: ROOM }, { way: 'out' }), 'unknown', 'an older peer may lack CPU time');
+  t.equal(download(28, { out: FULL }, { way: 'out' }), 'line');
+  const old = readLineDirection(['3750000', '60000', '20000', '0', '0', '31', '200000000']);
+  t.equal(download(28, { out: old, in: old }), 'unknown', 'an old report');
+  const { out } = lineOf({ out: old });
+  t.same(out && LINE_ROWS.map(([, text]) => text(out)), [
+    '30 Mbit/s',
+    '60 ms',
+    '-',
+    '0 %',
+    '-',
+    'measured 3 min ago',
+  ]);
+});
+
+t.test('the meter turns counters into rates, by side, and counts the tunnel as a neighbour', async (t) => {
+  const clock = createVirtualClock();
+  const bytes = (mbps: number) => 1e9 + (mbps * 1_000 * clock.monotonic()) / 8;
+  const moving = (read: number, written: number) => ({
+    ...NO_FLOWS,
+    active: 1,
+    bytesIn: bytes(read),
+    bytesOut: bytes(written),
+  });
+  let tunnelMbps = 0;
+  const meter = createThroughputMeter({
+    clock,
+    traffic: {
+      stats: () => ({
+        ...parseStats(''),
+        services: {
+          web: { entry: moving(0, 2), exit: NO_FLOWS },
+          back: { entry: NO_FLOWS, exit: moving(5, 0) },
+          deleted: { entry: moving(1, 1), exit: NO_FLOWS },
+        },
+        lines: { far: { out: ROOM, in: direction({ rateBits: 2.2e6, full: true }) } },
+      }),
+    },
+    tunnels: {
+      stats: () => ({
+        peers: [{ peerId: 'far', sent: { bytes: 0 }, received: { bytes: bytes(tunnelMbps) } }],
+      }),
+    },
+    endOf: (id) =>
+      id === 'deleted' ? undefined : { side: id === 'web' ? 'entry' : 'exit', peerId: 'far', limitBits: 5e6 },
+    onError: (error) => t.error(error),
+  });
+  const words = () => [...meter.now()].map(([id, now]) => [id, paceText(now.download), paceText(now.upload)]);
+  meter.start();
+  t.teardown(meter.stop);
+  t.same(
+    words(),
+    [
+      ['web', 'idle', 'idle'],
+      ['back', 'idle', 'idle'],
+    ],
+    'earlier bytes are no rate',
+  );
+  clock.advance(2_000);
+  t.same(words(), [
+    ['web', '2 Mbit/s, limited by the line', 'idle'],
+    ['back', '5 Mbit/s, limited by its bandwidth limit', 'idle'],
+  ]);
+  tunnelMbps = 25;
+  clock.advance(4_000);
+  t.equal(meter.now().get('web')?.download.limited_by, 'application');
+});
