@@ -89,7 +89,8 @@ export function chooseTransport(seen: Evidence, last: Choice | undefined, now: n
     return decide(current, `${wish.reason}; the last change was less than ${DWELL_MS / 1_000} s ago`);
   }
   const choice = decide(wish.transport, wish.reason);
-  return { ...choice, since: choice.since ?? now };
+  // By the model, TCP is often chosen only for lack of figures, so it does not hold up the first change.
+  return seen.modelled && wish.transport === 'tcp' ? choice : { ...choice, since: choice.since ?? now };
 }
 
 function remember(line: Line, current: 'tcp' | 'kcp', before: Memory, now: number): Memory {
@@ -113,10 +114,11 @@ function ownLoss({ path, line }: Evidence): number | undefined {
 }
 
 /** KCP follows the model packet by packet, so it is the better transport wherever the line is the bottleneck. */
-function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: Memory): Wish {
+function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: Memory): Wish | undefined {
   const { line } = seen;
   const onKcp = current === 'kcp';
   const rtt = line.out?.baseRttMs || seen.path.roundTripMs;
+  if (rtt === 0) return undefined;
   const ms = `${rtt.toFixed(rtt < ENTER_LONG_MS ? 1 : 0)} ms`;
   // A busy host can make a first round trip look long, and no line can make one look short.
   if (rtt < LOCAL_RTT_MS) return { transport: 'tcp', reason: `a local path, ${ms}`, atOnce: true };

@@ -37,6 +37,14 @@ t.test('the first figures decide', async (t) => {
   const choose = (path: PathMeasure) => chooseTransport({ path, line: {}, modelled: true }, undefined, 0);
   t.equal(choose(UP).transport, 'kcp', "the association's round trip is enough");
   t.equal(choose({ ...UP, state: 'unreachable' }).transport, 'tcp');
+  t.has(choose({ ...UP, roundTripMs: 0 }), { transport: 'tcp', reason: 'the path is being measured' });
+  const look = peer();
+  look({ baseRttMs: 5 });
+  t.equal(
+    look({ baseRttMs: 5, limitFound: true }, undefined, 2_000).transport,
+    'kcp',
+    'the first change is free',
+  );
 });
 
 t.test('a fast line stays on TCP until the fast direction has a lower limit', async (t) => {
