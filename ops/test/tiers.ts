@@ -9,6 +9,7 @@ const SLOW = [
   'kernel/engines/bounds',
   'kernel/engines/killed',
   'kernel/engines/native-relay',
+  'kernel/engines/rest',
   'kernel/engines/resume',
   'kernel/engines/resume-storm',
   'kernel/firewalls/invented',

@@ -18,7 +18,7 @@ export interface CarrierTuningOptions {
   readonly training?: number;
   /** Seal with AEGIS-128L on links whose other end has it, too. Default true. */
   readonly aegis?: boolean;
-  /** Links to one peer that are trained within 10 s. Default 4. */
+  /** Links to one peer that are trained within 10 s: its first links, and those within an hour of a bulk flow. Default 4. */
   readonly trainedLinks?: number;
 }
 

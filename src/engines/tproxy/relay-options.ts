@@ -10,7 +10,7 @@ interface PoolOptions {
   readonly waitTimeout: number;
   /** Milliseconds after which an idle link beyond `warm` is closed. */
   readonly idleTimeout: number;
-  /** Milliseconds between PINGs on an idle link; one without an answer in this time is closed. */
+  /** Milliseconds between PINGs to a peer, on its idle links in turn. A link without an answer in this time is closed. */
   readonly pingEvery: number;
   /** Milliseconds before the first retry after a failed dial; doubled up to `backoffMost`. */
   readonly backoffLeast: number;
@@ -64,7 +64,7 @@ export interface RelayOptions {
   readonly mostSourceHandshakes?: number;
   /** Milliseconds an accepted idle link of a renewed session may still be used by its dialer. Default 5,000. */
   readonly renewalGrace?: number;
-  /** Milliseconds of silence after which an accepted idle link is closed; dialers send PING. Default 60,000. */
+  /** Milliseconds of silence after which an accepted idle link is closed. Dialers ping at two thirds of it. Default 60,000. */
   readonly silenceTimeout?: number;
 }
 

@@ -12,6 +12,10 @@ namespace {
 
 // TCP_RTO_MAX_MS of linux/tcp.h, since Linux 6.15.
 constexpr int kLongestRetryOption = 44;
+// The most that TCP_KEEPIDLE takes, in seconds.
+constexpr int kLongestKeepIdle = 32767;
+
+int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.user_timeout / 3000)); }
 
 }  // namespace
 
@@ -71,7 +75,7 @@ void Links::Tune(int fd) {
   SetResetOnClose(fd, true);
   // Not TCP_USER_TIMEOUT: it also ends a connection whose window is shut, however well the peer answers, and so cuts a reader
   // off that pauses. Watchdog checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses much.
-  const int patience = static_cast<int>(thread_.limits().user_timeout / 1000), third = std::max(1, patience / 3);
+  const int patience = static_cast<int>(thread_.limits().user_timeout / 1000), third = KeepIdle(thread_.limits());
   const int again = std::max(1, patience / 15);
   SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
   SetInt(fd, IPPROTO_TCP, TCP_KEEPIDLE, third);
@@ -80,6 +84,12 @@ void Links::Tune(int fd) {
   // A shut window is asked about ever less often, up to every two minutes; a peer that vanishes then would be missed for as long.
   SetInt(fd, IPPROTO_TCP, kLongestRetryOption, third * 1000);
   paths_.SetCongestion(fd, true);
+}
+
+// Unlike SO_KEEPALIVE, this option counts the silence so far.
+void Links::SetResting(Link* link, bool resting) {
+  if (std::exchange(link->resting, resting) == resting) return;
+  SetInt(link->fd, IPPROTO_TCP, TCP_KEEPIDLE, resting ? kLongestKeepIdle : KeepIdle(thread_.limits()));
 }
 
 void Links::StartHello(Link* link) {

@@ -104,6 +104,8 @@ struct Link : Pollable {
   bool suspect = false;
   // The kernel would close it with FIN, not RST.
   bool gentle = false;
+  // PINGs watch it in place of the kernel's keepalives.
+  bool resting = false;
   // When its dial began, and whether a later dial has made it needless.
   int64_t begun_at = 0;
   bool overtaken = false;

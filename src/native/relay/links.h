@@ -51,6 +51,7 @@ class Links {
   bool IsBackedUp(const Link* link) const;
   // Whether the kernel closes the link with FIN if the agent dies. On a dialer's idle link, that tells the exit.
   void SetGentle(Link* link, bool gentle);
+  void SetResting(Link* link, bool resting);
   // The agent stops for good: its idle links end without BYE.
   void Leave() { leaving_ = true; }
   // Room for kMaxPayload bytes, which SendData can seal in place.

@@ -123,6 +123,7 @@ void Pool::OnDialed(Link* link) {
 void Pool::OnReleased(Link* link) {
   Stock& stock = StockOf(link->peer);
   stock.peer->counters->leased -= 1;
+  training_.OnReleased(link);
   Offer(stock, link);
 }
 
@@ -137,6 +138,7 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
   } else if (const Place place = std::find(stock.idle.begin(), stock.idle.end(), link); place != stock.idle.end()) {
     // A peer that accepts links and closes them at once is no better than one that refuses them.
     if (lost && thread_.now() - link->idle_since < kYoungUs) BackOff(stock);
+    if (lost) stock.peer->presence->lost.Note(thread_.now());
     stock.idle.erase(place);
     Publish(stock);
   }

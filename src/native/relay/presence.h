@@ -53,6 +53,10 @@ class Presence {
 
   // Pulse: when a flow last needed the peer watched, and when a thread last asked it or doubted its links.
   Latest watched, pinged, doubted;
+  // Pulse: when a flow last moved. Training: when a bulk flow last ended.
+  Latest moved, bulk_ended;
+  // Watchdog: when an idle link last had its turn, and when one was lost.
+  Latest polled, lost;
   // Resumption: when flows last waited for a link, and when the peer was asked for missing ones.
   Latest awaited, asked;
   // LineReports: when the peer last got one.

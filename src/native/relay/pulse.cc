@@ -5,6 +5,10 @@ namespace {
 
 // An entry with flows asks a peer that has been silent for so long.
 constexpr int64_t kQuietUs = 1000 * 1000;
+// The same once no flow has moved for kActiveUs. Eight warm links need that many PINGs anyway to stay open. Presence believes the
+// signs of an agent's end only within twice this time.
+constexpr int64_t kRestingUs = 5000 * 1000;
+constexpr int64_t kActiveUs = 10 * 1000 * 1000;
 // With two round trips, the time without any answer that means an outage. TCP gets over a shorter one within 3 s by itself.
 constexpr int64_t kOutageUs = 1250 * 1000;
 // The same for one link while others work. It doubles with each strike of the flow, because congestion looks alike.
@@ -24,6 +28,8 @@ bool CanAsk(const Link* link) {
   return link->dialer && link->unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
 }
 
+int64_t QuietFor(const Presence& presence, int64_t now_us) { return now_us - presence.moved < kActiveUs ? kQuietUs : kRestingUs; }
+
 }  // namespace
 
 void Pulse::Check() {
@@ -33,6 +39,7 @@ void Pulse::Check() {
     if (link->dead || !link->resumes()) continue;
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= kProvenUs) flow->resume.strikes = 0;
+      link->peer->presence->moved.Note(flow->moved_at);
       flows_.ReportFragility(flow);
     }
     links_.SendOwed(link);
@@ -50,7 +57,7 @@ void Pulse::Check() {
   }
   for (const auto& [peer, link] : to_ask) {
     Presence& presence = *peer->presence;
-    if (link->dead || now - presence.watched > 2 * kEveryUs || now - presence.heard_at() < kQuietUs) continue;
+    if (link->dead || now - presence.watched > 2 * kEveryUs || now - presence.heard_at() < QuietFor(presence, now)) continue;
     if (presence.pinged.Due(now, kEveryUs / 2 + static_cast<int64_t>(peer->counters->rtt_us))) Ping(link);
   }
 }
@@ -68,8 +75,9 @@ void Pulse::CheckStream(Link* link) {
   presence.NoteDatagram(association.confirmed_at());
   if (!IsReplaceable(link)) return;
   const int64_t unanswered = association.UnansweredFor(thread_.now());
-  const bool asks = link->dialer || presence.GoneSince(association.confirmed_at());
-  if (asks && unanswered == 0 && thread_.now() - association.confirmed_at() >= kQuietUs) {
+  const bool gone = presence.GoneSince(association.confirmed_at());
+  const int64_t quiet = gone ? kQuietUs : QuietFor(presence, thread_.now());
+  if ((link->dialer || gone) && unanswered == 0 && thread_.now() - association.confirmed_at() >= quiet) {
     association.Ping();
     link->endpoint->Touch(link->line);
   }
@@ -83,6 +91,8 @@ void Pulse::CheckLink(Link* link) {
   Presence& presence = *link->peer->presence;
   const bool carries = link->tail != nullptr || (link->flow != nullptr && link->flow->resumable());
   if (link->dialer && carries) presence.watched.Note(now);
+  // The flow has ended, but its end has yet to be acknowledged.
+  if (link->tail != nullptr) presence.moved.Note(now);
   if (link->dialer && link->flow == nullptr && now - link->idle_since >= kEveryUs) links_.SetGentle(link, true);
   const bool watched = carries || (link->dialer && link->flow == nullptr && now - presence.watched < kDoubtEveryUs);
   if (!watched || link->unanswered_at == 0 || now - link->unanswered_at < kOutageUs) return;

@@ -10,11 +10,14 @@ constexpr uint32_t kFirstTraining = 16 * 1024;
 // A path that is this slow is not to be filled with PAD.
 constexpr int64_t kTrainingUs = 1500 * 1000;
 constexpr int64_t kTrainingsPerUs = 10 * 1000 * 1000;
+// New links are trained for so long after a bulk flow: the life of a session. Its renewals would cost an idle peer 96 MB a day.
+constexpr int64_t kNeededUs = int64_t{3600} * 1000 * 1000;
 
 }  // namespace
 
-bool TrainingQuota::Take(uint32_t most, int64_t now_us) {
+bool TrainingQuota::Take(uint32_t most, bool needed, int64_t now_us) {
   const std::lock_guard lock(mutex_);
+  if (ever_++ >= most && !needed) return false;
   if (now_us - since_ >= kTrainingsPerUs) {
     since_ = now_us;
     taken_ = 0;
@@ -25,10 +28,17 @@ bool TrainingQuota::Take(uint32_t most, int64_t now_us) {
 void Training::Start(Link* link) {
   PathSample path;
   if (thread_.limits().training == 0 || !SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
-  if (!quotas_.Of(link->peer->id).Take(thread_.limits().trained_links, thread_.now())) return;
+  const int64_t bulk_ended = link->peer->presence->bulk_ended;
+  const bool needed = bulk_ended != 0 && thread_.now() - bulk_ended < kNeededUs;
+  if (!quotas_.Of(link->peer->id).Take(thread_.limits().trained_links, needed, thread_.now())) return;
   link->training = std::min(thread_.limits().training, kFirstTraining);
   link->training_at = thread_.now();
   SendRound(link);
+}
+
+// Only a bulk flow raises a link's worth above that of a trained one.
+void Training::OnReleased(const Link* link) {
+  if (link->path.worth > 1) link->peer->presence->bulk_ended.Note(thread_.now());
 }
 
 void Training::SendRound(Link* link) {

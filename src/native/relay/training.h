@@ -9,11 +9,13 @@ namespace arctic::relay {
 // Limits the trainings of links to one peer, for all threads together.
 class TrainingQuota {
  public:
-  bool Take(uint32_t most, int64_t now_us);
+  // Without `needed`, only the peer's first links are trained.
+  bool Take(uint32_t most, bool needed, int64_t now_us);
 
  private:
   std::mutex mutex_;
   uint32_t taken_ = 0;
+  uint64_t ever_ = 0;
   int64_t since_ = 0;
 };
 
@@ -23,6 +25,7 @@ class Training {
 
   void Start(Link* link);
   void Continue(Link* link);
+  void OnReleased(const Link* link);
 
  private:
   void SendRound(Link* link);

@@ -47,6 +47,7 @@ void Watchdog::Check() {
   const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6, keepalive / 8});
   thread_.After(&timer_, std::max<int64_t>(100000, every), [this] { Check(); });
   CheckFlows();
+  std::unordered_map<Peer*, std::vector<Link*>> idle;
   for (Link* link : links_.Snapshot()) {
     if (link->dead) continue;
     if (link->sending) {
@@ -68,8 +69,10 @@ void Watchdog::Check() {
         continue;
       }
     }
-    if (link->stage != Link::Stage::kEstablished || link->flow != nullptr || link->undecided() || link->refusing) continue;
-    if (link->stream != nullptr) continue;
+    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr) continue;
+    const bool in_use = link->flow != nullptr || link->undecided() || link->refusing;
+    links_.SetResting(link, !in_use && link->tail == nullptr);
+    if (in_use) continue;
     if (!link->dialer) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
       const int64_t patience = link->retiring ? grace : silence;
@@ -86,10 +89,27 @@ void Watchdog::Check() {
       links_.Close(link, "the peer does not answer on an idle link");
     } else if (beyond && thread_.now() - link->idle_since >= Micros(limits.idle_timeout)) {
       links_.Close(link, nullptr);
-    } else if (thread_.now() - std::max({link->heard_at, link->pinged_at, link->idle_since}) >= ping_every) {
-      link->pinged_at = thread_.now();
-      links_.Ping(link, 0);
+    } else {
+      idle[link->peer].push_back(link);
     }
+  }
+  for (const auto& [peer, links] : idle) PingIdle(peer, links);
+}
+
+// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost.
+void Watchdog::PingIdle(Peer* peer, const std::vector<Link*>& links) {
+  const int64_t now = thread_.now(), period = Micros(thread_.limits().ping_every);
+  // The acceptor's own frames do not count: it does not learn that they arrive.
+  const auto used_at = [](const Link* link) { return std::max(link->pinged_at, link->idle_since); };
+  const Link* oldest = *std::min_element(links.begin(), links.end(), [&](Link* a, Link* b) { return used_at(a) < used_at(b); });
+  const bool polls = now - used_at(oldest) >= period && peer->presence->polled.Due(now, period);
+  // The acceptor closes a silent link. A third of its patience is left for the next check and for retransmissions.
+  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, peer->presence->lost);
+  for (Link* link : links) {
+    if (link->dead || link->pinged_at > link->heard_at) continue;
+    if (used_at(link) >= due_before && !(polls && link == oldest)) continue;
+    link->pinged_at = now;
+    links_.Ping(link, 0);
   }
 }
 

@@ -14,6 +14,7 @@ class Watchdog {
 
  private:
   void CheckFlows();
+  void PingIdle(Peer* peer, const std::vector<Link*>& links);
   int64_t MovedAt(Flow* flow);
 
   Thread& thread_;
