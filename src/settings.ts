@@ -41,6 +41,8 @@ export interface Settings {
   readonly parentInterface: string | undefined;
   readonly resyncSeconds: number;
   readonly heartbeatSeconds: number;
+  /** Idle peers save heartbeats, unless the operator has set their pace. */
+  readonly heartbeatRests: boolean;
   /** Claim the kernel's owner flag for our nftables tables, where the kernel has it. */
   readonly firewallOwner: boolean;
   /** Start although iptables-legacy has rules where ours are. */
@@ -220,6 +222,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     ),
     resyncSeconds: integer(env, 'RESYNC_SECONDS', 60, 1, 86_400),
     heartbeatSeconds: integer(env, 'HEARTBEAT_SECONDS', 5, 1, 3_600),
+    heartbeatRests: !env.HEARTBEAT_SECONDS,
     firewallOwner: oneOf(env, 'FIREWALL_OWNER', '1', ['1', '0']) === '1',
     allowXtables: oneOf(env, 'ALLOW_XTABLES', '0', ['1', '0']) === '1',
     observeOnly: oneOf(env, 'OBSERVE_ONLY', '0', ['1', '0']) === '1',

@@ -16,6 +16,7 @@ import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
 import { createHttpTransport } from '../gossip/transport.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
+import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { createLocation, type Location } from './location.ts';
 import { watchWaitingFlows } from './waiting-flows.ts';
@@ -64,6 +65,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
   const gossip = createGossip(
     {
       heartbeatSeconds: settings.heartbeatSeconds,
+      rests: settings.heartbeatRests,
       dataPorts: [
         { protocol: 'tcp', port: settings.tproxyPort },
         { protocol: 'udp', port: settings.tproxyPort },
@@ -142,6 +144,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
         'waiting flows',
         watchWaitingFlows({ clock: core.writerClock, engine, gossip, location }),
       );
+      await undo.start('busy peers', watchBusyPeers({ clock: core.writerClock, engine, tunnel, gossip }));
     },
   };
 }

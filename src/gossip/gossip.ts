@@ -24,6 +24,8 @@ import { createHttpTransport, type HttpTransport } from './transport.ts';
 export interface GossipOptions {
   /** HEARTBEAT_SECONDS. */
   readonly heartbeatSeconds: number;
+  /** Idle pairs may save heartbeats. */
+  readonly rests?: boolean;
   /** Limit of one handshake request, ms; 5 s unless a test cannot wait. */
   readonly handshakeTimeoutMs?: number;
   /** Ports of the data planes, named to the operator beside one that is found closed. */
@@ -73,6 +75,8 @@ export interface GossipService extends Gossip {
   renewSessions(): void;
   /** Call often while connections wait for the peer: it is then tried once a second. True while it answers. */
   hurry(peer: PeerId): boolean;
+  /** Call at least once a heartbeat while services have traffic with the peer: it then gets every heartbeat. */
+  wake(peer: PeerId): void;
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
@@ -94,6 +98,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const machine = createMachine(
     {
       heartbeat: options.heartbeatSeconds * 1_000,
+      rests: options.rests === true,
       ...(options.handshakeTimeoutMs === undefined ? {} : { handshakeTimeout: options.handshakeTimeoutMs }),
       dataPorts: options.dataPorts ?? [],
     },
@@ -187,6 +192,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
     hurry: machine.hurry,
+    wake: machine.wake,
     async findOriginal(limitMs) {
       await within(limitMs, machine.clones.findOriginal);
       if (cloneReason() === undefined) return false;

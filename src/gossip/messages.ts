@@ -155,6 +155,8 @@ export const Request = Type.Union([
     kind: Type.Literal('ping'),
     state: State,
     recent: Type.Optional(Type.Array(Hash, { maxItems: 64 })),
+    /** The sender proposes a rest (machine/rest.ts). */
+    rest: Type.Optional(Type.Boolean()),
   }),
   Type.Object({ kind: Type.Literal('push'), ...Parcel.properties }),
   /** The sender's vector, or the part of it that has just changed: the receiver pulls what it lacks, at its own pace. */
@@ -188,6 +190,8 @@ export const Reply = Type.Union([
     state: State,
     vector: Type.Optional(Vector),
     added: Type.Optional(Vector),
+    /** The sender agrees to the ping's rest. */
+    rest: Type.Optional(Type.Boolean()),
   }),
   /** What the receiver holds now of the origins that were pushed. */
   Type.Object({ kind: Type.Literal('ack'), have: Type.Array(Type.Tuple([PeerIdField, Seq])) }),

@@ -129,6 +129,18 @@ export const offerPatience = (heartbeat: number, peers: number): number => 3 * p
 export const contactLifetime = (heartbeat: number, peers: number): number =>
   (MAX_HEALTH_SCORE + 4) * pingInterval(heartbeat, peers);
 
+/**
+ * Between two pings of a pair at rest, ms, before jitter. 25 s stay below the 30 s for which the transport and many NATs keep an idle
+ * connection. One exchange has 1,000 bytes with its headers, so this is 3.5 MB a day.
+ */
+export const restPause = (heartbeat: number): number => 5 * heartbeat;
+/** How long the other peer of that pair waits for the next ping before it sends its own, ms: the pause, its jitter and a request. */
+export const restPatience = (heartbeat: number): number =>
+  1.1 * restPause(heartbeat) + requestTimeout(heartbeat);
+/** A pair does not rest for so long after its services' traffic, and no pair after a change or a lost peer, ms. */
+export const awakeAfterTraffic = (heartbeat: number): number => 2 * heartbeat;
+export const awakeAfterChange = (heartbeat: number): number => 12 * heartbeat;
+
 /** Unreachable peers that one heartbeat asks about, 34 bytes each. */
 export const MOST_MISSED = 64;
 

@@ -58,6 +58,7 @@ export interface NodeOptions {
   readonly license?: LicenseDocumentView;
   readonly version?: string;
   readonly heartbeat?: number;
+  readonly rests?: boolean;
   readonly pushAllLimit?: number;
   /** Has this host's key, and its log as it is now: a cloned machine. */
   readonly twinOf?: Node;
@@ -102,6 +103,7 @@ export class Node {
   readonly signer: Signer;
   readonly license: LicenseDocumentView;
   readonly heartbeat: number;
+  readonly rests: boolean;
   readonly pushAllLimit: number;
   /** Given before a start. */
   dataPlane: DataPlane | undefined;
@@ -139,6 +141,7 @@ export class Node {
       options.twinOf?.peerId ?? (options.drawnId === true ? drawn : peerIdOf(this.signer.publicKey));
     this.license = options.license ?? testLicense();
     this.heartbeat = options.heartbeat ?? 1_000;
+    this.rests = options.rests ?? false;
     this.pushAllLimit = options.pushAllLimit ?? PUSH_ALL_LIMIT;
     this.#clock = world.time.clock(() => this.skew);
     this.log = this.#openLog(options.twinOf?.log.before(options.twinOf.log.head) ?? []);
@@ -235,7 +238,7 @@ export class Node {
       return { sessions, channel, agreement: lightAgreement };
     };
     this.machine = createMachine(
-      { heartbeat: this.heartbeat, pushAllLimit: this.pushAllLimit },
+      { heartbeat: this.heartbeat, rests: this.rests, pushAllLimit: this.pushAllLimit },
       {
         clock,
         random: world.random,

@@ -55,10 +55,11 @@ export function runScenario(seed: number, options: ScenarioOptions = {}): Outcom
     return item;
   };
   const heartbeat = pick([1_000, 2_000, 5_000]);
+  const rests = seed % 2 === 0;
   const nodes: Node[] =
     hosts === undefined
-      ? world.cluster(2 + Math.floor(random.fraction() * (mostHosts - 1)), { heartbeat })
-      : world.founded(hosts, { heartbeat });
+      ? world.cluster(2 + Math.floor(random.fraction() * (mostHosts - 1)), { heartbeat, rests })
+      : world.founded(hosts, { heartbeat, rests });
   const written: string[] = [];
   const story: string[] = [];
   const tell = (text: string) => story.push(`${Math.round(world.time.now)} ${text}`);
@@ -78,7 +79,7 @@ export function runScenario(seed: number, options: ScenarioOptions = {}): Outcom
     nodes.every((node) => node.slowness === 0) &&
     running().length === nodes.length;
   const enter = (by: Node): void => {
-    const node = world.add({ heartbeat });
+    const node = world.add({ heartbeat, rests });
     node.bootstrap();
     node.start();
     const result = world.tryJoin(by, node.address);

@@ -79,7 +79,7 @@ export function createDetection(
     silent(link, fault) {
       const now = clock.monotonic();
       // Whatever was under way while this host stood still says nothing about the peer.
-      if (now < slowUntil) return;
+      if (now < slowUntil || now < link.excusedUntil) return;
       health = Math.min(MAX_HEALTH_SCORE, health + 1);
       const reason =
         fault === 'invalid'

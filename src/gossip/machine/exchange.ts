@@ -19,6 +19,7 @@ import { followGap } from './gap.ts';
 import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, lagOf, tipsOf } from './history.ts';
 import { type Link, partners, sample } from './links.ts';
+import type { Rest } from './rest.ts';
 import type { Tip } from './tips.ts';
 import { createTransfer, type TransferDeps } from './transfer.ts';
 
@@ -31,6 +32,7 @@ export interface ExchangeDeps extends TransferDeps {
   readonly pushAllLimit: number;
   readonly heartbeat: number;
   readonly hearsay: Pick<Hearsay, 'stateFor'>;
+  readonly rest: Pick<Rest, 'proposes' | 'pinged' | 'ponged'>;
   /** How long a member must hold on to events of a removed peer before they are taken in, ms. */
   readonly beyondPatience: number;
   /** An origin's events come from a clock this far ahead, ms. */
@@ -312,7 +314,12 @@ export function createExchange(deps: ExchangeDeps): Exchange {
 
   const ping: Exchange['ping'] = (link, done) => {
     const recent = history.recent();
-    deps.call(link, { kind: 'ping', state: state(link), ...(recent.length > 0 ? { recent } : {}) }, done);
+    const more = { ...(recent.length > 0 && { recent }), ...(deps.rest.proposes(link) && { rest: true }) };
+    deps.call(link, { kind: 'ping', state: state(link), ...more }, (result) => {
+      link.dialable = result.ok;
+      if (result.ok && result.reply.kind === 'pong') deps.rest.ponged(link, result.reply.rest === true);
+      done(result);
+    });
   };
 
   const compare: Exchange['compare'] = (link, finished) => {
@@ -412,6 +419,8 @@ export function createExchange(deps: ExchangeDeps): Exchange {
             link.pushed = undefined;
             link.pulled = undefined;
           }
+          if (deps.rest.pinged(link, same && request.rest === true))
+            return { kind: 'pong', state: own, rest: true };
           if (same || request.recent?.includes(own.digest)) return { kind: 'pong', state: own };
           const added = history.addedSince(request.state.digest);
           return added === undefined

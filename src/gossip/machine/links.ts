@@ -50,6 +50,12 @@ export interface Link {
   compared: boolean;
   pinging: boolean;
   nextPingAt: number;
+  /** The last ping of this host was answered. */
+  dialable: boolean;
+  /** Monotonic times of rest.ts: no rest before the first, no ping before the second, no suspicion before the third. */
+  awakeUntil: number;
+  restsUntil: number;
+  excusedUntil: number;
   /** Monotonic time of the last try for the sake of waiting connections, and how many such pings are under way. */
   hurriedAt: number;
   hurriedPings: number;
@@ -110,6 +116,10 @@ export const createLink = (peer: PeerId): Link => ({
   compared: false,
   pinging: false,
   nextPingAt: 0,
+  dialable: false,
+  awakeUntil: 0,
+  restsUntil: 0,
+  excusedUntil: 0,
   hurriedAt: Number.NEGATIVE_INFINITY,
   hurriedPings: 0,
   refused: false,

@@ -35,11 +35,14 @@ import { createProbation } from './probation.ts';
 import { createReach } from './reach.ts';
 import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
+import { createRest } from './rest.ts';
 import { createWitnessing } from './witness.ts';
 
 export interface MachineOptions {
   /** HEARTBEAT_SECONDS in milliseconds. */
   readonly heartbeat: number;
+  /** Idle pairs may save heartbeats (rest.ts). */
+  readonly rests?: boolean;
   /** Limit of one handshake request, ms; default HANDSHAKE_TIMEOUT. */
   readonly handshakeTimeout?: number;
   /** Up to this many peers a change is pushed to everybody; default PUSH_ALL_LIMIT. */
@@ -71,6 +74,8 @@ export interface Machine {
   renewSessions(): void;
   /** See `Membership.hurry`. */
   hurry(peer: PeerId): boolean;
+  /** See `Rest.wake`. */
+  wake(peer: PeerId): void;
 }
 
 const NEVER_SEEN: PeerObservation = {
@@ -160,6 +165,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   }
 
   const hearsay = createHearsay(deps, links, heartbeat);
+  const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
   const exchange = createExchange({
     machine: deps,
     history,
@@ -169,6 +175,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     takesParts: (peer) => supports(sessions.forSending(peer)?.version, 'transactionParts'),
     heartbeat,
     hearsay,
+    rest,
     pushAllLimit,
     beyondPatience: beyondPatience(heartbeat),
     onAhead(origin, ms) {
@@ -180,7 +187,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
   });
   const membership = createMembership(
-    { machine: deps, sessions, links, exchange, call, record, joining },
+    { machine: deps, sessions, links, exchange, rest, call, record, joining },
     { heartbeat, handshakeTimeout },
   );
 
@@ -254,6 +261,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     }
     if (flushDue || !events.some((event) => event.stream === 'config')) return;
     flushDue = true;
+    rest.wakeAll();
     // After the append's own tick: the folds have seen the events, and a burst travels together.
     clock.after(0, () => {
       flushDue = false;
@@ -407,6 +415,10 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     hurry(peer) {
       const link = links.get(peer);
       return running && !leaving && link !== undefined && membership.hurry(link);
+    },
+    wake(peer) {
+      const link = links.get(peer);
+      if (link !== undefined) rest.wake(link);
     },
     renewSessions() {
       for (const link of links.values()) link.renew = true;

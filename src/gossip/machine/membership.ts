@@ -26,12 +26,14 @@ import { createDetection, type Detection } from './detection.ts';
 import type { Exchange } from './exchange.ts';
 import { type Agreement, initiate } from './handshake.ts';
 import { createLink, endpointsOf, isPartner, type Link, partners } from './links.ts';
+import type { Rest } from './rest.ts';
 
 export interface MembershipDeps {
   readonly machine: MachineDeps;
   readonly sessions: Sessions;
   readonly links: Map<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'compare'>;
+  readonly rest: Pick<Rest, 'wakeAll'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** Appends local events of this host. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -103,6 +105,8 @@ export function createMembership(
     link.gap = undefined;
     if (link.state === 'unreachable') return;
     link.state = 'unreachable';
+    // The other members are asked about it in heartbeats.
+    deps.rest.wakeAll();
     const address = viewOf(link)?.address ?? null;
     record([
       ...(failure === undefined
@@ -421,7 +425,12 @@ export function createMembership(
         if (due && now >= link.nextTryAt && room) {
           greetings += 1;
           shake(link, () => {});
-        } else if (session !== undefined && !link.pinging && now >= link.nextPingAt && (room || !first)) {
+        } else if (
+          session !== undefined &&
+          !link.pinging &&
+          now >= Math.max(link.nextPingAt, link.restsUntil) &&
+          (room || !first)
+        ) {
           if (first) greetings += 1;
           ping(link, () => {});
         }

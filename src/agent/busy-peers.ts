@@ -1,0 +1,49 @@
+/** Keeps gossip at its full pace with the peers whose services have traffic. */
+import type { PeerId } from '../../events/brand.ts';
+import type { Clock } from '../../events/clock.ts';
+import type { TunnelEngine } from '../engines/iptun/contract.ts';
+import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import { exitsOf } from '../engines/tproxy/outages.ts';
+import type { GossipService } from '../gossip/gossip.ts';
+
+export interface BusyPeersDeps {
+  readonly clock: Pick<Clock, 'after'>;
+  readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
+  readonly tunnel: Pick<TunnelEngine, 'stats'>;
+  readonly gossip: Pick<GossipService, 'wake'>;
+}
+
+/** Between two looks at the counters, ms. Below a heartbeat, so the first ping after a rest is no later than a regular one. */
+const PAUSE = 2_000;
+
+/** For each peer a sum of counters, which traffic changes and probes do not. */
+function trafficByPeer({ engine, tunnel }: BusyPeersDeps): ReadonlyMap<string, number> {
+  const sums = new Map(
+    tunnel.stats().peers.map(({ peerId, sent, received }) => [peerId, sent.packets + received.packets]),
+  );
+  const { entries, exits } = engine.configured();
+  const { services } = engine.stats();
+  for (const [side, configured] of [
+    ['entry', entries],
+    ['exit', exits],
+  ] as const) {
+    for (const service of configured) {
+      const { connections = 0, bytesIn = 0, bytesOut = 0 } = services[service.serviceId]?.[side] ?? {};
+      for (const peer of exitsOf(service))
+        sums.set(peer, (sums.get(peer) ?? 0) + connections + bytesIn + bytesOut);
+    }
+  }
+  return sums;
+}
+
+export function watchBusyPeers(deps: BusyPeersDeps) {
+  let cancel = (): void => {};
+
+  function look(before: ReadonlyMap<string, number>): void {
+    const sums = trafficByPeer(deps);
+    for (const [peer, sum] of sums) if (sum !== before.get(peer)) deps.gossip.wake(peer as PeerId);
+    cancel = deps.clock.after(PAUSE, () => look(sums));
+  }
+
+  return { start: (): void => look(new Map()), stop: (): void => cancel() };
+}
