@@ -1,16 +1,21 @@
 /**
- * What an agent costs at rest: CPU and memory of joined agents over a minute, and the time of a start.
+ * What an agent costs at rest: CPU, memory and traffic of joined agents, and the time of a start.
  *
- *   node --import=tsx ops/bench/idle.ts [seconds] [agents]
+ *   node --import=tsx ops/bench/idle.ts [seconds] [agents] [tcp|kcp|auto] [silent connections]
+ *
+ * A transport adds one service. The measurement begins after 75 s, when gossip rests. It misses the hourly renewal of a session.
  */
 import './lab-programs.ts';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster } from '../../test/e2e/cluster.ts';
+import { watchLine } from '../lab/line-counters.ts';
 import { describeMachine } from './machine.ts';
+import { addService, openSilent } from './tcp-lab.ts';
 
-const SECONDS = Number(process.argv[2] ?? 60);
+const SECONDS = Number(process.argv[2] ?? 150);
 const AGENTS = Number(process.argv[3] ?? 2);
+const [TRANSPORT, CONNECTIONS = '0'] = process.argv.slice(4);
 /** USER_HZ; 100 on every Linux this runs on (proc(5)). */
 const TICKS = 100;
 
@@ -29,10 +34,20 @@ const cluster = await createCluster({
 });
 try {
   console.log(describeMachine());
-  await sleep(5_000);
+  const server = cluster.lab.host('server').address.ipv4;
+  if (TRANSPORT !== undefined) await addService(cluster, TRANSPORT, server);
+  await openSilent(cluster.lab, Number(CONNECTIONS));
+  const counters = await watchLine(cluster.lab, 'entry');
+  await sleep(75_000);
+  const start = counters();
   const agents = cluster.members.map(({ agent }) => agent);
   const before = agents.map(({ process }) => cpuSeconds(process.pid));
   await sleep(SECONDS * 1_000);
+  const end = counters();
+  const bytes = end.sent + end.received - start.sent - start.received;
+  console.log(
+    `the entry's line: ${((bytes * 86_400) / SECONDS / 1e6).toFixed(1)} MB a day, both directions, with IP headers`,
+  );
   agents.forEach(({ process, host }, index) => {
     const used = cpuSeconds(process.pid) - (before[index] ?? 0);
     console.log(

@@ -116,6 +116,27 @@ async function untilApplied(cluster: TestCluster, id: string): Promise<void> {
   }
 }
 
+/** Opens connections from client to server that exchange one byte. The result makes each exchange another, and waits for that. */
+export async function openSilent(lab: Lab, count: number): Promise<() => Promise<void>> {
+  const echo = 'net.createServer((one) => one.pipe(one)).listen(7000, () => console.log("ready"))';
+  const server = lab.spawn('server', [process.execPath, '-e', echo]);
+  await eventually('the server listens', async () => server.output().includes('ready'));
+  const script = `const all = Array.from({ length: ${count} }, () => net.connect(7000, '${TARGETS.tcp}'));
+    const speak = () => all.forEach((one) => one.write('x'));
+    all.forEach((one) => one.pipe(process.stdout));
+    process.on('SIGUSR2', speak);
+    speak();`;
+  const client = lab.spawn('client', [process.execPath, '-e', script]);
+  let rounds = 1;
+  const answered = () => eventually('the echoes', async () => client.output() === 'x'.repeat(count * rounds));
+  await answered();
+  return async () => {
+    rounds += 1;
+    client.kill('SIGUSR2');
+    await answered();
+  };
+}
+
 interface Programs {
   /** Of each relay and each HAProxy. */
   readonly threads?: number;

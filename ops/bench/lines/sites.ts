@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster, eventually } from '../../../test/e2e/cluster.ts';
 import { compileTool, preloadTool } from '../../lab/build-tools.ts';
 import { createLab, type ExecResult, type Lab, type LabProcess, type LinkOptions } from '../../lab/lab.ts';
+import { watchLine } from '../../lab/line-counters.ts';
 import { writeSysctls } from '../../lab/namespaces.ts';
 import { addService } from '../tcp-lab.ts';
 import { kcptun } from '../tcp-peers.ts';
@@ -76,7 +77,7 @@ export async function createSites(way: string, link: LinkOptions, program?: stri
   const preload = await preloadTool('congestion', lab.directory);
   const cubic = { LD_PRELOAD: preload, TCP_CC: 'cubic' };
   const own = { ...cubic, TCP_CC: way.startsWith('bbr') ? 'bbr' : 'cubic' };
-  const onExit = lab.spawn('exit', ['sleep', 'infinity']);
+  const counters = await watchLine(lab, 'exit');
   await lab.exec('server', ['ip', 'address', 'add', `${BYPASS}/24`, 'dev', 'eth0']);
   for (const host of ['client', 'server']) {
     await writeSysctls(lab.host(host).namespace, {
@@ -117,13 +118,6 @@ export async function createSites(way: string, link: LinkOptions, program?: stri
     const { code, stdout, stderr } = await run([loadtool, mode, ...[...to, ...what].map(String)], 3_600, env);
     if (code !== 0) throw new Error(`loadtool ${mode} failed on the way ${way}: ${stderr}`);
     return JSON.parse(stdout) as Load;
-  }
-
-  /** proc(5): the interface's received bytes are its first figure, the sent bytes its ninth. */
-  function counters(): { readonly received: number; readonly sent: number } {
-    const row = /wan0:(.*)/.exec(readFileSync(`/proc/${onExit.pid}/net/dev`, 'utf8'))?.[1] ?? '';
-    const figures = row.trim().split(/\s+/);
-    return { received: Number(figures[0]), sent: Number(figures[8]) };
   }
 
   async function drain(): Promise<void> {

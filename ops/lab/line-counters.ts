@@ -1,0 +1,25 @@
+/** The kernel's count of the bytes on a gateway's line. */
+import { readFileSync } from 'node:fs';
+import type { Lab } from './lab.ts';
+
+const ETHERNET_HEADER = 14;
+
+/** Bytes with IP headers, and without Ethernet's. `sent` includes those that the line drops. */
+export interface LineCounters {
+  readonly received: number;
+  readonly sent: number;
+}
+
+/** The result reads the counters without starting a process, so its moment is exact. */
+export async function watchLine(lab: Lab, host: string): Promise<() => LineCounters> {
+  const { pid } = lab.spawn(host, ['sleep', 'infinity']);
+  const { stdout } = await lab.exec(host, ['ip', 'link', 'show', 'wan0']);
+  const header = stdout.includes('link/ether') ? ETHERNET_HEADER : 0;
+  return () => {
+    const row = /wan0:(.*)/.exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8'))?.[1] ?? '';
+    // proc(5): eight figures for each direction, the first two being bytes and packets.
+    const figures = row.trim().split(/\s+/);
+    const bytesAt = (at: number): number => Number(figures[at]) - header * Number(figures[at + 1]);
+    return { received: bytesAt(0), sent: bytesAt(8) };
+  };
+}
