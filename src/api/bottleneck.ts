@@ -19,6 +19,8 @@ export interface Observed {
   readonly host: { readonly busy: number; readonly flowBits: number };
 }
 
+/** TCP links on a shorter path measure nothing: `kLocalUs` of src/native/line/feedback.h. */
+const LOCAL_RTT_MS = 2;
 const NEAR_LIMIT = 0.9;
 const SATURATED = 0.9;
 /** A saturated thread carries far more than this, so a slower service has another limit. */
@@ -37,6 +39,6 @@ export function limitOf({ way, bits, limitBits, waiting, suspended, line, peer, 
   if (busy && bits >= Math.max(LEAST_CPU_BITS, QUIET * host.flowBits)) return 'cpu';
   const model = line[way];
   if (model?.full && peer.bits >= LEAST_FILL * model.rateBits) return 'line';
-  // The application remains only if the line and both hosts are known to have room.
-  return model?.fresh && line.in?.fresh ? 'application' : 'unknown';
+  // The application remains only if the peer reports, and a full line would have shown.
+  return line.in?.fresh && line.in.baseRttMs >= LOCAL_RTT_MS ? 'application' : 'unknown';
 }

@@ -53,6 +53,8 @@ t.test("either host's CPU limits only the services that load it", async (t) => {
 
 t.test('without figures nothing is guessed', async (t) => {
   t.equal(download(20, {}), 'unknown', 'a local path');
+  t.equal(download(900, { in: direction({ baseRttMs: 0.2 }) }), 'unknown', 'also with an association');
+  t.equal(download(1, { in: ROOM }, { way: 'out' }), 'application', 'sparse data over TCP gives no samples');
   t.equal(download(20, { out: FULL }), 'unknown', 'an older peer sends');
   t.equal(download(20, { out: ROOM }, { way: 'out' }), 'unknown', 'an older peer may lack CPU time');
   t.equal(download(28, { out: FULL }, { way: 'out' }), 'line');
