@@ -121,9 +121,9 @@ createServer((request, response) => request.pipe(response)).listen(8000, '::', (
   await t.test('auto says what it chose, and why', async (t) => {
     const put = { token: entry.token, body: { transport_type: 'auto' } };
     t.equal((await entry.agent.request('PUT', `/v1/services/${id}`, put)).status, 200);
-    await eventually('it has a reason', async () => {
-      const { transport_type, carried_by } = await service(id);
-      return transport_type === 'auto' && carried_by !== null && carried_by.reason.length > 0;
+    await eventually('it takes KCP for a reason that it has measured', async () => {
+      const { carried_by } = await service(id);
+      return carried_by?.transport === 'kcp' && /\d ms$/.test(carried_by.reason);
     });
     t.equal(await roundTrip(), sum);
   });
