@@ -95,7 +95,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_service_limited',
-    help: 'The present limit of a service: line, bandwidth_limit, cpu, application or unknown. An idle direction has no series.',
+    help: '1 for the present limit of a service: line, bandwidth_limit, cpu, application, idle or unknown.',
     labelNames: ['service', 'name', 'direction', 'by'],
     registers,
     collect() {
@@ -103,7 +103,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
       for (const [service, now] of context.throughput.now())
         for (const direction of ['download', 'upload'] as const) {
           const by = now[direction].limited_by;
-          if (by !== 'idle') this.set({ service, name: nameOfService(views, service), direction, by }, 1);
+          this.set({ service, name: nameOfService(views, service), direction, by }, 1);
         }
     },
   });

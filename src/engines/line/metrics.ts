@@ -6,7 +6,11 @@ import type { Line, LineDirection } from './contract.ts';
 type Read = (line: LineDirection) => number | boolean | null;
 
 const FIGURES: readonly (readonly [suffix: string, help: string, read: Read])[] = [
-  ['rate_bits', 'Bits a second that Arctic can send on the line.', ({ rateBits }) => rateBits || null],
+  [
+    'rate_bytes_per_second',
+    'Rate that Arctic can send on the line; 0 before the first transfer.',
+    ({ rateBits }) => rateBits / 8,
+  ],
   [
     'limit_found',
     '1 if the rate is the limit of the line, 0 if it is a lower bound.',
@@ -15,14 +19,14 @@ const FIGURES: readonly (readonly [suffix: string, help: string, read: Read])[] 
   ['base_rtt_seconds', 'Round trip without queues.', ({ baseRttMs }) => baseRttMs / 1_000],
   [
     'queue_seconds',
-    'Delay in queues on the line now.',
-    ({ fresh, queueMs }) => (fresh ? queueMs / 1_000 : null),
+    'Delay in queues on the line now; 0 without traffic.',
+    ({ fresh, queueMs }) => (fresh ? queueMs / 1_000 : 0),
   ],
   ['own_loss_ratio', 'Share of packets that the line loses at any load.', ({ ownLoss }) => ownLoss],
   [
     'congestion_loss_ratio',
-    'Share of recent packets that were lost because the line was full.',
-    ({ fresh, congestionLoss }) => (fresh ? congestionLoss : null),
+    'Share of recent packets that were lost because the line was full; 0 without traffic.',
+    ({ fresh, congestionLoss }) => (fresh ? congestionLoss : 0),
   ],
   ['full', '1 while the line holds connections back.', ({ full }) => full],
   ['shared', '1 while other traffic keeps a queue on the line.', ({ shared }) => shared],
