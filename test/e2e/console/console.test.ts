@@ -156,7 +156,8 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
   const pages = {
     Map: /web [\d.]+ [kM]bit\/s/,
     Changes: /service <img/,
-    Traffic: /Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
+    Traffic:
+      /limited by its bandwidth limit.*Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
     Audit: /<img/,
     Health: /TLS.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
