@@ -19,6 +19,7 @@ const SLOW = [
   'kernel/iptun/integrity',
   'kernel/iptun/neighbours',
   'kernel/iptun/paths',
+  'kernel/iptun/queues',
   'kernel/iptun/reconciler',
   'kernel/kcp/narrow-path',
   'kernel/kcp/native-relay',

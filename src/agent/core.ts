@@ -99,6 +99,7 @@ export async function openCore(settings: Settings, logger: Logger, undo: Unwindi
     version,
     addon,
     relay,
+    atlas: relay.relayAtlas(),
     ids,
     registry,
     identity,

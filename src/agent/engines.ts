@@ -37,6 +37,7 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering, hand
     {
       addon,
       relay,
+      atlas: core.atlas,
       keys: gossip.keys,
       ownServices: createOwnServices({ kernel, clock }),
       clock,

@@ -49,6 +49,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
         },
         {
           addon,
+          atlas: core.atlas,
           rt: kernel.rt,
           keys: {
             current: (peer) => gossip.keys.current(peer),

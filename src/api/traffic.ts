@@ -207,7 +207,7 @@ function tunnelOf(peer: ReturnType<TunnelSide['stats']>['peers'][number]): Stati
     sent: counts(peer.sent),
     received: counts(peer.received),
     lost: peer.lost,
-    dropped: { unready: dropped.unready, socket: dropped.socket, limit: dropped.limit },
+    dropped: { unready: dropped.unready, socket: dropped.socket, limit: dropped.limit, line: dropped.line },
     refused: {
       replayed: refused.replayed,
       forged: refused.forged,

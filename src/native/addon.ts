@@ -58,15 +58,17 @@ export interface NativeAddon {
   pollRef(slot: number, keep: number): number;
   /**
    * Starts the tunnel's threads over a bound UDP socket, of which they keep a descriptor of their own; a slot or -errno.
-   * `aegis` 1 lets them agree on AEGIS-128L with peers that have it.
+   * `aegis` 1 lets them agree on AEGIS-128L with peers that have it. Without `atlas` they share their lines with nobody.
    */
-  tunnelOpen(fd: number, aegis: 0 | 1, threads: number): number;
+  tunnelOpen(fd: number, aegis: 0 | 1, threads: number, atlas?: LineAtlas): number;
   /** Ends the threads and wipes every key. */
   tunnelClose(slot: number): number;
   /** Makes an encoded snapshot (native/tunnel/table.h) what the threads work by; 0 or -errno, then nothing has changed. */
   tunnelApply(slot: number, snapshot: Uint8Array): number;
   /** Defines (native/tunnel/policy.h) or forgets a policy that later snapshots may name. */
   tunnelPolicy(slot: number, id: number, policy?: Uint8Array): number;
+  /** Names a peer in the atlas, before the first snapshot that has it. */
+  tunnelName(slot: number, peer: number, peerId: string): number;
   /** Sends a peer a datagram without records, which it answers (native/tunnel/table.h, Signal). */
   tunnelProbe(slot: number, peer: number, size: number, ticket: number, toConfigured: 0 | 1): number;
   /** Writes the counters that have changed since it last did (engines/iptun/totals.ts) if they fit; answers the bytes they need. */
@@ -77,6 +79,12 @@ export interface NativeAddon {
   tunnelHasAes(): number;
   /** 1 when this processor has the instructions of AEGIS-128L and works the example of its specification. */
   tunnelHasAegis(): number;
+}
+
+declare const atlas: unique symbol;
+/** The models of the lines to all peers (native/line/ledger.h). Only the add-ons can read it. */
+export interface LineAtlas {
+  readonly [atlas]: true;
 }
 
 const findBinary = (file: string): string => installedPath(`src/native/build/Release/${file}`);

@@ -21,11 +21,15 @@
         "tunnel/datagram.cc",
         "tunnel/delivery.cc",
         "tunnel/egress.cc",
+        "tunnel/gauge.cc",
         "tunnel/ingress.cc",
         "tunnel/loop.cc",
         "tunnel/packet.cc",
         "tunnel/policy.cc",
-        "tunnel/table.cc"
+        "tunnel/shaper.cc",
+        "tunnel/table.cc",
+        "line/ledger.cc",
+        "line/model.cc"
       ]
     },
     {

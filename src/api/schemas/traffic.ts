@@ -153,7 +153,7 @@ export const TunnelNow = Type.Object(
     sent: TunnelCounts,
     received: TunnelCounts,
     lost: Type.Integer({ minimum: 0, description: 'Datagrams the peer sent that did not come.' }),
-    dropped: Type.Object({ unready: Count, socket: Count, limit: Count }, strict),
+    dropped: Type.Object({ unready: Count, socket: Count, limit: Count, line: Count }, strict),
     refused: Type.Object(
       {
         replayed: Count,

@@ -87,8 +87,10 @@ export interface TunnelPeerStats {
     /** No key or endpoint yet. */
     readonly unready: number;
     readonly socket: number;
-    /** The bandwidth limit's queue was full. */
+    /** A flow's queue at the bandwidth limit was too long. */
     readonly limit: number;
+    /** A bulk flow's queue at the line's rate was too long. */
+    readonly line: number;
   };
   readonly refused: {
     readonly replayed: number;

@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { inSlices } from '../../../events/slices.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
-import { type NativeAddon, systemCall } from '../../native/addon.ts';
+import { type LineAtlas, type NativeAddon, systemCall } from '../../native/addon.ts';
 import type {
   TunnelConfig,
   TunnelDevice,
@@ -39,6 +39,8 @@ export interface TunnelDeps {
   readonly addon: NativeAddon;
   readonly rt: Pick<Rtnetlink, 'links' | 'setLink' | 'deleteLink' | 'addAddress'>;
   readonly keys: TunnelKeySource;
+  /** The lines that the tunnel shares with the relay. */
+  readonly atlas?: LineAtlas;
   readonly clock: { monotonic(): number; after(ms: number, run: () => void): () => void };
   readonly logger: {
     info(fields: object, text: string): void;
@@ -119,6 +121,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const known = states.get(peerId);
     if (known) return known;
     numbers += 1;
+    systemCall('tunnelName', addon.tunnelName(slot, numbers, peerId), peerId);
     const made: PeerState = {
       peerId,
       number: numbers,
@@ -338,7 +341,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   /** The port and the threads come with the first peer: a host without tunnels has neither. */
   function open(): void {
     const bound = openTunnelSocket(addon, options.port, options.ownMark);
-    const opened = addon.tunnelOpen(bound, aegis ? 1 : 0, threads);
+    const opened = addon.tunnelOpen(bound, aegis ? 1 : 0, threads, deps.atlas);
     if (opened < 0) {
       addon.close(bound);
       systemCall('tunnelOpen', opened);

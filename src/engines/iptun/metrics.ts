@@ -36,6 +36,7 @@ const DROPPED: readonly (readonly [reason: string, read: (peer: TunnelPeerStats)
   ['unready', ({ dropped }) => dropped.unready],
   ['socket', ({ dropped }) => dropped.socket],
   ['limit', ({ dropped }) => dropped.limit],
+  ['line', ({ dropped }) => dropped.line],
   ['replayed', ({ refused }) => refused.replayed],
   ['forged', ({ refused }) => refused.forged],
   ['malformed', ({ refused }) => refused.malformed],
@@ -73,7 +74,7 @@ export function registerTunnelMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tunnel_dropped_total',
-    help: 'Packets not sent (unready, socket, limit) and datagrams or packets of the peer not delivered, by reason.',
+    help: 'Packets not sent (unready, socket, limit, line) and datagrams or packets of the peer not delivered, by reason.',
     labelNames: ['peer', 'name', 'reason'],
     read(give) {
       for (const one of stats().peers)

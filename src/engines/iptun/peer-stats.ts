@@ -56,6 +56,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
       unready: totals?.droppedUnready ?? 0,
       socket: totals?.droppedSocket ?? 0,
       limit: totals?.droppedLimit ?? 0,
+      line: totals?.droppedLine ?? 0,
     },
     refused: {
       replayed: totals?.replayed ?? 0,

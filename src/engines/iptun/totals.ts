@@ -10,6 +10,7 @@ export interface PeerTotals {
   readonly droppedUnready: number;
   readonly droppedSocket: number;
   readonly droppedLimit: number;
+  readonly droppedLine: number;
   readonly receivedPackets: number;
   readonly receivedBytes: number;
   readonly receivedDatagrams: number;
@@ -76,6 +77,7 @@ export function decodeTotals(bytes: Buffer): Totals {
       droppedUnready: next(),
       droppedSocket: next(),
       droppedLimit: next(),
+      droppedLine: next(),
       receivedPackets: next(),
       receivedBytes: next(),
       receivedDatagrams: next(),

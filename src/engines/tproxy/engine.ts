@@ -7,7 +7,7 @@
 import { lookup } from 'node:dns/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
-import { errnoName, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
+import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
 import type { LineLogger } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
@@ -68,6 +68,8 @@ export interface TproxyEngineOptions extends RelayOptions {
 export interface TproxyEngineDependencies {
   readonly addon: NativeAddon;
   readonly relay: RelayAddon;
+  /** The lines that the relay shares with the tunnel. */
+  readonly atlas?: LineAtlas;
   readonly keys: CarrierKeys;
   readonly ownServices: OwnServices;
   readonly clock: Clock;
@@ -311,7 +313,7 @@ export function createTproxyEngine(
       const { captured, carriers } = bindAll(parcel);
       slot = systemCall(
         'relayStart',
-        relay.relayStart(chosen.threads),
+        relay.relayStart(chosen.threads, deps.atlas),
         `${chosen.threads} threads (see RELAY_THREADS)`,
       );
       if (parcel !== undefined) {

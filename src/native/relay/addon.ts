@@ -1,10 +1,12 @@
 /** The typed loader of the native relay (`build/Release/arctic_relay.node`), a binary of its own beside the add-on. */
-import { loadBinary } from '../addon.ts';
+import { type LineAtlas, loadBinary } from '../addon.ts';
 
 /** Numbers are n >= 0 or -errno. */
 export interface RelayAddon {
+  /** An empty atlas, for a relay and a tunnel to share. */
+  relayAtlas(): LineAtlas;
   /** Starts a relay; answers its slot. */
-  relayStart(threads: number): number;
+  relayStart(threads: number, atlas?: LineAtlas): number;
   /** Binds a packet queue of the kernel (NFQUEUE); answers its descriptor. */
   relayBindQueue(number: number): number;
   /** Readable when there are events. Owned by the relay: poll it, do not close it. */

@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 
+#include "../atlas_handle.h"
 #include "../napi.h"
 #include "parcel.h"
 #include "relay.h"
@@ -50,8 +51,9 @@ napi_value RelayStart(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int threads = args.Int(0);
   if (!args.ok()) return nullptr;
-  if (threads < 1) return Number(env, -EINVAL);
-  auto relay = std::make_unique<Relay>(static_cast<size_t>(threads));
+  auto atlas = arctic::AtlasArgument(env, args, 1);
+  if (threads < 1 || !atlas) return Number(env, -EINVAL);
+  auto relay = std::make_unique<Relay>(static_cast<size_t>(threads), std::move(atlas));
   const int error = relay->Start();
   if (error < 0) return Number(env, error);
   int slot = 0;
@@ -177,6 +179,7 @@ napi_value RelayStop(napi_env env, napi_callback_info info) {
 }  // namespace
 
 NAPI_MODULE_INIT() {
+  arctic::Export(env, exports, "relayAtlas", arctic::NewAtlas);
   arctic::Export(env, exports, "relayStart", RelayStart);
   arctic::Export(env, exports, "relayBindQueue", RelayBindQueue);
   arctic::Export(env, exports, "relayEventFd", RelayEventFd);

@@ -58,7 +58,7 @@ struct alignas(64) ThreadCounters {
 
 class Counters {
  public:
-  explicit Counters(size_t count) : threads(count) {}
+  Counters(size_t count, std::shared_ptr<line::Atlas> lines) : atlas(std::move(lines)), threads(count) {}
 
   std::shared_ptr<ServiceCounters> Service(const std::string& id, const char* side);
   void ForgetService(const std::string& id, const char* side);
@@ -73,7 +73,7 @@ class Counters {
   // Flows and KCP conversations. Stopping loses nothing when both are 0.
   std::atomic<uint64_t> flows{0}, streams{0};
   RetainedCounters retained;
-  const std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>();
+  const std::shared_ptr<line::Atlas> atlas;
   std::vector<ThreadCounters> threads;
 
  private:

@@ -17,7 +17,7 @@ void* RunLoop(void* loop) {
 
 }  // namespace
 
-Relay::Relay(size_t threads) : shared_(std::make_unique<Shared>(threads)) {}
+Relay::Relay(size_t threads, std::shared_ptr<line::Atlas> atlas) : shared_(std::make_unique<Shared>(threads, std::move(atlas))) {}
 
 Relay::~Relay() { Stop(); }
 

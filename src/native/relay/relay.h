@@ -19,7 +19,8 @@ class ParcelWriter;
 
 class Relay {
  public:
-  explicit Relay(size_t threads);
+  // The tunnel may share `atlas`.
+  explicit Relay(size_t threads, std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>());
   // Stops and joins.
   ~Relay();
 
@@ -40,7 +41,6 @@ class Relay {
   int OpenTestFlow(uint32_t mark);
   Counters& counters();
   std::string Stats();
-  std::shared_ptr<line::Atlas> atlas() { return counters().atlas; }
   Events& events();
 
  private:

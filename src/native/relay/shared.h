@@ -11,7 +11,8 @@
 namespace arctic::relay {
 
 struct Shared {
-  explicit Shared(size_t threads) : counters(threads), events(threads), mail(threads), loads(threads) {}
+  Shared(size_t threads, std::shared_ptr<line::Atlas> atlas)
+      : counters(threads, std::move(atlas)), events(threads), mail(threads), loads(threads) {}
 
   Counters counters;
   Events events;

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "../atlas_handle.h"
 #include "../napi.h"
 #include "aegis128l.h"
 #include "loop.h"
@@ -39,16 +40,17 @@ void Remove(int32_t slot) {
 // The environment ends without having closed its loop.
 void OnEnvironmentEnd(void* data) { Remove(static_cast<int32_t>(reinterpret_cast<intptr_t>(data))); }
 
-// tunnelOpen(udpFd, aegis, threads): a slot or -errno. The threads run from here on.
+// tunnelOpen(udpFd, aegis, threads, atlas?): a slot or -errno. The threads run from here on.
 napi_value Open(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int fd = args.Int(0);
   const bool aegis = args.Int(1) != 0;
   const int threads = args.Int(2);
   if (!args.ok()) return nullptr;
-  if (threads < 1) return Number(env, -EINVAL);
+  auto atlas = AtlasArgument(env, args, 3);
+  if (threads < 1 || !atlas) return Number(env, -EINVAL);
   auto loop = std::make_shared<Loop>();
-  const int failed = loop->Start(fd, aegis, static_cast<size_t>(threads));
+  const int failed = loop->Start(fd, aegis, static_cast<size_t>(threads), std::move(atlas));
   if (failed < 0) return Number(env, failed);
   int32_t slot;
   {
@@ -96,6 +98,18 @@ napi_value Policy(napi_env env, napi_callback_info info) {
   return Number(env, loop->SetPolicy(id, bytes.data, bytes.length) ? 0 : -EINVAL);
 }
 
+// tunnelName(slot, peer, peerId): 0 or -errno. For the snapshot that brings the peer.
+napi_value Name(napi_env env, napi_callback_info info) {
+  Arguments args(env, info);
+  const int32_t slot = args.Int(0);
+  const uint32_t peer = static_cast<uint32_t>(args.Long(1));
+  std::string name = args.Text(2);
+  if (!args.ok()) return nullptr;
+  const auto loop = Find(slot);
+  if (loop) loop->Name(peer, std::move(name));
+  return Number(env, loop ? 0 : -ENOENT);
+}
+
 // tunnelProbe(slot, peer, size, ticket, toConfigured): 0 or -errno.
 napi_value Probe(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
@@ -137,6 +151,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export(env, exports, "tunnelClose", Close);
   Export(env, exports, "tunnelApply", Apply);
   Export(env, exports, "tunnelPolicy", Policy);
+  Export(env, exports, "tunnelName", Name);
   Export(env, exports, "tunnelProbe", Probe);
   Export(env, exports, "tunnelRead", Read);
   Export(env, exports, "tunnelPrepareTun", PrepareTun);

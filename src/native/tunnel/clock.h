@@ -12,4 +12,6 @@ inline uint64_t MonotonicNanoseconds() {
   return static_cast<uint64_t>(now.tv_sec) * 1000000000u + static_cast<uint64_t>(now.tv_nsec);
 }
 
+inline int64_t Microseconds(uint64_t nanoseconds) { return static_cast<int64_t>(nanoseconds / 1000); }
+
 }  // namespace arctic::tunnel

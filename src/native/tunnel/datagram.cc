@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "../byte_order.h"
+
 namespace arctic::tunnel {
 namespace {
 
@@ -35,6 +37,20 @@ bool ReadHeader(const uint8_t* bytes, size_t length, DatagramHeader* header) {
   header->flags = bytes[2];
   header->index = static_cast<uint32_t>(ReadLittle(bytes + 4, 4));
   header->counter = ReadLittle(bytes + 8, 8);
+  return true;
+}
+
+void WriteReceipt(const Receipt& receipt, uint8_t* to) {
+  Store64(to, receipt.ticket);
+  Store64(to + 8, receipt.received.datagrams);
+  Store64(to + 16, receipt.received.bytes);
+  Store32(to + 24, receipt.arrived_us);
+  Store32(to + 28, receipt.held_us);
+}
+
+bool ReadReceipt(const uint8_t* text, size_t length, Receipt* receipt) {
+  if (length < kReceiptLength) return false;
+  *receipt = {Load64(text), {Load64(text + 8), Load64(text + 16)}, Load32(text + 24), Load32(text + 28)};
   return true;
 }
 

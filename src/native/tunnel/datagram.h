@@ -8,11 +8,16 @@
 //
 // The type names the AEAD. Flags: bit 0, the sender opens AEGIS-128L beside the two that everyone does; bit 1, the packets are of
 // flows that send little and may be delivered before what came earlier; bit 2, the sender answers probes; bit 3, this is a probe;
-// bit 4, this is the answer to one. A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can take a
+// bit 4, this is the answer to one; bit 5, the sender gives receipts; bit 6, this probe asks for a receipt, or this answer is one.
+// A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can take a
 // better choice away. A datagram without records keeps an endpoint alive.
 //
 // A probe and its answer have no records. Their text is empty, or a ticket (u64 BE) that the answer repeats; zeros pad a probe to the
 // size that it tests. Only a peer that has set bit 2 gets a probe with text.
+//
+// Only a peer that has set bit 5 is asked for a receipt. Its integers are big-endian:
+//    | ticket u64 | datagrams received u64 | their bytes u64 | clock at the probe's arrival u32 | time since then u32 |
+// The counts are totals of all keys, and the times are microseconds.
 #pragma once
 
 #include <sys/uio.h>
@@ -39,7 +44,25 @@ constexpr uint8_t kOvertakes = 2;
 constexpr uint8_t kCanAnswer = 4;
 constexpr uint8_t kProbe = 8;
 constexpr uint8_t kAnswer = 16;
+constexpr uint8_t kGivesReceipts = 32;
+constexpr uint8_t kReceipt = 64;
 constexpr size_t kTicketLength = 8;
+constexpr size_t kReceiptLength = 32;
+
+// Datagrams, and their bytes without IP and UDP.
+struct Count {
+  uint64_t datagrams = 0, bytes = 0;
+};
+
+struct Receipt {
+  uint64_t ticket = 0;
+  Count received;
+  uint32_t arrived_us = 0, held_us = 0;
+};
+
+void WriteReceipt(const Receipt& receipt, uint8_t* to);
+// False when the text is too short. Bytes behind a receipt are ignored.
+bool ReadReceipt(const uint8_t* text, size_t length, Receipt* receipt);
 
 struct DatagramHeader {
   Aead aead;

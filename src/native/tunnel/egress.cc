@@ -17,6 +17,32 @@ constexpr uint32_t kWakeUp = 0xffffffff;
 constexpr size_t kMostSegments = 64;
 constexpr size_t kMostRun = 65000;
 constexpr size_t kMostRuns = 64;
+// After the line has held packets back, none may overtake for this long.
+constexpr int64_t kInOrderUs = 50'000;
+// Packets that need no longer be held back leave faster by this factor with each look, instead of in one burst.
+constexpr double kDrainGain = 1.1;
+
+Shaper::Queued Cut(const Segmenter& segments, size_t index, Label label) {
+  const Segment segment = segments.At(index);
+  Shaper::Queued packet{std::vector<uint8_t>(segment.length), segment.needs_csum, segments.packet().tos, label};
+  segments.Write(index, packet.bytes.data());
+  return packet;
+}
+
+Pace PaceOf(const Limit& limit) {
+  const double rate = static_cast<double>(limit.bits_per_second.load(std::memory_order_relaxed)) / 8;
+  return {rate, rate};
+}
+
+Count SentTo(const Peer& peer) {
+  return {peer.totals.sent_datagrams.load(std::memory_order_relaxed), peer.totals.sent_wire_bytes.load(std::memory_order_relaxed)};
+}
+
+// Bytes of IP and UDP in front of a datagram.
+size_t HeadersTo(const Peer& peer) {
+  const in6_addr address = peer.path().remote.sin6_addr;
+  return IN6_IS_ADDR_V4MAPPED(&address) ? 28 : 48;
+}
 
 }  // namespace
 
@@ -36,6 +62,7 @@ void Egress::Adopt() {
   event.data.u32 = kWakeUp;
   epoll_ctl(epoll_, EPOLL_CTL_ADD, slots_[number_].fd(), &event);
   limited_.clear();
+  FindKeptLines();
   if (!table_) return;
   for (uint32_t i = 0; i < table_->peers.size(); ++i) {
     const PeerEntry& entry = table_->peers[i];
@@ -44,6 +71,15 @@ void Egress::Adopt() {
     if (!entry.tun) continue;
     event.data.u32 = i;
     epoll_ctl(epoll_, EPOLL_CTL_ADD, entry.tun->queue(number_), &event);
+  }
+}
+
+void Egress::FindKeptLines() {
+  kept_.clear();
+  if (!table_) return;
+  for (const PeerEntry& entry : table_->peers) {
+    const Line& line = entry.peer->line;
+    if (line.keeper == number_ && line.due_at.load() != Gauge::kNever) kept_.push_back(&entry);
   }
 }
 
@@ -75,6 +111,7 @@ void Egress::Run() {
       if ((events[i].events & EPOLLIN) != 0) Visit(entry, budget);
       else Abandon(entry);
     }
+    if (woken) FindKeptLines();
     if (woken && number_ == 0) {
       // A signal may be for a peer or a key of a table that came with it.
       Adopt();
@@ -92,15 +129,16 @@ void Egress::Visit(const PeerEntry& entry, size_t budget) {
     size_t bytes = 0;
     for (int frames = 0; frames < kMostFrames && bytes < kMostBytes && !waiting_.empty(); ++frames) {
       bytes += waiting_.front_length();
-      Frame(entry, waiting_.front(), waiting_.front_length(), 0);
+      Frame(entry, waiting_.front(), waiting_.front_length(), waiting_.front_label(), 0);
       waiting_.Pop();
     }
-    Flush(entry);
+    EndBatch(entry);
   }
 }
 
 bool Egress::Fill(const PeerEntry& entry, size_t* budget) {
   const uint64_t now = MonotonicNanoseconds();
+  const bool in_order = !entry.limits.empty() || Microseconds(now) < entry.peer->line.held_until.load(std::memory_order_relaxed);
   bool more = false;
   while (uint8_t* frame = waiting_.Room()) {
     more = *budget > 0;
@@ -117,17 +155,18 @@ bool Egress::Fill(const PeerEntry& entry, size_t* budget) {
     *budget -= std::min(*budget, length);
     Packet packet;
     const uint8_t* bytes = frame + sizeof(VnetHeader);
-    if (entry.limits.empty() && ParsePacket(bytes, length - sizeof(VnetHeader), &packet) &&
-        flows_.MayOvertake(entry.peer->id, packet, bytes, length - sizeof(VnetHeader), now))
-      Frame(entry, frame, length, kOvertakes);
+    const bool sound = ParsePacket(bytes, length - sizeof(VnetHeader), &packet);
+    const Label label = sound ? flows_.Note(entry.peer->id, packet, bytes, length - sizeof(VnetHeader), now) : Label{};
+    if (sound && !in_order && flows_.MayOvertake(label, now))
+      Frame(entry, frame, length, label, kOvertakes);
     else
-      waiting_.Push(length);
+      waiting_.Push(length, label);
   }
-  Flush(entry, kOvertakes);
+  EndBatch(entry, kOvertakes);
   return more;
 }
 
-void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_t flags) {
+void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label label, uint8_t flags) {
   Totals& totals = entry.peer->totals;
   VnetHeader header;
   memcpy(&header, frame, sizeof header);
@@ -139,9 +178,14 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_
   // The device's own neighbour and group chatter.
   const Packet& packet = segments.packet();
   if (packet.version == 6 ? packet.dest[0] == 0xff : packet.dest[0] >= 224) return;
+  traffic_ = std::max(traffic_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
   if (!entry.limits.empty() && entry.policy) {
     const auto limit = entry.limits.find(entry.policy->Outbound(packet));
-    if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments);
+    if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);
+  }
+  if (entry.peer->line.holds()) {
+    for (size_t i = 0; i < segments.count(); ++i) Forward(entry, Cut(segments, i, label), flags);
+    return;
   }
   for (size_t i = 0; i < segments.count(); ++i) {
     const Segment segment = segments.At(i);
@@ -164,18 +208,33 @@ uint8_t* Egress::Append(const PeerEntry& entry, size_t length, bool needs_csum, 
   return to;
 }
 
-void Egress::Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments) {
+void Egress::Append(const PeerEntry& entry, const Shaper::Queued& packet, uint8_t flags) {
+  if (uint8_t* to = Append(entry, packet.bytes.size(), packet.needs_csum, packet.tos, flags))
+    memcpy(to, packet.bytes.data(), packet.bytes.size());
+}
+
+void Egress::Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments, Label label) {
   std::lock_guard<std::mutex> guard(limit.mutex);
   // Read under the lock, so that the shaper's time never goes back.
   const uint64_t now = MonotonicNanoseconds();
-  limit.shaper.SetRate(limit.bits_per_second.load(std::memory_order_relaxed));
+  limit.shaper.SetPace(PaceOf(limit));
   if (limit.shaper.empty() && limit.sender != number_) slots_[limit.sender].Wake();
-  for (size_t i = 0; i < segments.count(); ++i) {
-    const Segment segment = segments.At(i);
-    Shaper::Queued queued{std::vector<uint8_t>(segment.length), segment.needs_csum, segments.packet().tos};
-    segments.Write(i, queued.bytes.data());
-    if (!limit.shaper.Push(std::move(queued), now)) Add(entry.peer->totals.dropped_limit, 1);
+  for (size_t i = 0; i < segments.count(); ++i) limit.shaper.Push(Cut(segments, i, label), now);
+  Add(entry.peer->totals.dropped_limit, limit.shaper.TakeDropped());
+}
+
+void Egress::Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t flags) {
+  Line& line = entry.peer->line;
+  if (line.holds()) {
+    // Another thread may send this packet at once, so the earlier ones leave first.
+    Flush(entry, flags);
+    std::lock_guard<std::mutex> guard(line.mutex);
+    if (line.holds()) {
+      held_ = true;
+      return line.shaper.Push(std::move(packet), MonotonicNanoseconds());
+    }
   }
+  Append(entry, packet, flags);
 }
 
 int Egress::Shape() {
@@ -184,28 +243,87 @@ int Egress::Shape() {
     std::unique_lock<std::mutex> lock(limit->mutex);
     Shaper& shaper = limit->shaper;
     if (shaper.empty()) continue;
-    shaper.SetRate(limit->bits_per_second.load(std::memory_order_relaxed));
+    shaper.SetPace(PaceOf(*limit));
     packer_.Start(entry->most_text);
     const uint64_t now = MonotonicNanoseconds();
-    while (const Shaper::Queued* packet = shaper.Front(now)) {
-      if (uint8_t* to = Append(*entry, packet->bytes.size(), packet->needs_csum, packet->tos, 0))
-        memcpy(to, packet->bytes.data(), packet->bytes.size());
-      shaper.Pop();
-    }
+    while (auto packet = shaper.Pop(now)) Forward(*entry, std::move(*packet), 0);
+    Add(entry->peer->totals.dropped_limit, shaper.TakeDropped());
     if (!shaper.empty()) wait_ns = std::min(wait_ns, shaper.Wait());
     lock.unlock();
-    Flush(*entry);
+    EndBatch(*entry);
   }
+  for (const PeerEntry* entry : kept_) {
+    const Line& line = entry->peer->line;
+    const int64_t now = Microseconds(MonotonicNanoseconds());
+    if (now >= line.due_at.load()) Tend(*entry, Traffic::kNone);
+    const int64_t due_at = line.due_at.load();
+    if (due_at != Gauge::kNever) wait_ns = std::min(wait_ns, static_cast<uint64_t>(std::max<int64_t>(due_at - now, 0)) * 1000);
+  }
+  const auto rests = [](const PeerEntry* entry) { return entry->peer->line.due_at.load() == Gauge::kNever; };
+  kept_.erase(std::remove_if(kept_.begin(), kept_.end(), rests), kept_.end());
   return wait_ns == UINT64_MAX ? -1 : static_cast<int>((wait_ns + 999999) / 1000000);
+}
+
+void Egress::EndBatch(const PeerEntry& entry, uint8_t flags) {
+  Flush(entry, flags);
+  const Line& line = entry.peer->line;
+  Traffic traffic = std::exchange(traffic_, Traffic::kNone);
+  if (!entry.peer->gives_receipts.load(std::memory_order_relaxed)) traffic = Traffic::kNone;
+  const auto& heeds_at = traffic == Traffic::kBulk ? line.heeds_bulk_at : line.heeds_sparse_at;
+  if (std::exchange(held_, false) ||
+      (traffic != Traffic::kNone && Microseconds(MonotonicNanoseconds()) >= heeds_at.load(std::memory_order_relaxed)))
+    Tend(entry, traffic);
+}
+
+void Egress::Tend(const PeerEntry& entry, Traffic traffic) {
+  Peer& peer = *entry.peer;
+  Line& line = peer.line;
+  Gauge& gauge = line.gauge;
+  Shaper& shaper = line.shaper;
+  const size_t headers = HeadersTo(peer);
+  std::lock_guard<std::mutex> guard(line.mutex);
+  const uint64_t now_ns = MonotonicNanoseconds();
+  const int64_t now = Microseconds(now_ns);
+  gauge.Notice(now, traffic);
+  const std::optional<Pace> pace = gauge.Allow(now, SentTo(peer), headers, shaper.flows());
+  if (pace) line.held_until.store(Gauge::kNever, std::memory_order_release);
+  if (line.holds()) {
+    Pace draining = shaper.pace();
+    draining.rate *= kDrainGain;
+    shaper.SetPace(pace.value_or(draining));
+    packer_.Start(entry.most_text);
+    while (const auto packet = shaper.Pop(now_ns)) Append(entry, *packet, 0);
+    Flush(entry);
+    Add(peer.totals.dropped_line, shaper.TakeDropped());
+    if (!pace && shaper.empty()) line.held_until.store(now + kInOrderUs, std::memory_order_release);
+  }
+  if (gauge.ProbeIsDue(now)) {
+    const std::optional<bool> slack = pace ? std::optional(shaper.TakeSlack()) : std::nullopt;
+    const uint64_t ticket = gauge.Probe(Microseconds(MonotonicNanoseconds()), SentTo(peer), headers, slack);
+    SendSignal(entry, {kProbe | kReceipt, kOverhead + kTicketLength, ticket});
+  }
+  int64_t due_at = gauge.DueAt(now);
+  if (!shaper.empty()) due_at = std::min(due_at, now + (pace ? Microseconds(shaper.Wait()) + 1 : 1000));
+  line.heeds_sparse_at.store(gauge.HeedsAt(Traffic::kSparse), std::memory_order_relaxed);
+  line.heeds_bulk_at.store(gauge.HeedsAt(Traffic::kBulk), std::memory_order_relaxed);
+  const int64_t before = line.due_at.exchange(due_at);
+  if (due_at < before && (line.keeper != number_ || before == Gauge::kNever)) slots_[line.keeper].Wake();
 }
 
 void Egress::SendSignal(const PeerEntry& entry, const Signal& signal) {
   const bool ticketed = signal.size >= kOverhead + kTicketLength;
-  if (!entry.send || (ticketed && !entry.peer->answers_probes.load(std::memory_order_relaxed))) return;
+  const auto& understands = (signal.flag & kReceipt) != 0 ? entry.peer->gives_receipts : entry.peer->answers_probes;
+  if (!entry.send || (ticketed && !understands.load(std::memory_order_relaxed))) return;
   packer_.Start(entry.most_text);
   uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);
-  if (ticketed) Store64(text, signal.ticket);
-  Flush(entry, signal.flag, signal.to_configured);
+  if (signal.flag != (kAnswer | kReceipt)) {
+    if (ticketed) Store64(text, signal.ticket);
+    return Flush(entry, signal.flag, signal.to_configured);
+  }
+  const int64_t held = Microseconds(MonotonicNanoseconds()) - signal.arrived_at;
+  WriteReceipt({signal.ticket, signal.received, static_cast<uint32_t>(signal.arrived_at), static_cast<uint32_t>(held)}, text);
+  // The peer's backlog of our packets is no part of the round trip.
+  Flush(entry, signal.flag | kOvertakes);
 }
 
 void Egress::Flush(const PeerEntry& entry, uint8_t flags, bool to_configured) {
@@ -227,7 +345,7 @@ void Egress::Flush(const PeerEntry& entry, uint8_t flags, bool to_configured) {
   const bool aegis = aegis_ && key->aegis[number_].ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
   const Aead aead = aegis ? Aead::kAegis128L : key->aead;
   Cipher& cipher = aegis ? key->aegis[number_] : key->ciphers[number_];
-  flags |= aegis_ ? kCanAnswer | kCanAegis : kCanAnswer;
+  flags |= kCanAnswer | kGivesReceipts | (aegis_ ? kCanAegis : 0);
   bool sealed = true;
   for (const Packer::Datagram& datagram : datagrams) {
     uint8_t* at = packer_.at(datagram.offset);

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "../byte_order.h"
+#include "clock.h"
 #include "loop.h"
 
 namespace arctic::tunnel {
@@ -163,6 +164,7 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
     if (newest) {
       entry.peer->opens_aegis.store((header.flags & kCanAegis) != 0, std::memory_order_relaxed);
       entry.peer->answers_probes.store((header.flags & kCanAnswer) != 0, std::memory_order_relaxed);
+      entry.peer->gives_receipts.store((header.flags & kGivesReceipts) != 0, std::memory_order_relaxed);
       entry.peer->Follow(arrival.path, socket_);
     }
     if ((header.flags & (kProbe | kAnswer)) != 0) return OnSignal(*entry.peer, header.flags, bytes + kHeaderLength, text);
@@ -178,6 +180,7 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
 }
 
 void Ingress::OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length) {
+  if ((flags & kReceipt) != 0) return OnLineSignal(peer, flags, text, length);
   const uint64_t ticket = length < kTicketLength ? 0 : Load64(text);
   if ((flags & kProbe) != 0) {
     peer.Queue({kAnswer, kOverhead + kTicketLength, ticket});
@@ -186,6 +189,22 @@ void Ingress::OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t le
   }
   Add(peer.answers, 1);
   if (ticket > peer.answered.load(std::memory_order_relaxed)) peer.answered.store(ticket, std::memory_order_relaxed);
+}
+
+void Ingress::OnLineSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length) {
+  Receipt receipt;
+  if ((flags & kProbe) != 0 && length >= kTicketLength) {
+    const Count received{peer.totals.received_datagrams.load(std::memory_order_relaxed),
+                         peer.totals.received_wire_bytes.load(std::memory_order_relaxed)};
+    const int64_t now = Microseconds(MonotonicNanoseconds());
+    peer.Queue({kAnswer | kReceipt, kOverhead + kReceiptLength, Load64(text), false, received, now});
+    egress_->Wake();
+  } else if (ReadReceipt(text, length, &receipt)) {
+    std::lock_guard<std::mutex> guard(peer.line.mutex);
+    peer.line.gauge.OnReceipt(Microseconds(MonotonicNanoseconds()), receipt);
+  } else {
+    Add(peer.totals.malformed, 1);
+  }
 }
 
 bool Ingress::MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) {

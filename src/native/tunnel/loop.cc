@@ -56,7 +56,7 @@ void EachCounter(const Peer& peer, const F& each) {
   const Totals& t = peer.totals;
   for (const auto* counter :
        {&t.sent_packets, &t.sent_bytes, &t.sent_datagrams, &t.sent_wire_bytes, &t.dropped_unready, &t.dropped_socket,
-        &t.dropped_limit, &t.received_packets, &t.received_bytes, &t.received_datagrams, &t.received_wire_bytes})
+        &t.dropped_limit, &t.dropped_line, &t.received_packets, &t.received_bytes, &t.received_datagrams, &t.received_wire_bytes})
     each(Get(*counter));
   each(Get(t.lost));
   for (const auto* counter : {&t.replayed, &t.forged, &t.malformed, &t.refused, &t.congested, &t.undelivered, &t.too_big,
@@ -218,13 +218,13 @@ int PrepareSocket(int fd) {
   return failed;
 }
 
-int Loop::Start(int socket, bool aegis, size_t threads) {
+int Loop::Start(int socket, bool aegis, size_t threads, std::shared_ptr<line::Atlas> atlas) {
   const int prepared = PrepareSocket(socket);
   if (prepared < 0) return prepared;
   socket_ = fcntl(socket, F_DUPFD_CLOEXEC, 3);
   if (socket_ < 0) return -errno;
   const bool usable = aegis && HasAegis();
-  builder_ = TableBuilder(threads);
+  builder_ = TableBuilder(threads, std::move(atlas));
   for (size_t i = 0; i < threads; ++i) {
     egress_slots_.emplace_back();
     egress_.emplace_back(socket_, usable, i, &egress_slots_);

@@ -75,14 +75,22 @@ class Egress {
   void Visit(const PeerEntry& entry, size_t budget);
   // Reads until nothing is there or `budget` is used up; what may overtake is sent at once. False when nothing more was there.
   bool Fill(const PeerEntry& entry, size_t* budget);
-  void Frame(const PeerEntry& entry, uint8_t* frame, size_t length, uint8_t flags);
+  void Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label label, uint8_t flags);
   // Stops reading a device that is gone.
   void Abandon(const PeerEntry& entry);
   // Room for a packet in the next datagrams; null, and counted as dropped, when it fits none.
   uint8_t* Append(const PeerEntry& entry, size_t length, bool needs_csum, uint8_t tos, uint8_t flags);
-  void Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments);
-  // Sends the packets that this thread's limits allow now. Answers the milliseconds until the next one, or -1.
+  void Append(const PeerEntry& entry, const Shaper::Queued& packet, uint8_t flags);
+  void Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments, Label label);
+  // Gives a packet to the line's shaper while that holds, and to the next datagrams otherwise.
+  void Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t flags);
+  // Sends the packets that this thread's limits and lines allow now. Answers the milliseconds until the next one, or -1.
   int Shape();
+  // Flushes, and tends the line if the packets since the last call matter to it.
+  void EndBatch(const PeerEntry& entry, uint8_t flags = 0);
+  // Follows the line's allowance, and sends the packets and the probe that are due.
+  void Tend(const PeerEntry& entry, Traffic traffic);
+  void FindKeptLines();
   void SendSignal(const PeerEntry& entry, const Signal& signal);
   void Flush(const PeerEntry& entry, uint8_t flags = 0, bool to_configured = false);
   void SendRuns(Peer& peer, const UdpPath& path);
@@ -96,12 +104,17 @@ class Egress {
   std::shared_ptr<const Table> table_;
   // The limits that this thread sends for.
   std::vector<std::pair<const PeerEntry*, Limit*>> limited_;
+  // The peers whose lines this thread wakes for.
+  std::vector<const PeerEntry*> kept_;
   FrameQueue waiting_;
   ShortSleeps sleeps_;
   Flows flows_;
   Packer packer_;
   // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
   size_t packets_ = 0, bytes_ = 0;
+  // Since the last EndBatch: the heaviest traffic, and whether the line's shaper has taken a packet.
+  Traffic traffic_ = Traffic::kNone;
+  bool held_ = false;
 };
 
 class Ingress : private Receiver {
@@ -131,6 +144,7 @@ class Ingress : private Receiver {
   size_t Datagrams(size_t slot, bool overtaking);
   void Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival);
   void OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length);
+  void OnLineSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length);
   // Whether it is a datagram of ours under a receiver index we gave; counted when not.
   bool Known(const uint8_t* bytes, size_t length, DatagramHeader* header);
   // Whether it is worth a look at its tag: known, and no replay. Counted when not.
@@ -160,13 +174,14 @@ class Ingress : private Receiver {
 class Loop {
  public:
   // 0 or -errno. `aegis`: offer AEGIS-128L where the processor has it, and take it up. `threads`: egress threads, from 1.
-  int Start(int socket, bool aegis, size_t threads);
+  int Start(int socket, bool aegis, size_t threads, std::shared_ptr<line::Atlas> atlas);
   void Stop();
   ~Loop() { Stop(); }
 
   int Apply(const uint8_t* bytes, size_t length);
   bool SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) { return builder_.SetPolicy(id, bytes, length); }
   void DropPolicy(uint32_t id) { builder_.DropPolicy(id); }
+  void Name(uint32_t peer, std::string name) { builder_.Name(peer, std::move(name)); }
   // Sends a probe (see Signal). False when the peer is not known.
   bool Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configured);
   // Counters of the socket, and of the peers whose counters are others than at the last call or that came with a snapshot since, in the layout

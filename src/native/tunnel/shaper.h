@@ -1,77 +1,96 @@
-// Holds a service's packets back to its bandwidth: a token bucket that may go into debt by one packet, and a bounded queue.
+// Holds packets back to a rate: a service's bandwidth limit, or the tunnel's part of a line. It has no socket and no clock.
+//
+// Flows share the rate by self-clocked fair queueing. A packet's turn is the number of bytes that its flow will have sent with
+// it, counted from the turn being served. So a flow without a backlog goes first, and the last turn belongs to the longest
+// backlog. A backlog that stands loses packets as in CoDel (RFC 8289), which slows its sender down.
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <map>
+#include <optional>
+#include <unordered_map>
+#include <utility>
 #include <vector>
 
+#include "flows.h"
+
 namespace arctic::tunnel {
+
+struct Pace {
+  // Bytes a second, above 0. The size of the queue follows `usual`, so that a short dip of `rate` drops nothing.
+  double rate = 1, usual = 1;
+  // The flows' round trip, if it is known. A sender needs that long to react to a drop.
+  uint64_t rtt_ns = 0;
+  // Bytes that each packet costs beyond its length.
+  size_t overhead = 0;
+  // The rate may be low only for a moment, so a standing backlog is no reason to slow its sender down.
+  bool lenient = false;
+};
 
 class Shaper {
  public:
   struct Queued {
     std::vector<uint8_t> bytes;
-    bool needs_csum;
-    uint8_t tos;
+    bool needs_csum = false;
+    uint8_t tos = 0;
+    Label label;
   };
+  // The flows that have to wait. Packets of the others leave at once, and are charged to the rate.
+  enum class Holds { kAll, kBulk };
 
-  // Bits per second; at least 1.
-  void SetRate(uint64_t bits_per_second) { bytes_per_second_ = static_cast<double>(bits_per_second) / 8; }
+  explicit Shaper(Holds holds) : holds_(holds) {}
 
-  // False when the queue is full.
-  bool Push(Queued&& packet, uint64_t now_ns) {
-    if (queue_.empty()) Refill(now_ns, kIdleCredit);
-    if (!queue_.empty() && queued_ + packet.bytes.size() > Limit()) return false;
-    queued_ += packet.bytes.size();
-    queue_.push_back(std::move(packet));
-    return true;
-  }
+  void SetPace(const Pace& pace) { pace_ = pace; }
+  const Pace& pace() const { return pace_; }
 
-  // The packet that may leave now, or null. Pop takes it.
-  const Queued* Front(uint64_t now_ns) {
-    if (queue_.empty()) return nullptr;
-    Refill(now_ns, kLateCredit);
-    return tokens_ > 0 ? &queue_.front() : nullptr;
-  }
+  // A full queue drops the end of its longest backlog, which may be this packet.
+  void Push(Queued&& packet, uint64_t now_ns);
+  // The next packet, if it may leave now.
+  std::optional<Queued> Pop(uint64_t now_ns);
+  // Nanoseconds from the last Pop until the next packet may leave.
+  uint64_t Wait() const;
 
-  void Pop() {
-    const size_t size = queue_.front().bytes.size();
-    tokens_ -= static_cast<double>(size);
-    queued_ -= size;
-    queue_.pop_front();
-  }
-
-  bool empty() const { return queue_.empty(); }
-
-  // Nanoseconds until the next packet may leave.
-  uint64_t Wait() const {
-    return tokens_ > 0 ? 0 : static_cast<uint64_t>((1 - tokens_) / bytes_per_second_ * 1e9);
-  }
+  bool empty() const { return turns_.empty() && passing_.empty(); }
+  // Flows with a backlog.
+  size_t flows() const { return backlogs_.size(); }
+  // Packets dropped since the last call.
+  size_t TakeDropped() { return std::exchange(dropped_, 0); }
+  // Whether a part of the rate has gone unused since the last call.
+  bool TakeSlack() { return std::exchange(slack_, false); }
 
  private:
-  // What 60 ms carry, and never so little that a TCP flow inside cannot fill the rate.
-  size_t Limit() const {
-    const double wanted = bytes_per_second_ * 0.06;
-    return wanted > kLeastQueue ? static_cast<size_t>(wanted) : kLeastQueue;
-  }
-  void Refill(uint64_t now_ns, double credit) {
-    if (last_ns_ != 0) tokens_ += static_cast<double>(now_ns - last_ns_) * bytes_per_second_ / 1e9;
-    last_ns_ = now_ns;
-    const double most = bytes_per_second_ * credit > kLeastBurst ? bytes_per_second_ * credit : kLeastBurst;
-    if (tokens_ > most) tokens_ = most;
-  }
+  struct Waiting {
+    Queued packet;
+    uint64_t since_ns;
+  };
+  struct Backlog {
+    uint64_t last_turn = 0;
+    size_t packets = 0;
+    // CoDel's next drop, 0 while the backlog is short; and its drops since then.
+    uint64_t drop_at_ns = 0;
+    uint32_t drops = 0;
+  };
+  using Turns = std::multimap<uint64_t, Waiting>;
 
-  // Seconds of the rate that may be made up for: after nothing was sent, and while packets waited for a thread that came late.
-  static constexpr double kIdleCredit = 0.005;
-  static constexpr double kLateCredit = 0.05;
-  static constexpr size_t kLeastQueue = 24 * 1500;
-  static constexpr double kLeastBurst = 3000;
+  void Pass(Queued&& packet);
+  Queued Remove(Turns::iterator turn);
+  bool MustDrop(const Waiting& waiting, uint64_t now_ns);
+  void Refill(uint64_t now_ns);
+  size_t Room() const;
+  double Cost(const Queued& packet) const { return static_cast<double>(packet.bytes.size() + pace_.overhead); }
 
-  double bytes_per_second_ = 1;
-  double tokens_ = 0;
-  uint64_t last_ns_ = 0;
-  size_t queued_ = 0;
-  std::deque<Queued> queue_;
+  const Holds holds_;
+  Pace pace_;
+  // `tokens_` may go into debt by one packet. Passing packets are charged up to `chargeable_`.
+  double tokens_ = 0, chargeable_ = 0;
+  uint64_t refilled_ns_ = 0;
+  Turns turns_;
+  uint64_t served_turn_ = 0;
+  std::unordered_map<uint32_t, Backlog> backlogs_;
+  std::deque<Queued> passing_;
+  size_t waiting_bytes_ = 0, passing_bytes_ = 0, dropped_ = 0;
+  bool slack_ = false;
 };
 
 }  // namespace arctic::tunnel

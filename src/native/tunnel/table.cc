@@ -56,6 +56,11 @@ bool TableBuilder::SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) {
   return true;
 }
 
+std::shared_ptr<Peer> TableBuilder::MakePeer(uint32_t id) const {
+  const auto name = names_.find(id);
+  return std::make_shared<Peer>(id, name == names_.end() ? std::make_shared<line::Ledger>() : atlas_->Of(name->second), threads_);
+}
+
 int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<const Table>* table) {
   Reader in(bytes, length);
   auto made = std::make_shared<Table>();
@@ -81,7 +86,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     Known now;
     const auto found = known_.find(id);
     const Known* before = found == known_.end() ? nullptr : &found->second;
-    now.peer = before ? before->peer : std::make_shared<Peer>(id);
+    now.peer = before ? before->peer : MakePeer(id);
     if (fd >= 0) {
       if (before && before->tun && before->tun_token == tun_token) {
         now.tun = before->tun;
@@ -158,6 +163,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
   for (const auto& [peer, endpoint] : endpoints) peer->Configure(endpoint);
   for (const auto& [limit, rate] : rates) limit->bits_per_second.store(rate, std::memory_order_relaxed);
   known_ = std::move(known);
+  for (const PeerEntry& entry : made->peers) names_.erase(entry.peer->id);
   *table = std::move(made);
   return 0;
 }

@@ -9,12 +9,14 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "../udp_path.h"
 #include "aead.h"
+#include "gauge.h"
 #include "policy.h"
 #include "replay.h"
 #include "send_counter.h"
@@ -77,8 +79,8 @@ inline void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_
 
 struct Totals {
   std::atomic<uint64_t> sent_packets{0}, sent_bytes{0}, sent_datagrams{0}, sent_wire_bytes{0};
-  // Read from the TUN device and not sent: no key or endpoint, the socket refused, the shaper's queue was full.
-  std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0};
+  // Read from the TUN device and not sent: no key or endpoint, the socket refused, the queue of a limit or of the line was too long.
+  std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0}, dropped_line{0};
   // Egress, delivery and ingress threads each write their own cache line.
   alignas(64) std::atomic<uint64_t> received_packets{0};
   std::atomic<uint64_t> received_bytes{0};
@@ -92,22 +94,43 @@ struct Totals {
 
 // A datagram without records that waits for the first egress thread.
 struct Signal {
-  // kProbe or kAnswer.
+  // kProbe or kAnswer, alone or with kReceipt.
   uint8_t flag = 0;
   // Of the whole datagram. One that is too short for the ticket is sent empty.
   uint16_t size = 0;
   uint64_t ticket = 0;
   // To the configured endpoint instead of the one that the peer was last heard from.
   bool to_configured = false;
+  // For a receipt: the counts and the time at the probe's arrival.
+  Count received{};
+  int64_t arrived_at = 0;
+};
+
+// The tunnel's part of the line to a peer. Any egress thread fills the shaper and sends from it. A thread sends under the lock,
+// which keeps the order. Times are microseconds.
+struct Line {
+  Line(std::shared_ptr<line::Ledger> ledger, size_t keeper) : keeper(keeper), gauge(std::move(ledger)) {}
+  bool holds() const { return held_until.load(std::memory_order_acquire) == Gauge::kNever; }
+
+  // The thread that wakes at `due_at`.
+  const size_t keeper;
+  // These are written under the lock. They spare the lock to traffic that is not held back.
+  std::atomic<int64_t> due_at{Gauge::kNever}, heeds_sparse_at{0}, heeds_bulk_at{0};
+  // kNever while all packets pass the shaper. Afterwards no packet may overtake until the last of those has surely arrived.
+  std::atomic<int64_t> held_until{0};
+  std::mutex mutex;
+  Gauge gauge;
+  Shaper shaper{Shaper::Holds::kBulk};
 };
 
 class Peer {
  public:
-  explicit Peer(uint32_t id) : id(id) {}
+  Peer(uint32_t id, std::shared_ptr<line::Ledger> ledger, size_t threads) : id(id), line(std::move(ledger), id % threads) {}
   const uint32_t id;
+  Line line;
   Totals totals;
   // As its newest datagram says.
-  std::atomic<bool> opens_aegis{false}, answers_probes{false};
+  std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false};
   // How many probes it has answered, and their highest ticket.
   std::atomic<uint64_t> answers{0}, answered{0};
 
@@ -156,7 +179,7 @@ struct Limit {
   // Outside the lock, so that the main thread never waits for a send.
   std::atomic<uint64_t> bits_per_second{1};
   std::mutex mutex;
-  Shaper shaper;
+  Shaper shaper{Shaper::Holds::kAll};
 };
 // By service.
 using Limits = std::unordered_map<uint32_t, std::shared_ptr<Limit>>;
@@ -193,13 +216,16 @@ struct Table {
 //   u32 limits; each u32 service, u64 bits per second
 class TableBuilder {
  public:
-  explicit TableBuilder(size_t threads = 1) : threads_(threads) {}
+  explicit TableBuilder(size_t threads = 1, std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>())
+      : threads_(threads), atlas_(std::move(atlas)) {}
 
   // 0 or -errno: -EINVAL for bytes that are no snapshot or change a key that is in use; then nothing has changed.
   int Build(const uint8_t* bytes, size_t length, std::shared_ptr<const Table>* table);
   // False when the bytes are not a policy.
   bool SetPolicy(uint32_t id, const uint8_t* bytes, size_t length);
   void DropPolicy(uint32_t id) { policies_.erase(id); }
+  // The atlas's name of a peer that a later snapshot brings. A peer without a name shares its line with no other sender.
+  void Name(uint32_t id, std::string name) { names_[id] = std::move(name); }
 
   struct Known {
     std::shared_ptr<Peer> peer;
@@ -215,7 +241,11 @@ class TableBuilder {
   std::unordered_map<uint32_t, Known>& known() { return known_; }
 
  private:
+  std::shared_ptr<Peer> MakePeer(uint32_t id) const;
+
   size_t threads_;
+  std::shared_ptr<line::Atlas> atlas_;
+  std::unordered_map<uint32_t, std::string> names_;
   std::unordered_map<uint32_t, Known> known_;
   std::unordered_map<uint32_t, std::shared_ptr<const Policy>> policies_;
 };

@@ -16,7 +16,10 @@ const FLAGS = [
 const LIBRARIES = ['-l:libcrypto.so.3', '-lpthread'];
 
 /** All but the threads and their sockets. */
-export const CORE = ['aead', 'aegis128l', 'datagram', 'packet', 'policy', 'table'];
+export const CORE = [
+  ...['aead', 'aegis128l', 'datagram', 'gauge', 'packet', 'policy', 'shaper', 'table'],
+  ...['../line/ledger', '../line/model'],
+];
 export const WHOLE = [...CORE, 'loop', 'egress', 'ingress', 'delivery'];
 
 export const CORPUS = join(HERE, 'corpus');

@@ -15,6 +15,7 @@
 #include "../../../src/native/tunnel/policy.h"
 #include "../../../src/native/tunnel/replay.h"
 #include "../../../src/native/tunnel/table.h"
+#include "pacing.h"
 
 using namespace arctic::tunnel;
 
@@ -22,12 +23,6 @@ namespace {
 
 std::mt19937_64 randomness;
 uint64_t Pick(uint64_t below) { return below == 0 ? 0 : randomness() % below; }
-
-void Require(bool holds, const char* what) {
-  if (holds) return;
-  fprintf(stderr, "violated: %s\n", what);
-  abort();
-}
 
 // Every frame must be whole and sound, whatever the datagram was.
 class Checker : public Receiver {
@@ -413,17 +408,47 @@ void Overtaking() {
   Packet call, bulk;
   Require(ParsePacket(small, sizeof small, &call) && ParsePacket(large, sizeof large, &bulk), "packets");
   constexpr uint64_t kMs = 1'000'000;
+  const auto may_overtake = [&flows](const Packet& packet, const uint8_t* bytes, size_t length, uint64_t at) {
+    return flows.MayOvertake(flows.Note(1, packet, bytes, length, at), at);
+  };
   uint64_t now = 1'000 * kMs;
   bool overtakes = true;
   for (int i = 0; i < 1000; ++i, now += kMs / 10) {
-    const bool next = flows.MayOvertake(1, bulk, large, sizeof large, now);
+    const bool next = may_overtake(bulk, large, sizeof large, now);
     Require(overtakes || !next, "a flow that is large stays large");
     overtakes = next;
-    if (i % 10 == 0) Require(flows.MayOvertake(1, call, small, sizeof small, now), "a call is not held up");
+    if (i % 10 == 0) Require(may_overtake(call, small, sizeof small, now), "a call is not held up");
   }
   Require(!overtakes, "112 Mbit/s are much");
-  Require(!flows.MayOvertake(1, bulk, large, sizeof large, now + 10 * kMs), "what it sent may be under way");
-  Require(flows.MayOvertake(1, bulk, large, sizeof large, now + 200 * kMs), "it is small again");
+  Require(!may_overtake(bulk, large, sizeof large, now + 10 * kMs), "what it sent may be under way");
+  Require(may_overtake(bulk, large, sizeof large, now + 200 * kMs), "it is small again");
+}
+
+// Bulk flows are held back beside a short queue, and left alone beside a queue that grows whatever they send.
+void Contesting() {
+  int64_t now = 1'000'000'000;
+  Gauge gauge(SlowLine(now)->Of("peer"));
+  Count sent;
+  std::deque<std::pair<int64_t, Receipt>> coming;
+  int64_t rtt = 30'000;
+  const auto holds_after = [&](int64_t us, int64_t growth) {
+    bool holds = false;
+    for (const int64_t end = now + us; now < end; now += 1'000, rtt += growth) {
+      for (; !coming.empty() && coming.front().first <= now; coming.pop_front()) gauge.OnReceipt(now, coming.front().second);
+      sent = {sent.datagrams + 2, sent.bytes + 2'400};
+      gauge.Notice(now, Traffic::kBulk);
+      holds = gauge.Allow(now, sent, 28, 1).has_value();
+      if (!gauge.ProbeIsDue(now)) continue;
+      const auto arrived = static_cast<uint32_t>(now + rtt - 15'000);
+      coming.emplace_back(now + rtt, Receipt{gauge.Probe(now, sent, 28, false), sent, arrived, 0});
+    }
+    return holds;
+  };
+  holds_after(100'000, 0);
+  Require(holds_after(400'000, 40), "a short queue is held");
+  Require(!holds_after(2'000'000, 50), "a queue of others is not answered by holding back");
+  rtt = 30'000;
+  Require(holds_after(500'000, 0), "holding resumes when that queue is gone");
 }
 
 }  // namespace
@@ -434,6 +459,7 @@ int main(int argc, char** argv) {
   Aeads();
   Replays();
   Overtaking();
+  Contesting();
   LongRuns();
   for (int i = 0; i < 20; ++i) {
     const std::vector<uint8_t> text = PackSome(nullptr);

@@ -5,7 +5,8 @@
 //   5  counters of datagrams, each as its distance from the highest so far
 //   6  a packet of a peer, held against a policy
 //   7  lengths and marks of packets that leave together
-//   8  a rate, then lengths of packets that are held to it, and when they come
+//   8  a rate, then lengths and flows of packets that are held to it, and when they come
+//   9  traffic to a peer, and its receipts    10  a packet beside a call
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +17,7 @@
 #include "../../../src/native/tunnel/datagram.h"
 #include "../../../src/native/tunnel/policy.h"
 #include "../../../src/native/tunnel/table.h"
+#include "pacing.h"
 #include "states.h"
 
 using namespace arctic::tunnel;
@@ -266,6 +268,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 6: Arriving(bytes, length); break;
     case 7: Packing(bytes, length); break;
     case 8: Shaping(bytes, length); break;
+    case 9: Gauging(bytes, length); break;
+    case 10: Labelling(bytes, length); break;
     default: break;
   }
   free(bytes);

@@ -13,7 +13,6 @@
 #include "../../../src/native/tunnel/datagram.h"
 #include "../../../src/native/tunnel/flows.h"
 #include "../../../src/native/tunnel/replay.h"
-#include "../../../src/native/tunnel/shaper.h"
 #include "../../../src/native/tunnel/table.h"
 
 namespace arctic::tunnel {
@@ -31,7 +30,7 @@ inline void Waiting(const uint8_t* bytes, size_t length) {
   std::deque<std::pair<size_t, uint8_t>> wanted;
   const auto take = [&] {
     const auto [frame, mark] = wanted.front();
-    Require(queue.front_length() == frame, "length");
+    Require(queue.front_length() == frame && queue.front_label().flow == mark, "length and label");
     Require(queue.front()[0] == mark && queue.front()[frame - 1] == mark, "bytes");
     queue.Pop();
     wanted.pop_front();
@@ -44,7 +43,7 @@ inline void Waiting(const uint8_t* bytes, size_t length) {
       // What is read may be as long as the room, whatever is kept of it.
       room[FrameQueue::kRoom - 1] = mark;
       room[0] = room[frame - 1] = mark;
-      queue.Push(frame);
+      queue.Push(frame, {mark, false});
       wanted.emplace_back(frame, mark);
     } else {
       Require(!wanted.empty(), "an empty queue has room");
@@ -109,51 +108,6 @@ inline void Packing(const uint8_t* bytes, size_t length) {
     Require(datagram.text <= kMost || packets == 1, "only what is too long by itself is too long");
   }
   Require(wanted.empty(), "every packet is in a datagram");
-}
-
-// Packets wait for their turn and are refused only when as many wait as the rate carries in 60 ms; none is held for longer than
-// the rate asks, and no more leave than it allows.
-inline void Shaping(const uint8_t* bytes, size_t length) {
-  if (length < 2) return;
-  const uint64_t rate = 1 + (uint64_t{bytes[0]} << 8 | bytes[1]) * 20'000;
-  const double per_ns = static_cast<double>(rate) / 8e9;
-  const size_t limit = std::max<size_t>(24 * 1500, static_cast<size_t>(per_ns * 60e6));
-  Shaper shaper;
-  shaper.SetRate(rate);
-  std::deque<size_t> wanted;
-  const uint64_t start = 1'000'000'000;
-  uint64_t now = start;
-  size_t waiting = 0, gone = 0, largest = 0;
-  const auto leave = [&] {
-    while (const Shaper::Queued* packet = shaper.Front(now)) {
-      Require(!wanted.empty() && packet->bytes.size() == wanted.front(), "in their order");
-      gone += wanted.front();
-      waiting -= wanted.front();
-      wanted.pop_front();
-      shaper.Pop();
-    }
-    const double allowed = std::max(3000.0, per_ns * 50e6) + per_ns * static_cast<double>(now - start);
-    Require(static_cast<double>(gone) <= allowed + static_cast<double>(largest) + 1, "no more than the rate allows");
-  };
-  for (size_t i = 2; i + 3 <= length; i += 3) {
-    const size_t packet = 1 + (size_t{bytes[i]} << 8 | bytes[i + 1]) % 9000;
-    now += bytes[i + 2] * uint64_t{50'000};
-    const bool room = waiting == 0 || waiting + packet <= limit;
-    Require(shaper.Push({std::vector<uint8_t>(packet), false, 0}, now) == room, "a packet waits while there is room");
-    if (room) {
-      wanted.push_back(packet);
-      waiting += packet;
-      largest = std::max(largest, packet);
-    }
-    leave();
-  }
-  while (!wanted.empty()) {
-    const size_t before = gone;
-    now += shaper.Wait() + 1'000;
-    leave();
-    Require(gone > before, "a packet leaves when it may");
-  }
-  Require(shaper.empty(), "nothing is left");
 }
 
 }  // namespace arctic::tunnel

@@ -1,4 +1,5 @@
 // All threads of two tunnels under traffic while their tables change, for ThreadSanitizer. Sockets stand in for the TUN devices.
+// One direction is delayed, so that the path is not local and bulk flows are held back.
 //   threads <seconds> <threads for each direction>
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -12,17 +13,13 @@
 #include <thread>
 #include <vector>
 
+#include "../../../src/native/tunnel/clock.h"
 #include "../../../src/native/tunnel/loop.h"
+#include "pacing.h"
 
 using namespace arctic::tunnel;
 
 namespace {
-
-void Require(bool holds, const char* what) {
-  if (holds) return;
-  fprintf(stderr, "violated: %s\n", what);
-  abort();
-}
 
 void Put(std::vector<uint8_t>* to, uint64_t value, int bytes) {
   for (int i = 0; i < bytes; ++i) to->push_back(static_cast<uint8_t>(value >> (8 * i)));
@@ -89,18 +86,43 @@ int Bind(uint16_t* port) {
 }
 
 std::vector<uint8_t> Frame(uint32_t sequence) {
-  std::vector<uint8_t> frame(10 + 28 + 100);
+  // Every eighth packet is of one of two bulk flows.
+  const bool bulk = sequence % 8 == 0;
+  std::vector<uint8_t> frame(10 + 28 + (bulk ? 1400 : 100));
   uint8_t* p = frame.data() + 10;
   const size_t length = frame.size() - 10;
   p[0] = 0x45;
   Write16(p + 2, length);
   p[8] = 64, p[9] = kUdp, p[12] = 10, p[15] = 1, p[16] = 10, p[19] = 2;
   WriteIpv4Checksum(p, 20);
-  Write16(p + 20, sequence % 64), Write16(p + 22, 2), Write16(p + 24, length - 20);
+  Write16(p + 20, sequence % (bulk ? 16 : 64)), Write16(p + 22, 2), Write16(p + 24, length - 20);
   Write32(p + 28, sequence);
   frame[0] = kVnetNeedsCsum;
   frame[6] = 20, frame[8] = 6;
   return frame;
+}
+
+// Passes datagrams between two ports of this host, those from the first 3 ms late.
+void Delay(int fd, const uint16_t ports[2], const std::atomic<bool>& done) {
+  std::deque<std::pair<uint64_t, std::vector<uint8_t>>> late;
+  sockaddr_in6 address{};
+  const auto send_to = [&](uint16_t port, const std::vector<uint8_t>& bytes) {
+    address.sin6_port = htons(port);
+    sendto(fd, bytes.data(), bytes.size(), 0, reinterpret_cast<sockaddr*>(&address), sizeof address);
+  };
+  uint8_t room[2000];
+  while (!done) {
+    socklen_t length = sizeof address;
+    const ssize_t got = recvfrom(fd, room, sizeof room, 0, reinterpret_cast<sockaddr*>(&address), &length);
+    if (got < 0) {
+      usleep(500);
+    } else if (ntohs(address.sin6_port) == ports[0]) {
+      late.emplace_back(MonotonicNanoseconds() + 3'000'000, std::vector<uint8_t>(room, room + got));
+    } else {
+      send_to(ports[0], {room, room + got});
+    }
+    for (; !late.empty() && late.front().first <= MonotonicNanoseconds(); late.pop_front()) send_to(ports[1], late.front().second);
+  }
 }
 
 // One thread stalls with counters in hand while three others send as fast as they can.
@@ -140,6 +162,8 @@ int main(int argc, char** argv) {
   const int sockets[2] = {Bind(&ports[0]), Bind(&ports[1])};
   // The tunnel's descriptors of each device, and the kernel's side of them.
   std::vector<int> tuns[2], kernel[2];
+  const int64_t start = Microseconds(MonotonicNanoseconds());
+  const std::shared_ptr<arctic::line::Atlas> atlases[2] = {SlowLine(start), SlowLine(start)};
   Loop loops[2];
   const std::vector<uint8_t> policy = OpenPolicy();
   for (int i = 0; i < 2; ++i) {
@@ -149,8 +173,9 @@ int main(int argc, char** argv) {
       tuns[i].push_back(pair[0]);
       kernel[i].push_back(pair[1]);
     }
-    Require(loops[i].Start(sockets[i], true, count) == 0, "start");
+    Require(loops[i].Start(sockets[i], true, count, atlases[i]) == 0, "start");
     Require(loops[i].SetPolicy(1, policy.data(), policy.size()), "policy");
+    loops[i].Name(1, "peer");
   }
   std::atomic<bool> done{false};
   std::atomic<uint64_t> sent{0}, received{0};
@@ -167,12 +192,15 @@ int main(int argc, char** argv) {
       }
     });
   }
+  uint16_t between = 0;
+  const int delayer = Bind(&between);
+  threads.emplace_back([&] { Delay(delayer, ports, done); });
   const time_t end = time(nullptr) + seconds;
   std::vector<uint8_t> totals(1 << 16);
   for (uint32_t epoch = 0; time(nullptr) < end; ++epoch) {
     for (int i = 0; i < 2; ++i) {
       const auto snapshot =
-          Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], ports[1 - i], static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
+          Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], between, static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
       loops[i].Probe(1, static_cast<uint16_t>(epoch * epoch * 13), epoch, epoch % 3 == 0);
       Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
@@ -184,5 +212,6 @@ int main(int argc, char** argv) {
   for (auto& thread : threads) thread.join();
   printf("sent %llu received %llu\n", static_cast<unsigned long long>(sent), static_cast<unsigned long long>(received));
   Require(received > 0, "something came through");
+  Require(atlases[0]->Of("peer")->Outgoing(start).at > start, "receipts have reached the model");
   return 0;
 }

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
+import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { programArguments } from '../../../ops/lab/program.ts';
 import type { TunnelConfig, TunnelStats } from '../../../src/engines/iptun/contract.ts';
 import { routesOf } from '../../unit/projections/route-tables.ts';
@@ -115,6 +116,8 @@ export interface LabOptions {
   readonly limitBitsPerSecond?: number;
   /** Which hosts may use AEGIS-128L; both unless told otherwise. */
   readonly aegis?: { readonly a: boolean; readonly b: boolean };
+  /** An emulated line carries the IPv4 datagrams. `delayMs` is one way. */
+  readonly line?: { readonly mbit: number; readonly delayMs: number; readonly queueMs: number };
   /** One each unless given. */
   readonly threads?: { readonly a: number; readonly b: number };
 }
@@ -128,6 +131,20 @@ export async function makeLab(t: Pick<Test, 'teardown'>, options: LabOptions = {
     { netns: a, name: 'wire0', addresses: ['10.9.0.1/24', 'fd09::1/64'] },
     { netns: b, name: 'wire0', addresses: ['10.9.0.2/24', 'fd09::2/64'] },
   );
+  if (options.line !== undefined) {
+    const { mbit, delayMs, queueMs } = options.line;
+    const line = [a.path, 'long0', b.path, 'long0', mbit, delayMs, 0, 0, queueMs, 1, 1];
+    const emulator = spawn(await compileTool('linkemulator'), line.map(String));
+    t.teardown(() => emulator.kill());
+    await once(emulator.stderr, 'data');
+    for (const [side, other] of [
+      ['a', 'b'],
+      ['b', 'a'],
+    ] as const) {
+      await spaces[side].exec('ip', 'link', 'set', 'long0', 'up');
+      await spaces[side].exec('ip', 'address', 'add', outside[side], 'peer', outside[other], 'dev', 'long0');
+    }
+  }
   const start = (side: 'a' | 'b') =>
     startHost(spaces[side], {
       rekeyAfterMs: options.rekeyAfterMs,

@@ -45,7 +45,7 @@ const tunnel = {
   sent: { packets: 5, bytes: 600, datagrams: 4 },
   received: { packets: 7, bytes: 900, datagrams: 6 },
   lost: 1,
-  dropped: { unready: 2, socket: 0, limit: 3 },
+  dropped: { unready: 2, socket: 0, limit: 3, line: 4 },
   refused: { replayed: 1, forged: 2, malformed: 3, source: 4, congested: 5, undelivered: 6 },
 };
 
