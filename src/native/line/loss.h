@@ -15,9 +15,10 @@ class Loss {
   enum class Load {
     // The sender cannot have caused a loss.
     kLight,
-    // It may have. Loss that raises no alarm counts as the line's own.
+    // The line's queue seems to have room, so only gross loss is congestion.
+    kRoomy,
     kUnknown,
-    // It runs close to a rate at which the line has dropped packets, so its loss says nothing about the line's own.
+    // A long queue stands, or the rate is near one that the line has refused. The loss says nothing about the line's own.
     kHeavy,
   };
 
@@ -25,19 +26,21 @@ class Loss {
   bool Note(const Feedback& feedback, Load load) {
     const Count seen{static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))};
     CheckForLess(seen);
-    if (load == Load::kLight && evidence_ == 0) {
-      Learn(seen);
-      return false;
-    }
-    const double usual = (own_.lost + 1) / (own_.packets + 100), raised = 1.3 * usual + 0.01;
-    // Loss that comes in bursts is less evidence.
-    const double burst = (clumped_ + 1) / (clumps_ + 1);
-    evidence_ += (seen.lost * std::log(raised / usual) - seen.packets * (raised - usual)) / burst;
+    if (seen.lost > 0 && evidence_ == 0) burst_ += (std::min(seen.lost, 6.0) - burst_) / 16;
+    const double usual = (own_.lost + 1) / (own_.packets + 100);
+    const double raised = 1.3 * usual + (load == Load::kRoomy ? 0.05 : load == Load::kHeavy ? 0.002 : 0.01);
+    // Other users of a clean line yield to each loss, so a sender that waits for many would displace them.
+    const double enough = load == Load::kHeavy ? std::min(kAlarm, 3 + 1000 * usual) : kAlarm;
+    // Loss that comes in bursts is less evidence, and one burst is never enough.
+    const double evidence = (seen.lost * std::log(raised / usual) - seen.packets * (raised - usual)) / burst_;
+    evidence_ = load == Load::kLight ? 0 : evidence_ + std::min(evidence, enough * (load == Load::kHeavy ? 0.7 : 0.35));
     suspect_.Add(seen);
-    if (evidence_ > 0 && evidence_ < kAlarm) return false;
+    if (evidence_ > 0 && evidence_ < enough) return false;
     const bool alarm = evidence_ > 0;
     if (alarm) alarming_ = suspect_;
-    if (!alarm && load != Load::kHeavy) Learn(suspect_);
+    // Leaving the alarms out would keep an estimate that is too low.
+    if (load != Load::kLight) suspect_.lost = std::min(suspect_.lost, (alarm ? 1.3 * usual : raised) * suspect_.packets);
+    if (load != Load::kHeavy) Learn(suspect_);
     suspect_ = {};
     evidence_ = 0;
     return alarm;
@@ -53,6 +56,7 @@ class Loss {
   bool suspects() const { return evidence_ > 0; }
   double alarming() const { return alarming_.share(); }
   bool known() const { return samples_ >= kKnown; }
+  bool settled() const { return samples_ >= 8 * kKnown; }
   double own() const { return std::min(own_.lost / (own_.packets + 20), kMostOwn); }
   double caused() const { return std::max(all_.share() - own(), 0.0); }
 
@@ -80,9 +84,6 @@ class Loss {
     own_.Add(seen);
     own_.Limit(20000, 300);
     samples_ += static_cast<uint64_t>(seen.packets);
-    if (seen.lost == 0) return;
-    clumped_ = clumped_ * 0.95 + std::min(seen.lost, 4.0);
-    clumps_ = clumps_ * 0.95 + 1;
   }
   // Far less loss than expected replaces the estimate, at any load.
   void CheckForLess(const Count& seen) {
@@ -93,7 +94,7 @@ class Loss {
   }
 
   Count own_, suspect_, alarming_, block_, all_;
-  double evidence_ = 0, clumped_ = 0, clumps_ = 0;
+  double evidence_ = 0, burst_ = 1;
   uint64_t samples_ = 0;
 };
 

@@ -20,27 +20,22 @@ class Meter {
   }
   int64_t now() const { return last_.arrived_at; }
 
-  // The rate over the last `span_us`, or longer until enough packets are in it. 0 if that would reach back before `since`.
-  double Rate(int64_t span_us, int64_t since) const {
-    auto from = std::partition_point(points_.begin(), points_.end(), [&](const Point& point) {
-      return now() - point.arrived_at >= span_us && last_.total - point.total >= kLeastBytes;
-    });
-    if (from == points_.begin() || (--from)->arrived_at < since) return 0;
-    // Packets that arrive in a bunch are no faster than they left.
-    const int64_t took = std::max(now() - from->arrived_at, last_.sent_at - from->sent_at);
-    return static_cast<double>(last_.total - from->total) / static_cast<double>(std::max(took, kStepUs));
+  // The rate over the last `span_us`, or longer until enough packets are in it. Packets that arrive in a bunch count as no faster
+  // than they left, so the line carries at least this. 0 if too little has arrived.
+  double Proven(int64_t span_us) const {
+    const Point* from = Back(span_us);
+    return from == nullptr ? 0 : Since(*from, std::max(now() - from->arrived_at, last_.sent_at - from->sent_at));
   }
-  // The same over as much of `span_us` as lies after `since`, but at least `least_us`.
-  double RateWithin(int64_t span_us, int64_t least_us, int64_t since) const {
+  // The rate of arrivals over as much of `span_us` as lies after `since`. 0 if that is less than `least_us`, or too few packets.
+  double Arriving(int64_t span_us, int64_t least_us, int64_t since) const {
     const auto first = FirstFrom(since);
     const int64_t have = first == points_.end() ? 0 : now() - first->arrived_at;
-    return have < least_us ? 0 : Rate(std::min(span_us, have), since);
+    const Point* from = have < least_us ? nullptr : Back(std::min(span_us, have));
+    return from == nullptr || from->arrived_at < since ? 0 : Since(*from, now() - from->arrived_at);
   }
   uint64_t Bytes(int64_t span_us) const {
     const auto first = FirstFrom(now() - span_us);
-    return first == points_.begin() && first != points_.end() ? last_.total - first->total
-           : first == points_.begin()                         ? 0
-                                                              : last_.total - std::prev(first)->total;
+    return points_.empty() ? 0 : last_.total - (first == points_.begin() ? first : std::prev(first))->total;
   }
 
  private:
@@ -54,6 +49,16 @@ class Meter {
 
   std::deque<Point>::const_iterator FirstFrom(int64_t at) const {
     return std::partition_point(points_.begin(), points_.end(), [at](const Point& point) { return point.arrived_at < at; });
+  }
+
+  const Point* Back(int64_t span_us) const {
+    const auto after = std::partition_point(points_.begin(), points_.end(), [&](const Point& point) {
+      return now() - point.arrived_at >= span_us && last_.total - point.total >= kLeastBytes;
+    });
+    return after == points_.begin() ? nullptr : &*std::prev(after);
+  }
+  double Since(const Point& from, int64_t took_us) const {
+    return static_cast<double>(last_.total - from.total) / static_cast<double>(std::max(took_us, kStepUs));
   }
 
   std::deque<Point> points_;

@@ -10,8 +10,9 @@ constexpr double kFirstRate = 12.5, kFirstWindow = 96 * 1024;
 constexpr double kLeastWindow = 6 * kPacket;
 // 32 kbit/s.
 constexpr double kLeastRate = 0.004;
-// Beside others the queue may be this multiple of theirs, which is a share of a little over a half.
-constexpr double kDefence = 2.5;
+constexpr double kSlowestPacketUs = 100'000;
+// The part of the line that all agents together keep beside users who fill its queue.
+constexpr double kShare = 0.64;
 constexpr double kPauseGain = 0.25;
 // All agents pause at the multiples of this time on the wall clock, so that they do not take each other for strangers.
 constexpr int64_t kPauseEveryUs = 2'000'000;
@@ -20,8 +21,10 @@ constexpr double kCut = 0.12, kRegain = 0.7;
 
 double Real(int64_t value) { return static_cast<double>(value); }
 
-// A line that was silent for a moment, as when a satellite hands over.
-bool IsGap(const Feedback& feedback) { return feedback.lost >= 24 && feedback.lost * 10 >= feedback.packets * 9; }
+int64_t PausePeriod(int64_t length) { return kPauseEveryUs * (1 + 4 * length / kPauseEveryUs); }
+
+// A line with room in its queue is believed to keep it for about this time.
+constexpr double kDepthHoldsUs = 20e6;
 
 }  // namespace
 
@@ -30,26 +33,33 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   if (!delay_.known()) return;
   const int64_t sent_at = now_us - (feedback.rtt_us > 0 ? feedback.rtt_us : delay_.rtt());
   meter_.Note(now_us - delay_.back(), sent_at, feedback.delivered, 2 * delay_.rtt() + 100'000);
+  const int64_t passed = now_us - reported_at_;
   if (feedback.backlogged) {
-    if (backlogged_at_ == reported_at_) ceiling_.age += std::min(now_us - reported_at_, delay_.rtt());
+    if (backlogged_at_ == reported_at_) ceiling_.age += std::min(passed, delay_.rtt());
     backlogged_at_ = now_us;
     lag_us_ = feedback.lag_us;
   }
   reported_at_ = now_us;
-  if (!feedback.backlogged || IsGap(feedback)) busy_since_ = meter_.now();
+  depth_ *= std::exp(-Real(passed) / kDepthHoldsUs);
+  // The sender has waited for its window, or the line was silent, as when a satellite hands over.
+  const bool silence = Real(passed - 2 * lag_us_) > 25'000 + 4 * kPacket / std::max(rate_, kLeastRate);
+  const bool outage = silence && feedback.lost >= 8 && feedback.lost * 3 >= feedback.packets;
+  if (silence || !loss_.suspects()) lossy_since_ = sent_at < ceiling_.cut_at + lag_us_ && !silence ? lossy_since_ : meter_.now();
+  if (!feedback.backlogged || outage) busy_since_ = meter_.now();
   foreign_ = std::min(foreign_, delay_.queue());
   FollowRate(sent_at);
-  if (!IsGap(feedback)) FollowLoss(now_us, sent_at, feedback);
+  if (!outage) FollowLoss(now_us, sent_at, feedback);
   FollowPause(now_us, sent_at);
 }
 
-// A slow sender keeps a few packets more, which also moves several senders towards equal shares.
-int64_t Model::OwnTarget() const {
-  const double packets = rate_ > 0 ? std::min(3 * kPacket / rate_, 100'000.0) : 0;
-  return std::max(kTargetUs, delay_.base() / 8) + static_cast<int64_t>(packets);
-}
+int64_t Model::PacketTime() const { return rate_ > 0 ? static_cast<int64_t>(std::min(kPacket / rate_, kSlowestPacketUs)) : 0; }
 
-int64_t Model::Target() const { return std::max(foreign_ + OwnTarget(), static_cast<int64_t>(kDefence * Real(foreign_))); }
+// A slow sender keeps a few packets more, which also moves several senders towards equal shares.
+int64_t Model::OwnTarget() const { return std::max(kTargetUs, delay_.base() / 8) + 3 * PacketTime(); }
+
+int64_t Model::Target() const { return foreign_ + OwnTarget(); }
+
+double Model::Floor(int64_t now_us) const { return now_us < pause_.until + 2 * PausePeriod(pause_.until - pause_.from) ? floor_ : 0; }
 
 bool Model::QueueStands() const { return delay_.queue() > std::min(foreign_, OwnTarget()) + OwnTarget() * 2 / 3; }
 
@@ -60,10 +70,10 @@ void Model::FollowRate(int64_t sent_at) {
   const int64_t span = std::clamp<int64_t>(delay_.rtt() / 2, 60'000, 250'000) + lag_us_;
   const bool searching = full_rate_ == 0;
   const int64_t least = searching ? 10'000 + lag_us_ : span / 2;
-  if (const double full = meter_.RateWithin(span, least, std::max(busy_since_, full_since_)); full > 0) {
+  if (const double full = meter_.Arriving(span, least, std::max(busy_since_, full_since_)); full > 0) {
     rate_ = full_rate_ = std::max(full, kLeastRate);
   } else {
-    rate_ = std::max(rate_, meter_.Rate(searching ? 4000 + lag_us_ : span, 0));
+    rate_ = std::max(rate_, meter_.Proven(searching ? 4000 + lag_us_ : span));
   }
 }
 
@@ -74,21 +84,19 @@ void Model::FollowLoss(int64_t now_us, int64_t sent_at, const Feedback& feedback
     return;
   }
   const int64_t queue = delay_.queue();
-  if (feedback.lost == 0) depth_ = std::max(depth_, queue);
-  const double ceiling = CeilingRate();
-  const bool near_limit = ceiling < rate_ * Gain() && ceiling > ceiling_.limit * (1 - kCut / 2);
-  // A line that can hold a long queue drops nothing for congestion while the queue is short.
-  const bool has_room = depth_ > 2 * OwnTarget() && queue < depth_ / 2 && ceiling_.limit == 0;
-  const Loss::Load load = !feedback.backlogged || has_room            ? Loss::Load::kLight
-                          : near_limit || queue > OwnTarget() * 3 / 2 ? Loss::Load::kHeavy
-                                                                      : Loss::Load::kUnknown;
-  if (!loss_.suspects()) lossy_since_ = meter_.now();
-  if (near_limit) ceiling_.strikes = 0;
-  if (loss_.Note(feedback, load)) {
-    Cut(now_us);
-  } else if (ceiling > 2 * rate_) {
-    ceiling_ = {};
+  const bool long_queue = queue > OwnTarget() * 3 / 2;
+  if (feedback.lost == 0) depth_ = std::max(depth_, Real(queue));
+  Loss::Load load = long_queue ? Loss::Load::kHeavy : Loss::Load::kUnknown;
+  if (depth_ > Real(OwnTarget()) && Real(queue) < depth_ * 0.8 && !long_queue) load = Loss::Load::kRoomy;
+  if (ceiling_.limit > 0 && CeilingRate() > ceiling_.limit * (1 - kCut / 2)) {
+    ceiling_.strikes = 0;
+    if (load == Loss::Load::kUnknown) load = Loss::Load::kHeavy;
   }
+  if (load == Loss::Load::kUnknown && !loss_.settled()) load = Loss::Load::kRoomy;
+  if (!feedback.backlogged) load = Loss::Load::kLight;
+  // A queue that is above its target lowers the rate anyway.
+  if (loss_.Note(feedback, load) && (queue < Target() * 9 / 8 || Floor(now_us) > 0)) Cut(now_us);
+  if (CeilingRate() > 2 * rate_) ceiling_ = {};
 }
 
 void Model::Cut(int64_t now_us) {
@@ -105,14 +113,14 @@ void Model::Cut(int64_t now_us) {
   ceiling_.limit = std::max(std::min(CeilingRate(), rate_ > 0 ? rate_ : kFirstRate), kLeastRate);
   ceiling_.cut_at = now_us;
   ceiling_.age = 0;
-  depth_ = delay_.queue();
+  depth_ = Real(delay_.queue());
   rate_ = full_rate_ = ceiling_.limit;
   MeasureLimit();
 }
 
 // From its first loss on, a policer's bucket is empty and a buffer is full: the arrivals since show the line's rate.
 void Model::MeasureLimit() {
-  const double limit = meter_.RateWithin(2 * delay_.rtt(), 4000 + lag_us_, std::max(lossy_since_, busy_since_));
+  const double limit = meter_.Arriving(2 * delay_.rtt(), 4000 + lag_us_, std::max(lossy_since_, busy_since_));
   if (limit > 0 && ceiling_.limit > 0) rate_ = full_rate_ = ceiling_.limit = std::max(limit, kLeastRate);
 }
 
@@ -121,7 +129,7 @@ double Model::CeilingRate() const {
   if (ceiling_.limit == 0) return HUGE_VAL;
   const double rtt = Real(delay_.rtt()), age = Real(ceiling_.age);
   const double beyond = age / std::clamp(24 * rtt, 1e6, 4e6) - 1;
-  const double cubic = ceiling_.limit * (1 + kCut * beyond * beyond * beyond);
+  const double cubic = ceiling_.limit * (1 + kCut * (beyond > 0 ? 4 : 1) * beyond * beyond * beyond);
   return std::max(cubic, ceiling_.limit * (1 - kCut) + kRegain * kPacket * age / rtt / rtt);
 }
 
@@ -132,33 +140,44 @@ void Model::FollowPause(int64_t now_us, int64_t sent_at) {
     if (sent_at >= pause_.until) EndPause();
     return;
   }
-  const bool excess = queue > Target() * 3 / 2;
+  const bool defends = Floor(now_us) > 0;
+  const bool excess = queue > std::max(Target(), defends ? pause_.queue : 0) * 3 / 2;
   excess_since_ = !excess ? 0 : excess_since_ == 0 ? now_us : excess_since_;
   if (full_rate_ == 0 || backlogged_at_ != now_us || queue < OwnTarget() / 2) return;
+  const int64_t round = delay_.rtt() + 2 * lag_us_;
   // A lower rate should have shown by now.
-  const bool stuck = excess && sent_at > std::max(excess_since_, pause_.until) + delay_.rtt() + 2 * lag_us_;
-  const int64_t length = static_cast<int64_t>(Real(queue + 3000) / (1 - kPauseGain)) + 4 * lag_us_;
-  const int64_t every = kPauseEveryUs * (1 + 8 * length / kPauseEveryUs);
-  const int64_t next = now_us + every - ((now_us + wall_us_) % every + every) % every;
+  const bool stuck = excess && sent_at > std::max(excess_since_, pause_.until) + (defends ? 0 : round);
+  const bool again = pause_.doubtful && QueueStands() && sent_at > pause_.until + 2 * round;
+  const int64_t length = static_cast<int64_t>(Real(queue + 3000 + PacketTime()) / (1 - kPauseGain)) + 4 * lag_us_;
+  const int64_t every = PausePeriod(length), next = now_us + every - ((now_us + wall_us_) % every + every) % every;
   // Averages show too little of a short pause.
-  const bool due = next - now_us < std::max<int64_t>(50'000, lag_us_) && (lag_us_ < OwnTarget() || foreign_ > 0);
-  if (stuck) pause_ = {now_us, now_us + length, true, std::numeric_limits<int64_t>::max()};
-  if (!stuck && due) pause_ = {next, next + length, true, std::numeric_limits<int64_t>::max()};
+  const bool due = next - now_us < std::max<int64_t>(50'000, lag_us_) && (lag_us_ < OwnTarget() || foreign_ > 0) && !excess;
+  if (!stuck && !again && !due) return;
+  const int64_t from = due ? next : now_us;
+  floor_ = Floor(now_us);
+  pause_ = {from, from + length, queue, rate_, true, std::numeric_limits<int64_t>::max()};
 }
 
 void Model::EndPause() {
   pause_.open = false;
+  const auto differ = [](int64_t one, int64_t other) { return std::abs(one - other) > 1000 + one / 32; };
+  const auto crowded = [this](const Rest& rest) { return rest.queue > kTargetUs / 2 + 2 * PacketTime() && rest.part > 0.3; };
   rests_[2] = rests_[1];
   rests_[1] = rests_[0];
-  rests_[0] = pause_.rest;
-  const auto [least, most] = std::minmax({rests_[0], rests_[1], rests_[2]});
-  // A queue varies, and a path does not.
-  if (least > OwnTarget() && most - least < 1000 + least / 32) {
-    delay_.Lengthen(least);
-    rests_[0] = rests_[1] = rests_[2] = 0;
-  }
+  rests_[0] = {pause_.rest, Real(pause_.rest) / Real(pause_.queue)};
   // One pause may have met a line that was just slowing down.
-  foreign_ = std::min(rests_[0], rests_[1]);
+  foreign_ = std::min(rests_[0].queue, rests_[1].queue);
+  const bool twice = crowded(rests_[0]) && crowded(rests_[1]);
+  // A queue varies, and a path does not.
+  const bool steady = twice && !differ(rests_[0].queue, rests_[1].queue);
+  const double ours = std::max(1 - rests_[0].part, 0.3);
+  floor_ = twice && !steady ? kShare * pause_.rate / ours : 0;
+  pause_.doubtful = crowded(rests_[0]) && (floor_ == 0 || ours < kShare / 2);
+  if (!steady || differ(rests_[0].queue, rests_[2].queue)) return;
+  delay_.Lengthen(foreign_);
+  rests_[0] = rests_[1] = rests_[2] = {};
+  foreign_ = 0;
+  pause_.doubtful = false;
 }
 
 double Model::Gain() const {
@@ -182,13 +201,13 @@ Allowance Model::Allow(int64_t now_us) const {
     allowance.window = std::max(allowance.window, 4 * best_round_);
     return allowance;
   }
-  const double rate = std::min(Gain() * rate_, CeilingRate());
+  const double rate = std::min(std::max(Gain() * rate_, Floor(now_us)), CeilingRate());
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
-  const double holds = Real(delay_.base() + delay_.back() + Target() * 3 / 2 + 10'000);
+  const double holds = Real(delay_.base() + delay_.back() + std::max(Target(), Floor(now_us) > 0 ? pause_.queue : 0) * 3 / 2 + 10'000);
   allowance.rate = rate * sent_per_arrived;
   allowance.window = static_cast<uint64_t>(std::max(std::max(rate, rate_) * holds * sent_per_arrived, kLeastWindow));
   if (now_us < pause_.until) allowance.until = now_us < pause_.from ? pause_.from : pause_.until;
-  if (now_us >= pause_.from && now_us < pause_.until) allowance.rate = kPauseGain * rate_ * sent_per_arrived;
+  if (now_us >= pause_.from && now_us < pause_.until) allowance.rate = kPauseGain * pause_.rate * sent_per_arrived;
   return allowance;
 }
 
@@ -205,7 +224,7 @@ View Model::Show(int64_t now_us) const {
   view.congestion_loss_ppm = static_cast<uint32_t>(loss_.caused() * 1e6);
   if (found) view.flags |= View::kLimitFound;
   if (found && loaded) view.flags |= View::kFull;
-  if (foreign_ > OwnTarget()) view.flags |= View::kShared;
+  if (Floor(now_us) > 0) view.flags |= View::kShared;
   if (loss_.known()) view.flags |= View::kLossKnown;
   view.at = reported_at_;
   return view;

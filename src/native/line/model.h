@@ -24,9 +24,19 @@ class Model {
   // A pause lets our own packets leave the queue. The rest of it belongs to others, or is a longer path.
   struct Pause {
     int64_t from = 0, until = 0;
+    // The queue and the rate before it.
+    int64_t queue = 0;
+    double rate = 0;
     // Its packets have not all been heard of.
     bool open = false;
     int64_t rest = 0;
+    // Another one follows soon.
+    bool doubtful = false;
+  };
+  struct Rest {
+    int64_t queue = 0;
+    // Of the queue before the pause.
+    double part = 0;
   };
   // The rate at which the line last dropped packets, and the approach to it.
   struct Ceiling {
@@ -46,8 +56,10 @@ class Model {
   void FollowPause(int64_t now_us, int64_t sent_at);
   void EndPause();
 
+  int64_t PacketTime() const;
   int64_t OwnTarget() const;
   int64_t Target() const;
+  double Floor(int64_t now_us) const;
   bool QueueStands() const;
   double Gain() const;
   double CeilingRate() const;
@@ -64,9 +76,12 @@ class Model {
   // On the meter's clock: since then the senders are backlogged; a queue stands as well; and packets are being lost.
   int64_t busy_since_ = 0, full_since_ = 0, lossy_since_ = 0;
   // The longest queue that the line has held without loss.
-  int64_t depth_ = 0;
-  // The queue of others, and the rests of the last pauses.
-  int64_t foreign_ = 0, rests_[3] = {};
+  double depth_ = 0;
+  // Of the last pauses, the newest first.
+  Rest rests_[3];
+  // The queue of others, and the rate that their queue must not take away.
+  int64_t foreign_ = 0;
+  double floor_ = 0;
   // Since then the queue is far above its target; 0 while it is not.
   int64_t excess_since_ = 0;
   Pause pause_;
