@@ -6,6 +6,7 @@
 #include <netinet/udp.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include <cstdint>
@@ -29,6 +30,8 @@ inline in6_addr Mapped(in_addr ipv4) {
   memcpy(mapped.s6_addr + 12, &ipv4, sizeof ipv4);
   return mapped;
 }
+
+inline int64_t MicrosOf(timeval time) { return int64_t{time.tv_sec} * 1'000'000 + time.tv_usec; }
 
 // A socket address of either family.
 union UdpName {
@@ -90,6 +93,8 @@ struct UdpArrival {
   UdpPath path;
   size_t length = 0, segment = 0;
   uint8_t tos = 0;
+  // On the wall clock, in microseconds; 0 unless the socket has SO_TIMESTAMP.
+  int64_t arrived_at = 0;
 };
 
 // The memory that a msghdr points to. The socket needs IP_PKTINFO or IPV6_RECVPKTINFO, as its family is.
@@ -102,6 +107,7 @@ class UdpEnvelope {
     for (cmsghdr* item = CMSG_FIRSTHDR(&message->msg_hdr); item != nullptr; item = CMSG_NXTHDR(&message->msg_hdr, item)) {
       const auto is = [item](int level, int type) { return item->cmsg_level == level && item->cmsg_type == type; };
       if (is(SOL_UDP, UDP_GRO) && Get<int>(item) > 0) got.segment = static_cast<size_t>(Get<int>(item));
+      if (is(SOL_SOCKET, SCM_TIMESTAMP)) got.arrived_at = MicrosOf(Get<timeval>(item));
       if (is(SOL_IP, IP_TOS)) got.tos = Get<uint8_t>(item);
       if (is(SOL_IPV6, IPV6_TCLASS)) got.tos = static_cast<uint8_t>(Get<int>(item));
       if (is(SOL_IP, IP_PKTINFO)) got.path.local = Mapped(Get<in_pktinfo>(item).ipi_addr);
@@ -156,7 +162,7 @@ class UdpEnvelope {
 
   UdpName name_;
   iovec part_;
-  alignas(cmsghdr) uint8_t control_[3 * CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(in6_pktinfo))];
+  alignas(cmsghdr) uint8_t control_[3 * CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(in6_pktinfo)) + CMSG_SPACE(sizeof(timeval))];
 };
 
 // 0 or errno. Unpins a path whose local address is gone, and sends from the route's address instead.

@@ -2,6 +2,7 @@
 #include "association.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace arctic::kcp {
 namespace {
@@ -145,7 +146,7 @@ void Association::TellWritable(Stream* stream) {
   writable.push_back(stream);
 }
 
-bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us) {
+bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us, int64_t waited_us) {
   DatagramHeader header;
   if (dead() || !DecodeHeader(bytes, length, &header)) return false;
   const size_t text = length - kHeader - kTag;
@@ -154,7 +155,9 @@ bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us) {
     return false;
   }
   NoteLossHere();
-  heard_at_ = now_us;
+  const bool local = allowance_.base_rtt_us > 0 && allowance_.base_rtt_us < line::kLocalUs;
+  // A busy host is no queue on the line. On a local path it is the only queue there is.
+  heard_at_ = now_us - (local ? std::min<int64_t>(waited_us, 0) : waited_us);
   totals_.received += 1;
   totals_.received_bytes += length;
   const uint8_t* at = bytes + kHeader;
@@ -182,7 +185,7 @@ bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us) {
 void Association::NoteArrival(uint64_t counter, size_t length, int64_t now_us) {
   received_bytes_here_ += length;
   received_here_ += 1;
-  if (counter > receipts_.largest()) largest_at_ = now_us;
+  if (counter > receipts_.largest()) largest_at_ = heard_at_;
   unacknowledged_ += 1;
   // The first after a pause is answered at once: somebody may wait for just that.
   const bool paused = now_us - acked_at_ > srtt_;
@@ -308,7 +311,12 @@ bool Association::OnPush(const SegmentHeader& segment, const uint8_t* payload) {
     return true;
   }
   if (!stream->receive.Push(segment.number, payload, segment.length)) return false;
-  if (stream->receive.readable()) TellReadable(stream);
+  if (stream->receive.readable()) {
+    TellReadable(stream);
+  } else if (!ended_) {
+    // The window has to grow while a lost segment holds up the reader.
+    Consume(stream, 0, heard_at_);
+  }
   return true;
 }
 
@@ -348,11 +356,11 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
     feedback.backlogged = std::exchange(acked_backlog_at_, sent.backlog_at) == sent.backlog_at;
     // Only the largest has come without waiting for others; the delay is its own.
     if (newest == ack.largest) {
-      feedback.rtt_us = std::max<int64_t>(now_us - sent.at - segment.time, 50);
+      feedback.rtt_us = std::max<int64_t>(heard_at_ - sent.at - segment.time, 50);
       if (segment.window == kHasClock) feedback.one_way_us = segment.una - static_cast<uint32_t>(sent.at);
-      NoteRoundTrip(feedback.rtt_us);
+      NoteRoundTrip(std::max<int64_t>(now_us - sent.at - std::min<int64_t>(segment.time, kMostAckDelayUs), 50));
     }
-    share_.Report(now_us, feedback);
+    share_.Report(heard_at_, feedback);
     const int64_t gap = feedback.backlogged && allowance_.binding ? std::min(now_us - confirmed_at_, kMostAckGapUs) : 0;
     ack_gap_ = std::max(gap, ack_gap_ - ack_gap_ / 16);
     backoff_ = 0;

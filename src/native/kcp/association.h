@@ -81,8 +81,8 @@ class Association {
   Association(const Association&) = delete;
   Association& operator=(const Association&) = delete;
 
-  // False for a datagram that is not the peer's.
-  bool Receive(uint8_t* bytes, size_t length, int64_t now_us);
+  // False for a datagram that is not the peer's. It has waited in this host for `waited_us`.
+  bool Receive(uint8_t* bytes, size_t length, int64_t now_us, int64_t waited_us = 0);
   // Appends what is to leave now. More may be there when the batch is full.
   void Send(int64_t now_us, Batch* out);
   // When Send is to be called even if nothing else happens.
@@ -251,7 +251,7 @@ class Association {
   Totals totals_;
   // When the peer has last acknowledged anything new.
   int64_t confirmed_at_, keyed_at_, pinged_at_ = 0;
-  // When the peer last sent anything, and when a conversation last moved in either direction.
+  // When the peer's last datagram arrived, and when a conversation last moved in either direction.
   int64_t heard_at_, moved_at_;
 
   std::unordered_map<uint32_t, std::unique_ptr<Stream>> streams_;

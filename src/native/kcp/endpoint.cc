@@ -28,7 +28,7 @@ Endpoint::~Endpoint() {
   }
 }
 
-void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket) {
+void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket, int64_t waited_us) {
   if (length == 0) return;
   if (bytes[0] == static_cast<uint8_t>(Type::kHello)) {
     OnHello(bytes, length, from, socket);
@@ -49,7 +49,7 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int 
     return;
   }
   Line* line = found->second.get();
-  if (!line->association->Receive(bytes, length, *now_us_)) {
+  if (!line->association->Receive(bytes, length, *now_us_, waited_us)) {
     refused_ += 1;
     return;
   }
@@ -360,6 +360,8 @@ void Endpoint::Flush() {
 void Endpoint::Pump(Line* line) {
   Association& association = *line->association;
   for (int batches = 0; batches < kMostRounds; batches += 1) {
+    // An old time of departure would look like a queue on the line.
+    owner_->ReadClock();
     batch_.Clear();
     association.Send(*now_us_, &batch_);
     SendBatch(line);

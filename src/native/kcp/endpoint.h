@@ -53,6 +53,8 @@ class Owner {
   // Null when it is not known (yet); with `ask` it then finds out.
   virtual std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) = 0;
   virtual std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) = 0;
+  // Advances the endpoint's clock.
+  virtual void ReadClock() = 0;
   // The association this host dials has come up.
   virtual void OnLineUp(const std::string& peer) = 0;
   virtual void OnStanding(const std::string& peer, Standing standing) = 0;
@@ -137,7 +139,7 @@ class Endpoint {
   // A path that does not even carry what IPv6 promises is left alone for so long.
   static constexpr int64_t kUnusableUs = 600'000'000;
 
-  void Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket);
+  void Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket, int64_t waited_us);
   void OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   void OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   // The acceptor's: the dialer has so long to use the keys.

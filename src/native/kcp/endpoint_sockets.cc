@@ -13,6 +13,8 @@ constexpr int kSocketBuffer = 8 * 1024 * 1024;
 // Bytes that one socket may bring before others have their turn.
 constexpr size_t kReadBudget = 1024 * 1024;
 constexpr int64_t kMostPatienceUs = 1000;
+// A timestamp that is further off comes from a step of the wall clock.
+constexpr int64_t kLongestWaitUs = 500'000;
 // Most segments and bytes of one UDP_SEGMENT send (Linux: UDP_MAX_SEGMENTS was 64 before 6.9).
 constexpr size_t kMostSegments = 45;
 
@@ -26,6 +28,7 @@ int OpenSocket(int family, uint16_t port, int mark) {
     if (setsockopt(fd, SOL_SOCKET, force, &kSocketBuffer, sizeof kSocketBuffer) < 0) SetInt(fd, SOL_SOCKET, ordinary, kSocketBuffer);
   }
   SetInt(fd, SOL_UDP, UDP_GRO, 1);
+  SetInt(fd, SOL_SOCKET, SO_TIMESTAMP, 1);
   // IP_PMTUDISC_PROBE: never in fragments, for whether a long datagram arrives tells how long the others may be (path_size.h).
   sockaddr_storage address{};
   address.ss_family = static_cast<sa_family_t>(family);
@@ -85,13 +88,16 @@ Endpoint::Taken Endpoint::Read(int socket) {
       result.more = false;
       break;
     }
+    const int64_t wall_us = line::WallOffset();
     for (int i = 0; i < count; i += 1) {
       if ((messages[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) continue;
       const UdpArrival got = envelopes[i].Received(&messages[i]);
       taken += got.length;
+      const int64_t waited = *now_us_ - (got.arrived_at - wall_us);
       for (size_t at = 0; at < got.length; at += got.segment) {
         result.datagrams += 1;
-        Datagram(buffer(i) + at, std::min(got.segment, got.length - at), got.path, socket);
+        Datagram(buffer(i) + at, std::min(got.segment, got.length - at), got.path, socket,
+                 std::abs(waited) < kLongestWaitUs ? waited : 0);
       }
     }
     if (count < kBatch) {

@@ -9,9 +9,10 @@ namespace arctic::kcp {
 class Pacer {
  public:
   // Bytes a microsecond. Call it before each round of sending.
-  void Advance(int64_t now_us, double rate) {
+  void Advance(int64_t now_us, double rate, int64_t most_burst_us) {
     if (held_until_ > 0 && now_us >= held_until_) late_ += (std::min(now_us - held_until_, kMostLateUs) - late_) / 8;
-    const double most = std::max(dry_ ? kFirstBurst : kLeastBurst, rate * static_cast<double>(kBurstUs + late_));
+    const auto burst = static_cast<double>(std::min((dry_ ? 1 : 2) * kBurstUs + late_, most_burst_us));
+    const double most = std::max(dry_ ? kFirstBurst : kLeastBurst, rate * burst);
     credit_ += rate_ * static_cast<double>(now_us - at_);
     if (dry_ && credit_ >= std::max(kLeastBurst, rate * kBurstUs)) backlog_at_ = now_us;
     credit_ = std::min(credit_, most);
@@ -35,7 +36,7 @@ class Pacer {
   int64_t backlog_at() const { return backlog_at_; }
 
  private:
-  // A late wake-up may make up for this time, beside the lateness that is usual here. A busier host sends less.
+  // A late wake-up may make up for twice this time, beside the lateness that is usual here. A busier host sends less.
   static constexpr int64_t kBurstUs = 4000, kMostLateUs = 50'000;
   // After a rest, the first window of TCP (RFC 6928) leaves at once.
   static constexpr double kLeastBurst = 2 * 1500, kFirstBurst = 10 * 1500;

@@ -37,7 +37,7 @@ void Association::AskLine(int64_t now_us) {
   allowance_ = share_.Ask(now_us, active_.size());
   // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
   allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
-  pacer_.Advance(now_us, allowance_.rate);
+  pacer_.Advance(now_us, allowance_.rate, allowance_.burst_us);
   saturated_ = allowance_.binding && now_us - pacer_.backlog_at() > srtt_;
 }
 
@@ -172,7 +172,7 @@ void Association::SendControl(int64_t now_us, Batch* out) {
     ack.received_bytes = received_bytes_here_;
     SegmentHeader segment;
     segment.command = Command::kAck;
-    segment.time = static_cast<uint32_t>(now_us - largest_at_);
+    segment.time = static_cast<uint32_t>(std::max<int64_t>(now_us - largest_at_, 0));
     segment.window = kHasClock;
     segment.una = static_cast<uint32_t>(largest_at_);
     segment.number = static_cast<uint32_t>(ack.largest);
@@ -333,8 +333,8 @@ void Association::Send(int64_t now_us, Batch* out) {
   while (!dead() && out->room() > kMostParity + 2) {
     if (now_us >= ack_at_ || !asking_.empty()) SendControl(now_us, out);
     if (group_open_ && group_count_ >= settings_.group) CloseGroup(now_us, out);
-    if (want_short_) {
-      want_short_ = false;
+    if (want_short_ || (want_ping_ && active_.empty())) {
+      want_short_ = want_ping_ = false;
       SendPing(now_us, kSegmentHeader, out);
       continue;
     }

@@ -173,7 +173,7 @@ void ReceiveQueue::Consume(size_t length, int64_t now_us, int64_t rtt_us, uint32
     consumed_ += 1;
   }
   // Six round trips' worth: a segment that is lost again and again must not stop those behind it.
-  size_ = std::max(size_, consumed_ * 6);
+  size_ = std::max({size_, consumed_ * 6, ready_.empty() ? 3 * static_cast<uint32_t>(waiting_.size()) : 0});
   if (now_us - measured_at_ >= rtt_us) {
     consumed_ = 0;
     measured_at_ = now_us;

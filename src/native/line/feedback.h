@@ -9,6 +9,10 @@
 namespace arctic::line {
 
 constexpr double kPacket = 1500;
+// No line counts as slower than 32 kbit/s.
+constexpr double kLeastRate = 0.004;
+// Packets before the loss of a line counts as known.
+constexpr uint64_t kLossSamples = 256;
 // Below this round trip a path is local: TCP links and the tunnel neither report on it nor are held back.
 constexpr int64_t kLocalUs = 2000;
 
@@ -26,6 +30,8 @@ struct Feedback {
   int64_t lag_us = 0, least_rtt_us = 0;
   // The sender had more to send for the whole time in which these packets left.
   bool backlogged = false;
+  // It has a congestion control of its own, and its round trips are averages. The model only trims such a sender.
+  bool self_regulated = false;
 };
 
 struct Allowance {
@@ -36,6 +42,10 @@ struct Allowance {
   int64_t until = 0;
   // The model has found the line's limit. Until then a sender with its own congestion control need not obey.
   bool binding = false;
+  // No queue stands.
+  bool has_room = true;
+  // A sender that is late may make up for at most this time at once.
+  int64_t burst_us = 60'000;
   // The round trip without queues, and the share of packets that the line loses at any load. 0 and empty while unknown.
   int64_t base_rtt_us = 0;
   std::optional<double> own_loss = std::nullopt;

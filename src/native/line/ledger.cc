@@ -2,6 +2,8 @@
 
 #include <time.h>
 
+#include "model.h"
+
 namespace arctic::line {
 namespace {
 
@@ -21,9 +23,13 @@ int64_t Micros(clockid_t clock) {
 
 }  // namespace
 
+Ledger::Ledger(std::function<int64_t()> wall) : wall_(std::move(wall)), model_(std::make_unique<Model>()) {}
+
+Ledger::~Ledger() = default;
+
 View Ledger::Outgoing(int64_t now_us) const {
   const std::lock_guard lock(mutex_);
-  View view = model_.Show(now_us);
+  View view = model_->Show(now_us);
   if (now_us < cpu_bound_until_) view.flags |= View::kCpuBound;
   return view;
 }
@@ -55,28 +61,32 @@ Share::~Share() {
 
 void Share::Report(int64_t now_us, const Feedback& feedback) {
   const std::lock_guard lock(ledger_->mutex_);
+  // The wall clock may be set at any time.
+  if (now_us / 1'000'000 != ledger_->now_us_ / 1'000'000) ledger_->model_->SetWall(ledger_->wall_());
   // Another thread may have read the clock later.
   now_us = ledger_->now_us_ = std::max(ledger_->now_us_, now_us);
   account_->used = Faded(account_->used, now_us - account_->reported_at) + static_cast<double>(feedback.delivered);
   account_->reported_at = now_us;
   account_->backlogged = feedback.backlogged;
   account_->lag_us = feedback.lag_us;
+  account_->self_regulated = feedback.self_regulated;
   // One backlogged sender takes all that the others leave. The delay of the most exact one counts.
   Feedback all = feedback;
   for (const Ledger::Account& other : ledger_->accounts_) {
     if (&other == &*account_ || !other.backlogged || now_us - other.reported_at > kClaimHoldsUs) continue;
     if (!all.backlogged || other.lag_us < all.lag_us) all.lag_us = other.lag_us;
+    all.self_regulated = other.self_regulated && (all.self_regulated || !all.backlogged);
     all.backlogged = true;
   }
   if (feedback.lag_us > all.lag_us) all.rtt_us = 0;
-  ledger_->model_.Report(now_us, all);
+  ledger_->model_->Report(now_us, all);
 }
 
 Allowance Share::Ask(int64_t now_us, size_t flows) {
   const std::lock_guard lock(ledger_->mutex_);
   account_->flows = flows;
   account_->said_at = now_us;
-  Allowance allowance = ledger_->model_.Allow(now_us);
+  Allowance allowance = ledger_->model_->Allow(now_us);
   size_t others = 0;
   double taken = 0;
   for (const Ledger::Account& other : ledger_->accounts_) {
@@ -94,10 +104,12 @@ Allowance Share::Ask(int64_t now_us, size_t flows) {
   return allowance;
 }
 
+int64_t WallOffset() { return Micros(CLOCK_REALTIME) - Micros(CLOCK_MONOTONIC); }
+
 std::shared_ptr<Ledger> Atlas::Of(const std::string& peer) {
   const std::lock_guard lock(mutex_);
   std::shared_ptr<Ledger>& ledger = ledgers_[peer];
-  if (ledger == nullptr) ledger = std::make_shared<Ledger>(Micros(CLOCK_REALTIME) - Micros(CLOCK_MONOTONIC));
+  if (ledger == nullptr) ledger = std::make_shared<Ledger>(WallOffset);
   return ledger;
 }
 

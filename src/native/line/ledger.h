@@ -2,20 +2,24 @@
 // Any thread may call anything here.
 #pragma once
 
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 
-#include "model.h"
+#include "feedback.h"
 
 namespace arctic::line {
 
+class Model;
+
 class Ledger {
  public:
-  // `wall_us`: the wall clock minus the monotonic one.
-  explicit Ledger(int64_t wall_us = 0) : model_(wall_us) {}
+  // `wall` answers the wall clock minus the monotonic one.
+  explicit Ledger(std::function<int64_t()> wall = [] { return 0; });
+  ~Ledger();
 
   View Outgoing(int64_t now_us) const;
   // The other direction, as the peer has reported it.
@@ -33,11 +37,12 @@ class Ledger {
     // As of its last feedback. `used` is its recent bytes, fading.
     int64_t reported_at = 0, lag_us = 0;
     double used = 0;
-    bool backlogged = false;
+    bool backlogged = false, self_regulated = false;
   };
 
+  const std::function<int64_t()> wall_;
   mutable std::mutex mutex_;
-  Model model_;
+  const std::unique_ptr<Model> model_;
   int64_t now_us_ = 0, cpu_bound_until_ = 0;
   std::list<Account> accounts_;
   View incoming_;
@@ -60,6 +65,9 @@ class Share {
   const std::shared_ptr<Ledger> ledger_;
   std::list<Ledger::Account>::iterator account_;
 };
+
+// The wall clock minus the monotonic one, in microseconds.
+int64_t WallOffset();
 
 // The lines to all peers, by the peer's id.
 class Atlas {

@@ -10,25 +10,34 @@ namespace arctic::line {
 
 class Loss {
  public:
-  // Packets before the estimate is believed.
-  static constexpr uint64_t kKnown = 256;
   enum class Load {
     // The sender cannot have caused a loss.
     kLight,
+    // It stays under a rate that the line has just carried. Loss that goes on is probably the line's own.
+    kReduced,
+    // It has given up much of the line already, and gives up more only for gross loss.
+    kYielded,
+    // The first packets on a line, which may lose any share of them.
+    kFirst,
     // The line's queue seems to have room, so only gross loss is congestion.
     kRoomy,
+    // Loss that raises no alarm counts as the line's own.
     kUnknown,
     // A long queue stands, or the rate is near one that the line has refused. The loss says nothing about the line's own.
     kHeavy,
   };
 
-  // True if the loss is so far above the line's own that chance does not explain it (Page's CUSUM test).
-  bool Note(const Feedback& feedback, Load load) {
+  // True if the loss is so far above the line's own that chance does not explain it (Page's CUSUM test). Without `learns`, loss
+  // under an unknown load does not count as the line's own.
+  bool Note(const Feedback& feedback, Load load, bool learns) {
     const Count seen{static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))};
     CheckForLess(seen);
-    if (seen.lost > 0 && evidence_ == 0) burst_ += (std::min(seen.lost, 6.0) - burst_) / 16;
-    const double usual = (own_.lost + 1) / (own_.packets + 100);
-    const double raised = 1.3 * usual + (load == Load::kRoomy ? 0.05 : load == Load::kHeavy ? 0.002 : 0.01);
+    const bool innocent = load == Load::kLight || load == Load::kReduced || load == Load::kYielded;
+    learns = learns && !innocent && load != Load::kHeavy;
+    if (seen.lost > 0 && (innocent || (learns && evidence_ == 0))) burst_ += (std::min(seen.lost, 6.0) - burst_) / 16;
+    if (innocent) Learn({seen.packets, std::min(seen.lost, burst_ + 2 + seen.packets * (own() + 0.025))});
+    const double usual = std::clamp((own_.lost + 1) / (own_.packets + 100), load == Load::kFirst ? 0.15 : 0, kMostOwn);
+    const double raised = 1.3 * usual + Margin(load);
     // Other users of a clean line yield to each loss, so a sender that waits for many would displace them.
     const double enough = load == Load::kHeavy ? std::min(kAlarm, 3 + 1000 * usual) : kAlarm;
     // Loss that comes in bursts is less evidence, and one burst is never enough.
@@ -39,8 +48,9 @@ class Loss {
     const bool alarm = evidence_ > 0;
     if (alarm) alarming_ = suspect_;
     // Leaving the alarms out would keep an estimate that is too low.
-    if (load != Load::kLight) suspect_.lost = std::min(suspect_.lost, (alarm ? 1.3 * usual : raised) * suspect_.packets);
-    if (load != Load::kHeavy) Learn(suspect_);
+    if (learns) Learn({suspect_.packets, std::min(suspect_.lost, (alarm ? 1.3 * usual : raised) * suspect_.packets)});
+    // The estimate may include earlier congestion. The packets after the cut are to decide.
+    if (alarm) own_.Limit(HUGE_VAL, load == Load::kFirst ? 0.1 : std::max(12 * burst_, 1500 * own_.share()));
     suspect_ = {};
     evidence_ = 0;
     return alarm;
@@ -50,13 +60,11 @@ class Loss {
     all_.Add({static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))});
     all_.Limit(kRecent, kRecent);
   }
-  // The loss of the last alarm is the line's own after all.
-  void Accept() { own_ = alarming_; }
 
   bool suspects() const { return evidence_ > 0; }
   double alarming() const { return alarming_.share(); }
-  bool known() const { return samples_ >= kKnown; }
-  bool settled() const { return samples_ >= 8 * kKnown; }
+  bool known() const { return samples_ >= kLossSamples; }
+  bool settled() const { return samples_ >= 8 * kLossSamples; }
   double own() const { return std::min(own_.lost / (own_.packets + 20), kMostOwn); }
   double caused() const { return std::max(all_.share() - own(), 0.0); }
 
@@ -78,8 +86,14 @@ class Loss {
   };
   // Chance gets there in one of e^10 tries.
   static constexpr double kAlarm = 10;
-  static constexpr double kMostOwn = 0.4, kRecent = 2000;
+  static constexpr double kMostOwn = 0.35, kRecent = 2000;
 
+  // The share of packets that congestion must add to the line's own loss.
+  static double Margin(Load load) {
+    if (load == Load::kFirst) return 0.2;
+    if (load == Load::kRoomy || load == Load::kYielded) return 0.05;
+    return load == Load::kHeavy ? 0.002 : 0.01;
+  }
   void Learn(const Count& seen) {
     own_.Add(seen);
     own_.Limit(20000, 300);
@@ -88,8 +102,8 @@ class Loss {
   // Far less loss than expected replaces the estimate, at any load.
   void CheckForLess(const Count& seen) {
     block_.Add(seen);
-    if (block_.packets * own() < 30) return;
-    if (block_.share() < own() / 3) own_ = block_;
+    if (block_.packets * own() < 20 * std::sqrt(burst_)) return;
+    if (block_.share() < own() / 4) own_ = block_;
     block_ = {};
   }
 

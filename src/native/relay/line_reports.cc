@@ -1,16 +1,20 @@
 #include "line_reports.h"
 
+#include <time.h>
+
 namespace arctic::relay {
 namespace {
 
 constexpr int64_t kEveryUs = 1'000'000;
-// Of the thread's time.
-constexpr double kBusy = 0.85;
+// Of one core. Time that the thread waits for a core does not count.
+constexpr double kBusy = 0.8;
 
 }  // namespace
 
 bool LineReports::IsCpuBound() {
-  const uint64_t busy = thread_.counters().threads[thread_.index()].busy_us;
+  timespec used;
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  const uint64_t busy = static_cast<uint64_t>(used.tv_sec) * 1'000'000 + static_cast<uint64_t>(used.tv_nsec) / 1000;
   const int64_t passed = thread_.now() - std::exchange(looked_at_, thread_.now());
   return static_cast<double>(busy - std::exchange(busy_us_, busy)) > kBusy * static_cast<double>(passed);
 }
@@ -35,8 +39,10 @@ void LineReports::Send() {
     if (cpu_bound) peer->ledger->NoteCpuBound(now);
     // Behind a flow's data the report would be seconds late.
     Link* link = way.idle != nullptr ? way.idle : way.moving;
-    const line::View view = peer->ledger->Outgoing(now);
-    if (view.bytes_per_second == 0 || link->dead || links_.IsBackedUp(link)) continue;
+    line::View view = peer->ledger->Outgoing(now);
+    // A host that only receives over TCP has no model, but its CPU may be the limit.
+    if (view.at == 0) view.base_rtt_us = link->path.least_rtt_us;
+    if ((view.at == 0 && view.base_rtt_us < kLongPathUs) || link->dead || links_.IsBackedUp(link)) continue;
     if (!peer->presence->reported.Due(now, kEveryUs * 9 / 10)) continue;
     uint8_t payload[kLineLength];
     EncodeLine(view, payload);

@@ -127,9 +127,9 @@ std::shared_ptr<Session> Lines::FindSession(const SessionId& id, bool ask) {
 void Lines::OnLineUp(const std::string& peer) { on_up_(directory_.PeerOf(peer)); }
 
 void Lines::OnStanding(const std::string& peer, kcp::Standing standing) {
+  if (standing == kcp::Standing::kUp) Count();
+  if (standing != kcp::Standing::kNone) thread_.counters().Line(peer)->standing = static_cast<uint64_t>(standing);
   thread_.Emit("kcp\t" + peer + '\t' + std::to_string(static_cast<int>(standing)));
-  if (standing == kcp::Standing::kNone) return;
-  thread_.counters().Line(peer)->standing = static_cast<uint64_t>(standing);
 }
 
 void Lines::OnStreams(kcp::Line* line) {
@@ -183,7 +183,7 @@ void Lines::Count() {
     const line::View here = peer->ledger->Incoming();
     const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
     counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there.value_or(0), loss_here) * 1e6);
-    counters.samples = loss_there ? std::max(totals.sent, line::Loss::kKnown) : 0;
+    counters.samples = loss_there ? std::max(totals.sent, line::kLossSamples) : 0;
     counters.streams = association.streams();
     counters.bandwidth = peer->ledger->Outgoing(thread_.now()).bytes_per_second * 8;
     counters.parity = association.parity();

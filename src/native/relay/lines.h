@@ -42,6 +42,7 @@ class Lines : private kcp::Owner {
  private:
   std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) override;
   std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) override { return directory_.PeerOf(peer)->ledger; }
+  void ReadClock() override { thread_.ReadClock(); }
   void OnLineUp(const std::string& peer) override;
   void OnStanding(const std::string& peer, kcp::Standing standing) override;
   void OnStreams(kcp::Line* line) override;

@@ -9,9 +9,9 @@ constexpr int64_t kEveryUs = 20'000, kPerSenderUs = 250, kPerLinkUs = 4;
 constexpr uint64_t kSegmentOverhead = 52;
 // The kernel's smoothed round trip follows a change within about this many segments of a link.
 constexpr double kSmoothingSegments = 12;
-constexpr double kMostSmoothingUs = 300'000;
-// Of its share; a lower estimate of BBR is not believed.
-constexpr double kFarBelow = 0.9;
+constexpr double kMostSmoothingUs = 100'000;
+// A lower estimate of BBR is not believed: of its cap while the line has room, and otherwise of its share of the known rate.
+constexpr double kBelowCap = 0.8, kBelowShare = 0.6;
 
 double Real(int64_t value) { return static_cast<double>(value); }
 
@@ -77,10 +77,11 @@ void Pacing::Divide(Group* group, int64_t period_us) {
   const auto flows = static_cast<size_t>(std::count_if(senders.begin(), senders.end(), [](auto& one) { return one.backlogged; }));
   const double parts = static_cast<double>(std::max<size_t>(flows, 1));
   if (flows == 0 || group->idle_at == 0) group->idle_at = now;
+  const double known = static_cast<double>(group->share.ledger().Outgoing(now).bytes_per_second);
   if (line::Feedback feedback = std::exchange(group->feedback, {}); feedback.delivered > 0) {
     feedback.backlogged = now - group->idle_at > feedback.rtt_us + period_us;
-    const double rate = static_cast<double>(group->share.ledger().Outgoing(now).bytes_per_second) / 1e6;
-    const double smoothing = rate > 0 ? std::min(kSmoothingSegments * line::kPacket * parts / rate, kMostSmoothingUs) : 0;
+    feedback.self_regulated = true;
+    const double smoothing = known > 0 ? std::min(kSmoothingSegments * line::kPacket * parts / known * 1e6, kMostSmoothingUs) : 0;
     feedback.lag_us = period_us + static_cast<int64_t>(smoothing);
     group->share.Report(now, feedback);
   }
@@ -90,15 +91,15 @@ void Pacing::Divide(Group* group, int64_t period_us) {
   for (const Sender& sender : senders) {
     const double payload = share * sender.path.mss / static_cast<double>(sender.path.mss + kSegmentOverhead);
     CapRate(sender.link, allowance.binding ? std::max<uint64_t>(static_cast<uint64_t>(payload), sender.path.mss) : 0);
-    // A model that still searches allows twice the rate that it has seen.
-    Hasten(sender, payload * (1 - allowance.own_loss.value_or(0)) / (allowance.binding ? 1 : 3));
+    const bool may_grow = allowance.binding && allowance.has_room;
+    Hasten(sender, may_grow ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : kBelowShare * known / parts);
   }
 }
 
-void Pacing::Hasten(const Sender& sender, double share) {
+void Pacing::Hasten(const Sender& sender, double least) {
   const PathSample& path = sender.path;
   int64_t& kept_up_at = sender.link->share.kept_up_at;
-  const bool lags = sender.backlogged && path.bbr && !path.startup && static_cast<double>(path.bandwidth) < share * kFarBelow;
+  const bool lags = sender.backlogged && path.bbr && !path.startup && static_cast<double>(path.bandwidth) < least;
   if (lags && thread_.now() - kept_up_at < 2 * int64_t{path.rtt_us} + 2 * kEveryUs) return;
   if (lags) RestartBbr(sender.link->fd);
   kept_up_at = thread_.now();

@@ -35,7 +35,7 @@ class Pacing {
   void Tick();
   void Sample(Link* link, Group* group);
   void Divide(Group* group, int64_t period_us);
-  void Hasten(const Sender& sender, double share);
+  void Hasten(const Sender& sender, double least);
   // Bytes a second; 0 removes the cap.
   static void CapRate(Link* link, uint64_t bytes_per_second);
 

@@ -14,7 +14,7 @@ constexpr int64_t kLocalHoldsUs = 120'000'000;
 // Without a receipt for this long and two round trips, nothing is held back.
 constexpr int64_t kPatienceUs = 1'000'000;
 // Bytes a microsecond: 500 Mbit/s, above which a queue in Arctic costs more than it gains; and 64 kbit/s.
-constexpr double kFastRate = 62.5, kLeastRate = 0.008;
+constexpr double kFastRate = 62.5, kLeastPace = 0.008;
 // A full window only slows the flows down, because the receipts may be lost rather than the packets.
 constexpr double kFullWindowGain = 0.25;
 // For each probe, which halves the usual rate in a second. A rate below the second figure's part of it is a dip.
@@ -68,13 +68,13 @@ std::optional<Pace> Gauge::Allow(int64_t now, Count sent, size_t headers, size_t
   }
   if (allowance.until > now) changes_at_ = allowance.until;
   usual_ = std::max(usual_, std::min(allowance.rate, line_rate_));
-  const double usual = std::max({usual_, allowance.rate, kLeastRate});
+  const double usual = std::max({usual_, allowance.rate, kLeastPace});
   if (!settled_bytes_) settled_bytes_ = sent.bytes;
   // A receipt is up to two probes behind, if one is lost.
   const double window = static_cast<double>(allowance.window) + usual * 2 * kProbeUs;
   const double gain = static_cast<double>(sent.bytes - *settled_bytes_) > window ? kFullWindowGain : 1;
   const auto rtt_ns = static_cast<uint64_t>(allowance.base_rtt_us) * 1000;
-  const double rate = std::max(allowance.rate * gain, kLeastRate);
+  const double rate = std::max(allowance.rate * gain, kLeastPace);
   return Pace{rate * 1e6, usual * 1e6, rtt_ns, headers + kOverhead + kRecordHeader, long_queue_ > 0 || rate < kDip * usual_};
 }
 
@@ -127,7 +127,7 @@ void Gauge::FollowQueue(int64_t now) {
   const line::View view = share_.ledger().Outgoing(now);
   line_rate_ = static_cast<double>(view.bytes_per_second) / 1e6;
   const int64_t queue = view.queue_us;
-  const auto packets = static_cast<int64_t>(3 * line::kPacket / std::max(line_rate_, kLeastRate));
+  const auto packets = static_cast<int64_t>(3 * line::kPacket / std::max(line_rate_, kLeastPace));
   const bool is_long = queue > kLongQueueUs + view.base_rtt_us / 8 + packets;
   if (queue < kLongQueueUs / 2) contested_until_ = std::min(contested_until_, now);
   if (!is_long || !holds_) {

@@ -1,0 +1,49 @@
+// The bounds for senders that have a congestion control of their own. Their figures are too coarse to steer by, but they show
+// a steady line's rate. Just under that rate its queue drains, and other users get a share.
+#pragma once
+
+#include <algorithm>
+
+#include "feedback.h"
+
+namespace arctic::line {
+
+class Trim {
+ public:
+  // `crowded`: the queue is far above its target.
+  void Note(int64_t now_us, const Feedback& feedback, bool crowded) {
+    bytes_ += feedback.delivered;
+    if (const int64_t passed = now_us - counted_since_; !feedback.backlogged || passed >= kCountUs) {
+      if (feedback.backlogged) NoteRate(now_us, static_cast<double>(bytes_) / static_cast<double>(passed));
+      bytes_ = 0;
+      counted_since_ = now_us;
+    }
+    if (!crowded || !feedback.backlogged || now_us < released_until_) calm_at_ = now_us;
+    // The queue belongs to others, or the path has become longer. Yielding further would only starve the senders.
+    if (now_us - calm_at_ >= kPatienceUs) released_until_ = now_us + kReleaseUs;
+  }
+  // The best rate of the last five to ten seconds under load; 0 before the first.
+  double peak() const { return std::max(best_, before_); }
+  // The same of about the last minute under load.
+  double record() const { return record_; }
+  double Least(int64_t now_us) const { return peak() * (now_us < released_until_ ? 1.25 : 0.85); }
+
+ private:
+  static constexpr int64_t kCountUs = 750'000, kWindowUs = 5'000'000, kPatienceUs = 4'000'000, kReleaseUs = 10'000'000;
+
+  void NoteRate(int64_t now_us, double rate) {
+    if (now_us - window_at_ >= kWindowUs) {
+      before_ = best_;
+      best_ = 0;
+      window_at_ = now_us;
+    }
+    best_ = std::max(best_, rate);
+    record_ = std::max(record_ * 0.99, rate);
+  }
+
+  uint64_t bytes_ = 0;
+  double best_ = 0, before_ = 0, record_ = 0;
+  int64_t counted_since_ = 0, window_at_ = 0, calm_at_ = 0, released_until_ = 0;
+};
+
+}  // namespace arctic::line
