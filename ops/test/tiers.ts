@@ -30,6 +30,7 @@ const SLOW = [
   'simulation/convergence',
   'simulation/far-behind',
   'simulation/forks',
+  'simulation/line',
   'simulation/spread',
   'unit/agent/damper',
   'unit/api/bootstrap',

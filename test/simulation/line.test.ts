@@ -1,0 +1,163 @@
+/**
+ * The model of a line, under real KCP associations and a virtual clock. The simulated wire is the witness.
+ * LINE_SEEDS=FIRST,COUNT draws other lines.
+ */
+import t from 'tap';
+import { createSimulator, drawLine, type Scenario, use, words } from './line/scenarios.ts';
+
+const DSL = { down: 30, up: 6, rtt: 30, queue: 300 };
+const SHALLOW = { down: 50, rtt: 80, queue: 10 };
+const POLICED = { down: 30, rtt: 60, police: 200 };
+const GEO = { down: 30, up: 3, rtt: 600, jitter: 10, loss: 0.3, queue: 400 };
+const [FIRST = 1, COUNT = 40] = process.env['LINE_SEEDS']?.split(',').map(Number) ?? [];
+
+t.setTimeout(3_600_000);
+const simulator = createSimulator();
+t.teardown(() => simulator.remove());
+
+function scene(
+  name: string,
+  scenario: Scenario,
+  holds: (outcome: ReturnType<typeof run>) => Record<string, boolean>,
+) {
+  t.test(name, async (t) => {
+    const outcome = run(scenario);
+    for (const [promise, kept] of Object.entries(holds(outcome))) {
+      t.ok(kept, promise, { scenario: words(scenario), outcome });
+    }
+  });
+}
+
+function run(scenario: Scenario) {
+  const outcome = simulator.run(scenario);
+  const [rate = 0] = outcome.rates;
+  return { ...outcome, rate, use: use(outcome, scenario), waste: outcome.sent / rate };
+}
+
+scene('a long buffer stays short', { ...DSL, flows: 8 }, ({ use, call, terminal, model }) => ({
+  'the line is full': use > 0.97,
+  'a call waits under 30 ms': call < 60,
+  'so does a terminal': terminal < 60,
+  'the model has the rate and the round trip': Math.abs(model.rate - 30) < 1 && Math.abs(model.rtt - 30) < 2,
+}));
+
+scene('both directions are full at once', { ...DSL, both: 1 }, ({ use, back, call }) => ({
+  'both carry': use > 0.95 && back > 5,
+  'each keeps a short queue': call < 90,
+}));
+
+scene("another user's upload does not slow a download", { ...DSL, uploads: 1 }, ({ use, call }) => ({
+  'the way back is full': call > 200,
+  'the download has the line': use > 0.95,
+}));
+
+for (const [name, line] of Object.entries({ shallow: SHALLOW, policed: POLICED })) {
+  scene(
+    `congestion on a ${name} line is not its own loss`,
+    { ...line, flows: 8 },
+    ({ use, waste, model }) => ({
+      'the line is nearly full': use > 0.9,
+      'little is sent twice': waste < 1.12,
+      'the model knows': model.loss < 0.5,
+    }),
+  );
+  scene(
+    `a neighbour lives on a ${name} line`,
+    { ...line, flows: 4, cubics: 1, seconds: 40 },
+    ({ use, others }) => ({
+      'it has a share': others > 1.5,
+      'so has Arctic': use > 0.6,
+    }),
+  );
+}
+
+for (const begin of [0, 8]) {
+  const scenario = { ...DSL, cubics: 1, begin, from: begin + 5, seconds: 40 };
+  scene(`a user who fills the queue starves nobody, from ${begin} s`, scenario, ({ rate, others }) => ({
+    'Arctic keeps its share': rate > 12,
+    'so does the user': others > 8,
+  }));
+}
+
+scene(
+  'three agents share a line, and its queue, once another user has left',
+  { ...DSL, agents: 3, apart: 2, cubics: 1, cubicsUntil: 10, from: 18, seconds: 30 },
+  ({ rates, use, call }) => ({
+    'each has a share': Math.min(...rates) > 5,
+    'the line is full': use > 0.95,
+    'the queue is short again': call < 90,
+  }),
+);
+
+scene(
+  'a longer path is no queue',
+  { ...DSL, rerouteAt: 5, longer: 60, from: 20, seconds: 28 },
+  ({ use, call, model }) => ({
+    'the line is full': use > 0.95,
+    'the queue is short': call < 120,
+    'the model has the new round trip': Math.abs(model.rtt - 90) < 3,
+  }),
+);
+
+scene(
+  'the rate follows a mobile line',
+  {
+    down: 40,
+    up: 10,
+    rtt: 60,
+    jitter: 10,
+    loss: 0.1,
+    queue: 250,
+    steps: '2000:1,1500:.3,1500:.7,1000:.15,1500:.9',
+  },
+  ({ use, terminal }) => ({
+    'the line is nearly full': use > 0.88,
+    'a terminal waits little': terminal < 110,
+  }),
+);
+
+scene(
+  'a gap is no congestion',
+  { down: 40, rtt: 45, jitter: 8, loss: 0.5, burst: 3, queue: 100, steps: '2900:1,100:0' },
+  ({ use }) => ({ 'the line is nearly full': use > 0.9 }),
+);
+
+scene(
+  'a new flow starts at the known rate',
+  { ...GEO, restFrom: 8, restUntil: 40, from: 40.3, seconds: 43.3 },
+  ({ sent }) => ({
+    'from its first round trip on': sent > 27,
+  }),
+);
+
+for (const [name, line] of Object.entries({ geo: GEO, policed: POLICED })) {
+  const steps = '10000:1,10000:.07,100000:1';
+  scene(
+    `a low estimate of a ${name} line is corrected`,
+    { ...line, steps, from: 23, seconds: 30 },
+    ({ use }) => ({
+      'within five seconds': use > 0.85,
+    }),
+  );
+}
+
+scene('a host that stalls is no queue', { ...DSL, stall: 15 }, ({ use }) => ({
+  'the line is nearly full': use > 0.9,
+}));
+
+t.test('no line at random is starved or flooded', async (t) => {
+  const uses: number[] = [];
+  for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+    const scenario = { ...drawLine(seed), from: 10, seconds: 25 };
+    const { down, rtt, jitter = 0, loss = 0 } = scenario as Record<string, number> & Scenario;
+    const outcome = run(scenario);
+    const added = outcome.call - rtt - 2 * jitter;
+    const kept =
+      outcome.use > 0.7 &&
+      outcome.waste * (1 - loss / 100) < 1.35 &&
+      added < 2.5 * Math.max(16, rtt / 8) + 100 / down + 2 * jitter;
+    t.ok(kept, words(scenario), { outcome });
+    uses.push(outcome.use);
+  }
+  t.ok(uses.filter((one) => one > 0.9).length >= 0.85 * COUNT, 'most are over nine tenths full');
+});

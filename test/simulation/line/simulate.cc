@@ -1,0 +1,138 @@
+// Runs one scenario for each line of the input, and answers each with a line of JSON. A scenario is words such as `down=30`; see
+// scenarios.ts. With `trace=MS` the model is printed to stderr at that period.
+#include <stdio.h>
+
+#include <iostream>
+#include <map>
+#include <sstream>
+
+#include "cubic.h"
+#include "pair.h"
+
+namespace simulation {
+namespace {
+
+constexpr int64_t kStepUs = 250, kSecond = 1'000'000;
+// The associations have measured a few round trips before the load begins.
+constexpr int64_t kBegin = 2 * kSecond;
+
+class Words {
+ public:
+  explicit Words(const std::string& line) {
+    std::istringstream words(line);
+    for (std::string word; words >> word;) values_[word.substr(0, word.find('='))] = word.substr(word.find('=') + 1);
+  }
+  std::string Text(const std::string& name) const { return values_.count(name) > 0 ? values_.at(name) : ""; }
+  double operator()(const std::string& name, double usual = 0) const { return Text(name).empty() ? usual : stod(Text(name)); }
+  int64_t Time(const std::string& name, double usual = 0) const { return static_cast<int64_t>((*this)(name, usual) * kSecond); }
+
+ private:
+  std::map<std::string, std::string> values_;
+};
+
+WireSettings WireOf(const Words& given, double megabits) {
+  WireSettings wire;
+  wire.rate = megabits / 8;
+  wire.delay = given("rtt") * 500;
+  wire.jitter = given("jitter") * 1000;
+  wire.loss = given("loss") / 100;
+  wire.burst = given("burst", 1);
+  wire.queue = given("queue", 50) * 1000;
+  wire.bucket = given("police") * 1000;
+  wire.reroute_at = kBegin + given.Time("rerouteAt", 1e6);
+  wire.longer = given("longer") * 500;
+  std::istringstream steps(given.Text("steps"));
+  int64_t until = 0;
+  for (std::string step; getline(steps, step, ',');) {
+    wire.steps.emplace_back(until += stol(step) * 1000, stod(step.substr(step.find(':') + 1)));
+  }
+  return wire;
+}
+
+double Quantile(std::vector<double> values, double share) {
+  std::sort(values.begin(), values.end());
+  return values.empty() ? 1e9 : values[static_cast<size_t>(static_cast<double>(values.size()) * share)];
+}
+
+void Trace(int64_t now, const Pair& pair, double arrived, double others) {
+  const arctic::line::View view = pair.Outgoing();
+  const arctic::line::Allowance& allowed = pair.ends[0].association->allowance();
+  fprintf(stderr, "%6.2f s  arrived %6.2f  others %6.2f  rate %6.2f  allowed %6.2f  window %5lu kB  base %3u  queue %3u  ",
+          static_cast<double>(now - kBegin) / kSecond, arrived, others, static_cast<double>(view.bytes_per_second) * 8 / 1e6,
+          allowed.rate * 8, allowed.window / 1000, view.base_rtt_us / 1000, view.queue_us / 1000);
+  fprintf(stderr, "own %5.2f %%  lost %5lu  flags %d\n", view.own_loss_ppm / 1e4, pair.ends[0].association->totals().missing,
+          view.flags);
+}
+
+void Run(const Words& given) {
+  const auto seed = static_cast<uint64_t>(given("seed", 1));
+  const WireSettings down = WireOf(given, given("down"));
+  Wire there(down, seed), back(WireOf(given, given("up", given("down"))), seed + 1);
+  int64_t now = 0;
+  std::deque<Pair> pairs;
+  std::deque<Cubic> cubics;
+  for (int agent = 0; agent < given("agents", 1); agent += 1) {
+    pairs.emplace_back(&now, &there, &back, static_cast<int64_t>(given("rtt") * 1000), seed * 77'777 + agent * 3000);
+    pairs.back().stall_us = static_cast<uint64_t>(given("stall") * 1000);
+  }
+  for (int cubic = 0; cubic < given("cubics"); cubic += 1) cubics.emplace_back(&now, &there, &back);
+  for (int cubic = 0; cubic < given("uploads"); cubic += 1) cubics.emplace_back(&now, &back, &there);
+  const auto of_cubics = [&] {
+    uint64_t sum = 0;
+    for (int cubic = 0; cubic < given("cubics"); cubic += 1) sum += cubics[static_cast<size_t>(cubic)].received;
+    return static_cast<double>(sum);
+  };
+  const int64_t from = kBegin + given.Time("from"), end = kBegin + given.Time("seconds", 15);
+  const int64_t cubics_from = kBegin + given.Time("cubicsFrom"), cubics_until = kBegin + given.Time("cubicsUntil", 1e6);
+  const int64_t begin = kBegin + given.Time("begin"), apart = given.Time("apart"), trace = given.Time("trace") / 1000;
+  const int64_t rest_from = kBegin + given.Time("restFrom"), rest_until = kBegin + given.Time("restUntil");
+  const int64_t calls_from = std::max(from, kBegin + 3 * kSecond);
+  std::vector<double> calls;
+  double called = 0, capacity = 0, others_before = 0, traced = 0, others_traced = 0;
+  for (; now < end; now += kStepUs) {
+    there.Deliver(now);
+    back.Deliver(now);
+    for (size_t agent = 0; agent < pairs.size(); agent += 1) {
+      Pair& pair = pairs[agent];
+      if (now == begin + static_cast<int64_t>(agent) * apart)
+        pair.AddFlows(static_cast<int>(given("flows", 1)), given("both") > 0);
+      if (now == from) pair.ends[0].received = pair.ends[1].received = pair.ends[0].wire = 0;
+      pair.SetSending(now > kBegin && (now < rest_from || now >= rest_until));
+      pair.typing = now >= calls_from && agent == 0;
+      pair.Step();
+    }
+    for (Cubic& cubic : cubics) {
+      if (now >= cubics_from && now < cubics_until) cubic.Step();
+    }
+    if (now == from) others_before = of_cubics();
+    if (now >= from) capacity += down.RateAt(now) * kStepUs;
+    if (now >= calls_from && now < end - kSecond * 2 && now % 20'000 == 0 && given("down") > 0) {
+      called += 1;
+      there.Send(now, 188, [&, at = now] { back.Send(now, 188, [&, at] { calls.push_back(static_cast<double>(now - at)); }); });
+    }
+    if (trace > 0 && now >= kBegin && now % trace == 0) {
+      const auto arrived = static_cast<double>(pairs[0].ends[1].received), period = static_cast<double>(trace);
+      Trace(now, pairs[0], (arrived - traced) * 8 / period, (of_cubics() - others_traced) * 8 / period);
+      traced = arrived;
+      others_traced = of_cubics();
+    }
+  }
+  const auto megabits = [&](auto bytes) { return static_cast<double>(bytes) * 8 / static_cast<double>(end - from); };
+  const Pair& first = pairs[0];
+  printf("{\"rates\":[");
+  for (const Pair& pair : pairs) printf("%s%.3f", &pair == &first ? "" : ",", megabits(pair.ends[1].received));
+  printf("],\"back\":%.3f,\"capacity\":%.3f,\"others\":%.3f,\"sent\":%.3f,", megabits(first.ends[0].received), megabits(capacity),
+         megabits(of_cubics() - others_before), megabits(first.ends[0].wire));
+  printf("\"call\":%.1f,\"callLoss\":%.2f,\"terminal\":%.1f,", Quantile(calls, 0.95) / 1000,
+         100 - 100 * static_cast<double>(calls.size()) / std::max(called, 1.0), Quantile(first.echoes, 0.5) / 1000);
+  const arctic::line::View view = first.Outgoing();
+  printf("\"model\":{\"rate\":%.3f,\"rtt\":%.1f,\"loss\":%.2f}}\n", static_cast<double>(view.bytes_per_second) * 8 / 1e6,
+         view.base_rtt_us / 1e3, view.own_loss_ppm / 1e4);
+}
+
+}  // namespace
+}  // namespace simulation
+
+int main() {
+  for (std::string line; getline(std::cin, line);) simulation::Run(simulation::Words(line));
+}

@@ -1,0 +1,68 @@
+// One direction of a line under a virtual clock: a queue or a policer, then loss, then delay. It never reorders.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <random>
+#include <vector>
+
+namespace simulation {
+
+// Times are microseconds, rates bytes a microsecond.
+struct WireSettings {
+  double rate = 0, delay = 0, jitter = 0, loss = 0, burst = 1, queue = 0;
+  // Bytes of a token bucket in place of the queue.
+  double bucket = 0;
+  // The rate's factor until each time, repeated. 0 drops everything.
+  std::vector<std::pair<int64_t, double>> steps;
+  // The delay grows by `longer` at this time.
+  int64_t reroute_at = INT64_MAX;
+  double longer = 0;
+
+  double RateAt(int64_t now) const {
+    if (steps.empty()) return rate;
+    size_t step = 0;
+    while (now % steps.back().first >= steps[step].first) step += 1;
+    return rate * steps[step].second;
+  }
+};
+
+class Wire {
+ public:
+  Wire(WireSettings settings, uint64_t seed) : settings_(std::move(settings)), random_(seed), tokens_(settings_.bucket) {}
+
+  void Send(int64_t now_us, size_t length, std::function<void()> arrive) {
+    const auto now = static_cast<double>(now_us), bytes = static_cast<double>(length);
+    const double start = std::max(free_at_, now), rate = settings_.RateAt(static_cast<int64_t>(start));
+    tokens_ = std::min(settings_.bucket, tokens_ + (now - filled_at_) * rate);
+    filled_at_ = now;
+    const bool polices = settings_.bucket > 0;
+    if (rate == 0 || (polices ? tokens_ < bytes : (start - now) * rate > settings_.queue * settings_.rate)) return;
+    tokens_ -= bytes;
+    free_at_ = polices ? now : start + bytes / rate;
+    // Gilbert's model: `burst` is the mean length of a run of losses.
+    const double begins = settings_.loss / (settings_.burst * (1 - settings_.loss));
+    losing_ = Chance() < (settings_.burst <= 1 ? settings_.loss : losing_ ? 1 - 1 / settings_.burst : begins);
+    if (losing_) return;
+    const double delay = settings_.delay + (now_us >= settings_.reroute_at ? settings_.longer : 0);
+    last_at_ = std::max(last_at_, free_at_ + delay + Chance() * settings_.jitter);
+    packets_.emplace_back(last_at_, std::move(arrive));
+  }
+  void Deliver(int64_t now_us) {
+    for (; !packets_.empty() && packets_.front().first <= static_cast<double>(now_us); packets_.pop_front()) {
+      packets_.front().second();
+    }
+  }
+
+ private:
+  double Chance() { return static_cast<double>(random_() >> 11) / static_cast<double>(uint64_t{1} << 53); }
+
+  const WireSettings settings_;
+  std::mt19937_64 random_;
+  std::deque<std::pair<double, std::function<void()>>> packets_;
+  double tokens_, filled_at_ = 0, free_at_ = 0, last_at_ = 0;
+  bool losing_ = false;
+};
+
+}  // namespace simulation
