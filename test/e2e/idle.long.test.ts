@@ -10,6 +10,7 @@ const SCENES = [
   ['kcp', 0],
   ['auto', 0],
   ['tcp', 1],
+  ['kcp', 1],
 ] as const;
 const SECONDS = 150;
 t.jobs = SCENES.length;

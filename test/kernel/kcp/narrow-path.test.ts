@@ -27,15 +27,21 @@ async function narrow({ entry, exit }: Lab['spaces']): Promise<void> {
 }
 
 /** Whether a megabyte there and back over KCP is whole. */
-async function echo(lab: Lab): Promise<boolean> {
+async function echo(lab: Lab, attempts = 5): Promise<boolean> {
   const kcp = async () => (await lab.entry.stats()).kcp['exit'];
   await until(async () => (await kcp())?.state === 'up', 'the exit answers over KCP');
   const body = randomBytes(1_000_000);
   const client = lab.dial(SERVER.v4, 5_000);
   client.end(body);
   const whole = body.equals(await readAll(client));
-  await until(async () => ((await kcp())?.sentBytes ?? 0) > body.length, 'it went over KCP');
-  return whole;
+  try {
+    await until(async () => ((await kcp())?.sentBytes ?? 0) > body.length, 'it went over KCP', 4);
+    return whole;
+  } catch (error) {
+    // A flow takes TCP while the association is in doubt, although it still reads as up.
+    if (attempts === 1) throw error;
+    return whole && echo(lab, attempts - 1);
+  }
 }
 
 t.setTimeout(60_000);
