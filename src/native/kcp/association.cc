@@ -353,7 +353,8 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
   if (newest != 0) {
     line::Feedback feedback = CountArrivals(ack);
     const Sent& sent = *SentOf(newest);
-    feedback.backlogged = std::exchange(acked_backlog_at_, sent.backlog_at) == sent.backlog_at;
+    // A message that has left at once has not waited for the line.
+    feedback.backlogged = std::exchange(acked_backlog_at_, sent.backlog_at) == sent.backlog_at && sent.at > sent.backlog_at;
     // Only the largest has come without waiting for others; the delay is its own.
     if (newest == ack.largest) {
       feedback.rtt_us = std::max<int64_t>(heard_at_ - sent.at - segment.time, 50);

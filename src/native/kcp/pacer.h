@@ -31,6 +31,7 @@ class Pacer {
   // Nothing waits to be sent.
   void OnDry() { dry_ = true; }
 
+  bool dry() const { return dry_; }
   int64_t NextAt() const { return credit_ > 0 ? at_ : at_ + static_cast<int64_t>((1 - credit_) / rate_) + 1; }
   // Since then no allowance was wasted for lack of data.
   int64_t backlog_at() const { return backlog_at_; }

@@ -34,7 +34,8 @@ size_t Association::ParityOf(size_t data, bool urgent) const {
 }
 
 void Association::AskLine(int64_t now_us) {
-  allowance_ = share_.Ask(now_us, active_.size());
+  // A keystroke must not claim a whole share from the TCP links.
+  allowance_ = share_.Ask(now_us, pacer_.dry() ? 0 : active_.size());
   // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
   allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
   pacer_.Advance(now_us, allowance_.rate, allowance_.burst_us);
@@ -333,8 +334,8 @@ void Association::Send(int64_t now_us, Batch* out) {
   while (!dead() && out->room() > kMostParity + 2) {
     if (now_us >= ack_at_ || !asking_.empty()) SendControl(now_us, out);
     if (group_open_ && group_count_ >= settings_.group) CloseGroup(now_us, out);
-    if (want_short_ || (want_ping_ && active_.empty())) {
-      want_short_ = want_ping_ = false;
+    if (want_short_) {
+      want_short_ = false;
       SendPing(now_us, kSegmentHeader, out);
       continue;
     }
@@ -347,7 +348,13 @@ void Association::Send(int64_t now_us, Batch* out) {
     } else if (!WindowOpen() || !pacer_.MaySend(sparse_ > 0)) {
       break;
     }
-    SendData(now_us, out);
+    if (!active_.empty() || !kills_.empty()) {
+      SendData(now_us, out);
+      continue;
+    }
+    // Parity would triple the cost of an idle line.
+    SendPing(now_us, kSegmentHeader, out);
+    want_ping_ = false;
   }
   if (!dead() && group_open_ && out->room() > kMostParity && now_us >= GroupDue()) CloseGroup(now_us, out);
   if (!dead() && out->room() > kMostParity + 1 && path_.ProbeDue(now_us)) {

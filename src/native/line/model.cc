@@ -153,8 +153,10 @@ Allowance Model::Allow(int64_t now_us) const {
   }
   double rate = std::min(std::max(Gain() * rate_, rivals_.Floor(now_us)), ceiling_.Rate());
   if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least(now_us) : 2 * rate_);
-  // The line has a buffer, but a short one.
-  if (ceiling_.stands() && depth_ > 3000) allowance.burst_us = static_cast<int64_t>(std::clamp(depth_ / 2, 4000.0, 60'000.0));
+  // The line has a buffer, but a short one. Where it also loses much by itself, that is too uncertain to slow a busy host for.
+  if (ceiling_.stands() && ceiling_.Rate() < 1.3 * ceiling_.limit() && depth_ > 3000 && loss_.own() < 0.02) {
+    allowance.burst_us = static_cast<int64_t>(std::clamp(depth_ / 2, 4000.0, 60'000.0));
+  }
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
   const int64_t holds = delay_.base() + delay_.back() + std::max(Target(), rivals_.Defended(now_us)) * 3 / 2 + 10'000;
   allowance.window = static_cast<uint64_t>(std::max(std::max(rate, rate_) * Real(holds) * sent_per_arrived, kLeastWindow));

@@ -60,8 +60,9 @@ class VirtualPair {
     for (int which : {0, 1}) {
       while (!wire_[which].empty() && wire_[which].begin()->first <= now_) {
         std::vector<uint8_t> bytes = std::move(wire_[which].begin()->second);
+        const int64_t waited = now_ - wire_[which].begin()->first;
         wire_[which].erase(wire_[which].begin());
-        ends_[which]->Receive(bytes.data(), bytes.size(), now_);
+        ends_[which]->Receive(bytes.data(), bytes.size(), now_, waited);
       }
     }
     return true;
