@@ -28,6 +28,10 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
     backlogged_at_ = now_us;
     lag_us_ = feedback.lag_us;
     trims_ = feedback.self_regulated;
+    if (!trims_ && std::exchange(cut_while_trimming_, false)) {
+      ceiling_ = {};
+      rate_ = full_rate_ = std::max(rate_, trim_.peak());
+    }
   }
   reported_at_ = now_us;
   depth_ *= std::exp(-Real(passed) / kDepthHoldsUs);
@@ -86,7 +90,7 @@ void Model::FollowLoss(int64_t now_us, const Feedback& feedback) {
   const bool presses = feedback.backlogged && QueueStands() && delay_.queue() < Target() && !ceiling_.Reduced(delay_.rtt());
   const bool alarm = loss_.Note(feedback, LoadOf(feedback), !presses);
   const bool explained = ceiling_.IsExplainedBy(loss_.own());
-  const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || (QueueStands() && ceiling_.Rate() > 2 * rate_));
+  const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || ceiling_.Rate() > (QueueStands() ? 2 : 16) * rate_);
   if (explained && ceiling_.alarm().first) full_rate_ = 0;
   if (explained || outgrown) {
     ceiling_ = {};
@@ -113,6 +117,7 @@ void Model::Cut(int64_t now_us) {
   const double steered = std::min(ceiling_.Rate(), rate_ > 0 ? Gain() * rate_ : kFirstRate);
   const double sent = std::max(steered, trims_ ? trim_.Least(now_us) : 0);
   ceiling_.Cut({now_us, delay_.base(), delay_.rtt(), sent, loss_.alarming(), loss_.own(), trim_.record(), searching()});
+  cut_while_trimming_ = trims_;
   depth_ = Real(delay_.queue());
   rate_ = full_rate_ = ceiling_.limit();
   MeasureLimit();

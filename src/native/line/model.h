@@ -50,6 +50,8 @@ class Model {
   // Of the backlogged senders: Feedback's `lag_us` and `self_regulated`.
   int64_t lag_us_ = 0;
   bool trims_ = false;
+  // Such senders report losses in lumps and do not obey the cuts, so an exact sender does not inherit their ceiling.
+  bool cut_while_trimming_ = false;
   // On the meter's clock: since then the senders are backlogged; a queue stands as well; and packets are being lost.
   int64_t busy_since_ = 0, full_since_ = 0, lossy_since_ = 0;
   // Reports since `full_since_`.
