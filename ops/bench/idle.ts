@@ -1,5 +1,5 @@
 /**
- * What an agent costs at rest: CPU, memory and traffic of joined agents, and the time of a start.
+ * Measures the cost of an agent at rest: CPU, memory and traffic of joined agents, and the time of a start.
  *
  *   node --import=tsx ops/bench/idle.ts [seconds] [agents] [tcp|kcp|auto] [silent connections]
  *
