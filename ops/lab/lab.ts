@@ -32,7 +32,7 @@ import {
   writeSysctls,
 } from './namespaces.ts';
 import { type ExecOptions, type ExecResult, execIn, type LabProcess, spawnIn } from './process.ts';
-import { type HostPlan, type LabHost, planTopology, type TopologyPlan } from './topology.ts';
+import { type HostPlan, type LabHost, type LinkPlan, planTopology, type TopologyPlan } from './topology.ts';
 
 export type { AgentOptions, LabAgent } from './agent.ts';
 export type { ApiClient, ApiRequest, ApiResponse } from './http.ts';
@@ -64,8 +64,10 @@ export interface LinkOptions {
 export interface LabOptions {
   /** Names of the agent hosts, the client's gateway first, the server's second. */
   readonly agents?: readonly string[];
-  /** Only with two agents. */
+  /** Between two agents. Among sites it is the second agent's line, and "up" leads to that agent. */
   readonly link?: LinkOptions;
+  /** Each agent has a LAN and a line to the router `core`, which nat.ts can turn into a NAT. */
+  readonly sites?: boolean;
 }
 
 export interface Lab {
@@ -159,7 +161,7 @@ function addressing(host: HostPlan): string[] {
 async function buildNetwork(
   plan: TopologyPlan,
   namespaceOf: (host: string) => string,
-  skip?: string,
+  skip?: LinkPlan,
 ): Promise<void> {
   await ipBatch(plan.hosts.map(({ name }) => `netns add ${namespaceOf(name)}`));
   await Promise.all(
@@ -167,7 +169,7 @@ async function buildNetwork(
       writeSysctls(namespaceOf(name), { ...SYSCTLS, ...(forwards ? FORWARDING : {}) }),
     ),
   );
-  const wires = plan.links.filter(({ ends }) => ends[0].name !== skip);
+  const wires = plan.links.filter((link) => link !== skip);
   await ipBatch(
     wires.map(
       ({ ends: [a, b] }) =>
@@ -198,8 +200,8 @@ function emulatorArguments(link: LinkOptions): string[] {
 export async function createLab(options: LabOptions = {}): Promise<Lab> {
   sweepDeadLabs();
   const agentNames = options.agents ?? ['entry', 'exit'];
-  const plan = planTopology(agentNames);
-  if (options.link !== undefined && agentNames.length !== 2)
+  const plan = planTopology(agentNames, options.sites);
+  if (options.link !== undefined && agentNames.length !== 2 && !options.sites)
     throw new Error('an emulated link joins two agents');
   const emulator = options.link === undefined ? undefined : await compileTool('linkemulator');
 
@@ -346,10 +348,13 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
   };
 
   try {
-    await buildNetwork(plan, namespaceOf, emulator === undefined ? undefined : 'wan0');
-    if (emulator !== undefined && options.link !== undefined) {
-      const [a = '', b = ''] = agentNames;
-      const ends = [namespacePath(namespaceOf(a)), 'wan0', namespacePath(namespaceOf(b)), 'wan0'];
+    const isFar = (end: LinkPlan['ends'][number]) => end.host === agentNames[1] && end.name === 'wan0';
+    const emulated = options.link && plan.links.find(({ ends }) => ends.some(isFar));
+    await buildNetwork(plan, namespaceOf, emulated);
+    if (emulator !== undefined && options.link !== undefined && emulated !== undefined) {
+      const ends = [...emulated.ends]
+        .sort((a, b) => Number(isFar(a)) - Number(isFar(b)))
+        .flatMap((end) => [namespacePath(namespaceOf(end.host)), end.name]);
       const link = spawn('client', [emulator, ...ends, ...emulatorArguments(options.link)]);
       await until('link emulator', 5_000, () => {
         if (!link.running) throw new Error(`the link emulator ended:\n${link.output()}`);

@@ -60,11 +60,18 @@ function routeVia(
   return [`${network.ipv4} via ${gateway.ipv4}`, `${network.ipv6} via ${gateway.ipv6}`];
 }
 
-/** The first agent is the client's gateway, the second the server's; further ones stand on the wide area only. */
-export function planTopology(agents: readonly string[]): TopologyPlan {
+/** The host behind an agent's `lan0`. */
+export const lanHostOf = (agents: readonly string[], agent: string): string =>
+  ['client', 'server'][agents.indexOf(agent)] ?? `${agent}-lan`;
+
+/**
+ * The first agent is the client's gateway, the second the server's; further ones stand on the wide area only.
+ * As `sites`, even two agents meet at the core, and each further one has a LAN too: 10.91.5.0/24, 10.91.6.0/24, ...
+ */
+export function planTopology(agents: readonly string[], sites = false): TopologyPlan {
   const [entry, exit] = agents;
   if (entry === undefined || exit === undefined) throw new Error('a lab needs at least two agents');
-  if (agents.length > 200) throw new Error('a lab has addresses for 200 agents');
+  if (agents.length > (sites ? 16 : 200)) throw new Error('a lab has addresses for 200 agents or 16 sites');
 
   const client = at(1, 2, 'eth0');
   const server = at(3, 2, 'eth0');
@@ -89,7 +96,7 @@ export function planTopology(agents: readonly string[]): TopologyPlan {
     },
   ];
 
-  if (agents.length === 2) {
+  if (agents.length === 2 && !sites) {
     const near = at(2, 1, 'wan0');
     const far = at(2, 2, 'wan0');
     return {
@@ -114,6 +121,21 @@ export function planTopology(agents: readonly string[]): TopologyPlan {
   const wanOf = (index: number): LabInterface => at(20 + index, 1, 'wan0');
   const gatewayOf = (index: number): LabInterface => at(20 + index, 254, `wan${index}`);
   const lans = [[entryLan], [exitLan]];
+  const routes = [...routeVia(CLIENT_NETWORK, wanOf(0)), ...routeVia(SERVER_NETWORK, wanOf(1))];
+  for (const agent of sites ? agents.slice(2) : []) {
+    const index = agents.indexOf(agent);
+    const [name, network] = [lanHostOf(agents, agent), 3 + index];
+    const gateway = at(network, 1, 'lan0');
+    lans.push([gateway]);
+    ends.push({ name, forwards: false, interfaces: [at(network, 2, 'eth0')], routes: defaultVia(gateway) });
+    links.push({
+      ends: [
+        { host: name, name: 'eth0' },
+        { host: agent, name: 'lan0' },
+      ],
+    });
+    routes.push(...routeVia({ ipv4: `10.91.${network}.0/24`, ipv6: `fd91:${network}::/64` }, wanOf(index)));
+  }
   const hosts = agents.map((name, index): HostPlan => {
     const interfaces = [wanOf(index), ...(lans[index] ?? [])];
     return { name, forwards: true, interfaces, routes: defaultVia(gatewayOf(index)) };
@@ -122,7 +144,7 @@ export function planTopology(agents: readonly string[]): TopologyPlan {
     name: 'core',
     forwards: true,
     interfaces: agents.map((_, index) => gatewayOf(index)),
-    routes: [...routeVia(CLIENT_NETWORK, wanOf(0)), ...routeVia(SERVER_NETWORK, wanOf(1))],
+    routes,
   };
   const spokes = agents.map(
     (host, index): LinkPlan => ({

@@ -12,6 +12,7 @@ import {
   type LabHost,
   type LabOptions,
 } from '../../ops/lab/lab.ts';
+import { createNat, type Line, type Nat } from '../../ops/lab/nat.ts';
 import { createLicenseRoot, issueLicense } from '../../src/identity/license.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
 
@@ -132,6 +133,8 @@ export interface TestCluster {
   readonly lab: Lab;
   readonly members: readonly Member[];
   readonly issuer: Issuer;
+  /** Only of use with `lines`. */
+  readonly nat: Nat;
   member(index: number): Member;
 }
 
@@ -146,21 +149,29 @@ export interface ClusterOptions extends LabOptions {
   readonly license?: LicenseTerms;
   /** `lab.restartAgent` keeps connections. */
   readonly descriptorStore?: boolean;
+  /** Makes the agents sites with these lines; the others are public. No agent is told its address. */
+  readonly lines?: Readonly<Record<string, Line>>;
 }
 
 /** Starts one agent a host, bootstraps one after the other, so that the first has the oldest id, and joins each further one to it. */
 export async function createCluster(options: ClusterOptions = {}): Promise<TestCluster> {
-  const lab = await createLab(options);
+  const lab = await createLab({ sites: options.lines !== undefined, ...options });
   try {
     const issuer = createIssuer(join(lab.directory, 'issuer'));
     const names = options.agents ?? ['entry', 'exit'];
+    const nat = createNat(lab, names);
+    if (options.lines) await nat.setLines(options.lines);
     const agents = await Promise.all(
       names.map(async (name) => {
         const host = lab.host(name);
         issuer.trustOn(join(host.directory, 'config'));
         const program = await options.programOf?.(host);
         return lab.startAgent(name, {
-          env: { ...options.env, ...(await options.envOf?.(host)) },
+          env: {
+            ...(options.lines && { ADVERTISE_ADDRESS: '' }),
+            ...options.env,
+            ...(await options.envOf?.(host)),
+          },
           descriptorStore: options.descriptorStore ?? false,
           ...(program === undefined ? {} : { program }),
         });
@@ -175,15 +186,17 @@ export async function createCluster(options: ClusterOptions = {}): Promise<TestC
       return found;
     };
     if (options.join !== false) {
-      for (const other of members.slice(1)) {
-        const answer = await member(0).agent.request('POST', '/v1/peers', {
-          body: { address: other.agent.address },
-          token: member(0).token,
-        });
+      // Among sites, each one dials the first that can be dialed.
+      const hub = member(options.lines ? names.findIndex((name) => nat.apiAddressOf(name)) : 0);
+      for (const other of members.filter((one) => one !== hub)) {
+        const [by, address] = options.lines
+          ? [other, nat.apiAddressOf(hub.agent.host.name)]
+          : [hub, other.agent.address];
+        const answer = await by.agent.request('POST', '/v1/peers', { body: { address }, token: by.token });
         if (answer.status !== 201) throw new Error(`join: ${answer.status} ${answer.text}`);
       }
     }
-    return { lab, members, issuer, member };
+    return { lab, members, issuer, nat, member };
   } catch (error) {
     await lab.destroy();
     throw error;

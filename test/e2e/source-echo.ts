@@ -31,18 +31,30 @@ s.sendto(bytes(1000), (sys.argv[1], 7000))
 print(s.recv(100).decode())`,
 };
 
-/** Starts the server on port 7000. The result waits until a protocol is carried; over TCP, 1 MiB must come back intact. */
-export async function serveSourceEcho(lab: Lab): Promise<(protocol: 'tcp' | 'udp') => Promise<boolean>> {
-  const server = lab.spawn('server', ['python3', '-c', SERVER]);
+export type Protocol = keyof typeof CLIENTS;
+
+/** Starts the server on port 7000 of a host. */
+export async function startSourceEcho(lab: Lab, host: string): Promise<void> {
+  const server = lab.spawn(host, ['python3', '-S', '-c', SERVER]);
   await eventually('the server starts', async () => server.output().includes('ready'));
+}
+
+/** The source address that the server sees, or nothing after a failure. Over TCP, 1 MiB must come back intact. */
+export async function sourceSeen(lab: Lab, from: string, address: string, protocol: Protocol) {
+  const { code, stdout } = await lab.exec(from, ['python3', '-S', '-c', CLIENTS[protocol], address], {
+    check: false,
+  });
+  return code === 0 ? stdout.trim() : undefined;
+}
+
+/** Starts the server behind the exit. The result waits until a protocol is carried. */
+export async function serveSourceEcho(lab: Lab): Promise<(protocol: Protocol) => Promise<boolean>> {
+  await startSourceEcho(lab, 'server');
   const exit = lab.host('exit').interfaces.find(({ name }) => name === 'lan0')?.ipv4;
   return (protocol) =>
     eventually(
       `${protocol} is carried`,
-      async () => {
-        const argv = ['python3', '-c', CLIENTS[protocol], lab.host('server').address.ipv4];
-        return (await lab.exec('client', argv)).stdout.trim() === exit;
-      },
+      async () => (await sourceSeen(lab, 'client', lab.host('server').address.ipv4, protocol)) === exit,
       60_000,
     );
 }
