@@ -240,7 +240,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (dirty || behind) publishOrSay();
     for (const state of states.values()) {
       if (state.keyring.send === undefined) continue;
-      for (const target of state.liveness.due(now)) probe(state, target);
+      for (const target of state.liveness.due(now, (state.totals?.answers ?? 0) > 0)) probe(state, target);
       for (const { size, ticket } of state.size.due(now, state.totals?.answered ?? 0))
         addon.tunnelProbe(slot, state.number, size, ticket, 0);
     }

@@ -3,6 +3,8 @@
  *
  * The tunnel sends to the address that the peer was last heard from. That address can vanish, as a backup line's does. So a silent
  * peer is also probed at its configured address, and the tunnel moves to whichever address answers.
+ *
+ * A NAT that has lost its state drops all that the peer sends, and only this end can mend that. So silence is probed too.
  */
 
 /** NATs on the way forget a flow after 30 s, ms. */
@@ -12,6 +14,9 @@ const PATIENCE_MS = 1_000;
 const MOST_PATIENCE_MS = 5_000;
 /** Probes after the last packet. Peers before version 1.5 answer none, so they have to end. */
 const PROBES = 3;
+
+/** An entry probes its exits every three seconds (desired-state/tunnel-watch.ts). One second more is silence, ms. */
+const SILENCE_MS = 4_000;
 
 export type ProbeTarget = 'current' | 'configured';
 
@@ -42,13 +47,14 @@ export class Liveness {
   }
 
   /** The probes to send now. The current address comes last, so that it stays in use when both work. */
-  due(now: number): readonly ProbeTarget[] {
+  due(now: number, answersProbes = false): readonly ProbeTarget[] {
     if (now - this.#sentAt >= KEEPALIVE_MS) {
       this.sent(now);
       return ['current'];
     }
-    if (this.#probesLeft === 0 || now < this.#probeAt) return [];
-    this.#probesLeft -= 1;
+    const isSilent = answersProbes && now - (this.heardAt ?? now) >= SILENCE_MS;
+    if ((this.#probesLeft === 0 && !isSilent) || now < this.#probeAt) return [];
+    this.#probesLeft = Math.max(0, this.#probesLeft - 1);
     this.#unanswered += 1;
     this.#probeAt = now + Math.min(MOST_PATIENCE_MS, this.#unanswered * PATIENCE_MS);
     return this.#unanswered === 1 ? ['current'] : ['configured', 'current'];

@@ -5,12 +5,12 @@ import { PathSize } from '../../../../src/engines/iptun/path-size.ts';
 const TICK_MS = 100;
 
 /** The probes of the first 20 s, as `time target`. */
-function probes(each: (liveness: Liveness, now: number) => void): string[] {
+function probes(each: (liveness: Liveness, now: number) => void, answersProbes = false): string[] {
   const liveness = new Liveness();
   const sent: string[] = [];
   for (let now = 0; now < 20_000; now += TICK_MS) {
     each(liveness, now);
-    sent.push(...liveness.due(now).map((target) => `${now} ${target}`));
+    sent.push(...liveness.due(now, answersProbes).map((target) => `${now} ${target}`));
   }
   return sent;
 }
@@ -30,6 +30,16 @@ t.test('only a silent peer is probed, and its configured address only after the 
     '16000 configured',
     'as long as packets flow',
   );
+});
+
+t.test('an exit that only answers probes its entry after a silence, for as long as it lasts', async (t) => {
+  const heardUntil = (end: number) =>
+    probes((liveness, now) => {
+      if (now === 0) liveness.sent(now);
+      if (now <= end && now % 3_000 === 0) liveness.heard(now);
+    }, true).filter((probe) => probe.endsWith('current'));
+  t.strictSame(heardUntil(20_000), []);
+  t.strictSame(heardUntil(3_000).map(Number.parseFloat), [7_000, 8_000, 10_000, 13_000, 17_000]);
 });
 
 t.test('the size follows a path that drops long datagrams silently', async (t) => {
