@@ -49,10 +49,13 @@ import {
   TunnelResumed,
 } from './catalogue/local.ts';
 import {
+  PeerAddressAdopted,
   PeerAdmitted,
   PeerForked,
   PeerLeft,
   PeerMoved,
+  PeerPortsAnnounced,
+  PeerPortsSet,
   PeerRegistered,
   PeerRemoved,
   PeerUpdated,
@@ -111,6 +114,19 @@ export const CATALOGUE = {
   'peer.admitted': row('config', 1, PeerAdmitted, 'A member admitted a peer after a handshake.'),
   'peer.updated': row('config', 1, PeerUpdated, 'Settings of a peer changed.'),
   'peer.moved': row('config', 1, PeerMoved, 'An agent followed its host to a new address.'),
+  'peer.address_adopted': row(
+    'config',
+    1,
+    PeerAddressAdopted,
+    'An agent behind NAT adopted its outside address.',
+  ),
+  'peer.ports_announced': row(
+    'config',
+    1,
+    PeerPortsAnnounced,
+    'An agent announced the ports at which it is dialed.',
+  ),
+  'peer.ports_set': row('config', 1, PeerPortsSet, 'An operator set the ports at which a peer is dialed.'),
   'peer.left': row('config', 1, PeerLeft, 'A peer left the cluster by its own decision.'),
   'peer.removed': row('config', 1, PeerRemoved, 'A member removed a peer.'),
   'peer.forked': row(

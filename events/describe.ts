@@ -80,6 +80,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'peer.admitted': (d, _, name) => `peer ${d.name ?? name(d.peer_id)} admitted at ${d.address}`,
   'peer.updated': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
   'peer.moved': (d, entity, name) => `peer ${name(entity)} moved from ${d.from} to ${d.to}`,
+  'peer.address_adopted': (d, entity, name) =>
+    `peer ${name(entity)} is reached at ${d.outside}, through a NAT to ${d.inside}`,
+  'peer.ports_announced': (d, entity, name) => `peer ${name(entity)} announced ${settings(d, name)}`,
+  'peer.ports_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
   'peer.left': (d, _, name) => `peer ${name(d.peer_id)} left the cluster`,
   'peer.removed': (d, _, name) =>
     d.extends === undefined

@@ -13,6 +13,8 @@ export const FEATURES = {
   inventories: { since: '1.6.0', title: 'listing a cluster before a merge' },
   auditScope: { since: '1.6.0', title: 'the scope audit.read' },
   lineTests: { since: '1.6.0', title: 'line tests' },
+  announcedPorts: { since: '1.6.0', title: 'ports that differ between peers' },
+  natAddresses: { since: '1.6.0', title: 'addresses found behind NAT' },
   resumption: { since: '1.6.0', title: 'connections that outlive their link' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

@@ -15,6 +15,7 @@ const LABELS: Readonly<Record<string, string>> = {
   desired_ipv4_cidr: 'IPv4 address',
   desired_ipv6_cidr: 'IPv6 address',
   api_access: 'API access',
+  tproxy_port: 'carrier port',
 };
 /** Bookkeeping and key material. Without its signature a license is worthless. */
 const UNTOLD = new Set([
@@ -90,6 +91,6 @@ export function tellEvent(
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
-  if (type === 'peer.updated') return `peer ${name(entity)}`;
+  if (type === 'peer.updated' || type === 'peer.ports_set') return `peer ${name(entity)}`;
   return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;
 }

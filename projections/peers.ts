@@ -15,6 +15,10 @@ interface Fields {
   endpoints: string[];
   api_access: 'open' | 'internal';
   version: string;
+  tproxy_port: number;
+  tunnel_port: number;
+  inside: string;
+  outside: string;
 }
 export const PEER_FIELDS = [
   'name',
@@ -22,7 +26,13 @@ export const PEER_FIELDS = [
   'endpoints',
   'api_access',
   'version',
+  'tproxy_port',
+  'tunnel_port',
+  'inside',
+  'outside',
 ] as const satisfies readonly (keyof Fields)[];
+
+const UPDATES = ['peer.updated', 'peer.ports_announced', 'peer.ports_set', 'peer.address_adopted'];
 
 /** A leave or a removal. It stands until an admission names it; no clock undoes it. */
 interface Departure {
@@ -104,7 +114,7 @@ export class Peers implements Collection<PeerId, PeerView> {
       }
     } else if (event.type === 'peer.admitted') {
       this.#admit(entry, event.data, stamp);
-    } else if (event.type === 'peer.updated') {
+    } else if (UPDATES.includes(event.type)) {
       write(entry.registers, PEER_FIELDS, event.data as Partial<Fields>, stamp);
     } else if (event.type === 'peer.left') {
       entry.departures.set(stamp.id, { kind: 'left', stamp, last_seq: undefined, completes: [] });
@@ -283,6 +293,11 @@ function toRow(
     ...(key === undefined ? { stated_keys: entry.keys.stated } : {}),
     address: values.address ?? '',
     endpoints: values.endpoints ?? [],
+    ...(values.tproxy_port === undefined ? {} : { tproxy_port: values.tproxy_port }),
+    ...(values.tunnel_port === undefined ? {} : { tunnel_port: values.tunnel_port }),
+    ...(values.inside !== undefined && values.outside === values.address
+      ? { inside_address: values.inside }
+      : {}),
     api_access: values.api_access ?? 'open',
     membership:
       removals.length > 0 ? 'removed' : departures.length > 0 ? 'left' : setAside ? 'set_aside' : 'member',

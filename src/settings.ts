@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { ADDRESS_FORM, parseAddress } from '../events/address.ts';
+import { type DataPorts, DEFAULT_PORTS } from '../events/data-ports.ts';
 import { ArcticError } from '../events/errors.ts';
 
 /** Everything an operator can set (SPEC section 3). Read once at start; a fault names its variable. */
@@ -51,6 +52,8 @@ export interface Settings {
   readonly observeOnly: boolean;
   /** `host:port` given to other peers; undefined: derived from the parent interface and the API port. */
   readonly advertiseAddress: string | undefined;
+  /** The ports that other peers dial: those on which the agent listens, unless a NAT forwards others to them. */
+  readonly advertisePorts: DataPorts;
   readonly tls: TlsFiles | undefined;
 }
 
@@ -91,6 +94,8 @@ export const SETTING_NAMES = [
   'ALLOW_XTABLES',
   'OBSERVE_ONLY',
   'ADVERTISE_ADDRESS',
+  'ADVERTISE_TPROXY_PORT',
+  'ADVERTISE_TUNNEL_PORT',
 ] as const;
 
 type SettingName = (typeof SETTING_NAMES)[number];
@@ -193,16 +198,18 @@ const reasonOf = (error: unknown): string => (error instanceof Error ? error.mes
  * @param isHere false: settings of another host, whose certificates are not looked for
  */
 export function readSettings(env: Environment, isHere = true): Settings {
+  const tproxyPort = integer(env, 'TPROXY_PORT', DEFAULT_PORTS.tproxy_port, 1, 65_535);
+  const tunnelPort = integer(env, 'TUNNEL_PORT', DEFAULT_PORTS.tunnel_port, 1, 65_535);
   return {
     apiPort: integer(env, 'API_PORT', 8080, 1, 65_535),
     apiBind:
       pattern(env, 'API_BIND', { test: (text) => isIP(text) !== 0 }, 'an IP address to listen on') ?? '::',
     trustedProxies: networks(env, 'API_TRUSTED_PROXIES'),
     console: oneOf(env, 'CONSOLE', '1', ['1', '0']) === '1',
-    tunnelPort: integer(env, 'TUNNEL_PORT', 51_840, 1, 65_535),
+    tunnelPort,
     tunnelThreads: integer(env, 'TUNNEL_THREADS', 1, 1, 8),
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
-    tproxyPort: integer(env, 'TPROXY_PORT', 61_000, 1, 65_535),
+    tproxyPort,
     tproxyConnections: integer(env, 'TPROXY_CONNECTIONS', 8_192, 1, 500_000),
     tproxyServiceConnections: integer(env, 'TPROXY_SERVICE_CONNECTIONS', 0, 0, 500_000) || undefined,
     tproxyIdleSeconds: integer(env, 'TPROXY_IDLE_SECONDS', 0, 0, 604_800),
@@ -232,6 +239,10 @@ export function readSettings(env: Environment, isHere = true): Settings {
       { test: (text) => parseAddress(text) !== undefined },
       `this agent's ${ADDRESS_FORM}`,
     ),
+    advertisePorts: {
+      tproxy_port: integer(env, 'ADVERTISE_TPROXY_PORT', tproxyPort, 1, 65_535),
+      tunnel_port: integer(env, 'ADVERTISE_TUNNEL_PORT', tunnelPort, 1, 65_535),
+    },
     tls: tlsFiles(env, isHere),
   };
 }

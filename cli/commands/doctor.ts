@@ -26,7 +26,7 @@ import { currentCluster } from '../target.ts';
 import { isThisHost } from '../this-host.ts';
 import { inspect, installationFault } from './agent.ts';
 
-/** Carriers of a cluster share one port, and so do tunnels; these are the ones where nothing else is known. */
+/** Where nothing else is known. */
 const DEFAULT_PORTS: PeerPorts = { carrier: 61_000, tunnel: 51_840 };
 
 /** The kernel and what of the agent's files can be seen; says what could not be looked at. */

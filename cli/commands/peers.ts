@@ -34,11 +34,14 @@ const columns = (rows: readonly Peer[], now: number): readonly Column<Peer>[] =>
 
 function fieldsOf(row: Peer): readonly (readonly [string, string])[] {
   const closed = portsReason(row.closed_ports ?? []);
+  const at = row.dialed_at;
   return [
     ['ID', show(row, 'id')],
     ['Name', show(row, 'name')],
     ['Address', show(row, 'address')],
+    ...(row.inside_address ? [['Behind NAT', row.inside_address] as const] : []),
     ['Endpoints', show(row, 'endpoints')],
+    ...(at ? [['Traffic', `${at.host}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const] : []),
     ['State', show(row, 'state')],
     ['Local', yesNo(row, 'is_local')],
     ['API Access', show(row, 'api_access')],
@@ -112,14 +115,19 @@ export const update: Run = async (context, input) => {
   const name = input.text('name');
   const address = input.text('address');
   const access = input.text('api-access');
-  if (name === undefined && address === undefined && access === undefined)
-    throw usageFailure('nothing to change: give --name, --address or --api-access.');
+  const [tproxy, tunnel] = [input.number('tproxy-port'), input.number('tunnel-port')];
+  if ([name, address, access, tproxy, tunnel].every((value) => value === undefined))
+    throw usageFailure(
+      'nothing to change: give --name, --address, --tproxy-port, --tunnel-port or --api-access.',
+    );
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
   const body = {
     ...(name === undefined ? {} : { name }),
     ...(address === undefined ? {} : { address: readAddress(address) }),
     ...(access === undefined ? {} : { api_access: access }),
+    ...(tproxy === undefined ? {} : { tproxy_port: tproxy }),
+    ...(tunnel === undefined ? {} : { tunnel_port: tunnel }),
   };
   const row = await client.put(`/v1/peers/${encodeURIComponent(id)}`, { body });
   await context.output.fields(row, fieldsOf(row));

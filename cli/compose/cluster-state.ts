@@ -1,4 +1,5 @@
 import type { Cidr } from '../../events/brand.ts';
+import { type DataPorts, portsBy } from '../../events/data-ports.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
@@ -11,10 +12,11 @@ export interface ClusterState {
   readonly services: readonly ServiceState[];
 }
 
-export interface MemberState {
+export interface MemberState extends Partial<DataPorts> {
   readonly id: string;
   readonly name: string;
   readonly address: string;
+  readonly inside_address?: string;
   readonly endpoints: readonly string[];
   readonly api_access: ApiAccess;
   readonly is_local: boolean;
@@ -66,8 +68,10 @@ const PRESENT = new Set(['active', 'pending', 'unreachable']);
 const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
-export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive'> | 'state'> &
-  Partial<Pick<Peer, 'heard_by'>>;
+/** An older agent lacks these. */
+type Later = 'heard_by' | 'inside_address' | keyof DataPorts;
+export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | Later> | 'state'> &
+  Partial<Pick<Peer, Later>>;
 
 /** Rows of `GET /v1/peers` and `GET /v1/services`, which hold their routes. */
 export function readState(peers: readonly PeerRow[], services: readonly ServiceRow[]): ClusterState {
@@ -78,6 +82,8 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
         id: show(row, 'id'),
         name: show(row, 'name'),
         address: show(row, 'address'),
+        ...(row.inside_address && { inside_address: row.inside_address }),
+        ...portsBy((field) => row[field]),
         endpoints: row.endpoints,
         api_access: row.api_access,
         is_local: row.is_local,

@@ -1,4 +1,5 @@
 import { parseAddress } from '../../events/address.ts';
+import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/data-ports.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
@@ -21,6 +22,7 @@ export interface ParsedPeer {
   readonly address: Placed<string>;
   readonly api_access: ApiAccess;
   readonly shared_address: boolean;
+  readonly ports: Partial<DataPorts>;
 }
 
 /** A setting that the file omits has its default, placed at the service. Addresses are not checked yet. */
@@ -41,7 +43,7 @@ export interface ParsedRoute {
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
-const PEER_KEYS = ['name', 'address', 'api_access', 'shared_address'] as const;
+const PEER_KEYS = ['name', 'address', ...PORT_FIELDS, 'api_access', 'shared_address'] as const;
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
 const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', 'include_local'] as const;
 
@@ -149,6 +151,7 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
     address: address ?? unread,
     api_access: access?.value ?? 'open',
     shared_address: reader.boolean(mapping, 'shared_address', what)?.value ?? false,
+    ports: portsBy((key) => reader.number(mapping, key, what, { min: 1, max: 65_535, whole: true })?.value),
   };
 }
 

@@ -1,4 +1,5 @@
 import { Document, isCollection, isMap, isScalar } from 'yaml';
+import { portsBy } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
@@ -53,7 +54,12 @@ export function specOf(state: ClusterState): Exported {
     }
     return [];
   });
-  const peers = members.map(({ name, address, api_access }) => ({ name, address, api_access }));
+  const peers = members.map(({ name, address, api_access, ...more }) => ({
+    name,
+    address,
+    api_access,
+    ...portsBy((field) => more[field]),
+  }));
   return { spec: { license: undefined, peers, services }, left };
 }
 
@@ -85,6 +91,7 @@ export const fileData = (spec: ClusterSpec) => ({
 const peerData = (peer: PeerSpec, _index: number, all: readonly PeerSpec[]) => ({
   name: literal(peer.name),
   address: peer.address,
+  ...portsBy((field) => peer[field]),
   ...(peer.shared_address ||
   all.some((other) => other !== peer && other.address.toLowerCase() === peer.address.toLowerCase())
     ? { shared_address: true }

@@ -66,13 +66,15 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
       ...range,
       limit: PAGE,
     });
-  try {
-    yield* read(UNDONE_TYPES);
-  } catch (error) {
-    // An older agent refuses the first page, because it does not know a type.
-    if (!(error instanceof Refusal) || error.status !== 400) throw error;
-    yield* read(RELEASED_TYPES);
+  for (const types of [[...UNDONE_TYPES, 'peer.ports_set'], UNDONE_TYPES]) {
+    try {
+      return yield* read(types);
+    } catch (error) {
+      // An older agent refuses the first page, because it does not know a type.
+      if (!(error instanceof Refusal) || error.status !== 400) throw error;
+    }
   }
+  yield* read(RELEASED_TYPES);
 }
 
 /** Every event of the newest command or run, newest first. */
@@ -94,9 +96,11 @@ export async function readNewestRun(client: Client): Promise<readonly ListedEven
   return run;
 }
 
-/** The events of a run that a rollback leaves in force: membership, and the addresses of peers. */
+/** The events of a run that a rollback leaves in force: membership, and the addresses and ports of peers. */
 export const staysInForce = ({ type, data }: Change): boolean =>
-  KEPT_TYPES.some((kept) => kept === type) || (type === 'peer.updated' && isRow(data) && 'address' in data);
+  KEPT_TYPES.some((kept) => kept === type) ||
+  type === 'peer.ports_set' ||
+  (type === 'peer.updated' && isRow(data) && 'address' in data);
 
 /** Rows of `GET /v1/events`, newest first; undefined where there is no change to undo. */
 export function newestGroup(rows: readonly Change[]): Group | undefined {

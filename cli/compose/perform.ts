@@ -1,4 +1,5 @@
 import type { Clock } from '../../events/clock.ts';
+import { portsBy } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import type { Client } from '../client.ts';
@@ -124,6 +125,8 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       if (member === undefined) throw error;
       peerIds.set(peer.name, show(member, 'id'));
     }
+    const ports = portsBy((field) => peer[field]);
+    if (Object.keys(ports).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, ports);
   }
 
   /** A step as `POST /v1/changes` takes it. */

@@ -1,9 +1,10 @@
+import { portsBy } from '../../events/data-ports.ts';
 import { utcText } from '../../events/moment.ts';
 import { isDefault } from '../../events/service-settings.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
-import { type RouteSpec, SERVICE_FIELDS, type ServiceSpec, statedLocal } from './spec.ts';
+import { type PeerSpec, type RouteSpec, SERVICE_FIELDS, type ServiceSpec, statedLocal } from './spec.ts';
 
 type Sign = '+' | '~' | '-';
 const SIGNS = { add: '+', change: '~', remove: '-' } as const;
@@ -72,16 +73,15 @@ const showName = (name: string): string => (/^[\w.-]+$/.test(name) ? name : `'${
 
 type Line = readonly [Sign, string];
 
+const peerRows = (peer: PeerSpec): readonly (readonly [string, Value])[] => [
+  ['address', peer.address],
+  ...Object.entries(portsBy((field) => peer[field])),
+  ['api_access', peer.api_access],
+];
+
 function bodyOf(change: Change): readonly Line[] {
   if (change.kind === 'peer')
-    return change.action === 'add'
-      ? [
-          ...aligned('+', [
-            ['address', change.peer.address],
-            ['api_access', change.peer.api_access],
-          ]),
-        ]
-      : change.fields.map(changedField);
+    return change.action === 'add' ? aligned('+', peerRows(change.peer)) : change.fields.map(changedField);
   if (change.action === 'add') return newService(change.service);
   if (change.action === 'change') return changedService(change);
   return [];
@@ -199,7 +199,7 @@ function changeData(change: Change) {
   if (change.kind === 'peer') {
     const fields =
       change.action === 'add'
-        ? [addition('address', change.peer.address), addition('api_access', change.peer.api_access)]
+        ? peerRows(change.peer).map((row) => addition(...row))
         : change.fields.map(({ label, before, after }) => ({ field: label, before, after }));
     return { ...head, fields, routes: [] as RouteData[] };
   }

@@ -1,3 +1,4 @@
+import { type DataPorts, PORT_FIELDS } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { Failure } from '../failure.ts';
@@ -29,7 +30,7 @@ export interface FieldChange<Field extends string = string> {
   readonly after: Value;
 }
 
-export type PeerField = 'name' | 'address' | 'api_access';
+export type PeerField = 'name' | 'address' | keyof DataPorts | 'api_access';
 
 export interface AddPeer {
   readonly kind: 'peer';
@@ -116,7 +117,7 @@ export interface PlanRequest {
   readonly removable: (service: ServiceState) => boolean;
 }
 
-const PEER_FIELDS: readonly PeerField[] = ['name', 'address', 'api_access'];
+const PEER_FIELDS: readonly PeerField[] = ['name', 'address', ...PORT_FIELDS, 'api_access'];
 
 /**
  * What it takes to make a cluster equal to what is wanted. Pure, and the only place that compares: `diff`, `apply` and
@@ -207,9 +208,13 @@ function planPeer(
     const contact = contacts.get(peer.name) ?? { kind: 'unreachable', reason: 'it was not asked' };
     return [{ kind: 'peer', action: 'add', name: peer.name, peer, contact }];
   }
-  const fields = PEER_FIELDS.flatMap((field): readonly FieldChange<PeerField>[] =>
-    member[field] === peer[field] ? [] : [{ field, label: field, before: member[field], after: peer[field] }],
-  );
+  const fields = PEER_FIELDS.flatMap((field): readonly FieldChange<PeerField>[] => {
+    const [before = null, after] = [member[field], peer[field]];
+    // A file that names the private address does not undo its adoption of a NAT's.
+    const stays =
+      after === undefined || after === before || (field === 'address' && after === member.inside_address);
+    return stays ? [] : [{ field, label: field, before, after }];
+  });
   return fields.length === 0 ? [] : [{ kind: 'peer', action: 'change', name: member.name, member, fields }];
 }
 

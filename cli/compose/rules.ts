@@ -47,7 +47,7 @@ function refuseTwice(
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {
   const names = new Map<string, string>();
   const addresses = new Map<string, string>();
-  return peers.map(({ name, address, api_access, shared_address }, index) => {
+  return peers.map(({ name, address, api_access, shared_address, ports }, index) => {
     refuseTwice(
       names,
       name.value,
@@ -56,7 +56,7 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       (first) => `the name '${name.value}' is that of ${first} already; names are unique`,
       refuse,
     );
-    const peer = { name: name.value, address: address.value, api_access };
+    const peer = { name: name.value, address: address.value, api_access, ...ports };
     if (shared_address) return { ...peer, shared_address };
     refuseTwice(
       addresses,

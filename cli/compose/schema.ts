@@ -1,5 +1,5 @@
 import { type TSchema, Type } from 'typebox';
-import { AddressField, NameField } from '../../events/catalogue/fields.ts';
+import { AddressField, NameField, PortField } from '../../events/catalogue/fields.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
 import type { Setting } from '../../events/service-settings.ts';
 import { MOST_PRIORITY } from './document.ts';
@@ -66,6 +66,12 @@ const Peer = Type.Object(
       description: 'HOST:PORT by which the other peers reach its API.',
       examples: ['10.0.0.1:8080'],
     }),
+    tproxy_port: Type.Optional(
+      orVariable(PortField, 'The port that leads to its TPROXY_PORT. Default: as its agent announces.'),
+    ),
+    tunnel_port: Type.Optional(
+      orVariable(PortField, 'The port that leads to its TUNNEL_PORT. Default: as its agent announces.'),
+    ),
     api_access: Type.Optional(
       orVariable(
         Type.Union([Type.Literal('open'), Type.Literal('internal')]),

@@ -1,4 +1,5 @@
 import type { Cidr } from '../../events/brand.ts';
+import type { DataPorts } from '../../events/data-ports.ts';
 import {
   mapPeers,
   peersIn,
@@ -16,7 +17,8 @@ export interface ClusterSpec {
   readonly services: readonly ServiceSpec[];
 }
 
-export interface PeerSpec {
+/** A port that is absent stays as it is. */
+export interface PeerSpec extends Partial<DataPorts> {
   readonly name: string;
   /** `host:port`. */
   readonly address: string;

@@ -1,3 +1,4 @@
+import { type DataPorts, portsBy } from '../../events/data-ports.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import type { Plan } from './plan.ts';
 import {
@@ -51,7 +52,7 @@ export type Step =
   /** Last of all: afterwards this peer answers nobody but its recovery token. */
   | { readonly kind: 'close api'; readonly peer: string };
 
-export interface PeerBody {
+export interface PeerBody extends Partial<DataPorts> {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -133,6 +134,7 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
       ...(typeof address === 'string'
         ? { address, endpoints: [`${schemeOf(change.member.endpoints)}://${address}`] }
         : {}),
+      ...portsBy(wanted),
       ...(wanted('api_access') === 'open' ? { api_access: 'open' } : {}),
     };
     if (Object.keys(body).length > 0)

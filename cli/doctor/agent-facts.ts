@@ -1,3 +1,4 @@
+import { splitAddress } from '../../events/address.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
@@ -66,8 +67,10 @@ export async function askAgent(
     context,
     remote.map((row) => {
       // Traffic goes to the address; the endpoints may be older.
-      const address = show(row, 'address');
-      return { address, base: `${schemeOf(row.endpoints)}://${address}` };
+      const { dialed_at: at, inside_address: inside } = row;
+      const address = inside && splitAddress(inside).host === at?.host ? inside : show(row, 'address');
+      const base = `${schemeOf(row.endpoints)}://${address}`;
+      return { address, base, ...(at && { ports: { carrier: at.tproxy_port, tunnel: at.tunnel_port } }) };
     }),
     ports,
   );
@@ -80,6 +83,7 @@ export async function askAgent(
       .filter((ends) => ends.includes(self ?? ''))
       .flat(),
   );
+  const missed = new Set((services ?? []).flatMap((row) => (row.unreachable ? namedExits(row) : [])));
   const peers = remote.map(
     (row, at): PeerFacts => ({
       id: show(row, 'id'),
@@ -89,6 +93,8 @@ export async function askAgent(
       state: show(row, 'state'),
       reason: textOf(row, 'reason') ?? null,
       ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
+      version: row.agent_version,
+      isMissed: missed.has(row.id),
       closedPorts: row.closed_ports ?? [],
       lag: row.lag,
       heardBy: row.heard_by ?? null,

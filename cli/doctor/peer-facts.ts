@@ -15,6 +15,8 @@ export interface PeerToTry {
   readonly address: string;
   /** `http://HOST:PORT`. */
   readonly base: string;
+  /** Those that the agent dials, if it tells. */
+  readonly ports?: PeerPorts;
 }
 
 export interface Tried {
@@ -87,16 +89,16 @@ export interface PeerPorts {
 export async function tryPeers(
   context: Context,
   peers: readonly PeerToTry[],
-  ports: PeerPorts,
+  usual: PeerPorts,
 ): Promise<readonly Tried[]> {
   const { clock } = context;
-  const common = { carrierPort: ports.carrier, tunnelPort: ports.tunnel };
   const quiet = { ...context.terminal, status: () => {} };
   const exchange = createExchange(
     { timeoutMs: PATIENCE_MS, debug: false, trace: false, trusting: true },
     { terminal: quiet, clock },
   );
-  const tryOne = async ({ base }: PeerToTry): Promise<Tried> => {
+  const tryOne = async ({ base, ports = usual }: PeerToTry): Promise<Tried> => {
+    const common = { carrierPort: ports.carrier, tunnelPort: ports.tunnel };
     const host = hostOf(base);
     if (!(await resolves(host)))
       return {

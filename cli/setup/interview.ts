@@ -99,7 +99,7 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
     help: `This host is behind NAT: ${name} sees it as ${seen}.`,
     choices: [
       { name: `${outside}  the ports are forwarded, as in a cloud`, value: outside },
-      { name: `${own}  nothing is forwarded: this host cannot be an exit`, value: 'own' },
+      { name: `${own}  nothing is forwarded: this host dials out`, value: 'own' },
       { name: 'another address', value: 'other' },
     ],
   });
@@ -209,7 +209,7 @@ export function agreeOnHost(
       const { name, seen } = joining?.welcome ?? {};
       note(
         `Note: ${name} sees this host as ${seen}, not as ${splitAddress(addressOf(world, plan)).host}. ` +
-          `If the ports are forwarded, add --advertise-address ${seen}.`,
+          'The agent adopts that address if a member reaches it there; --advertise-address sets it for good.',
       );
       return plan;
     };

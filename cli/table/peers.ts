@@ -89,7 +89,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers update',
-      summary: 'Change the name, the address or the API access of a peer.',
+      summary: 'Change the name, the address, the ports or the API access of a peer.',
       args: [PEER],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'New name.' },
@@ -99,6 +99,19 @@ export const PEERS: Group = {
           value: 'HOST:PORT',
           summary:
             'Address at which other members reach it; valid until ADVERTISE_ADDRESS changes on its host.',
+        },
+        {
+          name: 'tproxy-port',
+          type: 'integer',
+          value: 'PORT',
+          summary:
+            'Port, TCP and UDP, that leads to its TPROXY_PORT; valid until the port settings change on its host.',
+        },
+        {
+          name: 'tunnel-port',
+          type: 'integer',
+          value: 'PORT',
+          summary: 'UDP port that leads to its TUNNEL_PORT; valid equally long.',
         },
         {
           name: 'api-access',
@@ -111,6 +124,7 @@ export const PEERS: Group = {
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'it has moved' },
+        { line: 'arctic peers update paris --tproxy-port 62000', says: 'its router forwards 62000' },
         { line: 'arctic peers update paris --api-access internal', says: 'close its API to clients' },
       ],
       json: { api: 'PeerWithLine' },

@@ -7,6 +7,7 @@ import {
   LicenseIdField,
   NameField,
   PeerIdField,
+  PortField,
   PublicKeyField,
 } from './fields.ts';
 
@@ -62,6 +63,24 @@ export const PeerUpdated = Type.Object(
 /** Written beside the `peer.updated` that sets the address, when the agent itself found it on its host. */
 export const PeerMoved = Type.Object(
   { from: AddressField, to: AddressField },
+  { additionalProperties: false },
+);
+
+/** Written beside the `peer.updated` that sets the address to `outside`, where a member has reached the agent through a NAT. */
+export const PeerAddressAdopted = Type.Object(
+  { inside: AddressField, outside: AddressField },
+  { additionalProperties: false },
+);
+
+/** The ports that other peers dial for carriers and for the tunnel, by the settings of the agent itself. */
+export const PeerPortsAnnounced = Type.Object(
+  { tproxy_port: PortField, tunnel_port: PortField },
+  { additionalProperties: false },
+);
+
+/** The same by an operator's word. */
+export const PeerPortsSet = Type.Object(
+  { tproxy_port: Type.Optional(PortField), tunnel_port: Type.Optional(PortField) },
   { additionalProperties: false },
 );
 

@@ -30,6 +30,7 @@ export function wireDecisions(core: Core, { gossip, location, scheme, advertise 
       peerId: identity.peerId,
       version,
       scheme,
+      ports: settings.advertisePorts,
       advertised: settings.advertiseAddress === undefined ? undefined : advertise(),
     },
     {

@@ -90,6 +90,7 @@ export function wireEnforcement(
     projections,
     desired,
     kernel,
+    gossip,
     engine,
     tunnel,
     record,

@@ -1,9 +1,10 @@
-/** Keeps the recorded address of this peer true: announces a move, and recognises a clone. */
+/** Keeps the recorded address of this peer true: announces a move, adopts the address of a NAT, and recognises a clone. */
 import { hostname } from 'node:os';
 import { formatAddress, splitAddress } from '../../events/address.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { calling } from '../../events/slices.ts';
 import type { PeerView } from '../../projections/views.ts';
+import { decideAdoption, isChosenByOperator } from '../commands/adoption.ts';
 import { decideMove } from '../commands/move.ts';
 import { isMember } from '../commands/peers.ts';
 import type { Observed } from '../desired-state/contract.ts';
@@ -20,6 +21,9 @@ const REVIEW_MS = 30_000;
 const ANSWER_MS = 2_000;
 /** A DHCP client or a restarting VPN usually brings an address back sooner. */
 const SUBSTITUTE_AFTER_MS = 5_000;
+
+/** Wait before an adopted address is replaced, so that every member has had the time to confirm it. */
+const REPLACE_AFTER_MS = 10_000;
 
 /** Kept in the database, so backups and clones have it too. */
 interface Memory {
@@ -53,6 +57,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   let memory: Memory = JSON.parse(log.meta.get(MEMORY_KEY) ?? '{}');
   let confirmed: string | undefined;
   let ownSeenAt = clock.monotonic();
+  let disputedSince: number | undefined;
   let retryMs = RETRY_MS;
   let stopped = false;
   let reviews = Promise.resolve();
@@ -62,6 +67,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   let lateSearch: Promise<void> | undefined;
   let cancel = (): void => {};
   let unwatch = (): void => {};
+  let unfollow = (): void => {};
 
   const self = () => views.peers.get(identity.peerId);
   const recorded = () => self()?.address ?? '';
@@ -123,7 +129,38 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     // A clone keeps asking, so that the original keeps reporting it.
     if ((isClone.current() || recordedHere() === undefined) && !(await confirm())) return isClone.current();
 
-    return log.writes.run(calling(followAddress));
+    return log.writes.run(calling(() => followAddress() && followNat()));
+  }
+
+  /** Adopts the address at which members reach this host. False: to be repeated soon. */
+  function followNat(): boolean {
+    const peer = self();
+    if (stopped || peer === undefined || settings.advertiseAddress !== undefined) return true;
+    const events = decideAdoption(peer, {
+      peers: views.peers.list(),
+      sightings: gossip.sightings(),
+      isOwn: (host) => findAddress(addresses, host) !== undefined,
+      uplink: addresses.uplink[0]?.host,
+    });
+    if (
+      events.length === 0 ||
+      isChosenByOperator(peer, log.read({ entity: peer.id, types: ['peer.updated'] }))
+    ) {
+      disputedSince = undefined;
+      return true;
+    }
+    disputedSince ??= clock.monotonic();
+    if (peer.inside_address !== undefined && clock.monotonic() - disputedSince < REPLACE_AFTER_MS)
+      return false;
+    if (gossip.holdReason() !== undefined) return false;
+    disputedSince = undefined;
+    core.record(events);
+    logger.info(
+      { from: peer.address, to: recorded() },
+      'announced the address at which members reach this host',
+    );
+    void gossip.sync();
+    return true;
   }
 
   /** Announces a new address. False: to be repeated soon. */
@@ -133,6 +170,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     const { home } = memory;
     if (peer === undefined || home === undefined || settings.advertiseAddress !== undefined || !wasOwn(peer))
       return true;
+    if (peer.inside_address !== undefined) return true;
     const next = chooseAddress(addresses, splitAddress(peer.address).host, home);
     if (next === undefined) return false;
     if (next.address === recordedHere()) return true;
@@ -211,6 +249,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
       unwatch = kernel.watch(({ subsystem, overrun }) => {
         if (subsystem === 'address' || overrun) wake();
       });
+      unfollow = gossip.onPathsChanged(wake);
       projections.bus.on('changed', onChanged);
       noteOwn();
       wake();
@@ -219,6 +258,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
       stopped = true;
       cancel();
       unwatch();
+      unfollow();
       projections.bus.off('changed', onChanged);
     },
   };

@@ -29,7 +29,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
   const scheme: 'http' | 'https' = settings.tls === undefined ? 'http' : 'https';
   const advertise = () => {
     const address = location.address();
-    return { address, endpoints: [`${scheme}://${address}`] };
+    return { address, endpoints: [`${scheme}://${address}`], ports: settings.advertisePorts };
   };
 
   const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
@@ -96,7 +96,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
       transport: createHttpTransport({ connect: createMarkedConnector(sockets) }),
       ...(protocols === undefined ? {} : { protocols }),
       dataPlane: createDataPlaneTries(
-        { carrierPort: settings.tproxyPort, tunnelPort: settings.tunnelPort },
+        { tproxy_port: settings.tproxyPort, tunnel_port: settings.tunnelPort },
         {
           addon,
           clock,

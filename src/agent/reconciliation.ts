@@ -1,6 +1,6 @@
-import { splitAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
+import type { DataPorts } from '../../events/data-ports.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { calling, pauseIfDue } from '../../events/slices.ts';
@@ -13,6 +13,7 @@ import type { Desired } from '../desired-state/contract.ts';
 import { hubOf } from '../desired-state/hub.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import type { GossipService } from '../gossip/gossip.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
@@ -33,6 +34,7 @@ export interface ReconciliationDeps {
   readonly desired: Desired;
   readonly keepsGuard: () => boolean;
   readonly kernel: Kernel;
+  readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged'>;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -52,12 +54,16 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     await pauseIfDue();
     await desired.catchUp();
   };
+  const endpointFor = (port: keyof DataPorts) => (peer: PeerId) => {
+    const at = deps.gossip.observed(peer).dialed_at;
+    return at && { host: at.host, port: at[port] };
+  };
   const hub = memoLast(hubOf);
   const tproxy = createTproxyReconciler({
     hub: () => hub(desired.part('firewall'), desired.part('tproxy').exits, desired.digest('firewall')),
     engine,
     desired: () => desired.part('tproxy'),
-    endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tproxyPort),
+    endpointOf: endpointFor('tproxy_port'),
   });
   return createReconcilers(
     { resyncMs: settings.resyncSeconds * 1_000, observeOnly: settings.observeOnly },
@@ -69,7 +75,12 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       bootstrapped: () => views.cluster().cluster_id !== undefined,
       position: () => projections.position,
       record,
-      onProjectionChanged: desired.onChanged,
+      onProjectionChanged(listener) {
+        const ends = [desired.onChanged(listener), deps.gossip.onPathsChanged(() => listener('peers'))];
+        return () => {
+          for (const end of ends) end();
+        };
+      },
       watchKernel: (listener) => kernel.watch(listener),
       reconcilers: [
         {
@@ -129,7 +140,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
                   .list()
                   .some((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin)),
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
-              endpointOf: (peer) => hostEndpoint(views.peers.get(peer)?.address, settings.tunnelPort),
+              endpointOf: endpointFor('tunnel_port'),
               memory,
               pause,
             }),
@@ -143,13 +154,4 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       ],
     },
   );
-}
-
-/** Carriers and tunnels go to the host of a peer's address, at the port that all agents of a cluster share for each. */
-function hostEndpoint(
-  address: string | undefined,
-  port: number,
-): { readonly host: string; readonly port: number } | undefined {
-  const host = address === undefined ? undefined : splitAddress(address).host;
-  return host === undefined ? undefined : { host, port };
 }

@@ -1,3 +1,4 @@
+import type { PeerId } from '../../events/brand.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
@@ -72,7 +73,8 @@ export function factsOf(context: ApiContext): Facts {
   };
   if (!readiness.license) return common;
 
-  const tunnelPort = context.tunnels.stats().port;
+  const tunnelPortOf = (exit: PeerId) =>
+    context.peerSide.observed(exit).dialed_at?.tunnel_port ?? context.tunnels.stats().port;
   const neighbours = neighboursByService(context);
   const silent = new Map(context.traffic.silentOverKcp().map(({ peerId, port }) => [peerId, port]));
   const rewrites = new Map(
@@ -135,6 +137,7 @@ export function factsOf(context: ApiContext): Facts {
           state: status.state,
           reason: status.reason,
           ...(status.forked_at === null ? {} : { forkedAt: status.forked_at }),
+          version: status.agent_version,
           closedPorts: status.closed_ports,
           lag: status.lag,
           clockSkewMs: status.clock_skew_ms,
@@ -177,7 +180,11 @@ export function factsOf(context: ApiContext): Facts {
         timeouts: traffic.services[service.id]?.timeouts,
         neighbours: neighbours.get(service.id) ?? [],
         tunnelFault: paths?.tunnel.fault
-          ? { reason: paths.tunnel.fault.reason, port: tunnelPort, onFailure: service.on_failure }
+          ? {
+              reason: paths.tunnel.fault.reason,
+              port: tunnelPortOf(paths.tunnel.exit),
+              onFailure: service.on_failure,
+            }
           : null,
       };
     }),

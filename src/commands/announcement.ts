@@ -1,13 +1,14 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
+import { type DataPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
 import { schemeOf } from '../../events/endpoint.ts';
-import type { Actor, ArcticEvent } from '../../events/envelope.ts';
+import type { Actor, AnyNewEvent, ArcticEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { type Ids, newCorrelationId } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { Executor } from './execute.ts';
-import { type Announced, isMember, newsOf, type OwnProfile } from './peers.ts';
+import { type Announced, isMember, newsOf, type OwnProfile, portNews } from './peers.ts';
 
 const SYSTEM: Actor = { kind: 'system', id: null, address: null };
 /** Peers answer within a second of a start; one that stays alone asks less and less often. */
@@ -40,6 +41,7 @@ export function placeOf(
   { log, views }: { readonly log: Pick<Log, 'read'>; readonly views: Views },
 ): Place {
   const known = views.peers.get(peerId);
+  if (known?.inside_address !== undefined) return known;
   const stands =
     known !== undefined &&
     known.address !== found.address &&
@@ -54,7 +56,7 @@ export interface Announcement {
 }
 
 export function createAnnouncement(
-  own: OwnProfile & { readonly peerId: PeerId },
+  own: OwnProfile & { readonly peerId: PeerId; readonly ports?: DataPorts },
   deps: {
     readonly clock: Clock;
     readonly ids: Ids;
@@ -83,11 +85,19 @@ export function createAnnouncement(
 
   /** False: it has to be tried again. */
   const tell = (): boolean => {
-    const data = newsOf(views.peers.get(peerId), own, announcedBy(log, peerId));
-    if (data === undefined) return true;
+    const peer = views.peers.get(peerId);
+    const data = newsOf(peer, own, announcedBy(log, peerId));
+    const last = log.read({ entity: peerId, origin: peerId, types: ['peer.ports_announced'] }).at(-1);
+    const announced = last?.type === 'peer.ports_announced' ? last.data : undefined;
+    // One transaction: a member that learns the version alone would dial the default ports.
+    const events: AnyNewEvent[] = isMember(peer)
+      ? [...portNews(peerId, own.ports ?? DEFAULT_PORTS, announced)]
+      : [];
+    if (data !== undefined) events.unshift({ type: 'peer.updated', entity: peerId, data });
+    if (events.length === 0) return true;
     if (!isHeard()) return false;
     executor.execute({ actor: SYSTEM, correlationId: newCorrelationId(ids) }, () => ({
-      events: [{ type: 'peer.updated', entity: peerId, data }],
+      events,
       result: null,
     }));
     return true;

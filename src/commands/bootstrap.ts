@@ -1,9 +1,11 @@
 import type { ClientId, ClusterId, LicenseId, PeerId } from '../../events/brand.ts';
+import { type DataPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { newClientId, newClusterId } from '../../events/ids.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import { namingEvents } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { portNews } from './peers.ts';
 
 export interface BootstrapCommand {
   /** Verified against the trust roots already. */
@@ -17,6 +19,7 @@ export interface BootstrapCommand {
     readonly address: string;
     readonly endpoints: readonly string[];
     readonly agentVersion: string;
+    readonly ports?: DataPorts;
   };
   /** Hash of the first client's secret. */
   readonly secretHash: string;
@@ -75,6 +78,7 @@ export function decideBootstrap(
           version: peer.agentVersion,
         },
       },
+      ...portNews(context.localPeer, peer.ports ?? DEFAULT_PORTS),
       {
         type: 'credential.created',
         entity: clientId,

@@ -1,11 +1,15 @@
 import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
+import { type DataPorts, DEFAULT_PORTS, PORT_FIELDS } from '../../events/data-ports.ts';
 import type { Scheme } from '../../events/endpoint.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
 import { requireChangeable, requireWritable } from './gate.ts';
 import { sameValue } from './same-value.ts';
 
@@ -21,7 +25,7 @@ export interface PeerCandidate {
   readonly invited: boolean;
 }
 
-export interface UpdatePeerCommand {
+export interface UpdatePeerCommand extends Partial<DataPorts> {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -144,9 +148,30 @@ export function decideUpdatePeer(
   if (command.api_access !== undefined && command.api_access !== peer.api_access) {
     data.api_access = command.api_access;
   }
-  const changed = Object.keys(data).length > 0;
-  return { events: changed ? [{ type: 'peer.updated', entity: id, data }] : [], result: id };
+  const events: AnyNewEvent[] =
+    Object.keys(data).length > 0 ? [{ type: 'peer.updated', entity: id, data }] : [];
+  const ports = PORT_FIELDS.filter((field) => command[field] !== undefined && command[field] !== peer[field]);
+  if (ports.length > 0) {
+    requireFeature(entriesOf(views, id), 'announcedPorts');
+    const set = Object.fromEntries(ports.map((field) => [field, command[field]]));
+    events.push({ type: 'peer.ports_set', entity: id, data: set });
+  }
+  return { events, result: id };
 }
+
+/** The members that dial a peer as their exit. */
+function entriesOf(views: Views, exit: PeerId): readonly PeerView[] {
+  const entries = new Set(
+    views.services.list().flatMap((one) => (namedExits(one).includes(exit) ? [one.source_peer_id] : [])),
+  );
+  return views.peers.list().filter((peer) => isMember(peer) && entries.has(peer.id));
+}
+
+/** The announcement of a peer's ports. While they are the `announced` ones, an operator's word stands. */
+export const portNews = (id: PeerId, ports: DataPorts, announced = DEFAULT_PORTS): readonly AnyNewEvent[] =>
+  PORT_FIELDS.every((field) => ports[field] === announced[field])
+    ? []
+    : [{ type: 'peer.ports_announced', entity: id, data: ports }];
 
 /** What an agent knows of itself when it starts. */
 export interface OwnProfile {

@@ -49,7 +49,10 @@ function undoPeer(change: Change): readonly string[] {
   if (is && !was) return ['peers delete', shellWord(change.id)];
   if (was && !is) return ['peers add', shellWord(String(change.before?.address))];
   return is
-    ? update(`peers update ${shellWord(change.id)}`, oldFlags(change, ['name', 'address', 'api_access']))
+    ? update(
+        `peers update ${shellWord(change.id)}`,
+        oldFlags(change, ['name', 'address', 'tproxy_port', 'tunnel_port', 'api_access']),
+      )
     : [];
 }
 

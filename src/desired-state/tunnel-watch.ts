@@ -73,8 +73,8 @@ export function createTunnelWatch({ clock, engine, answersProbes }: TunnelWatchD
         const [tunnel, stats] = [watched.get(exit), running.get(exit)];
         if (tunnel === undefined || stats === undefined) return null;
         const silent = tcpIsDown && (stats.heardAgoMs ?? Number.POSITIVE_INFINITY) >= SILENT_WITH_TCP_MS;
-        const host = stats.endpoint?.replace(/:\d+$/, '') ?? 'the exit';
-        return silent || tunnel.owed > 0 ? `UDP port ${port} of ${host} does not answer` : null;
+        const [, host = 'the exit', at = port] = /^(.+):(\d+)$/.exec(stats.endpoint ?? '') ?? [];
+        return silent || tunnel.owed > 0 ? `UDP port ${at} of ${host} does not answer` : null;
       };
     },
   };

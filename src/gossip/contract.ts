@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import type { DataEndpoint, DataPorts } from '../../events/data-ports.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
 
@@ -75,6 +76,15 @@ export interface PeerObservation {
   /** This host if it hears the peer, else the members that do. Null or absent: unknown. */
   readonly heard_by?: readonly PeerId[] | null;
   readonly stalled?: Stall;
+  /** Where this host's carriers and tunnel dial the peer. */
+  readonly dialed_at?: DataEndpoint | undefined;
+}
+
+/** A member has reached this host at that IP address. */
+export interface Sighting {
+  readonly host: string;
+  /** False while the member is silent. */
+  readonly isCurrent: boolean;
 }
 
 /** Heartbeats pass between two hosts, but an event has not for so long. */
@@ -130,7 +140,7 @@ export interface DataPlaneTry {
 
 /** The sockets of it are not this machine's affair. */
 export interface DataPlane {
-  /** The port that answers nobody: whoever listens says what came in. */
-  readonly tunnel: DataPort;
-  try(peer: PeerId, host: string, token: string): DataPlaneTry;
+  /** The ports on which this host listens. */
+  readonly ports: DataPorts;
+  try(peer: PeerId, at: DataEndpoint, token: string): DataPlaneTry;
 }

@@ -13,7 +13,7 @@ import type { Identity } from '../identity/contract.ts';
 import { verifyRaw } from '../identity/handshake-keys.ts';
 import { createAdmission } from './admission.ts';
 import { allowanceOf } from './allowance.ts';
-import type { DataPlane, DataPort, Gossip } from './contract.ts';
+import type { DataPlane, DataPort, Gossip, Sighting } from './contract.ts';
 import { inventoryDigest, newItems } from './inventory.ts';
 import type { GossipLog, HistoryMark, JoinCommand, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
@@ -69,6 +69,10 @@ export interface GossipService extends Gossip {
   tunnelKeys(peer: PeerId, epoch: number): TunnelKeys | undefined;
   /** Whether another agent with this peer's key answers at its recorded address. If so, gossip stops for good. */
   findOriginal(limitMs: number): Promise<boolean>;
+  /** The addresses at which members have reached this host. */
+  sightings(): readonly Sighting[];
+  /** Reports that a sighting, or the `dialed_at` of a peer, may have changed. Returns the function that unsubscribes. */
+  onPathsChanged(listener: () => void): () => void;
   /** Drops all connections, which hang once their source address is gone. */
   reconnect(): void;
   /** Repeats the handshake with every peer, so that each gets this host's current profile. */
@@ -95,6 +99,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const clock = clockBetweenWrites(deps.clock, writes);
   const transport = deps.transport ?? createHttpTransport();
   const ids = createIds({ clock, random });
+  const pathListeners = new Set<() => void>();
   const machine = createMachine(
     {
       heartbeat: options.heartbeatSeconds * 1_000,
@@ -124,6 +129,9 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       }),
       projectionDigest: deps.projectionDigest,
       report: deps.report,
+      pathsChanged() {
+        for (const listener of pathListeners) listener();
+      },
       ...(deps.protocols === undefined ? {} : { protocols: deps.protocols }),
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
@@ -191,6 +199,11 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
+    sightings: machine.sightings,
+    onPathsChanged(listener) {
+      pathListeners.add(listener);
+      return () => pathListeners.delete(listener);
+    },
     hurry: machine.hurry,
     wake: machine.wake,
     async findOriginal(limitMs) {

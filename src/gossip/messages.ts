@@ -176,6 +176,11 @@ export const Request = Type.Union([
     token: SessionId,
     found: Type.Optional(Type.Object({ out: DataPorts, in: DataPorts })),
   }),
+  /** The sender has dialed this IP address to deliver the request (machine/sightings.ts). Null withdraws the last one. */
+  Type.Object({
+    kind: Type.Literal('sighted'),
+    host: Type.Union([Type.String({ maxLength: 45 }), Type.Null()]),
+  }),
   Type.Object({ kind: Type.Literal('bye') }),
 ]);
 export type Request = Static<typeof Request>;

@@ -264,6 +264,10 @@ export interface PeerFacts {
   readonly stalled?: Stall | null;
   /** Ids of the members that hear it. Null or absent: unknown. */
   readonly heardBy?: readonly string[] | null;
+  /** Of its agent. Null or absent: unknown. */
+  readonly version?: string | null;
+  /** A service from this host has it as an exit, and reaches none. Only doctor tells. */
+  readonly isMissed?: boolean;
   /** What this host found when it tried by itself. */
   readonly tried?: {
     /** Undefined when it answers; else why not. */

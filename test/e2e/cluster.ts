@@ -189,8 +189,10 @@ export async function createCluster(options: ClusterOptions = {}): Promise<TestC
       // Among sites, each one dials the first that can be dialed.
       const hub = member(options.lines ? names.findIndex((name) => nat.apiAddressOf(name)) : 0);
       for (const other of members.filter((one) => one !== hub)) {
+        const [here = '', there = ''] = [other, hub].map(({ agent }) => agent.host.name);
+        const isBeside = nat.addressOf(here) === nat.addressOf(there);
         const [by, address] = options.lines
-          ? [other, nat.apiAddressOf(hub.agent.host.name)]
+          ? [other, isBeside ? hub.agent.address : nat.apiAddressOf(there)]
           : [hub, other.agent.address];
         const answer = await by.agent.request('POST', '/v1/peers', { body: { address }, token: by.token });
         if (answer.status !== 201) throw new Error(`join: ${answer.status} ${answer.text}`);

@@ -5,6 +5,7 @@ import {
   EndpointField,
   NameField,
   PeerIdField,
+  PortField,
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
@@ -34,6 +35,17 @@ export const Peer = Type.Object(
     is_local: Type.Boolean(),
     address: AddressField,
     endpoints: Type.Array(EndpointField),
+    inside_address: Nullable(AddressField, {
+      description: "The agent's own address, while `address` is one that it has adopted from a NAT.",
+    }),
+    tproxy_port: Nullable(PortField, { description: 'The port for carriers, if announced or set.' }),
+    tunnel_port: Nullable(PortField, { description: 'The port for the tunnel, if announced or set.' }),
+    dialed_at: Nullable(
+      Type.Object({ host: Type.String(), tproxy_port: PortField, tunnel_port: PortField }, strict),
+      {
+        description: 'Where the carriers and the tunnel of the queried agent dial the peer.',
+      },
+    ),
     state: Type.Union([
       Type.Literal('pending'),
       Type.Literal('active'),
@@ -115,6 +127,8 @@ export const UpdatePeerBody = Type.Object(
     address: Type.Optional(AddressField),
     endpoints: Type.Optional(Type.Array(EndpointField, { minItems: 1, maxItems: 16 })),
     api_access: Type.Optional(ApiAccess),
+    tproxy_port: Type.Optional(PortField),
+    tunnel_port: Type.Optional(PortField),
   },
   { ...strict, minProperties: 1 },
 );

@@ -16,12 +16,6 @@ const PATIENCE = 3_500;
 /** Pause between two datagrams, ms: one that gets lost proves nothing. */
 const AGAIN = 200;
 
-export interface DataPlaneTriesOptions {
-  /** TPROXY_PORT and TUNNEL_PORT, which all agents of a cluster share. */
-  readonly carrierPort: number;
-  readonly tunnelPort: number;
-}
-
 export interface DataPlaneTriesDependencies extends ReachDependencies {
   readonly clock: Clock;
   readonly random: Random;
@@ -29,14 +23,8 @@ export interface DataPlaneTriesDependencies extends ReachDependencies {
   readonly port: TunnelPort;
 }
 
-export function createDataPlaneTries(
-  options: DataPlaneTriesOptions,
-  deps: DataPlaneTriesDependencies,
-): DataPlane {
+export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneTriesDependencies): DataPlane {
   const { clock, random, addon, mark } = deps;
-  const tunnel: DataPort = { protocol: 'udp', port: options.tunnelPort };
-  const overTcp: DataPort = { protocol: 'tcp', port: options.carrierPort };
-  const overKcp: DataPort = { protocol: 'udp', port: options.carrierPort };
 
   /** Sends until told to stop. */
   const repeat = (target: Target, bytes: Uint8Array, heard: (bytes: Buffer) => void): (() => void) => {
@@ -54,8 +42,10 @@ export function createDataPlaneTries(
   };
 
   return {
-    tunnel,
-    try(peer, host, token) {
+    ports,
+    try(peer, { host, tproxy_port, tunnel_port }, token) {
+      const overTcp: DataPort = { protocol: 'tcp', port: tproxy_port };
+      const overKcp: DataPort = { protocol: 'udp', port: tproxy_port };
       const listening = deps.port.listen(token);
       const stops: (() => void)[] = [];
       const tried = new Map<DataPort, boolean>();
@@ -63,7 +53,7 @@ export function createDataPlaneTries(
       const session = deps.keys.current(peer);
 
       const begin = (address: string, under: CarrierSession): void => {
-        const carrier = { address, port: options.carrierPort };
+        const carrier = { address, port: tproxy_port };
         stops.push(tryCarrier(carrier, under, deps, (reached) => void tried.set(overTcp, reached)));
         const name = Buffer.from(random.bytes(4)).readUInt32BE(0);
         const hello = encodeKcpHello(under, name, random.bytes(NONCE_LENGTH));
@@ -72,7 +62,7 @@ export function createDataPlaneTries(
             if (provesKcpWelcome(bytes, hello, under)) tried.set(overKcp, true);
           }),
         );
-        stops.push(repeat({ address, port: options.tunnelPort }, portTest(token), () => {}));
+        stops.push(repeat({ address, port: tunnel_port }, portTest(token), () => {}));
       };
       const start = async (): Promise<void> => {
         const address = isIP(host) === 0 ? (await lookup(host)).address : host;

@@ -36,6 +36,8 @@ export interface MachineDeps {
   readonly witness?: Witness;
   /** Tries the data planes' ports; without it they are named at most. */
   readonly dataPlane?: DataPlane;
+  /** A sighting of this host, or the `dialed_at` of a peer, may have changed. */
+  readonly pathsChanged?: () => void;
   /** Protocol versions spoken; PROTOCOLS, unless a test stands for another release. */
   readonly protocols?: readonly number[];
   /** Other sessions and sealing than the real ones, in simulations of so many peers that a million key agreements would only heat. */

@@ -5,7 +5,7 @@ import { supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/outline.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
-import type { DataPort, PeerObservation, PeerRequest, PeerResponse } from '../contract.ts';
+import type { DataPort, PeerObservation, PeerRequest, PeerResponse, Sighting } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
   beyondPatience,
@@ -36,6 +36,7 @@ import { createReach } from './reach.ts';
 import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
 import { createRest } from './rest.ts';
+import { createSightings } from './sightings.ts';
 import { createWitnessing } from './witness.ts';
 
 export interface MachineOptions {
@@ -66,6 +67,7 @@ export interface Machine {
   /** A job like those of `MachineDeps.write`. */
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
+  sightings(): readonly Sighting[];
   /** Tells every peer that we go. */
   farewell(done: () => void): void;
   /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
@@ -230,6 +232,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     { heartbeat },
   );
   const reach = createReach({ machine: deps, links, call }, { heartbeat });
+  const sightings = createSightings({ machine: deps, sessions, channel, links, call }, { heartbeat });
   const joinHold = createJoinHold(deps, links);
   const reception = createReception({
     joinHold,
@@ -242,6 +245,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     membership,
     witnessing,
     reach,
+    sightings,
     links,
     joining,
     call,
@@ -284,6 +288,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     orphans.review();
     witnessing.tick();
     reach.tick();
+    sightings.tick();
     exchange.flush();
     const pause = Math.min(1_000, Math.max(20, heartbeat / 5));
     dueAt = clock.monotonic() + pause;
@@ -312,6 +317,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   return {
     sessions,
     clones,
+    sightings: sightings.all,
     start() {
       running = true;
       leaving = false;
@@ -380,7 +386,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
     observed(peer) {
       const link = links.get(peer);
-      if (link === undefined) return NEVER_SEEN;
+      if (link === undefined) return { ...NEVER_SEEN, dialed_at: reach.endpointOf(peer) };
       const { gap } = link;
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
       return {
@@ -388,6 +394,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
         reason: link.reason,
         closed_ports: link.closed,
+        dialed_at: reach.endpointOf(peer),
         lag: lagOf(history.tips(), link.known),
         log_head: link.remote?.head ?? null,
         projection_digest: link.remote?.projection ?? null,

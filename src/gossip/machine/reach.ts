@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
+import type { DataEndpoint } from '../../../events/data-ports.ts';
+import { supports } from '../../../events/features.ts';
+import { dataEndpointOf } from '../../../projections/data-endpoint.ts';
 import type { ClosedPort, DataPlaneTry, DataPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
 import { REACH_ANSWERING, REACH_LIMIT, REACH_POLL, retryUnreachable } from '../parameters.ts';
@@ -10,6 +12,8 @@ import type { Link } from './links.ts';
 
 /** Whether both ways are open for the traffic itself, which the ways between the APIs do not tell. */
 export interface Reach {
+  /** Where the data planes dial a peer. */
+  endpointOf(peer: PeerId): DataEndpoint | undefined;
   /** Tries both ways, and notes what is closed in the link; `done` when that is known, or cannot be. */
   test(link: Link, done: () => void): void;
   /** The peer tests; this side tries its own way to it meanwhile. */
@@ -25,8 +29,30 @@ export interface ReachDeps {
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
 }
 
-const hostOf = (address: string | undefined): string | undefined =>
-  address === undefined ? undefined : splitAddress(address).host;
+/** Ports that are closed from this host to the peer, and back. */
+interface Found {
+  readonly out: readonly DataPort[];
+  readonly in: readonly DataPort[];
+}
+
+const isTcp = ({ protocol }: DataPort): boolean => protocol === 'tcp';
+const tunnelAt = (at: DataEndpoint): DataPort => ({ protocol: 'udp', port: at.tunnel_port });
+
+/**
+ * Those of the ports `closed` at one end that the traffic misses although the other end can dial back. The links and the holes for
+ * KCP then come from the end that cannot be dialed, and the tunnel follows whichever end it hears.
+ */
+function missed(
+  closed: readonly DataPort[],
+  at: DataEndpoint,
+  back: readonly DataPort[],
+  backAt: DataEndpoint,
+) {
+  const isTunnel = (port: DataPort, end: DataEndpoint) => isDeepStrictEqual(port, tunnelAt(end));
+  const isCalledBack = closed.some(isTcp) && !back.some(isTcp);
+  const isTunnelLost = back.some((port) => isTunnel(port, backAt));
+  return closed.filter((port) => (isTunnel(port, at) ? isTunnelLost : !isCalledBack));
+}
 
 /** `out: "udp 61000"`: of the peer, and `in`: of this host. */
 const named = (closed: readonly ClosedPort[]): Readonly<Record<string, string>> =>
@@ -51,20 +77,34 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   /** When what is closed is tried again, monotonic ms. */
   const due = new Map<PeerId, number>();
 
-  const addressOf = (peer: PeerId): string | undefined => hostOf(views.peers.get(peer)?.address);
+  /** Older peers that were tested for the sake of this host's announced ports. */
+  const checked = new WeakSet<Link>();
 
-  const note = (link: Link, out: readonly DataPort[], into: readonly DataPort[], again: number): void => {
+  const endpointOf: Reach['endpointOf'] = (peer) => {
+    const view = views.peers.get(peer);
+    return view && plane && dataEndpointOf(view, plane.ports, links.get(peer)?.lastEndpoint);
+  };
+  const isOlder = (peer: PeerId): boolean =>
+    !supports(views.peers.get(peer)?.agent_version, 'announcedPorts');
+
+  /** `isWhole`: both directions were tried. */
+  const note = (link: Link, found: Found, again: number, isWhole = true): void => {
+    const [there, here] = [endpointOf(link.peer), endpointOf(identity.peerId)];
+    if (there === undefined || here === undefined) return;
+    const needsBoth = !isWhole || isOlder(link.peer);
+    const out = needsBoth ? found.out : missed(found.out, there, found.in, here);
+    const into = needsBoth ? found.in : missed(found.in, here, found.out, there);
     const before = link.closed;
     link.closed = [
-      ...out.map((port) => ({ ...port, direction: 'out' as const, host: addressOf(link.peer) ?? '' })),
-      ...into.map((port) => ({ ...port, direction: 'in' as const, host: addressOf(identity.peerId) ?? '' })),
+      ...out.map((port) => ({ ...port, direction: 'out' as const, host: there.host })),
+      ...into.map((port) => ({ ...port, direction: 'in' as const, host: here.host })),
     ];
     if (link.closed.length > 0)
       due.set(link.peer, clock.monotonic() + again * (0.9 + 0.2 * random.fraction()));
     else due.delete(link.peer);
     if (isDeepStrictEqual(link.closed, before)) return;
     if (link.closed.length === 0)
-      report('info', 'the ports for the traffic are open in both directions', { peer: link.peer });
+      report('info', 'the ports that the traffic needs are open', { peer: link.peer });
     else
       report('warn', 'ports that the traffic needs are closed', {
         peer: link.peer,
@@ -78,13 +118,13 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   };
 
   const test: Reach['test'] = (link, done) => {
-    const host = addressOf(link.peer);
-    if (plane === undefined || host === undefined || testing.has(link.peer)) {
+    const [there, here] = [endpointOf(link.peer), endpointOf(identity.peerId)];
+    if (plane === undefined || there === undefined || here === undefined || testing.has(link.peer)) {
       done();
       return;
     }
     const token = Buffer.from(random.bytes(16)).toString('hex');
-    const attempt = plane.try(link.peer, host, token);
+    const attempt = plane.try(link.peer, there, token);
     testing.set(link.peer, attempt);
     const startedAt = clock.monotonic();
     let theirs: Extract<Reply, { kind: 'reached' }> | undefined;
@@ -92,10 +132,10 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     let deaf = false;
 
     const conclude = (): void => {
-      const out = [...(attempt.closed() ?? []), ...(theirs?.heard === false ? [plane.tunnel] : [])];
+      const out = [...(attempt.closed() ?? []), ...(theirs?.heard === false ? [tunnelAt(there)] : [])];
       const into =
-        theirs === undefined ? [] : [...(theirs.closed ?? []), ...(attempt.heard() ? [] : [plane.tunnel])];
-      note(link, out, into, retryUnreachable(options.heartbeat));
+        theirs === undefined ? [] : [...(theirs.closed ?? []), ...(attempt.heard() ? [] : [tunnelAt(here)])];
+      note(link, { out, in: into }, retryUnreachable(options.heartbeat), theirs?.closed != null);
       if (theirs !== undefined) call(link, { kind: 'reach', token, found: { out, in: into } }, () => {});
     };
     const finish = (): void => {
@@ -127,17 +167,18 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   };
 
   return {
+    endpointOf,
     test,
     answer(link, { token, found }) {
-      const host = addressOf(link.peer);
-      if (plane === undefined || host === undefined) return { kind: 'ok' };
+      const there = endpointOf(link.peer);
+      if (plane === undefined || there === undefined) return { kind: 'ok' };
       const now = clock.monotonic();
       let current = answering.get(link.peer);
       if (found !== undefined) {
         if (current?.token !== token) return { kind: 'ok' };
         endAnswering(link.peer);
         // The peer tries again before this side would.
-        note(link, found.in, found.out, 2 * retryUnreachable(options.heartbeat));
+        note(link, { out: found.in, in: found.out }, 2 * retryUnreachable(options.heartbeat));
         return { kind: 'ok' };
       }
       if (current === undefined || current.token !== token) {
@@ -145,7 +186,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
         if (current !== undefined && now - current.at < REACH_LIMIT / 4)
           return { kind: 'reached', closed: null, heard: false };
         endAnswering(link.peer);
-        const attempt = plane.try(link.peer, host, token);
+        const attempt = plane.try(link.peer, there, token);
         current = { token, attempt, at: now };
         answering.set(link.peer, current);
       }
@@ -158,6 +199,14 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     tick() {
       const now = clock.monotonic();
       for (const [peer, { at }] of [...answering]) if (now - at > REACH_ANSWERING) endAnswering(peer);
+      // An older peer ignores announced ports, and only a test shows whether its own numbers arrive here.
+      const own = views.peers.get(identity.peerId);
+      for (const link of (own?.tproxy_port ?? own?.tunnel_port) === undefined ? [] : links.values()) {
+        if (link.state !== 'active' || checked.has(link) || !isOlder(link.peer)) continue;
+        checked.add(link);
+        if (due.has(link.peer)) continue;
+        test(link, () => {});
+      }
       for (const [peer, at] of [...due]) {
         if (now < at) continue;
         const link = links.get(peer);

@@ -24,6 +24,7 @@ import type { Link } from './links.ts';
 import type { Membership } from './membership.ts';
 import { createPendingHandshakes } from './pending.ts';
 import type { Reach } from './reach.ts';
+import type { Sightings } from './sightings.ts';
 import type { Witnessing } from './witness.ts';
 
 export interface ReceptionDeps extends InboundJoinDeps {
@@ -33,6 +34,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly membership: Membership;
   readonly witnessing: Witnessing;
   readonly reach: Reach;
+  readonly sightings: Sightings;
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly joining: Set<PeerId>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
@@ -159,6 +161,9 @@ export function createReception(deps: ReceptionDeps): Reception {
         return deps.witnessing.answer(link, request.note);
       case 'reach':
         return deps.reach.answer(link, request);
+      case 'sighted':
+        deps.sightings.receive(link, request.host);
+        return { kind: 'ok' };
       case 'bye':
         membership.stopped(link);
         return { kind: 'ok' };
@@ -188,6 +193,7 @@ export function createReception(deps: ReceptionDeps): Reception {
     membership.heard(link, opened.skew);
     link.inboundAt = clock.monotonic();
     link.offeredAt = undefined;
+    deps.sightings.noteSource(link, request.remoteAddress);
     if (link.oneWay) {
       link.oneWay = false;
       link.reason = null;

@@ -1,4 +1,5 @@
 import { splitAddress } from '../../../events/address.ts';
+import { supports } from '../../../events/features.ts';
 import { MAX_SKEW_MS } from '../../../events/hlc.ts';
 import { portsReason } from '../closed-ports.ts';
 import type { Condition, Instance } from '../contract.ts';
@@ -46,6 +47,19 @@ function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): string |
     `If the two need a direct path, run 'arctic peers update ${id} --address HOST:PORT'.`
   );
 }
+
+/** This host cannot dial the peer's carrier port, and need not: the peer dials this host. */
+const dialsIn = ({ tried, version, state, isMissed, closedPorts }: PeerFacts): boolean =>
+  tried?.carrier !== undefined &&
+  supports(version, 'announcedPorts') &&
+  state === 'active' &&
+  isMissed !== true &&
+  !closedPorts.some(({ protocol }) => protocol === 'tcp');
+
+const portsAdvice = ({ name, version }: PeerFacts): string =>
+  typeof version === 'string' && !supports(version, 'announcedPorts')
+    ? `${name} runs v${version}, which needs both directions, and dials its own port numbers whatever this host announces.`
+    : "One direction is enough. If a NAT forwards other numbers, give them with 'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT'.";
 
 /** To try by hand whether it answers; for that its certificate does not matter. */
 const curlOf = ({ scheme, address }: Pick<PeerFacts, 'address' | 'scheme'>): string =>
@@ -278,7 +292,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'Ports that the traffic between two peers needs are closed.',
     symptoms: ['Traffic is not being routed', 'Peers cannot communicate', 'High latency'],
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
-    detect: ofPeers(({ name, address, closedPorts }) => {
+    detect: ofPeers((peer) => {
+      const { name, address, closedPorts } = peer;
       const closed = portsReason(closedPorts);
       return closed === null
         ? undefined
@@ -286,7 +301,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             text: `peer ${name} (${address}): ${closed}.`,
             remedy:
               'Open these ports in the stated direction, or forward them on the NAT. TCP and UDP of TPROXY_PORT carry connections ' +
-              '(UDP over KCP), UDP of TUNNEL_PORT other protocols. The agent probes them again every six heartbeats.',
+              `(UDP over KCP), UDP of TUNNEL_PORT other protocols. ${portsAdvice(peer)} The agent probes them again every six heartbeats.`,
           };
     }),
   },
@@ -313,13 +328,30 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'The carrier port of a peer cannot be reached.',
     symptoms: ['Traffic is not being routed', 'High latency', 'TProxy engine not applying config'],
     dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
-    detect: ofPeers(({ name, tried }) =>
-      tried?.carrier === undefined || !tried.resolves
-        ? undefined
-        : {
-            text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; accelerated connections fail.`,
-            remedy: `Open TCP ${tried.carrierPort} between the hosts, in both directions.`,
-          },
+    detect: ofPeers((peer) => {
+      const { name, tried } = peer;
+      if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
+      return {
+        text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; accelerated connections fail.`,
+        remedy: `Open TCP ${tried.carrierPort} between the hosts. ${portsAdvice(peer)}`,
+      };
+    }),
+  },
+  {
+    code: 'peer-calls-back',
+    severity: 'info',
+    area: 'peers',
+    summary: 'The carrier port of a peer cannot be reached, so the peer has to dial this host.',
+    symptoms: [],
+    dependsOn: ['peer-name-unresolved'],
+    detect: ofPeers((peer) =>
+      dialsIn(peer)
+        ? {
+            text: `TCP ${peer.tried?.carrierPort} of ${peer.name} (TPROXY_PORT) cannot be reached: ${peer.tried?.carrier}; links between the two hosts must come from ${peer.name}.`,
+            remedy:
+              'Nothing, while the ports of this host are open. If neither can be dialed, chain two services through a hub.',
+          }
+        : undefined,
     ),
   },
   {
@@ -329,14 +361,14 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'The tunnel port of a peer is closed.',
     symptoms: ['Peers cannot communicate', 'IP tunnel not applying config'],
     dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
-    detect: ofPeers(({ name, tried }) =>
-      tried?.tunnel === undefined || !tried.resolves
-        ? undefined
-        : {
-            text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; only TCP is carried.`,
-            remedy: `Open UDP ${tried.tunnelPort} between the hosts, and use the same TUNNEL_PORT on both; 'ss -ulnp' there shows the listening program.`,
-          },
-    ),
+    detect: ofPeers((peer) => {
+      const { name, tried } = peer;
+      if (tried?.tunnel === undefined || !tried.resolves || dialsIn(peer)) return undefined;
+      return {
+        text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; only TCP is carried.`,
+        remedy: `Open UDP ${tried.tunnelPort} between the hosts; 'ss -ulnp' there shows the listening program. ${portsAdvice(peer)}`,
+      };
+    }),
   },
   {
     code: 'peer-kcp-silent',

@@ -2,9 +2,13 @@
 import type { Test } from 'tap';
 import type { Line } from '../../../ops/lab/nat.ts';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
+import type { Finding } from '../../../src/health/contract.ts';
 import { type ClusterOptions, callerOf, createCluster, eventually } from '../cluster.ts';
 import { operator } from '../operator.ts';
 import { type Protocol, sourceSeen, startSourceEcho } from '../source-echo.ts';
+
+/** Findings about the machine that runs the test. */
+const OF_THE_LAB: readonly string[] = [];
 
 export const within = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
   eventually(what, probe, 90_000);
@@ -34,6 +38,7 @@ export async function createSites(
   /** Asks the LAN host of `to` once. The result is the source address that it saw. */
   const send = (from: string, to: string, protocol: Protocol) =>
     sourceSeen(lab, lanOf(from).host, lanOf(to).address, protocol);
+  const arctic = (site: string, ...argv: string[]) => operator(cluster, names.indexOf(site))(...argv);
 
   return {
     ...cluster,
@@ -43,7 +48,22 @@ export async function createSites(
     lanOf,
     call,
     send,
-    arctic: (site: string, ...argv: string[]) => operator(cluster, names.indexOf(site))(...argv),
+    arctic,
+    /** The warnings and faults that doctor still finds on a site after a while. */
+    async complaints(site: string): Promise<readonly string[]> {
+      let found: string[] = ['doctor has not answered'];
+      const isClean = async () => {
+        const { findings } = JSON.parse((await arctic(site, 'doctor', '--json')).stdout) as {
+          findings: Finding[];
+        };
+        found = findings
+          .filter(({ code, severity }) => severity !== 'info' && !OF_THE_LAB.includes(code))
+          .map(({ code, text }) => `${code}: ${text}`);
+        return found.length === 0;
+      };
+      await eventually('doctor finds nothing', isClean, 45_000).catch(() => {});
+      return found;
+    },
     /** Makes the service `FROM-to-TO` with a route to the LAN of each of `towards`. The result is its path in the API. */
     async addService(from: string, to: string, settings: object = {}, towards: readonly string[] = [to]) {
       await within(`${from} knows ${to}`, () => call(from, 'GET', `/v1/peers/${idOf(to)}`));

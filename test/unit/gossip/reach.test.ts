@@ -25,7 +25,7 @@ class Network {
 
   planeOf(local: PeerId, tellsAfter = () => true): DataPlane {
     return {
-      tunnel: TUNNEL,
+      ports: { tproxy_port: CARRIER.port, tunnel_port: TUNNEL.port },
       try: (peer, _host, token) => {
         this.tries += 1;
         this.underWay += 1;
@@ -45,11 +45,11 @@ class Network {
   }
 }
 
-function hosts(planes: readonly boolean[]) {
+function hosts(planes: readonly boolean[], version = 'v1.5.0') {
   const world = new World(1);
   const network = new Network();
   const [a, b] = planes.map((has) => {
-    const node = world.add();
+    const node = world.add({ version });
     if (has) node.dataPlane = network.planeOf(node.peerId);
     return node;
   });
@@ -144,4 +144,28 @@ t.test('no answer in time counts as closed, and a host that stops lets go', asyn
   world.time.advance(30_000);
   b.kill();
   t.equal(network.underWay, 0);
+});
+
+t.test('from v1.6.0 on, one open direction is enough', async (t) => {
+  const ALL = [CARRIER, KCP, TUNNEL];
+  const cases: readonly (readonly [out: DataPort[], back: DataPort[], missed: string])[] = [
+    [ALL, [], ''],
+    [[], ALL, ''],
+    [[TUNNEL], [CARRIER], ''],
+    [[KCP], [], 'out udp 61000'],
+    [ALL, [KCP], 'in udp 61000'],
+    [ALL, [TUNNEL], 'out udp 51840, in udp 51840'],
+    [[CARRIER], [CARRIER], 'out tcp 61000, in tcp 61000'],
+  ];
+  for (const [out, back, missed] of cases) {
+    const { world, network, a, b } = hosts([true, true], 'v1.6.0');
+    for (const port of out) network.close(a, b, port);
+    for (const port of back) network.close(b, a, port);
+    world.join(a, b);
+    world.time.advance(60_000);
+    const { closed_ports } = a.running.observed(b.peerId);
+    t.equal(closed_ports.map((one) => `${one.direction} ${one.protocol} ${one.port}`).join(', '), missed);
+    t.equal(b.running.observed(a.peerId).closed_ports.length, closed_ports.length);
+    t.equal(network.tries === 2, missed === '', 'a dial-out peer is not tried again');
+  }
 });

@@ -284,6 +284,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'peer-api-closed': peer({ tried: { ...PEER.tried, api: 'connection timeout' } }),
   'peer-kcp-silent': peer({ kcpSilent: 61_000 }),
   'peer-carrier-closed': peer({ tried: { ...PEER.tried, carrier: 'connection refused' } }),
+  'peer-calls-back': peer({ version: '1.6.0', tried: { ...PEER.tried, carrier: 'connection timeout' } }),
   'peer-tunnel-closed': peer({ tried: { ...PEER.tried, tunnel: 'connection refused' } }),
   'guard-kept': { guard: { kept: true, unsaved: undefined, full: false } },
   'guard-unsaved': {

@@ -1,0 +1,19 @@
+/** Where carriers and the tunnel dial a peer. */
+import { splitAddress } from '../events/address.ts';
+import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../events/data-ports.ts';
+import { supports } from '../events/features.ts';
+import type { PeerView } from './views.ts';
+
+/**
+ * @param own the ports on which this host listens. An agent before v1.6.0 announces none, and needs the same everywhere.
+ * @param dialed the URL at which gossip last reached the peer. Traffic follows it to the private address of a peer behind NAT.
+ */
+export function dataEndpointOf(peer: PeerView, own: DataPorts, dialed?: string): DataEndpoint {
+  const usual = supports(peer.agent_version, 'announcedPorts') ? DEFAULT_PORTS : own;
+  const { inside_address: inside } = peer;
+  return {
+    host: splitAddress(inside !== undefined && dialed?.endsWith(`//${inside}`) ? inside : peer.address).host,
+    tproxy_port: peer.tproxy_port ?? usual.tproxy_port,
+    tunnel_port: peer.tunnel_port ?? usual.tunnel_port,
+  };
+}

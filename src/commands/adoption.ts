@@ -1,0 +1,65 @@
+/** Decides whether a host behind NAT goes by the address at which members have reached it. */
+import { formatAddress, splitAddress } from '../../events/address.ts';
+import { schemeOf } from '../../events/endpoint.ts';
+import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
+import { supports } from '../../events/features.ts';
+import { compareStamps } from '../../projections/stamp.ts';
+import type { PeerView } from '../../projections/views.ts';
+import type { Sighting } from '../gossip/contract.ts';
+import { decideMove } from './move.ts';
+import { isMember, MOST_ENDPOINTS } from './peers.ts';
+
+export interface Surroundings {
+  readonly peers: readonly PeerView[];
+  readonly sightings: readonly Sighting[];
+  /** Whether an interface of this host has the address. */
+  readonly isOwn: (host: string) => boolean;
+  /** Replaces a private address that the host has lost. */
+  readonly uplink: string | undefined;
+}
+
+/** Whether an operator has written the address in force. `updates` are the peer's `peer.updated` events. */
+export function isChosenByOperator(peer: PeerView, updates: readonly AnyEvent[]): boolean {
+  const last = updates
+    .flatMap((event) => (event.type === 'peer.updated' && event.data.address !== undefined ? [event] : []))
+    .sort(compareStamps)
+    .at(-1);
+  return last?.data.address === peer.address && last.actor.kind !== 'system';
+}
+
+/** No events while the recorded address stays. */
+export function decideAdoption(self: PeerView, around: Surroundings): readonly AnyNewEvent[] {
+  const { peers, sightings, isOwn, uplink } = around;
+  const { host: recorded, port } = splitAddress(self.address);
+  const wasAdopted = self.inside_address !== undefined;
+  // An older member would send its traffic to the new address, even if it reaches only the private one.
+  const hasOlder = peers.some((peer) => isMember(peer) && !supports(peer.agent_version, 'natAddresses'));
+  if (!wasAdopted && (hasOlder || !isOwn(recorded))) return [];
+
+  const current = sightings.flatMap(({ host, isCurrent }) => (isCurrent ? [host] : [])).sort();
+  const translated = current.find((host) => host !== recorded && !isOwn(host));
+  // One member that reaches an adopted address keeps it in force, so two that disagree cause no flapping.
+  const outer = wasAdopted && current.includes(recorded) ? undefined : translated;
+  if (outer === undefined) {
+    if (!wasAdopted) return [];
+    const own = current.find(isOwn);
+    // A member that is away will need the adopted address when it returns.
+    if (own !== undefined && !sightings.some(({ host }) => host === recorded))
+      return decideMove(self, own).events;
+  }
+
+  const before = self.inside_address ?? self.address;
+  const inside = isOwn(splitAddress(before).host) || !uplink ? before : formatAddress({ host: uplink, port });
+  const outside = formatAddress({ host: outer ?? recorded, port });
+  if (outside === self.address && inside === before) return [];
+  const kept = self.endpoints.filter(
+    (url) => ![self.address, before].some((old) => url.endsWith(`//${old}`)),
+  );
+  // The private address comes first: a member that reaches it keeps its traffic there.
+  const both = [inside, outside].map((address) => `${schemeOf(self.endpoints)}://${address}`);
+  const endpoints = [...new Set([...both, ...kept])].slice(0, MOST_ENDPOINTS);
+  return [
+    { type: 'peer.updated', entity: self.id, data: { address: outside, endpoints } },
+    { type: 'peer.address_adopted', entity: self.id, data: { inside, outside } },
+  ];
+}

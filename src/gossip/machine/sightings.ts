@@ -1,0 +1,118 @@
+/**
+ * Tells a peer behind NAT where this host reaches it. A `sighted` request names the address to which it is sent, so its arrival
+ * is the proof. A carrier-grade NAT lets none through.
+ */
+import { isIP } from 'node:net';
+import { formatAddress, splitAddress } from '../../../events/address.ts';
+import type { PeerId } from '../../../events/brand.ts';
+import { supports } from '../../../events/features.ts';
+import type { Sighting } from '../contract.ts';
+import type { Request } from '../messages.ts';
+import { HANDSHAKE_TIMEOUT, retryUnreachable } from '../parameters.ts';
+import type { Sessions } from '../sessions.ts';
+import type { CallResult, Channel } from './channel.ts';
+import type { MachineDeps } from './core.ts';
+import { addressEndpoints, type Link } from './links.ts';
+
+export interface Sightings {
+  /** The peer has dialed this host from that IP address. */
+  noteSource(link: Link, remoteAddress: string): void;
+  /** The peer reaches this host at `host`; null: nowhere any more. */
+  receive(link: Link, host: string | null): void;
+  all(): readonly Sighting[];
+  tick(): void;
+}
+
+export interface SightingsDeps {
+  readonly machine: MachineDeps;
+  readonly sessions: Pick<Sessions, 'forSending'>;
+  readonly channel: Pick<Channel, 'call'>;
+  readonly links: ReadonlyMap<PeerId, Link>;
+  readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
+}
+
+/** A peer that cannot be dialed is tried at doubling intervals up to this one, ms: its line may be metered. */
+const LONGEST_PAUSE = 900_000;
+
+interface Watch {
+  source: string;
+  /** Session, recorded address and source of the last try. */
+  tried?: string;
+  isTrying?: boolean;
+  isReached?: boolean;
+  failures: number;
+  retryAt: number;
+}
+
+export function createSightings(deps: SightingsDeps, options: { readonly heartbeat: number }): Sightings {
+  const { machine, links } = deps;
+  const { clock, views } = machine;
+  const watches = new WeakMap<Link, Watch>();
+  const received = new WeakMap<Link, string>();
+  const dialed = new WeakMap<Link, string | undefined>();
+
+  function tryInTurn(link: Link, addresses: readonly string[], done: (isReached: boolean) => void): void {
+    const [address, ...others] = addresses;
+    if (address === undefined || links.get(link.peer) !== link) {
+      done(false);
+      return;
+    }
+    const request: Request = { kind: 'sighted', host: splitAddress(address).host };
+    deps.channel.call(link.peer, addressEndpoints(address), request, HANDSHAKE_TIMEOUT, ({ ok }) =>
+      ok ? done(true) : tryInTurn(link, others, done),
+    );
+  }
+
+  function review(link: Link, watch: Watch): void {
+    const peer = views.peers.get(link.peer);
+    const session = deps.sessions.forSending(link.peer);
+    if (peer === undefined || session === undefined) return;
+    const source = formatAddress({ ...splitAddress(peer.address), host: watch.source });
+    if (source === peer.address && peer.inside_address === undefined) return;
+    const situation = `${session.id} ${peer.address} ${source}`;
+    if (situation === watch.tried && clock.monotonic() < watch.retryAt) return;
+    if (!supports(session.version, 'natAddresses') || isIP(splitAddress(peer.address).host) === 0) return;
+    if (situation !== watch.tried) watch.failures = 0;
+    watch.tried = situation;
+    watch.isTrying = true;
+    tryInTurn(link, [...new Set([peer.address, source])], (isReached) => {
+      if (watch.isReached && !isReached) deps.call(link, { kind: 'sighted', host: null }, () => {});
+      const pause = Math.min(LONGEST_PAUSE, retryUnreachable(options.heartbeat) * 2 ** watch.failures);
+      watch.retryAt = isReached ? Number.POSITIVE_INFINITY : clock.monotonic() + pause;
+      watch.failures += 1;
+      watch.isReached = isReached;
+      watch.isTrying = false;
+    });
+  }
+
+  return {
+    noteSource(link, remoteAddress) {
+      const source = remoteAddress.replace(/^::ffff:/i, '');
+      const watch = watches.get(link);
+      if (watch?.source === source || isIP(source) === 0) return;
+      if (watch === undefined) watches.set(link, { source, failures: 0, retryAt: 0 });
+      else watch.source = source;
+    },
+    receive(link, host) {
+      if (host === null || isIP(host) === 0 || host.includes('%')) received.delete(link);
+      else received.set(link, host);
+      machine.pathsChanged?.();
+    },
+    all: () =>
+      [...links.values()].flatMap((link) => {
+        const host = received.get(link);
+        return host === undefined ? [] : [{ host, isCurrent: link.state === 'active' }];
+      }),
+    tick() {
+      for (const link of links.values()) {
+        const watch = watches.get(link);
+        if (watch !== undefined && !watch.isTrying && link.state === 'active') review(link, watch);
+        // The traffic to such a peer follows gossip (dataEndpointOf).
+        const hasTwo = views.peers.get(link.peer)?.inside_address !== undefined;
+        if (!hasTwo || dialed.get(link) === link.lastEndpoint) continue;
+        dialed.set(link, link.lastEndpoint);
+        machine.pathsChanged?.();
+      }
+    },
+  };
+}

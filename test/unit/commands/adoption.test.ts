@@ -1,0 +1,78 @@
+import t from 'tap';
+import type { AnyEvent } from '../../../events/envelope.ts';
+import { dataEndpointOf } from '../../../projections/data-endpoint.ts';
+import type { PeerView } from '../../../projections/views.ts';
+import { decideAdoption, isChosenByOperator, type Surroundings } from '../../../src/commands/adoption.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+
+const [OWN, NAT, OTHER] = ['10.0.0.2', '203.0.113.2', '203.0.113.9'];
+const peer = (more: Partial<PeerView> = {}) =>
+  ({
+    id: 'peer_1',
+    address: `${OWN}:8080`,
+    endpoints: [`https://${OWN}:8080`],
+    membership: 'member',
+    agent_version: '1.6.0',
+    ...more,
+  }) as PeerView;
+const ADOPTED = peer({ address: `${NAT}:8080`, inside_address: `${OWN}:8080` });
+
+/** A host with a leading `-` is the word of a member that is silent now. */
+function after(self: PeerView, hosts: readonly string[], more: Partial<Surroundings> = {}): PeerView {
+  const sightings = hosts.map((host) => ({ host: host.replace('-', ''), isCurrent: !host.startsWith('-') }));
+  const around = { peers: [self], sightings, isOwn: (host: string) => host === OWN, uplink: OWN, ...more };
+  const [update, beside] = decideAdoption(self, around);
+  if (update?.type !== 'peer.updated') return self;
+  const { address = '', endpoints = [] } = update.data;
+  return peer({
+    address,
+    endpoints,
+    ...(beside?.type === 'peer.address_adopted' && { inside_address: beside.data.inside }),
+  });
+}
+
+t.test('a proved address is adopted, and the private one is dialed first', async (t) => {
+  t.match(after(peer(), [OWN, NAT]), {
+    ...ADOPTED,
+    endpoints: [`https://${OWN}:8080`, `https://${NAT}:8080`],
+  });
+  t.equal(after(ADOPTED, [OTHER, `-${NAT}`]).address, `${OTHER}:8080`, 'the NAT has another address');
+  t.has(after(ADOPTED, [OWN]), { address: `${OWN}:8080`, inside_address: undefined }, 'the NAT is gone');
+  t.equal(after(ADOPTED, [], { isOwn: () => false, uplink: '10.0.0.7' }).inside_address, '10.0.0.7:8080');
+});
+
+t.test('the address stays', async (t) => {
+  const stays = (why: string, ...given: Parameters<typeof after>) => t.equal(after(...given), given[0], why);
+  stays('without a proof', peer(), [`-${NAT}`]);
+  stays('for a second address of the host', peer(), [OTHER], { isOwn: () => true });
+  stays('if it is a name', peer({ address: 'site.example:8080' }), [NAT]);
+  stays('beside an older member', peer(), [NAT], { peers: [peer({ agent_version: '1.5.0' })] });
+  stays('while one member reaches it', ADOPTED, [OTHER, NAT, OWN]);
+  stays('while the member that needs it is away', ADOPTED, [OWN, `-${NAT}`]);
+});
+
+t.test('members that disagree cause one change at most', async (t) => {
+  const random = seededRandom(38);
+  const pick = () => [OWN, NAT, OTHER][Math.floor(3 * random.fraction())] ?? OWN;
+  for (let round = 0; round < 200; round += 1) {
+    const hosts = Array.from({ length: round % 5 }, () => `${random.fraction() < 0.3 ? '-' : ''}${pick()}`);
+    const once = after(round % 2 === 0 ? peer() : ADOPTED, hosts);
+    t.equal(after(once, hosts), once, hosts.join());
+  }
+});
+
+t.test("the last writer tells an operator's address", async (t) => {
+  const update = (hlc: string, kind: string) =>
+    ({ type: 'peer.updated', hlc, actor: { kind }, data: { address: `${OWN}:8080` } }) as AnyEvent;
+  t.ok(isChosenByOperator(peer(), [update('2', 'client'), update('1', 'system')]));
+  t.notOk(isChosenByOperator(peer(), [update('2', 'system'), update('1', 'client')]));
+  t.notOk(isChosenByOperator(ADOPTED, [update('1', 'client')]));
+});
+
+t.test('traffic goes to the announced ports, and follows gossip to the private address', async (t) => {
+  const own = { tproxy_port: 1, tunnel_port: 2 };
+  t.same(dataEndpointOf(peer({ tunnel_port: 7 }), own), { host: OWN, tproxy_port: 61_000, tunnel_port: 7 });
+  t.same(dataEndpointOf(peer({ agent_version: '1.5.0' }), own), { host: OWN, ...own });
+  t.equal(dataEndpointOf(ADOPTED, own, `https://${OWN}:8080`).host, OWN);
+  t.equal(dataEndpointOf(ADOPTED, own, 'https://proxy.example:8080').host, NAT);
+});
