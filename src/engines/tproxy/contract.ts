@@ -222,6 +222,8 @@ export interface TproxyStats {
         readonly failed: number;
         /** Of the failed links, those for which either host had no room. */
         readonly turnedAway: number;
+        /** This entry cannot dial the peer, which dials the links instead. */
+        readonly calledBack?: boolean;
         /** This side's sending, sampled: seconds behind. */
         readonly path?: {
           readonly rttMs: number;

@@ -58,6 +58,7 @@ export interface NativeLimits {
   readonly keepalive: number;
   readonly resumeTimeout: number;
   readonly resumeBudget: number;
+  readonly callEvery: number;
   readonly congestionControl: string;
   readonly shortCongestionControl: string;
 }
@@ -161,6 +162,7 @@ export function encodeLimits(limits: NativeLimits): Buffer {
     limits.keepalive,
     limits.resumeTimeout,
     Math.floor(limits.resumeBudget / 1024),
+    limits.callEvery,
   ]) {
     out.u32(value);
   }
@@ -273,8 +275,9 @@ export const encodeListenDatagrams = (port: number): Buffer =>
 export const encodeListenSyns = (fd: number, queue: number): Buffer =>
   new Writer().u8(COMMAND.listenSyns).u32(fd).u16(queue).done();
 
-export const encodeOwnVerdict = (question: string, errno: number): Buffer =>
-  new Writer().u8(COMMAND.ownVerdict).text(question).u16(errno).done();
+/** `onward`: the mark of the service that carries the flow on. */
+export const encodeOwnVerdict = (question: string, errno: number, onward = 0): Buffer =>
+  new Writer().u8(COMMAND.ownVerdict).text(question).u16(errno).u32(onward).done();
 
 export const encodeSampleFlows = (token: number, serviceId: string): Buffer =>
   new Writer().u8(COMMAND.sampleFlows).u32(token).text(serviceId).done();

@@ -56,7 +56,15 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
         warnSeldom(
           `looped ${first}`,
           { peer: subject, service: first, destination: second },
-          'flow refused: the service loops back to its source; check whether its source and target are swapped',
+          third === 'swapped'
+            ? 'flow refused: the service loops back to its source; check whether its source and target are swapped'
+            : "flow refused: it goes in a loop; 'arctic doctor' has the remedy",
+        );
+        return;
+      case 'called':
+        logger.info(
+          { peer: subject },
+          first === '1' ? 'the peer cannot be dialed, and calls back' : 'the peer no longer calls back',
         );
         return;
       case 'dial':

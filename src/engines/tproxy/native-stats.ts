@@ -88,6 +88,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
           reused: number(5),
           failed: number(6),
           turnedAway: number(11),
+          calledBack: number(12) === 1,
           path: {
             rttMs: number(7) / 1_000,
             leastRttMs: number(10) / 1_000,

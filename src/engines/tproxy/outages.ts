@@ -110,7 +110,9 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
       for (const peerId of served) {
         const isOut = judge(peerId, carriers[peerId] ?? { idle: 0, dialed: 0, failed: 0, turnedAway: 0 });
         const at = known.find((peer) => peer.peerId === peerId);
-        const reason = sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached`;
+        const silence = carriers[peerId]?.calledBack ? ', and the exit no longer calls back' : '';
+        const reason =
+          sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached${silence}`;
         reasons.set(peerId, isOut ? reason : null);
       }
       // A service over KCP does not need the TCP links.

@@ -66,6 +66,8 @@ export interface RelayOptions {
   readonly renewalGrace?: number;
   /** Milliseconds of silence after which an accepted idle link is closed. Dialers ping at two thirds of it. Default 60,000. */
   readonly silenceTimeout?: number;
+  /** Milliseconds between PINGs on the link that an exit holds to an entry that cannot dial it. Default 5,000; 0: it holds none. */
+  readonly callEvery?: number;
 }
 
 const POOL: PoolOptions = {
@@ -118,5 +120,6 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
     mostSourceHandshakes: options.mostSourceHandshakes ?? 256,
     renewalGrace: options.renewalGrace ?? 5_000,
     silenceTimeout: options.silenceTimeout ?? 60_000,
+    callEvery: options.callEvery ?? 5_000,
   };
 }

@@ -16,7 +16,7 @@ enum class Type : uint8_t {
   // Acknowledgements and windows: neither protected nor acknowledged itself.
   kControl = 3,
   kHello = 16,
-  kWelcome = 17,
+  kWelcome = 17, kKnock = 18,
 };
 
 constexpr size_t kHeader = 16;

@@ -38,6 +38,10 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int 
     OnWelcome(bytes, length, from, socket);
     return;
   }
+  if (bytes[0] == static_cast<uint8_t>(Type::kKnock)) {
+    OnKnock(bytes, length, from, socket);
+    return;
+  }
   DatagramHeader header;
   if (!DecodeHeader(bytes, length, &header)) {
     refused_ += 1;
@@ -134,6 +138,23 @@ void Endpoint::AwaitConfirmation(Line* line) {
   line->timer.Set(timers_, *now_us_ + handshake_us_, [this, line] {
     if (!line->confirmed) End(line, nullptr);
   });
+}
+
+// As long as the HELLO that answers it.
+void Endpoint::Knock(const sockaddr_storage& to, socklen_t length, uint64_t token) {
+  uint8_t knock[kHelloLength] = {static_cast<uint8_t>(Type::kKnock)};
+  Store64(knock + 4, token);
+  sendto(SocketFor(to), knock, sizeof knock, 0, reinterpret_cast<const sockaddr*>(&to), length);
+}
+
+void Endpoint::OnKnock(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
+  for (const auto& [id, dial] : dials_) {
+    if (length != kHelloLength || !dial->asking || dial->token != Load64(bytes + 4)) continue;
+    dial->sent_at = *now_us_;
+    SendUdp(socket, &from, dial->hello, sizeof dial->hello);
+    return;
+  }
+  refused_ += 1;
 }
 
 void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
@@ -240,9 +261,9 @@ void Endpoint::Renew(const std::string& peer, std::shared_ptr<Session> session) 
   Begin(found->second.get());
 }
 
-void Endpoint::Hurry(const std::string& peer) {
+void Endpoint::Hurry(const std::string& peer, bool at_once) {
   const auto found = dials_.find(peer);
-  if (found == dials_.end() || *now_us_ - found->second->sent_at < kHurriedUs) return;
+  if (found == dials_.end() || (!at_once && *now_us_ - found->second->sent_at < kHurriedUs)) return;
   Dial* dial = found->second.get();
   if (dial->asking) return SayHello(dial);
   // A NAT may have forgotten the line, and its own retransmissions have backed off.
@@ -309,6 +330,7 @@ void Endpoint::Begin(Dial* dial) {
   if (dial->session == nullptr) return;
   dial->name = FreshName();
   RAND_bytes(dial->nonce.data(), static_cast<int>(dial->nonce.size()));
+  RAND_bytes(reinterpret_cast<uint8_t*>(&dial->token), sizeof dial->token);
   dial->offered = aegis_;
   if (aegis_) OfferAegis(dial->session->key, dial->session->initiator, dial->session->id, &dial->nonce);
   Hello hello;
@@ -328,6 +350,7 @@ void Endpoint::SayHello(Dial* dial) {
   dial->attempts += 1;
   dial->sent_at = *now_us_;
   sendto(SocketFor(dial->to), dial->hello, sizeof dial->hello, 0, reinterpret_cast<const sockaddr*>(&dial->to), dial->to_length);
+  owner_->AskForKnock(dial->peer, dial->token);
   const int64_t wait = dial->attempts < 8 ? std::min<int64_t>(200'000 << dial->attempts / 2, kSlowRetryUs) : kSlowRetryUs;
   dial->timer.Set(timers_, *now_us_ + wait, [this, dial] { SayHello(dial); });
 }

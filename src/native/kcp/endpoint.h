@@ -57,6 +57,8 @@ class Owner {
   virtual void ReadClock() = 0;
   // The association this host dials has come up.
   virtual void OnLineUp(const std::string& peer) = 0;
+  // A peer that cannot be dialed sends a knock with this token, if the relay has a way to ask it.
+  virtual void AskForKnock(const std::string& /*peer*/, uint64_t /*token*/) {}
   virtual void OnStanding(const std::string& peer, Standing standing) = 0;
   // `opened`, `readable`, `writable` or `killed` of the association is not empty.
   virtual void OnStreams(Line* line) = 0;
@@ -98,7 +100,9 @@ class Endpoint {
             bool probed);
   void Renew(const std::string& peer, std::shared_ptr<Session> session);
   // Asks a silent peer for a new line once a second, whatever the backoff says.
-  void Hurry(const std::string& peer);
+  void Hurry(const std::string& peer, bool at_once = false);
+  // Opens the way through a NAT for the HELLO of the peer at that address.
+  void Knock(const sockaddr_storage& to, socklen_t length, uint64_t token);
   void Unwant(const std::string& peer);
   // The session was renewed: flows under it go on.
   void Retire(const std::shared_ptr<Session>& session);
@@ -121,6 +125,8 @@ class Endpoint {
     Standing standing = Standing::kNone;
     uint32_t name = 0;
     Nonce nonce{};
+    // Only the peer learns it, over its call link.
+    uint64_t token = 0;
     uint8_t hello[kHelloLength] = {};
     int64_t began_at = 0, sent_at = 0;
     int attempts = 0;
@@ -141,6 +147,7 @@ class Endpoint {
 
   void Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket, int64_t waited_us);
   void OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket);
+  void OnKnock(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   void OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   // The acceptor's: the dialer has so long to use the keys.
   void AwaitConfirmation(Line* line);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "flow.h"
 #include "sockets.h"
 
 namespace arctic::relay {
@@ -93,6 +94,8 @@ bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_di
 void Admission::Hold(const Syn& syn, const Service& service, Flow* flow) {
   Dial& dial = dials_[ConnectionOf(syn.open)];
   dial = {flow, DestinationOf(syn.open, service), now_us_, {syn}};
+  // This SYN may be the earlier dial itself, which a router has led back here. Its TTL lets the exit count the rounds.
+  if (newest_.count(dial.destination) > 0) flow->open.way.ttl = syn.ttl;
   destinations_.AddDial(syn.open);
   newest_[dial.destination] = &dial;
   dials_by_client_[KeyOf(syn.open.source)] += 1;

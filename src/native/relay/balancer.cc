@@ -17,7 +17,7 @@ constexpr size_t kMostMoves = 128;
 bool CanMove(const Link& link, int64_t now_us) {
   if (link.stream != nullptr || link.stage != Link::Stage::kEstablished || link.timer.armed()) return false;
   const Flow* flow = link.flow;
-  if (flow == nullptr) return !link.dialer;
+  if (flow == nullptr) return !link.dialer && link.use == Link::Use::kCarrier;
   // Only the first thread can take it back to KCP.
   if (flow->suspended() || (link.dialer && flow->resume.attempt > 0 && flow->service->config->kcp)) return false;
   return flow->fd >= 0 && flow->connected && !flow->timer.armed() && (!link.dialer || now_us - flow->begun_at >= kEveryUs / 2);

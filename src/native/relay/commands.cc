@@ -71,7 +71,7 @@ Limits ReadLimits(Reader& in) {
         &limits.carrier_buffer, &limits.not_sent_low_water, &limits.user_timeout, &limits.training, &limits.trained_links,
         &limits.most_service_flows, &limits.most_peer_flows, &limits.most_source_handshakes, &limits.flow_idle_timeout,
         &limits.aegis, &limits.short_path_us, &limits.short_low_water, &limits.unread, &limits.keepalive,
-        &limits.resume_timeout, &limits.resume_kilobytes}) {
+        &limits.resume_timeout, &limits.resume_kilobytes, &limits.call_every}) {
     *value = in.U32();
   }
   limits.congestion_control = in.Text();
@@ -163,7 +163,7 @@ std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length) {
       command = ListenSyns{static_cast<int>(in.U32()), in.U16()};
       break;
     case 13:
-      command = OwnVerdict{in.Text(), in.U16()};
+      command = OwnVerdict{in.Text(), in.U16(), in.U32()};
       break;
     case 14:
       command = ReadRules(in);

@@ -42,7 +42,8 @@ struct Limits {
            handshake_timeout = 0, rekey_frames = 0, rekey_after = 0, connect_timeout = 0, most_flows = 0, most_handshakes = 0,
            renewal_grace = 0, silence_timeout = 0, own_mark = 0, carrier_buffer = 0, not_sent_low_water = 0, user_timeout = 0, training = 0, trained_links = 0,
            most_service_flows = 0, most_peer_flows = 0, most_source_handshakes = 0, flow_idle_timeout = 0, aegis = 0,
-           short_path_us = 0, short_low_water = 0, unread = 0, keepalive = 0, resume_timeout = 0, resume_kilobytes = 0;
+           short_path_us = 0, short_low_water = 0, unread = 0, keepalive = 0, resume_timeout = 0, resume_kilobytes = 0,
+           call_every = 0;
   std::string congestion_control, short_congestion;
 };
 
@@ -87,6 +88,8 @@ struct ListenSyns {
 struct OwnVerdict {
   std::string question;
   int error = 0;
+  // The mark of this host's service that carries the flow on, or 0.
+  uint32_t onward = 0;
 };
 struct StopAccepting {};
 struct ResetAll {};

@@ -87,7 +87,8 @@ std::string Counters::Stats(int64_t now_us) const {
     text += "peer\t" + id;
     for (const auto* value :
          {&counters->idle, &counters->leased, &counters->dialed, &counters->accepted, &counters->reused, &counters->failed,
-          &counters->rtt_us, &counters->sent, &counters->retransmitted, &counters->least_rtt_us, &counters->turned_away}) {
+          &counters->rtt_us, &counters->sent, &counters->retransmitted, &counters->least_rtt_us, &counters->turned_away,
+          &counters->called}) {
       Field(&text, *value);
     }
     text += '\n';

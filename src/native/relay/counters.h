@@ -37,6 +37,8 @@ struct PeerCounters {
       least_rtt_us{0};
   // Of the failed links, those for which either host had no room.
   std::atomic<uint64_t> turned_away{0};
+  // 1 while this entry calls for its links instead of dialing them.
+  std::atomic<uint64_t> called{0};
 };
 
 // One peer over KCP; see src/engines/tproxy/native-stats.ts.

@@ -35,6 +35,8 @@ int DialFrom(const Dialer::Request& request, uint16_t port) {
   };
   SetInt(fd, SOL_SOCKET, SO_MARK, static_cast<int>(request.mark));
   SetResetOnClose(fd, true);
+  if (open.way.dscp != 0) SetDscp(fd, open.way.dscp);
+  if (request.ttl != 0) SetTtl(fd, request.ttl);
   // A byte sent as urgent stays in its place among the others (RFC 6093 section 3.1); otherwise recv leaves it out.
   SetInt(fd, SOL_SOCKET, SO_OOBINLINE, 1);
   // The last packet of the handshake then is the first with data (tcp_rcv_synsent_state_process in net/ipv4/tcp_input.c);

@@ -16,6 +16,8 @@ class Dialer {
     // The client's first data is here already.
     bool data_follows;
     uint32_t mark;
+    // 0: the system's.
+    int ttl = 0;
   };
 
   // A connecting socket, or -errno.

@@ -80,7 +80,7 @@ Directory::Changes Directory::Apply(const Configuration& config) {
   Changes changes;
   changes.affect_flows = Update(&exits_, config.exits);
   changes.affect_flows |= Update(&entries_, config.entries);
-  for (auto& [id, peer] : peers_) peer->configured = peer->warm = false;
+  for (auto& [id, peer] : peers_) peer->configured = peer->warm = peer->served = false;
   for (const PeerAddress& given : config.peers) {
     Peer* peer = PeerOf(given.id);
     if (peer->port != 0 && KeyOf(peer->address, peer->port) != KeyOf(given.address, given.port)) changes.moved.push_back(peer);
@@ -94,6 +94,10 @@ Directory::Changes Directory::Apply(const Configuration& config) {
     by_mark_[state->config->mark & kServiceBits] = state;
     warm(PeerOf(state->config->peer));
     for (const std::string& standby : state->config->standby) warm(PeerOf(standby));
+  }
+  for (const auto& [id, state] : exits_) {
+    Peer* peer = PeerOf(state->config->peer);
+    peer->served = peer->configured;
   }
   return changes;
 }

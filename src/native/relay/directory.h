@@ -40,6 +40,8 @@ struct Peer {
   bool configured = false;
   // It is an exit of a service that enters here.
   bool warm = false;
+  // It is the entry of a service that exits here.
+  bool served = false;
   Address address;
   uint16_t port = 0;
   // Links are dialed under this session.

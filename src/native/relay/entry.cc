@@ -1,6 +1,7 @@
 #include "entry.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
 
 namespace arctic::relay {
 namespace {
@@ -55,9 +56,13 @@ void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
   FromSockaddr(to, &open.destination, &open.destination_port);
   // A client that dials the listener itself would cause a loop.
   const bool looped = open.destination_port == listen_port && own_host_.Has(open.destination);
-  Captured captured{Descriptor(fd), mark, std::move(open)};
-  if (looped) return RefuseStray(std::move(captured));
-  Take(std::move(captured));
+  // The longest IPv4 and TCP headers, and room for IPv6's extensions. A SYN cookie keeps none.
+  uint8_t syn[256];
+  length = sizeof syn;
+  if (getsockopt(fd, IPPROTO_TCP, TCP_SAVED_SYN, syn, &length) == 0 && length >= 2) open.way.dscp = DscpOf(syn);
+  if (!looped) return Take({Descriptor(fd), mark, std::move(open)});
+  if (std::optional<Junction::Onward> onward = junction_.Take(open)) return Take({Descriptor(fd), onward->mark, std::move(onward->open)});
+  RefuseStray({Descriptor(fd), mark, std::move(open)});
 }
 
 void Entry::RefuseStray(Captured captured) {
@@ -89,7 +94,7 @@ void Entry::Take(Captured captured) {
   if (service == nullptr) return RefuseStray(std::move(captured));
   NoteClient(*service, open.source);
   const int fd = captured.socket.Release();
-  if (Flow* flow = admission_ == nullptr ? nullptr : admission_->Take(open)) {
+  if (Flow* flow = admission_ == nullptr || open.way.hubs > 0 ? nullptr : admission_->Take(open)) {
     flow->held = false;
     flow->fd = fd;
     flow->readable = flow->writable = true;
@@ -100,7 +105,10 @@ void Entry::Take(Captured captured) {
     if (flow->link != nullptr) thread_.Queue(flow->link);
     return;
   }
-  if (stopped_ || !capacity_.AdmitFlow(*service, Side::kEntry)) return ResetAndClose(fd);
+  if (stopped_ || !capacity_.AdmitFlow(*service, Side::kEntry)) {
+    if (open.way.hubs > 0) Junction::Report(fd, stopped_ ? ECONNABORTED : ENOBUFS);
+    return ResetAndClose(fd);
+  }
   Flow* flow = flows_.Begin(fd, Side::kEntry, this, std::move(service));
   flow->open = std::move(open);
   // Tried at once; the first EAGAIN says otherwise.
@@ -164,6 +172,7 @@ void Entry::Stop() {
 }
 
 void Entry::OnOpened(Flow* flow) {
+  if (flow->open.way.hubs > 0) return Junction::Report(flow->fd, 0);
   if (flow->held) thread_.After(&flow->timer, kHandshakeUs, [this, flow] { flows_.Reset(flow, ECONNRESET); });
   destinations_.Connected(flow->open, *flow->service->config, flow->begun_at, thread_.now());
   if (admission_ != nullptr) admission_->Connected(flow->open);
@@ -174,7 +183,10 @@ void Entry::OnClosing(Flow* flow, int error) {
   if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
   if (!flow->connected) {
     if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full\t" + service.id + '\t' + service.peer);
-    if (destinations_.in_use()) {
+    if (error == ELOOP) thread_.Emit("looped\t" + service.peer + '\t' + service.id + '\t' + AddressText(flow->open.destination) + "\treported");
+    if (flow->open.way.hubs > 0) {
+      Junction::Report(flow->fd, error == 0 ? ECONNRESET : error);
+    } else if (destinations_.in_use()) {
       destinations_.Failed(flow->open, service);
     } else if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH) {
       // Without a queue the firewall remembers an RST with this mark, and refuses the client's next SYN.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "admission.h"
+#include "junction.h"
 #include "lines.h"
 #include "own_host.h"
 #include "pool.h"
@@ -11,9 +12,9 @@ namespace arctic::relay {
 class Entry : public FlowOwner {
  public:
   Entry(Thread& thread, Directory& directory, Capacity& capacity, Flows& flows, Pool& pool, Lines& lines, Mail& mail,
-        const OwnHost& own_host, Destinations& destinations)
+        const OwnHost& own_host, Destinations& destinations, Junction& junction)
       : thread_(thread), directory_(directory), capacity_(capacity), flows_(flows), pool_(pool), lines_(lines), mail_(mail),
-        own_host_(own_host), destinations_(destinations) {}
+        own_host_(own_host), destinations_(destinations), junction_(junction) {}
 
   void Listen(const ListenSyns& listen);
   void OnSyns();
@@ -50,6 +51,7 @@ class Entry : public FlowOwner {
   Mail& mail_;
   const OwnHost& own_host_;
   Destinations& destinations_;
+  Junction& junction_;
   // Only on the first thread, and only on a kernel with packet queues.
   std::unique_ptr<Admission> admission_;
   Pollable syns_{Pollable::Kind::kSyns};

@@ -13,6 +13,9 @@ constexpr int64_t kOpenedUs = 2000, kOpenedCrowdedUs = 10 * 1000;
 // For TypeScript to read the host's firewall.
 constexpr int64_t kOwnVerdictUs = 5000 * 1000;
 
+// A dial that may be led back to the entry loses so much of its TTL in each round. It ends in the fourth.
+constexpr int kUsualTtl = 64, kTtlOfRound = 12, kLeastTtl = 25;
+
 std::string Ends(const Address& from, uint16_t from_port, const Open& open) {
   return KeyOf(from, from_port) + KeyOf(open.destination, open.destination_port);
 }
@@ -31,6 +34,7 @@ bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
   Open open;
   if (!DecodeOpen(payload, length, &open) || open.flow != link->number + 1) return false;
   if (open.id != 0 && (!link->session->resumes || open.IsLineTest())) return false;
+  if (!open.way.empty() && !link->session->resumes) return false;
   link->number = open.flow;
   if (ServeOpen(link, &open)) return true;
   const bool allowed = Allowed(link, open);
@@ -83,6 +87,15 @@ void Exit::Set(const SetRules& change) {
   ServeEarly();
 }
 
+const char* Exit::LoopOf(const Open& open, const Ruling& ruling) {
+  // With source and target in the wrong order, the way to the destination leads from here through the source, which captures our
+  // own connection and sends it back. Dialed again it would come again, thousands of times for one client.
+  if (dialed_.Has(Ends(open.source, open.source_port, open))) return "swapped";
+  // The same behind a NAT, which hides our address.
+  if (open.way.ttl != 0 && open.way.ttl < kLeastTtl) return "translated";
+  return ruling.onward != 0 && open.way.hubs >= kMostHubs ? "hubs" : nullptr;
+}
+
 // False while it has to wait: for a route that allows it, or for the verdict of this host.
 bool Exit::ServeOpen(Link* link, Open* given) {
   if (!Allowed(link, *given)) return false;
@@ -90,21 +103,19 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     ServeTest(link, std::move(*given));
     return true;
   }
-  const std::optional<int> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
+  const std::optional<Ruling> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
   if (!verdict) return false;
   link->timer.Cancel();
   Open open = std::move(*given);
   const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
-  if (*verdict != 0) {
+  if (verdict->error != 0) {
     state->counters->refused += 1;
-    Refuse(link, *verdict);
+    Refuse(link, verdict->error);
     return true;
   }
-  // With source and target in the wrong order, the way to the destination leads from here through the source, which captures our
-  // own connection and sends it back. Dialed again it would come again, thousands of times for one client.
-  if (dialed_.Has(Ends(open.source, open.source_port, open))) {
+  if (const char* loop = LoopOf(open, *verdict)) {
     state->counters->refused += 1;
-    thread_.Emit("looped\t" + link->session->peer + '\t' + state->config->id + '\t' + AddressText(open.destination));
+    thread_.Emit("looped\t" + link->session->peer + '\t' + state->config->id + '\t' + AddressText(open.destination) + '\t' + loop);
     Refuse(link, ELOOP);
     return true;
   }
@@ -118,8 +129,18 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     Refuse(link, ECONNRESET);
     return true;
   }
-  const bool data_follows = DataFollows(link);
-  const int fd = dialer_.Dial({open, state->config->transparent, data_follows, thread_.limits().own_mark}, thread_.now());
+  const bool data_follows = verdict->onward == 0 && DataFollows(link);
+  uint16_t junction = 0;
+  int fd;
+  if (verdict->onward != 0) {
+    Junction::Onward onward{verdict->onward, open};
+    onward.open.id = 0;
+    onward.open.way.hubs += 1;
+    fd = junction_.Dial(std::move(onward), thread_.limits().own_mark, &junction);
+  } else {
+    const int ttl = open.way.ttl == 0 ? 0 : std::min<int>(open.way.ttl, kUsualTtl) - kTtlOfRound;
+    fd = dialer_.Dial({open, state->config->transparent, data_follows, thread_.limits().own_mark, ttl}, thread_.now());
+  }
   if (fd < 0) {
     link->peer->roster->Remove(Side::kExit, open.id);
     capacity_.EndFlow(*state, Side::kExit);
@@ -128,7 +149,8 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     return true;
   }
   Flow* flow = flows_.Begin(fd, Side::kExit, this, state);
-  if (!state->config->transparent) {
+  flow->junction = junction;
+  if (!state->config->transparent && junction == 0) {
     sockaddr_storage local;
     socklen_t length = sizeof local;
     Address from;
@@ -198,6 +220,27 @@ void Exit::FinishConnect(Flow* flow) {
     flows_.Reset(flow, error == 0 ? ECONNRESET : error);
     return;
   }
+  if (flow->open.way.ttl != 0) SetTtl(flow->fd, -1);
+  Opened(flow);
+}
+
+// The client's first data does not wait for the outcome, so it leaves with the next OPEN.
+void Exit::OnJunction(Flow* flow) {
+  if (flow->readable || flow->hangup) {
+    if (const std::optional<int> outcome = Junction::Outcome(flow->fd)) {
+      if (*outcome != 0) return flows_.Reset(flow, *outcome);
+      flow->junction = 0;
+      Opened(flow);
+      if (!flow->dead && flow->writable && !flow->parked.empty()) flows_.FlushParked(flow);
+      return;
+    }
+  }
+  if (!flow->writable) return;
+  if (std::exchange(flow->connecting, false) && flow->link != nullptr) return links_.Read(flow->link);
+  if (!flow->parked.empty()) flows_.FlushParked(flow);
+}
+
+void Exit::Opened(Flow* flow) {
   flow->connecting = false;
   flows_.NoteOpened(flow);
   flow->timer.Cancel();
@@ -228,6 +271,10 @@ void Exit::SendOpened(Flow* flow) {
     return;
   }
   links_.Flush(flow->link);
+}
+
+void Exit::OnClosing(Flow* flow, int) {
+  if (flow->junction != 0) junction_.Forget(std::exchange(flow->junction, 0));
 }
 
 void Exit::OnEnded(Flow* flow) {

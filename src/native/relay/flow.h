@@ -79,6 +79,8 @@ struct Flow : Pollable {
   bool left = false;
   // Entry: dialed for a SYN, and without a socket until the client completes its handshake.
   bool held = false;
+  // Exit of a hub: the port of its connection to the junction, until the outcome has come.
+  uint16_t junction = 0;
   // Entry: it waits for a link to this peer.
   Peer* waits_for = nullptr;
   // It has been idle, and lets other flows have the first links.

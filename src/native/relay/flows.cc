@@ -40,10 +40,15 @@ void Flows::Attach(Flow* flow, Link* link) {
   flow->open.flow = ++link->number;
   Join(flow, link);
   links_.SetGentle(link, false);
+  const uint8_t dscp = flow->open.way.dscp;
+  if (link->stream == nullptr && std::exchange(link->dscp, dscp) != dscp) SetDscp(link->fd, dscp);
   if (flow->suspended()) return SendResume(flow);
   if (link->session->resumes && thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
   uint8_t payload[kMaxOpen];
+  const Way way = flow->open.way;
+  if (!link->session->resumes) flow->open.way = {};
   const size_t length = EncodeOpen(flow->open, payload);
+  flow->open.way = way;
   links_.Append(link, FrameType::kOpen, payload, length);
   // By the end of the round the client's first data may be here.
   thread_.Queue(flow);
@@ -152,7 +157,7 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
 void Flows::Read(Flow* flow) {
   if (flow->behind() && !Repeat(flow)) return;
   size_t budget = kBudget;
-  while (!flow->dead && flow->link != nullptr && flow->sent == Ended::kNo && flow->readable && !flow->connecting &&
+  while (!flow->dead && flow->link != nullptr && flow->sent == Ended::kNo && flow->readable && !flow->connecting && flow->junction == 0 &&
          flow->link->writable && !flow->behind()) {
     ServiceState& service = *flow->service;
     const bool limited = service.bucket != nullptr;
@@ -411,7 +416,7 @@ void Flows::Adopt(Flow* flow, FlowOwner* owner, std::shared_ptr<ServiceState> se
   if (flow->resume.rests_on != nullptr) return;
   flows_.insert(flow);
   Count();
-  if (flow->connecting) AwaitConnection(flow);
+  if (flow->connecting || flow->junction != 0) AwaitConnection(flow);
   thread_.Watch(flow);
   thread_.Queue(flow);
 }

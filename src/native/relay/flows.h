@@ -29,6 +29,7 @@ class Flows {
   bool OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t length);
   void Read(Flow* flow);
   void ReadAndFlush(Flow* flow);
+  void FlushParked(Flow* flow);
   bool AwaitsReader(Flow* flow);
   void Reset(Flow* flow, int error);
   // Applies a change of the services to their flows.
@@ -66,7 +67,6 @@ class Flows {
   void SendFinish(Flow* flow);
   void SendReset(Link* link, int error);
   void Write(Flow* flow, const uint8_t* bytes, size_t length);
-  void FlushParked(Flow* flow);
   void NoteFailed(Flow* flow, int error);
   // With FIN if `error` is 0, else with RST. A client whose SYN still waits gets the error itself.
   void CloseLocal(Flow* flow, int error);

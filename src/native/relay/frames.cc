@@ -29,6 +29,9 @@ constexpr Range kLengths[] = {
     {kLostLength, kLostLength},              // LOST
     {0, 0},                                  // BYE
     {kLineLength, kLineLength},              // LINE
+    {32, 32},                                // CALLS
+    {32, 32},                                // TURN
+    {kCallLength, kCallLength},              // CALL
 };
 
 static_assert(WholeSegments(1448) == 45 * 1448 - 20 && WholeSegments(1460) == 44 * 1460 - 20, "a path of 1,500 bytes");
@@ -47,7 +50,7 @@ bool IsMapped(const Address& address) {
 bool DecodeHeader(const uint8_t* bytes, Header* header) {
   const uint8_t type = bytes[0];
   const uint32_t length = Load32(bytes) & 0xffffff;
-  if (type == 0 || type > static_cast<uint8_t>(FrameType::kLine)) return false;
+  if (type == 0 || type > static_cast<uint8_t>(FrameType::kCall)) return false;
   if (length < kLengths[type].least || length > kLengths[type].most) return false;
   header->type = static_cast<FrameType>(type);
   header->length = length;
@@ -88,11 +91,14 @@ bool Open::IsLineTest() const {
 bool DecodeOpen(const uint8_t* payload, size_t length, Open* open) {
   if (length < kOpenFixed) return false;
   const uint8_t family = payload[4];
-  if ((family != 4 && family != 6) || payload[5] > 1) return false;
+  if ((family != 4 && family != 6) || payload[5] > 3) return false;
   const size_t width = family == 4 ? 4 : 16;
   const size_t id_length = payload[10];
-  const bool resumable = payload[5] == 1;
-  if (length != kOpenFixed + 2 * width + id_length + (resumable ? sizeof open->id : 0)) return false;
+  const bool resumable = (payload[5] & 1) != 0, has_way = (payload[5] & 2) != 0;
+  const size_t way_at = kOpenFixed + 2 * width + id_length;
+  if (length != way_at + (has_way ? kWayLength : 0) + (resumable ? sizeof open->id : 0)) return false;
+  open->way = has_way ? Way{payload[way_at], payload[way_at + 1], payload[way_at + 2]} : Way{};
+  if (has_way && (open->way.empty() || open->way.dscp > 63)) return false;
   open->id = resumable ? Load64(payload + length - sizeof open->id) : 0;
   if (resumable && open->id == 0) return false;
   open->flow = Load32(payload);
@@ -111,14 +117,17 @@ size_t EncodeOpen(const Open& open, uint8_t* payload) {
   if (open.source.width != width || !IsServiceId(open.service)) return 0;
   Store32(payload, open.flow);
   payload[4] = width == 4 ? 4 : 6;
-  payload[5] = open.id == 0 ? 0 : 1;
+  payload[5] = (open.id == 0 ? 0 : 1) | (open.way.empty() ? 0 : 2);
   Store16(payload + 6, open.destination_port);
   Store16(payload + 8, open.source_port);
   payload[10] = static_cast<uint8_t>(open.service.size());
   memcpy(payload + kOpenFixed, open.destination.bytes, width);
   memcpy(payload + kOpenFixed + width, open.source.bytes, width);
   memcpy(payload + kOpenFixed + 2 * width, open.service.data(), open.service.size());
-  const size_t length = kOpenFixed + 2 * width + open.service.size();
+  size_t length = kOpenFixed + 2 * width + open.service.size();
+  if (!open.way.empty()) {
+    for (const uint8_t field : {open.way.hubs, open.way.dscp, open.way.ttl}) payload[length++] = field;
+  }
   if (open.id == 0) return length;
   Store64(payload + length, open.id);
   return length + sizeof open.id;

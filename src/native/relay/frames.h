@@ -31,6 +31,10 @@ enum class FrameType : uint8_t {
   kLost = 14,
   kBye = 15,
   kLine = 16,
+  // Each of these two takes the place of the dialer's CONFIRM.
+  kCalls = 17,
+  kTurn = 18,
+  kCall = 19,
 };
 
 constexpr size_t kHeaderLength = 4;
@@ -38,11 +42,11 @@ constexpr size_t kTagLength = 16;
 constexpr size_t kMaxPayload = 65536;
 constexpr size_t kMaxFrame = kHeaderLength + kMaxPayload + kTagLength;
 constexpr size_t kMaxServiceId = 64;
-constexpr size_t kOpenFixed = 11;
-constexpr size_t kMaxOpen = kOpenFixed + 16 + 16 + kMaxServiceId + sizeof(uint64_t);
+constexpr size_t kOpenFixed = 11, kWayLength = 3;
+constexpr size_t kMaxOpen = kOpenFixed + 16 + 16 + kMaxServiceId + kWayLength + sizeof(uint64_t);
 constexpr size_t kResetLength = 6;
 constexpr size_t kFlowLength = 4;
-constexpr size_t kAckLength = 13, kResumeLength = 40, kMissingLength = 12, kLostLength = 8, kLineLength = 25;
+constexpr size_t kAckLength = 13, kResumeLength = 40, kMissingLength = 12, kLostLength = 8, kLineLength = 25, kCallLength = 10;
 
 // What Linux sends at once: 64 KiB without MAX_TCP_HEADER, which is at most 320, and one byte (net/core/sock.c, sk_setup_caps).
 constexpr size_t kLargePacket = 65536 - 320 - 1;
@@ -68,6 +72,15 @@ struct Address {
   uint8_t bytes[16] = {};
 };
 
+// How a connection has come to the entry. Only agents that resume flows know these fields.
+struct Way {
+  uint8_t hubs = 0, dscp = 0;
+  // Of a SYN that may be the exit's own; 0 for any other.
+  uint8_t ttl = 0;
+
+  bool empty() const { return hubs == 0 && dscp == 0 && ttl == 0; }
+};
+
 struct Open {
   uint32_t flow = 0;
   std::string service;
@@ -75,6 +88,7 @@ struct Open {
   uint16_t destination_port = 0, source_port = 0;
   // Names a resumable flow between its two agents. 0 for any other flow.
   uint64_t id = 0;
+  Way way;
 
   // A flow between the two agents themselves (src/line-test). It has neither client nor destination, and nothing is dialed.
   bool IsLineTest() const;
@@ -99,6 +113,14 @@ struct Missing {
   uint64_t id = 0;
   uint32_t attempt = 0;
 };
+
+// From the entry: the links that it wants, and the token of a KCP knock or 0. From the exit: the links that it refuses.
+struct Call {
+  uint16_t links = 0;
+  uint64_t token = 0;
+};
+
+inline bool IsConfirmation(FrameType type) { return type == FrameType::kConfirm || type == FrameType::kCalls || type == FrameType::kTurn; }
 
 // False for an unknown type or a length the type does not allow; known before any payload is awaited.
 bool DecodeHeader(const uint8_t* bytes, Header* header);

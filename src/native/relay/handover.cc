@@ -58,7 +58,7 @@ void Store(Flow* flow, ParcelWriter& parcel) {
 
 void HandOver(Thread& thread, Links& links, Flows& flows, ParcelWriter& parcel) {
   for (Flow* flow : flows.Snapshot()) {
-    if (!flow->resumable()) flows.Reset(flow, ECONNABORTED);
+    if (!flow->resumable() || flow->junction != 0) flows.Reset(flow, ECONNABORTED);
   }
   CloseLinks(thread, links, parcel);
   for (Flow* flow : flows.all()) {

@@ -21,19 +21,20 @@ int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.
 
 Suite BestSuite(const Limits& limits) { return limits.aegis != 0 && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm; }
 
-int Links::Dial(Peer* peer) {
+Link* Links::Dial(Peer* peer, Link::Use use) {
   Descriptor dialed(socket(peer->address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (dialed.fd() < 0) return errno;
+  if (dialed.fd() < 0) return nullptr;
   Tune(dialed.fd());
   sockaddr_storage to;
   const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
-  if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return errno;
+  if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return nullptr;
   Link* link = Begin(dialed.Release());
   link->dialer = true;
   link->stage = Link::Stage::kConnect;
   link->peer = peer;
   link->session = peer->current;
-  return 0;
+  link->use = use;
+  return link;
 }
 
 void Links::Accept(int fd, const sockaddr_storage& from) {
@@ -120,6 +121,7 @@ void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
     Close(link, refusal);
     return;
   }
+  link->admitted = true;
   Nonce nonce;
   RAND_bytes(nonce.data(), static_cast<int>(nonce.size()));
   const bool awaited = link->stage == Link::Stage::kAwaitSession;
@@ -146,28 +148,40 @@ void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, S
   link->keyed_at = thread_.now();
 }
 
-bool Links::Confirmed(Link* link, const uint8_t* payload) {
+bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
+  if (type != FrameType::kConfirm && (link->dialer || !link->session->resumes)) return false;
   link->timer.Cancel();
   paths_.OnEstablished(link);
   link->peer->presence->NoteConnected(thread_.now());
   link->peer->presence->NoteHeard(thread_.now());
   if (link->dialer) {
-    Append(link, FrameType::kConfirm, link->transcript.data(), link->transcript.size());
+    type = link->use == Link::Use::kCalls ? FrameType::kCalls : link->use == Link::Use::kTurning ? FrameType::kTurn : FrameType::kConfirm;
+    Append(link, type, link->transcript.data(), link->transcript.size());
     Flush(link);
     if (link->dead) return true;
-    link->stage = Link::Stage::kEstablished;
+  } else {
+    capacity_.EndHandshake(std::exchange(link->source, {}));
+    if (type == FrameType::kConfirm) link->peer->presence->dialed_in.Note(thread_.now());
+  }
+  link->stage = Link::Stage::kEstablished;
+  if (type == FrameType::kCalls) link->use = Link::Use::kCalls;
+  if (type == FrameType::kTurn) {
+    link->turned = true;
+    link->use = Link::Use::kCarrier;
+    link->dialer = !link->dialer;
+    if (link->dialer && std::exchange(link->admitted, false)) capacity_.EndLink(link->peer->id);
+  }
+  if (link->dialer) {
     if (link->session->retired) link->retiring = true;
     SetGentle(link, link->session->resumes);
     handler_.OnDialed(link);
     return true;
   }
-  capacity_.EndHandshake(std::exchange(link->source, {}));
-  link->stage = Link::Stage::kEstablished;
-  link->peer->counters->accepted += 1;
+  if (link->use == Link::Use::kCarrier) link->peer->counters->accepted += 1;
+  handler_.OnAccepted(link);
   // Retired between HELLO and CONFIRM.
-  if (link->session->retired) Close(link, "the session of the carrier has been retired");
-  if (!link->dead) handler_.OnAccepted(link);
+  if (!link->dead && link->session->retired) Close(link, "the session of the carrier has been retired");
   return true;
 }
 

@@ -101,8 +101,14 @@ kcp::Line* Lines::LineTo(const Peer* peer) {
   return line == nullptr || line->association->Doubtful(thread_.now()) ? nullptr : line;
 }
 
-void Lines::Hurry(const Peer* peer) {
-  if (endpoint_ != nullptr) endpoint_->Hurry(peer->id);
+void Lines::Hurry(const Peer* peer, bool at_once) {
+  if (endpoint_ != nullptr) endpoint_->Hurry(peer->id, at_once);
+}
+
+void Lines::Knock(const Peer* peer, uint64_t token) {
+  sockaddr_storage to;
+  const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
+  if (endpoint_ != nullptr) endpoint_->Knock(to, length, token);
 }
 
 Link* Lines::Open(const Peer* peer) {

@@ -19,8 +19,10 @@ struct DatagramSocket : Pollable {
 
 class Lines : private kcp::Owner {
  public:
-  Lines(Thread& thread, Directory& directory, Links& links, Flows& flows, std::function<void(Peer*)> on_up)
-      : thread_(thread), directory_(directory), links_(links), flows_(flows), on_up_(std::move(on_up)) {}
+  using KnockAsker = std::function<void(const std::string& peer, uint64_t token)>;
+
+  Lines(Thread& thread, Directory& directory, Links& links, Flows& flows, std::function<void(Peer*)> on_up, KnockAsker ask)
+      : thread_(thread), directory_(directory), links_(links), flows_(flows), on_up_(std::move(on_up)), ask_(std::move(ask)) {}
   // The endpoint reports the end of its lines while it is destroyed.
   ~Lines() override { endpoint_.reset(); }
 
@@ -31,8 +33,9 @@ class Lines : private kcp::Owner {
   // `session` may be null.
   void Retire(const relay::Retire& retire, const std::shared_ptr<Session>& session);
   bool Reaches(const Peer* peer) { return LineTo(peer) != nullptr; }
-  // Suspended flows wait for this peer.
-  void Hurry(const Peer* peer);
+  // Suspended flows wait for this peer. `at_once`: there is another way to it, too.
+  void Hurry(const Peer* peer, bool at_once = false);
+  void Knock(const Peer* peer, uint64_t token);
   // A link for one flow, or null if KCP does not reach the peer now.
   Link* Open(const Peer* peer);
   void OnDatagrams(DatagramSocket* socket);
@@ -44,6 +47,7 @@ class Lines : private kcp::Owner {
   std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) override { return directory_.PeerOf(peer)->ledger; }
   void ReadClock() override { thread_.ReadClock(); }
   void OnLineUp(const std::string& peer) override;
+  void AskForKnock(const std::string& peer, uint64_t token) override { ask_(peer, token); }
   void OnStanding(const std::string& peer, kcp::Standing standing) override;
   void OnStreams(kcp::Line* line) override;
   void OnLineDown(kcp::Line* line, const char* reason) override;
@@ -56,6 +60,7 @@ class Lines : private kcp::Owner {
   Links& links_;
   Flows& flows_;
   const std::function<void(Peer*)> on_up_;
+  const KnockAsker ask_;
   std::vector<std::unique_ptr<DatagramSocket>> datagram_sockets_;
   std::unique_ptr<kcp::Endpoint> endpoint_;
   Timer counting_;

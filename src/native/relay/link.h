@@ -48,9 +48,17 @@ struct LinkShare {
 
 struct Link : Pollable {
   enum class Stage { kConnect, kHello, kAwaitSession, kWelcome, kConfirm, kEstablished };
+  // A call link (kCalls) never carries a flow. The other two become carriers when their handshake ends.
+  enum class Use { kCarrier, kCalls, kTurning, kProbe };
   Link() : Pollable(Kind::kLink) {}
 
+  // This side opens the flows. It has made the connection, unless the link is `turned`.
   bool dialer = false;
+  Use use = Use::kCarrier;
+  bool turned = false;
+  // It counts among the peer's links at this exit.
+  bool admitted = false;
+  uint8_t dscp = 0;
   Stage stage = Stage::kHello;
   Peer* peer = nullptr;
   std::shared_ptr<Session> session;
@@ -127,6 +135,7 @@ struct Link : Pollable {
   uint32_t data_left = 0;
   std::vector<uint8_t> head;
 
+  bool pooled() const { return dialer && line == nullptr && use == Use::kCarrier; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool resumes() const { return stage == Stage::kEstablished && session->resumes; }
 };

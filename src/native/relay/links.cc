@@ -20,12 +20,15 @@ void Links::OnEvents(Link* link) {
     if (!link->writable) return;
     const int error = PendingError(link->fd);
     if (error != 0) {
-      if (error == ECONNREFUSED) link->peer->presence->NoteRefused(thread_.now());
-      thread_.Emit("dial\t" + link->peer->id + '\t' + std::to_string(error));
+      if (link->pooled()) {
+        if (error == ECONNREFUSED) link->peer->presence->NoteRefused(thread_.now());
+        thread_.Emit("dial\t" + link->peer->id + '\t' + std::to_string(error));
+      }
       Close(link, nullptr);
       return;
     }
-    link->peer->presence->NoteConnected(thread_.now());
+    // A private address may lead to another host.
+    if (link->pooled()) link->peer->presence->NoteConnected(thread_.now());
     if (link->session != nullptr) {
       StartHello(link);
     } else {
@@ -77,7 +80,10 @@ void Links::Read(Link* link) {
       link->heard_at = thread_.now();
       link->unanswered_at = 0;
       link->suspect = false;
-      if (link->stage == Link::Stage::kEstablished && !link->hangup) link->peer->presence->NoteHeard(thread_.now());
+      if (link->stage == Link::Stage::kEstablished && !link->hangup) {
+        link->peer->presence->NoteHeard(thread_.now());
+        if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->peer->presence->dialed_in.Note(thread_.now());
+      }
       balancer_.Note(link, static_cast<size_t>(got));
       if (static_cast<size_t>(got) < room && !link->hangup) link->readable = false;
       continue;
@@ -97,6 +103,7 @@ void Links::Read(Link* link) {
 
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
+  if (link->dialer && !link->pooled()) return;
   if (link->dialer) return link->peer->presence->NoteEnded(thread_.now());
   // After an error that a send has taken, recv reports an end, too.
   PathSample path;
@@ -172,7 +179,7 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
   }
   if (have < kHeaderLength) return true;
   Header header;
-  if (!DecodeHeader(at, &header) || (link->stage == Link::Stage::kConfirm) != (header.type == FrameType::kConfirm)) {
+  if (!DecodeHeader(at, &header) || (link->stage == Link::Stage::kConfirm) != IsConfirmation(header.type)) {
     Close(link, "a frame that the format does not allow");
     return false;
   }
@@ -191,7 +198,7 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
   *progress = true;
   *budget -= std::min(*budget, header.length + (header.type == FrameType::kRekey ? kRekeyWork : kFrameWork));
   const uint8_t* payload = at + kHeaderLength;
-  const bool allowed = link->stage == Link::Stage::kConfirm ? Confirmed(link, payload)
+  const bool allowed = link->stage == Link::Stage::kConfirm ? Confirmed(link, header.type, payload)
                                                             : OnFrame(link, header.type, payload, header.length);
   if (!allowed && !link->dead) Close(link, "a frame that the format does not allow");
   return !link->dead;
@@ -261,7 +268,7 @@ void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t le
     WriteStream(link, frame, kHeaderLength + length);
     return;
   }
-  if (type != FrameType::kRekey && type != FrameType::kConfirm) RekeyIfDue(link);
+  if (type != FrameType::kRekey && !IsConfirmation(type)) RekeyIfDue(link);
   NoteSending(link);
   // Padding counts: when it is lost, BBR's search ends as it does when a flow's bytes are.
   if (type == FrameType::kPad) link->path.taught += length;
@@ -279,6 +286,15 @@ void Links::Ping(Link* link, uint64_t token) {
   uint8_t bytes[8];
   Store64(bytes, token);
   Append(link, FrameType::kPing, bytes, sizeof bytes);
+  Flush(link);
+}
+
+void Links::SendCall(Link* link, const Call& call) {
+  if (IsBackedUp(link)) return;
+  uint8_t payload[kCallLength];
+  Store16(payload, call.links);
+  Store64(payload + 2, call.token);
+  Append(link, FrameType::kCall, payload, sizeof payload);
   Flush(link);
 }
 
@@ -390,7 +406,7 @@ void Links::Close(Link* link, const char* reason) {
     thread_.counters().refused_carriers += 1;
     capacity_.EndHandshake(link->source);
   }
-  if (!link->dialer && link->stage >= Link::Stage::kConfirm) capacity_.EndLink(link->peer->id);
+  if (link->admitted) capacity_.EndLink(link->peer->id);
   capacity_.RemoveSocket();
   if (link->sending) paths_.Count(link);
   // The end of the last flow may still be on its way. But FIN without BYE would say that this agent has ended.

@@ -12,7 +12,7 @@ class Links {
  public:
   class Handler {
    public:
-    // A dialed link has completed its handshake.
+    // A link has completed its handshake, and this side is its dialer from now on.
     virtual void OnDialed(Link* link) = 0;
     virtual void OnAccepted(Link* link) = 0;
     // False if the format does not allow the frame now.
@@ -31,8 +31,8 @@ class Links {
   // For a loop that may close links.
   std::vector<Link*> Snapshot() const { return {links_.begin(), links_.end()}; }
 
-  // 0 or errno.
-  int Dial(Peer* peer);
+  // Null with errno set if the dial fails at once.
+  Link* Dial(Peer* peer, Link::Use use = Link::Use::kCarrier);
   void Accept(int fd, const sockaddr_storage& from);
   // Continues the handshakes that wait for this session; null if TypeScript does not know it.
   void OnSession(const SessionId& id, const std::shared_ptr<Session>& session);
@@ -44,6 +44,7 @@ class Links {
   void Append(Link* link, FrameType type, const uint8_t* payload, size_t length);
   void Flush(Link* link);
   void Ping(Link* link, uint64_t token);
+  void SendCall(Link* link, const Call& call);
   // Replaces the ACK that the link owes for the same flow.
   void Owe(Link* link, const Ack& ack);
   void SendOwed(Link* link);
@@ -74,7 +75,7 @@ class Links {
   void StartHello(Link* link);
   void ContinueHello(Link* link, std::shared_ptr<Session> session);
   void Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite);
-  bool Confirmed(Link* link, const uint8_t* payload);
+  bool Confirmed(Link* link, FrameType type, const uint8_t* payload);
 
   void DropInput(Link* link);
   // False when the link is closed.

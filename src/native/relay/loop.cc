@@ -1,6 +1,7 @@
 #include "loop.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
 
 #include "flow_list.h"
 #include "handover.h"
@@ -10,7 +11,8 @@ namespace arctic::relay {
 Loop::Loop(size_t index, Shared& shared)
     : shared_(shared),
       thread_(index, shared.counters, shared.events),
-      lines_(thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); }),
+      lines_(thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
+             [this](const std::string& peer, uint64_t token) { callbacks_.AskForKnock(peer, token); }),
       listeners_(thread_, [this](const SharedListener& listener, int fd, const sockaddr_storage& from) {
         if (listener.captured) return entry_.Accept(fd, from, listener.port);
         links_.Accept(fd, from);
@@ -26,6 +28,7 @@ void Loop::Run() {
 void Loop::Finish(ParcelWriter* parcel) {
   listeners_.Close();
   entry_.Stop();
+  caller_.Stop();
   flows_.Freeze();
   if (parcel != nullptr) HandOver(thread_, links_, flows_, *parcel);
   links_.Leave();
@@ -50,6 +53,7 @@ void Loop::OnEvents(Pollable* one, uint32_t events) {
     case Pollable::Kind::kFlow: {
       auto* flow = static_cast<Flow*>(one);
       if ((events & EPOLLPRI) != 0) flow->urgent = true;
+      if (flow->junction != 0) return exit_.OnJunction(flow);
       if (!flow->connecting) return flows_.OnEvents(flow, events);
       if (flow->writable) exit_.FinishConnect(flow);
     }
@@ -106,7 +110,33 @@ void Loop::Inherit(Inheritance& inheritance) {
   thread_.Emit("adopted\t" + std::to_string(kept) + '\t' + std::to_string(reset));
 }
 
+void Loop::OnDialed(Link* link) {
+  if (link->use == Link::Use::kCalls) return caller_.OnDialed(link);
+  if (link->use == Link::Use::kProbe) return callbacks_.OnProbed(link);
+  if (link->turned) return pool_.OnUnasked(link);
+  pool_.OnDialed(link);
+}
+
+void Loop::OnAccepted(Link* link) {
+  if (link->use == Link::Use::kCalls) return callbacks_.OnCallLink(link);
+  if (link->turned) caller_.OnDialed(link);
+  resumption_.AskForMissing(link);
+}
+
+bool Loop::OnCallFrame(Link* link, FrameType type, const uint8_t* payload) {
+  if (type == FrameType::kBye && !link->dialer) links_.Close(link, nullptr);
+  if (type != FrameType::kCall) return link->dead || type == FrameType::kPing || type == FrameType::kPong;
+  const Call call{Load16(payload), Load64(payload + 2)};
+  if (link->dialer) {
+    caller_.OnCall(link, call);
+  } else {
+    callbacks_.OnCall(link, call);
+  }
+  return true;
+}
+
 bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
+  if (link->use == Link::Use::kCalls) return OnCallFrame(link, type, payload);
   if (!Dispatch(link, type, payload, length)) {
     // The peer would send the same on another link.
     if (link->flow != nullptr) link->flow->resume.given_up = true;
@@ -159,9 +189,12 @@ bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t l
 }
 
 void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
+  if (link->use != Link::Use::kCarrier) {
+    return link->dialer && link->use != Link::Use::kProbe ? caller_.OnClosed(link) : callbacks_.OnClosed(link);
+  }
   exit_.TakeEarly(link);
   resumption_.OnClosed(link);
-  const bool over_kcp = link->line != nullptr, pooled = link->dialer && !over_kcp;
+  const bool over_kcp = link->line != nullptr, pooled = link->pooled();
   if (pooled) pool_.OnClosed(link, flow != nullptr, reason != nullptr);
   const bool had_tail = link->tail != nullptr;
   flows_.SuspendTail(link);
@@ -188,6 +221,7 @@ void Loop::ReadMail() {
         resumption_.OnArrived(moved.flow);
       },
       [this](FlowNews& news) { resumption_.OnNews(news); },
+      [this](CallNews& news) { callbacks_.OnNews(news); },
       [this](std::unique_ptr<Inheritance>& inheritance) { Inherit(*inheritance); },
   };
   for (Letter& letter : shared_.mail.Take(thread_.index())) std::visit(read, letter);
@@ -202,7 +236,13 @@ void Loop::Obey(const Order& order) {
         Beat();
       },
       [this](const NoSession& none) { links_.OnSession(none.id, nullptr); },
-      [this](const SharedListener& listener) { listeners_.Add(listener); },
+      [this](const SharedListener& listener) {
+        if (listener.captured) {
+          SetInt(listener.socket->fd(), IPPROTO_TCP, TCP_SAVE_SYN, 1);
+          shared_.junction.SetListener(listener.port);
+        }
+        listeners_.Add(listener);
+      },
       [this](const ListenDatagrams& listen) { lines_.Listen(listen); },
       [this](const ListenSyns& listen) { entry_.Listen(listen); },
       [this](const SetRules& change) { exit_.Set(change); },
@@ -216,6 +256,7 @@ void Loop::Obey(const Order& order) {
       [this](const StopAccepting&) {
         listeners_.Close();
         entry_.Stop();
+        caller_.Stop();
       },
       [this](const ResetAll&) {
         for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
@@ -231,6 +272,8 @@ void Loop::Apply(const Configuration& config) {
   for (Peer* peer : changes.moved) {
     pool_.Retire([peer](const Link* link) { return link->peer == peer; });
     pool_.Retry(peer);
+    callbacks_.Renew(peer);
+    caller_.Renew(peer);
   }
   if (changes.affect_flows) flows_.Review();
   lines_.Want();
@@ -242,10 +285,12 @@ void Loop::Apply(const Configuration& config) {
 }
 
 void Loop::Apply(const SetSession& given) {
+  Peer* peer = directory_.PeerOf(given.peer);
+  const bool renewed = peer->current == nullptr || peer->current->id != given.id;
   links_.OnSession(given.id, directory_.AddSession(given));
   if (!given.current) return;
-  Peer* peer = directory_.PeerOf(given.peer);
   lines_.Renew(peer);
+  if (renewed) caller_.Renew(peer);
   pool_.Retry(peer);
 }
 
@@ -293,6 +338,8 @@ void Loop::Beat() {
   thread_.After(&beating_, Pulse::kEveryUs, [this] { Beat(); });
   pulse_.Check();
   resumption_.Review();
+  callbacks_.Review();
+  caller_.Review();
   line_reports_.Send();
 }
 

@@ -1,6 +1,8 @@
 // One thread of the relay. It wires the parts together, and routes events, letters and orders to them.
 #pragma once
 
+#include "callbacks.h"
+#include "caller.h"
 #include "line_reports.h"
 #include "listeners.h"
 #include "pacing.h"
@@ -28,8 +30,8 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void OnTurn(Pollable* one) override;
   void OnRoundEnd() override;
 
-  void OnDialed(Link* link) override { pool_.OnDialed(link); }
-  void OnAccepted(Link* link) override { resumption_.AskForMissing(link); }
+  void OnDialed(Link* link) override;
+  void OnAccepted(Link* link) override;
   bool OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) override;
   void OnWritable(Flow* flow) override { flows_.Read(flow); }
   void OnClosed(Link* link, Flow* flow, const char* reason) override;
@@ -45,6 +47,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   void Inherit(Inheritance& inheritance);
   FlowOwner* OwnerOf(Side side) { return side == Side::kEntry ? static_cast<FlowOwner*>(&entry_) : &exit_; }
   bool Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t length);
+  bool OnCallFrame(Link* link, FrameType type, const uint8_t* payload);
   void Sample();
   void Beat();
 
@@ -64,8 +67,10 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Watchdog watchdog_{thread_, links_, flows_, paths_};
   Pool pool_{thread_, links_, flows_, training_, shared_.mail, shared_.pools};
   Lines lines_;
-  Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, lines_, shared_.mail, own_host_, shared_.destinations};
-  Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed};
+  Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, lines_, shared_.mail, own_host_, shared_.destinations, shared_.junction};
+  Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed, shared_.junction};
+  Callbacks callbacks_{thread_, directory_, links_, pool_, lines_, shared_.mail, shared_.pools};
+  Caller caller_{thread_, directory_, shared_.capacity, links_, lines_};
   Pulse pulse_{thread_, links_, flows_, shared_.mail};
   Resumption resumption_{thread_, directory_, links_, flows_, pool_, lines_, entry_, exit_, shared_.mail};
   Listeners listeners_;

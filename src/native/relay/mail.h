@@ -62,8 +62,14 @@ struct FlowNews {
 
   Side side() const { return kind == Kind::kMissing ? Side::kEntry : Side::kExit; }
 };
+// kLink: a call link has come or gone. kWanted: calls wait to be sent. kSwitched: links are to be had the other way, or anew.
+struct CallNews {
+  enum class Kind { kLink, kWanted, kSwitched };
+  Kind kind;
+  std::string peer;
+};
 using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksDoubted, LinksSilent, MovedFlow,
-                            FlowNews, std::unique_ptr<Inheritance>>;
+                            FlowNews, CallNews, std::unique_ptr<Inheritance>>;
 
 class Mail {
  public:

@@ -32,15 +32,15 @@ bool OwnHost::Has(const Address& address) const {
   return message.head.nlmsg_type == RTM_NEWROUTE && (message.route.rtm_type == RTN_LOCAL || message.route.rtm_type == RTN_ANYCAST);
 }
 
-std::optional<int> OwnHost::Verdict(const Open& open, bool matches_own_route, int64_t now_us) {
+std::optional<Ruling> OwnHost::Verdict(const Open& open, bool matches_own_route, int64_t now_us) {
   // Loopback itself is allowed only by a route that names it.
-  if (SpecialPrefix(open.destination) >= 0) return 0;
+  if (SpecialPrefix(open.destination) >= 0) return Ruling{};
   std::string destination = KeyOf(open.destination);
   const bool foreign = (now_us == foreign_at_ && destination == foreign_) || !Has(open.destination);
   if (foreign) {
     foreign_ = std::move(destination);
     foreign_at_ = now_us;
-    if (!matches_own_route) return 0;
+    if (!matches_own_route) return Ruling{};
   }
   const std::string question = open.service + ' ' + AddressText(open.source) + ' ' + AddressText(open.destination) + ' ' +
                                std::to_string(open.destination_port);
@@ -49,12 +49,12 @@ std::optional<int> OwnHost::Verdict(const Open& open, bool matches_own_route, in
     answer = {std::nullopt, now_us + kHoldsUs};
     events_.Emit((foreign ? "hub\t" : "own\t") + question + '\t' + std::to_string(open.source_port));
   }
-  return answer.error;
+  return answer.ruling;
 }
 
 void OwnHost::Note(const OwnVerdict& verdict, int64_t now_us) {
   for (auto one = answers_.begin(); one != answers_.end();) one = one->second.until <= now_us ? answers_.erase(one) : std::next(one);
-  answers_[verdict.question] = {verdict.error, now_us + kHoldsUs};
+  answers_[verdict.question] = {Ruling{verdict.error, verdict.onward}, now_us + kHoldsUs};
 }
 
 }  // namespace arctic::relay

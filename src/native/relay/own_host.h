@@ -12,19 +12,25 @@
 
 namespace arctic::relay {
 
+// The errno for the client, or the mark of the service that carries the flow on. With neither, the destination is dialed.
+struct Ruling {
+  int error = 0;
+  uint32_t onward = 0;
+};
+
 class OwnHost {
  public:
   explicit OwnHost(Events& events);
 
   // Whether the kernel routes the address to this host. True if it cannot be asked.
   bool Has(const Address& address) const;
-  // 0 if the destination may be dialed, else the errno for the client. Nothing until `Note` has the answer.
-  std::optional<int> Verdict(const Open& open, bool matches_own_route, int64_t now_us);
+  // Nothing until `Note` has the answer.
+  std::optional<Ruling> Verdict(const Open& open, bool matches_own_route, int64_t now_us);
   void Note(const OwnVerdict& verdict, int64_t now_us);
 
  private:
   struct Answer {
-    std::optional<int> error;
+    std::optional<Ruling> ruling;
     int64_t until = 0;
   };
 

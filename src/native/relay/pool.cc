@@ -120,6 +120,43 @@ void Pool::OnDialed(Link* link) {
   Refill(stock);
 }
 
+void Pool::OnUnasked(Link* link) {
+  PoolLedger& ledger = *StockOf(link->peer).ledger;
+  const bool called_for = link->turned && ledger.calls.Remove(INT64_MAX, 1) > 0;
+  if (called_for || (link->peer->warm && ledger.BeginUnasked(thread_.limits().most_links))) {
+    if (link->turned && link->peer->counters->called == 0) link->retiring = true;
+    return OnDialed(link);
+  }
+  // The ledger has not counted it.
+  link->use = Link::Use::kProbe;
+  links_.Close(link, nullptr);
+}
+
+void Pool::FailCalls(Peer* peer, int64_t before, size_t most, bool full) {
+  Stock& stock = StockOf(peer);
+  const size_t count = stock.ledger->calls.Remove(before, most);
+  if (count == 0) return;
+  BackOff(stock);
+  for (size_t left = count; left > 0; left -= 1) stock.ledger->RemoveLink(true);
+  peer->counters->failed += count;
+  if (!full) return;
+  peer->counters->turned_away += count;
+  stock.ledger->full_at = thread_.now();
+}
+
+void Pool::OnSwitched(Peer* peer) {
+  if (peer->counters->called == 0) {
+    Retire([peer](const Link* link) { return link->peer == peer && link->turned; });
+  } else {
+    for (Link* link : links_.Snapshot()) {
+      if (!link->dead && link->peer == peer && link->pooled() && link->stage != Link::Stage::kEstablished) Abandon(links_, link);
+    }
+    // The exit dials a call link when its earlier connections have died.
+    CloseSilent(peer, thread_.now() - kYoungUs);
+  }
+  Retry(peer);
+}
+
 void Pool::OnReleased(Link* link) {
   Stock& stock = StockOf(link->peer);
   stock.peer->counters->leased -= 1;
@@ -172,13 +209,13 @@ void Pool::Hurry(Peer* peer) {
   if (stock.backoff.armed() && stock.ledger->dialed_at > stock.backoff_at) Retry(peer);
   // A dial that began in the outage would repeat its SYN only seconds later.
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->peer != peer || !link->dialer) continue;
+    if (link->dead || link->peer != peer || !link->pooled()) continue;
     const bool stale = link->stage == Link::Stage::kConnect && proven_at - link->begun_at >= kYoungUs / 2;
     if (stale || (link->session == nullptr && peer->current != nullptr)) Abandon(links_, link);
   }
   if (!stock.ledger->BeginProbe(thread_.now(), thread_.limits().most_links)) return;
   // Even without a session, the peer's port tells an agent that restarts from one that has ended.
-  if (peer->current != nullptr || links_.Dial(peer) != 0) Dial(stock);
+  if (peer->current != nullptr || peer->counters->called != 0 || links_.Dial(peer) == nullptr) Dial(stock);
 }
 
 Link* Pool::AnyIdle(Peer* peer) {
@@ -189,7 +226,7 @@ Link* Pool::AnyIdle(Peer* peer) {
 
 void Pool::Retire(const std::function<bool(Link*)>& which) {
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->stream != nullptr || !link->dialer || link->retiring || link->session == nullptr || !which(link)) continue;
+    if (link->dead || !link->pooled() || link->retiring || link->session == nullptr || !which(link)) continue;
     link->retiring = true;
     if (link->stage == Link::Stage::kConnect) Abandon(links_, link);
     if (link->stage == Link::Stage::kEstablished && link->flow == nullptr) links_.Close(link, nullptr);
@@ -212,9 +249,12 @@ void Pool::Dial(Stock& stock) {
   if (peer->current == nullptr) {
     // TypeScript answers with the newest session, if there is one.
     thread_.Emit("want\t" + peer->id);
+  } else if (peer->counters->called != 0) {
+    if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now())) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer->id});
+    return;
   } else {
-    const int error = links_.Dial(peer);
-    if (error == 0) return;
+    if (links_.Dial(peer) != nullptr) return;
+    const int error = errno;
     if (error == EMFILE || error == ENFILE) peer->counters->turned_away += 1;
     peer->counters->failed += 1;
     thread_.Emit("dial\t" + peer->id + '\t' + std::to_string(error));

@@ -23,6 +23,12 @@ class Pool {
   bool WasFullSince(Peer* peer, int64_t since) { return StockOf(peer).ledger->full_at >= since; }
 
   void OnDialed(Link* link);
+  // A link that the pool has not dialed: the answer to a call, or a probe.
+  void OnUnasked(Link* link);
+  // Gives up calls that were made before that time. `full`: the exit has no room for them.
+  void FailCalls(Peer* peer, int64_t before, size_t most, bool full);
+  // Links are called for from now on, or over another call link, or dialed again.
+  void OnSwitched(Peer* peer);
   void OnReleased(Link* link);
   // `lost`: this side did not want the end.
   void OnClosed(Link* link, bool leased, bool lost);

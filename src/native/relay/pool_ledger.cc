@@ -72,6 +72,14 @@ bool PoolLedger::BeginProbe(int64_t now_us, size_t most) {
   return true;
 }
 
+bool PoolLedger::BeginUnasked(size_t most) {
+  const std::lock_guard lock(mutex_);
+  if (links_ >= most) return false;
+  dialing_ += 1;
+  links_ += 1;
+  return true;
+}
+
 void PoolLedger::EndDial() {
   const std::lock_guard lock(mutex_);
   dialing_ -= 1;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "calls.h"
 #include "commands.h"
 #include "counters.h"
 
@@ -28,6 +29,8 @@ class PoolLedger {
   bool BeginDial(size_t warm, size_t most);
   // The same for a dial beyond the backoff and the cap on dials, while flows wait and no dial succeeds.
   bool BeginProbe(int64_t now_us, size_t most);
+  // The same for a link that is there already.
+  bool BeginUnasked(size_t most);
   void EndDial();
   // Answers the established links that are left.
   size_t RemoveLink(bool dialing);
@@ -41,6 +44,8 @@ class PoolLedger {
   std::atomic<int64_t> dialed_at{0}, full_at{0};
   // When the dial of that link began.
   std::atomic<int64_t> proven_at{0};
+  // Each open call counts as a dial.
+  Calls calls;
 
  private:
   struct Place {

@@ -27,6 +27,8 @@ class Presence {
  public:
   // When a TCP link last brought something.
   int64_t heard_at() const { return heard_; }
+  // The same for any sign of life.
+  int64_t alive_at() const { return alive_; }
   void NoteHeard(int64_t now_us) {
     heard_.Note(now_us);
     alive_.Note(now_us);
@@ -59,6 +61,8 @@ class Presence {
   Latest polled, lost;
   // Resumption: when flows last waited for a link, and when the peer was asked for missing ones.
   Latest awaited, asked;
+  // Caller: when a link that the peer dialed for its flows last brought something, and when it last had a resumable flow here.
+  Latest dialed_in, served;
   // LineReports: when the peer last got one.
   Latest reported;
   // The last lines for the log.

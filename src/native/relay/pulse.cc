@@ -3,15 +3,13 @@
 namespace arctic::relay {
 namespace {
 
-// An entry with flows asks a peer that has been silent for so long.
+// QuietFor while flows move.
 constexpr int64_t kQuietUs = 1000 * 1000;
 // The same once no flow has moved for kActiveUs. Eight warm links need that many PINGs anyway to stay open. Presence believes the
 // signs of an agent's end only within twice this time.
 constexpr int64_t kRestingUs = 5000 * 1000;
 constexpr int64_t kActiveUs = 10 * 1000 * 1000;
-// With two round trips, the time without any answer that means an outage. TCP gets over a shorter one within 3 s by itself.
-constexpr int64_t kOutageUs = 1250 * 1000;
-// The same for one link while others work. It doubles with each strike of the flow, because congestion looks alike.
+// Like kOutageUs, for one link while others work. It doubles with each strike of the flow, because congestion looks alike.
 constexpr int64_t kAloneUs = 2000 * 1000;
 // A flow that never moves on any link is reset at last, as behind a path that drops large packets.
 constexpr uint8_t kMostStrikes = 5;
@@ -28,18 +26,21 @@ bool CanAsk(const Link* link) {
   return link->dialer && link->unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
 }
 
-int64_t QuietFor(const Presence& presence, int64_t now_us) { return now_us - presence.moved < kActiveUs ? kQuietUs : kRestingUs; }
-
 }  // namespace
+
+int64_t Pulse::QuietFor(const Presence& presence, int64_t now_us) {
+  return now_us - presence.moved < kActiveUs ? kQuietUs : kRestingUs;
+}
 
 void Pulse::Check() {
   const int64_t now = thread_.now();
   std::unordered_map<Peer*, Link*> to_ask;
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || !link->resumes()) continue;
+    if (link->dead || !link->resumes() || link->use != Link::Use::kCarrier) continue;
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= kProvenUs) flow->resume.strikes = 0;
       link->peer->presence->moved.Note(flow->moved_at);
+      if (!link->dialer) link->peer->presence->served.Note(now);
       flows_.ReportFragility(flow);
     }
     links_.SendOwed(link);
@@ -142,7 +143,7 @@ void Pulse::OnSilent(Peer* peer, const LinksSilent& silent) {
   std::vector<Link*> links = links_.Snapshot();
   std::partition(links.begin(), links.end(), [](const Link* link) { return link->flow == nullptr && link->tail == nullptr; });
   for (Link* link : links) {
-    if (link->dead || link->peer != peer || !link->dialer || link->stream != nullptr || !link->resumes()) continue;
+    if (link->dead || link->peer != peer || !link->pooled() || !link->resumes()) continue;
     if (link->heard_at > silent.since || !IsReplaceable(link)) continue;
     // The unread data of a stalled link may hide the news that the peer cannot send it again.
     if (link->stalled && link->unanswered_at == 0) continue;

@@ -10,6 +10,10 @@ class Pulse {
  public:
   // The period of Check.
   static constexpr int64_t kEveryUs = 250 * 1000;
+  // With two round trips, the time without any answer that means an outage. TCP gets over a shorter one within 3 s by itself.
+  static constexpr int64_t kOutageUs = 1250 * 1000;
+  // An entry with flows asks a peer that has been silent for so long.
+  static int64_t QuietFor(const Presence& presence, int64_t now_us);
 
   Pulse(Thread& thread, Links& links, Flows& flows, Mail& mail) : thread_(thread), links_(links), flows_(flows), mail_(mail) {}
 

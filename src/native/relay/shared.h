@@ -4,6 +4,7 @@
 #include "admission.h"
 #include "balancer.h"
 #include "capacity.h"
+#include "junction.h"
 #include "mail.h"
 #include "pool_ledger.h"
 #include "training.h"
@@ -27,6 +28,7 @@ struct Shared {
   Destinations destinations;
   // The connections that the exit has dialed.
   KeySet dialed;
+  Junction junction;
   // Bytes that wait in the receive buffers of stalled links.
   std::atomic<uint64_t> unread{0};
 };

@@ -23,6 +23,18 @@ void SetResetOnClose(int fd, bool reset) {
   setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
 }
 
+void SetDscp(int fd, uint8_t dscp) {
+  SetInt(fd, IPPROTO_IP, IP_TOS, dscp << 2);
+  SetInt(fd, IPPROTO_IPV6, IPV6_TCLASS, dscp << 2);
+}
+
+void SetTtl(int fd, int ttl) {
+  SetInt(fd, IPPROTO_IP, IP_TTL, ttl);
+  SetInt(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, ttl);
+}
+
+uint8_t DscpOf(const uint8_t* header) { return (header[0] >> 4 == 6 ? Load16(header) >> 6 : header[1] >> 2) & 63; }
+
 void ResetAndClose(int fd) {
   SetResetOnClose(fd, true);
   close(fd);

@@ -42,6 +42,11 @@ void SetBuffer(int fd, int force, int ordinary, uint32_t bytes);
 // A flow's connection is reset when its descriptor is closed, also by a process that is killed: a FIN would tell the client or
 // server that it has all the data. An orderly close clears this first.
 void SetResetOnClose(int fd, bool reset);
+// For a socket of either family. A TTL of -1 is the system's.
+void SetDscp(int fd, uint8_t dscp);
+void SetTtl(int fd, int ttl);
+// Of an IP header with at least two bytes.
+uint8_t DscpOf(const uint8_t* header);
 void ResetAndClose(int fd);
 // Two connected local sockets, which have no address.
 bool OpenPair(int ends[2]);

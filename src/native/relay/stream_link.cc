@@ -73,7 +73,7 @@ size_t Links::ParseStream(Link* link, const uint8_t* bytes, size_t length) {
     link->head.insert(link->head.end(), bytes + at, bytes + at + part);
     at += part;
     if (link->head.size() < kHeaderLength) continue;
-    if (!DecodeHeader(link->head.data(), &header) || header.type == FrameType::kRekey || header.type == FrameType::kConfirm ||
+    if (!DecodeHeader(link->head.data(), &header) || header.type == FrameType::kRekey || IsConfirmation(header.type) ||
         header.type == FrameType::kPad) {
       Close(link, "a frame that the format does not allow");
       break;

@@ -58,6 +58,8 @@ bool DecodePacket(const uint8_t* packet, size_t length, Syn* syn) {
   memcpy(open.destination.bytes, packet + (six ? 24 : 16), open.source.width);
   open.source_port = Load16(packet + header);
   open.destination_port = Load16(packet + header + 2);
+  open.way.dscp = DscpOf(packet);
+  syn->ttl = packet[six ? 7 : 8];
   syn->quoted = std::min(length, sizeof syn->quote);
   memcpy(syn->quote, packet, syn->quoted);
   return true;

@@ -18,6 +18,7 @@ struct Syn {
   uint32_t mark = 0;
   // Addresses and ports.
   Open open;
+  uint8_t ttl = 0;
   // The IP and TCP headers, which an ICMP error quotes.
   uint8_t quote[80] = {};
   size_t quoted = 0;

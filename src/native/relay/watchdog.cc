@@ -69,7 +69,7 @@ void Watchdog::Check() {
         continue;
       }
     }
-    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr) continue;
+    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || link->use != Link::Use::kCarrier) continue;
     const bool in_use = link->flow != nullptr || link->undecided() || link->refusing;
     links_.SetResting(link, !in_use && link->tail == nullptr);
     if (in_use) continue;

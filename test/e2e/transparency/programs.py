@@ -353,6 +353,24 @@ def source_port(w):
     return s.getpeername()[1] == c.getsockname()[1]
 
 
+def dscp_of_syn(w, dscp):
+    """The server's kernel keeps the SYN (TCP_SAVE_SYN, TCP_SAVED_SYN)."""
+    w.listener().setsockopt(IPPROTO_TCP, 27, 1)
+    client = w.client()
+    set_dscp(client, dscp)
+    syn = w.pair(client)[1].getsockopt(IPPROTO_TCP, 28, 256)
+    return (int.from_bytes(syn[:2], 'big') >> (6 if client.family == AF_INET6 else 2)) & 63
+
+
+def set_dscp(end, dscp):
+    end.setsockopt(*((IPPROTO_IPV6, IPV6_TCLASS) if end.family == AF_INET6 else (IPPROTO_IP, IP_TOS)), dscp << 2)
+
+
+@program
+def dscp(w):
+    return [dscp_of_syn(w, value) for value in (46, 0, 10)]
+
+
 @program
 def privileged_source_port(w):
     return w.pair(w.client(w.new_port(privileged=True)))[1].getpeername()[1] < 1024

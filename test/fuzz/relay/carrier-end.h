@@ -76,7 +76,7 @@ struct End {
   std::vector<uint8_t> last;
 
   // As a dialer.
-  bool Shake(uint16_t port) {
+  bool Shake(uint16_t port, FrameType confirmation = FrameType::kConfirm) {
     fd = ConnectTo(port);
     Nonce nonce;
     for (uint8_t& byte : nonce) byte = static_cast<uint8_t>(rng());
@@ -95,7 +95,7 @@ struct End {
     seal = std::make_unique<Direction>(secrets.to_acceptor, Direction::Use::kSeal, suite);
     open = std::make_unique<Direction>(secrets.to_dialer, Direction::Use::kOpen, suite);
     if (!ReadFully(fd, confirm, sizeof confirm) || !open->OpenFrame(confirm, 32)) return false;
-    return Send(FrameType::kConfirm, secrets.transcript.data(), 32);
+    return Send(confirmation, secrets.transcript.data(), 32);
   }
   // As the acceptor of a connection that has been accepted.
   bool Answer(int accepted) {

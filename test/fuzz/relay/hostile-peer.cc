@@ -33,14 +33,18 @@ void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
     send(link.fd, noise.data(), noise.size(), MSG_NOSIGNAL);
     return;
   }
-  Require(link.Shake(carriers), "a member's handshake");
+  const FrameType other = rng() % 2 == 0 ? FrameType::kCalls : FrameType::kTurn;
+  Require(link.Shake(carriers, rng() % 4 == 0 ? other : FrameType::kConfirm), "a member's handshake");
   uint32_t flow = 0;
   for (unsigned frames = rng() % 40; frames > 0; frames -= 1) {
     uint8_t bytes[256];
     for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(rng());
     if (rng() % 2 == 0) arctic::Store32(bytes, flow);
     bool sent = true;
-    switch (rng() % 18) {
+    switch (rng() % 19) {
+      case 18:
+        sent = link.Send(FrameType::kCall, bytes, kCallLength);
+        break;
       case 0:
       case 1:
         flow += rng() % 16 != 0;
@@ -80,7 +84,7 @@ void Misbehave(uint16_t carriers, uint16_t server, uint16_t closed) {
         break;
       case 10:
         // Any type, any length, properly sealed.
-        sent = link.Send(static_cast<FrameType>(rng() % 18), bytes, rng() % sizeof bytes);
+        sent = link.Send(static_cast<FrameType>(rng() % 21), bytes, rng() % sizeof bytes);
         break;
       case 11:
         // The same sealed frame again.
@@ -186,6 +190,8 @@ int main(int count, char** arguments) {
     limits.most_handshakes = 64;
     limits.user_timeout = 5000;
     limits.aegis = 1;
+    limits.warm = 2;
+    limits.call_every = 100;
     limits.resume_timeout = 100;
     limits.resume_kilobytes = 64;
     limits.most_service_flows = limits.most_peer_flows = 512;
@@ -197,12 +203,15 @@ int main(int count, char** arguments) {
     service.peer = "peer";
     relay.Post(Allow("svc"));
     config.exits.push_back(service);
+    // The peer is an exit too, which no dial reaches. So its callbacks are used.
+    config.entries.push_back(service);
+    config.peers.push_back({"peer", Address{4, {127, 0, 0, 1}}, closed});
     relay.Post(config);
     SetSession session;
     session.id = kSession;
     session.key = kSessionKey;
     session.peer = "peer";
-    session.resumes = true;
+    session.resumes = session.current = true;
     relay.Post(session);
     Listen listen;
     listen.fd = ListenOn(&carriers);

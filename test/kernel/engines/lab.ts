@@ -76,6 +76,7 @@ export interface Lab {
   handOver(side: 'entry' | 'exit', gap?: () => Promise<unknown>): Promise<void>;
   /** Tells the entry where the exit is now. */
   moveExit(host: string): Promise<void>;
+  moveEntry(host: string): Promise<void>;
   retire(side: 'entry' | 'exit', sessionId: string, reason: 'renewed' | 'removed'): Promise<void>;
   readonly sessionId: () => string;
   stop(): Promise<void>;
@@ -212,8 +213,14 @@ function configs(transport: Transport): { readonly entry: TproxyConfig; readonly
   };
 }
 
+/** As behind carrier-grade NAT: the exit's packets get random ports, and only answers reach it. */
+export const ONLY_OUT = `table inet only_out {
+  chain in { type filter hook prerouting priority -50; iifname n0 ct direction reply accept; iifname n0 drop; }
+  chain out { type nat hook postrouting priority 100; oifname n0 masquerade fully-random; }
+}`;
+
 /** Builds the namespaces, starts both engines and waits until links are warm. */
-export async function startLab(transport: Transport = 'tcp', resumes = true): Promise<Lab> {
+export async function startLab(transport: Transport = 'tcp', resumes = true, dialsOut = false): Promise<Lab> {
   const [client, entry, exit, server] = await Promise.all(
     ['client', 'entry', 'exit', 'server'].map((label) => makeNetns(label)),
   );
@@ -273,6 +280,7 @@ export async function startLab(transport: Transport = 'tcp', resumes = true): Pr
     await nft(entry, captureRules());
     await entry.exec('sysctl', '-qw', 'net.ipv4.tcp_fwmark_accept=1');
     await nft(exit, divertRules);
+    if (dialsOut) await nft(exit, ONLY_OUT);
     hosts.push(await startHost(entry), await startHost(exit));
     const [left, right] = hosts;
     if (left === undefined || right === undefined) throw new Error('the engines did not start');
@@ -349,6 +357,10 @@ export async function startLab(transport: Transport = 'tcp', resumes = true): Pr
       },
       async retire(side, id, reason) {
         await (side === 'entry' ? left : right).call({ verb: 'retire', sessionId: id, reason });
+      },
+      async moveEntry(host) {
+        exitConfig = { ...exitConfig, peers: [{ peerId: 'entry', host, port: CARRIER_PORT }] };
+        await right.call({ verb: 'configure', config: exitConfig });
       },
       sessionId: () => sessionId,
       stop,

@@ -26,6 +26,7 @@ export function lineOf(lab: Lab) {
 
   return {
     fault,
+    entry: () => addresses.entry,
     down: () => fault('down', 'drop'),
     blockUdp: () => fault('no_udp', 'meta l4proto udp drop'),
     /** Resets the link of one packet in so many, wherever in a frame that is. */
@@ -37,7 +38,7 @@ export function lineOf(lab: Lab) {
       await space.exec('ip', 'address', 'del', `${addresses[side]}/24`, 'dev', device);
       addresses[side] = `10.71.2.${10 + moves}`;
       await space.exec('ip', 'address', 'add', `${addresses[side]}/24`, 'dev', device);
-      if (side === 'exit') await lab.moveExit(addresses.exit);
+      await (side === 'exit' ? lab.moveExit(addresses.exit) : lab.moveEntry(addresses.entry));
     },
   };
 }

@@ -58,6 +58,9 @@ for (const threads of ['1', '4']) {
     await t.test(`${transport}, ${threads} threads`, { timeout: 600_000 }, (t) =>
       runStorm(t, transport, seed, 3),
     );
+    await t.test(`${transport}, ${threads} threads, an exit behind NAT`, { timeout: 600_000 }, (t) =>
+      runStorm(t, transport, seed, 2, true),
+    );
     t.strictSame(reports(), [], 'no report');
   }
 }

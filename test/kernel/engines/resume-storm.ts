@@ -80,8 +80,14 @@ function faultsOf(lab: Lab, line: Line, random: Random): Record<string, () => Pr
 }
 
 /** Each fault comes `rounds` times, in the seed's order, and often before the flows have got over the one before. */
-export async function runStorm(t: Test, transport: Transport, seed: number, rounds = 1): Promise<void> {
-  const lab = await startLab(transport);
+export async function runStorm(
+  t: Test,
+  transport: Transport,
+  seed: number,
+  rounds = 1,
+  dialsOut = false,
+): Promise<void> {
+  const lab = await startLab(transport, true, dialsOut);
   t.teardown(() => lab.stop());
   await whenWarm(lab);
   if (transport === 'kcp')
@@ -120,6 +126,7 @@ export async function runStorm(t: Test, transport: Transport, seed: number, roun
   await until(allDialed, 'the late ones are connected', 60);
 
   const faults = faultsOf(lab, line, random);
+  if (dialsOut) faults['the NAT forgets'] = () => lab.spaces.exit.exec('conntrack', '-D', '-d', line.entry());
   const left = Array.from({ length: rounds }, () => Object.keys(faults)).flat();
   while (left.length > 0) {
     const [name = ''] = left.splice(random(left.length), 1);

@@ -1,0 +1,111 @@
+#include "callbacks.h"
+
+namespace arctic::relay {
+namespace {
+
+// Between direct dials to an exit that calls back. Without a call link the pool's longest backoff applies.
+constexpr int64_t kProbeEveryUs = 30 * 1000 * 1000;
+// With three round trips, the time that a direct dial gets before the call link is used.
+constexpr int64_t kLeadUs = 100 * 1000;
+// The exit's PINGs that may be missing.
+constexpr int64_t kMissedPings = 4;
+
+}  // namespace
+
+void Callbacks::Announce(CallNews::Kind kind, const Peer* peer) {
+  for (size_t to = 0; to < thread_.count(); to += 1) mail_.Send(to, CallNews{kind, peer->id});
+}
+
+void Callbacks::OnCallLink(Link* link) {
+  State& state = states_[link->peer];
+  if (state.link != nullptr) links_.Close(state.link, nullptr);
+  state.link = link;
+  state.number = ledgers_.Of(link->peer->id).calls.Hold(thread_.index(), link->path.least_rtt_us);
+  Announce(CallNews::Kind::kLink, link->peer);
+}
+
+void Callbacks::OnClosed(Link* link) {
+  State& state = states_[link->peer];
+  if (state.probe == link) state.probe = nullptr;
+  if (state.link != link) return;
+  state.link = nullptr;
+  if (ledgers_.Of(link->peer->id).calls.Drop(state.number)) Announce(CallNews::Kind::kLink, link->peer);
+}
+
+void Callbacks::OnNews(const CallNews& news) {
+  Peer* peer = directory_.PeerOf(news.peer);
+  State& state = states_[peer];
+  Calls& calls = ledgers_.Of(peer->id).calls;
+  switch (news.kind) {
+    case CallNews::Kind::kWanted:
+      if (state.link == nullptr) return;
+      if (const Call call = calls.TakeUnsent(); call.links > 0 || call.token != 0) links_.SendCall(state.link, call);
+      return;
+    case CallNews::Kind::kLink:
+      if (state.link != nullptr && calls.holder().number != state.number) links_.Close(state.link, nullptr);
+      if (!thread_.first()) return;
+      state.probe_at = 0;
+      state.fresh = true;
+      return Decide(peer, state);
+    case CallNews::Kind::kSwitched:
+      pool_.OnSwitched(peer);
+      lines_.Hurry(peer, true);
+  }
+}
+
+void Callbacks::Review() {
+  const int64_t now = thread_.now();
+  for (const auto& [id, peer] : directory_.peers()) {
+    const auto found = states_.find(peer.get());
+    if (found == states_.end()) continue;
+    State& state = found->second;
+    const int64_t patience = kMissedPings * Micros(std::max(thread_.limits().call_every, thread_.limits().handshake_timeout));
+    if (state.link != nullptr && now - state.link->heard_at >= patience) links_.Close(state.link, nullptr);
+    if (!thread_.first()) continue;
+    pool_.FailCalls(peer.get(), now - Micros(thread_.limits().handshake_timeout), SIZE_MAX, false);
+    Decide(peer.get(), state);
+  }
+}
+
+void Callbacks::Decide(Peer* peer, State& state) {
+  const int64_t now = thread_.now();
+  const Calls::Holder holder = ledgers_.Of(peer->id).calls.holder();
+  const bool called = peer->counters->called != 0, held = holder.number != 0;
+  if (!peer->warm) {
+    if (called) Switch(peer, false);
+    return;
+  }
+  if ((held || called) && state.probe == nullptr && now >= state.probe_at && peer->current != nullptr) {
+    state.probe_at = now + (held ? kProbeEveryUs : Micros(thread_.limits().backoff_most));
+    state.probe = links_.Dial(peer, Link::Use::kProbe);
+  }
+  const bool probing = state.probe != nullptr && now - state.probe->begun_at < kLeadUs + 3 * int64_t{holder.rtt_us};
+  if (held && state.fresh && (called || !probing)) Switch(peer, true);
+}
+
+void Callbacks::OnProbed(Link* link) {
+  State& state = states_[link->peer];
+  state.probe = nullptr;
+  state.fresh = false;
+  // The exit hangs up once it has this link.
+  if (link->peer->counters->called != 0) Switch(link->peer, false);
+  link->use = Link::Use::kCarrier;
+  pool_.OnUnasked(link);
+}
+
+// Calls over an earlier link are lost, so the pool makes them again.
+void Callbacks::Switch(Peer* peer, bool called) {
+  states_[peer].fresh = !called && !peer->warm;
+  if (peer->counters->called.exchange(called) != called) thread_.Emit("called\t" + peer->id + '\t' + (called ? '1' : '0'));
+  PoolLedger& ledger = ledgers_.Of(peer->id);
+  for (size_t count = ledger.calls.Remove(INT64_MAX, SIZE_MAX); count > 0; count -= 1) ledger.RemoveLink(true);
+  Announce(CallNews::Kind::kSwitched, peer);
+}
+
+void Callbacks::AskForKnock(const std::string& peer, uint64_t token) {
+  if (directory_.PeerOf(peer)->counters->called == 0) return;
+  if (const std::optional<size_t> to = ledgers_.Of(peer).calls.AddKnock(token))
+    mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer});
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,53 @@
+// The exit's side of callbacks (ops/docs/carrier-format.md): it dials an entry whose links do not arrive, and then dials the
+// links that the entry calls for. Only the first thread does this.
+#pragma once
+
+#include "lines.h"
+
+namespace arctic::relay {
+
+class Caller {
+ public:
+  Caller(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Lines& lines)
+      : thread_(thread), directory_(directory), capacity_(capacity), links_(links), lines_(lines) {}
+
+  // Call with each pulse.
+  void Review();
+  // The peer has a new session or address. Its links have to arrive anew.
+  void Renew(Peer* peer);
+  void OnDialed(Link* link);
+  void OnClosed(Link* link);
+  void OnCall(Link* link, const Call& call);
+  void Stop() { stopped_ = true; }
+
+ private:
+  struct State {
+    Link* link = nullptr;
+    // Call links whose handshake is under way, and the same for the links that were called for.
+    LinkSet dials;
+    size_t turning = 0;
+    // A link of the entry has to arrive after this time. 0 while they do.
+    int64_t missed_since = 0;
+    int64_t dial_at = 0, backoff_us = 0;
+    // The entry has answered a call link since its own links last arrived.
+    bool answered = false;
+    // The call link leads to an old address, or has an old session.
+    bool stale = false;
+  };
+
+  void Review(Peer* peer, State& state);
+  bool IsOverdue(const Peer* peer) const;
+  bool Works(Peer* peer, Link* link);
+  void Dial(Peer* peer, State& state);
+  void HangUp(State& state);
+
+  Thread& thread_;
+  Directory& directory_;
+  Capacity& capacity_;
+  Links& links_;
+  Lines& lines_;
+  std::unordered_map<const Peer*, State> states_;
+  bool stopped_ = false;
+};
+
+}  // namespace arctic::relay
