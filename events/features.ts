@@ -15,6 +15,7 @@ export const FEATURES = {
   lineTests: { since: '1.6.0', title: 'line tests' },
   announcedPorts: { since: '1.6.0', title: 'ports that differ between peers' },
   natAddresses: { since: '1.6.0', title: 'addresses found behind NAT' },
+  chains: { since: '1.6.0', title: 'services that chain through a hub' },
   resumption: { since: '1.6.0', title: 'connections that outlive their link' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

@@ -6,6 +6,7 @@ import { readBound } from '../filters.ts';
 import { noteUndated } from '../late-note.ts';
 import { momentLabel } from '../moment.ts';
 import { carriageText, entry, lateSection, lifeLine, pathText, periodSpan } from '../story.ts';
+import { followChain, type Hop } from '../which-chain.ts';
 
 type Which = Answer<'GET /v1/which'>;
 
@@ -21,6 +22,7 @@ function describe(
   time: number,
   isLive: boolean,
   columns: number | undefined,
+  chain: readonly Hop[],
 ): string {
   const { route, others, other_count } = past ?? now;
   const heading = (text: string) => entry(text, columns, '');
@@ -53,6 +55,7 @@ function describe(
       columns,
     ),
     ...(isLive ? [heading(`Now: ${way}`)] : []),
+    ...chain.map(({ hub, text }) => heading(`Then at ${hub}: ${text}`)),
     '',
   ].join('\n');
 }
@@ -61,8 +64,9 @@ export const which: Run = async (context, input) => {
   const query = { address: input.arg(0), from: input.text('from'), at: readBound(context, input, 'at') };
   const client = await context.hostClient();
   const answer = await client.get('/v1/which', { query });
-  await context.output.either(answer, () =>
-    describe(answer, context.clock.now(), input.text('db') === undefined, context.output.columns),
+  const chain = await followChain(client, { ...query, at: undefined }, answer);
+  await context.output.either({ ...answer, chain }, () =>
+    describe(answer, context.clock.now(), input.text('db') === undefined, context.output.columns, chain),
   );
   noteUndated(context, answer, query.at);
   return EXIT.success;

@@ -33,7 +33,7 @@ export const WHICH: Group = {
       summary: 'Show the route for an address, its authors, and where the traffic goes now.',
       description:
         'Shows the service and route that take traffic to an address on this host, who made them and when, and where ' +
-        `the traffic goes now. Nothing is sent to the address. ${TIMES}`,
+        `the traffic goes now, also through hubs. Nothing is sent to the address. ${TIMES}`,
       args: [{ name: 'ADDRESS', required: true, summary: 'Destination, IPv4 or IPv6.' }],
       flags: [
         {
@@ -54,7 +54,7 @@ export const WHICH: Group = {
         { line: 'arctic which 10.2.0.10', says: 'where this traffic goes' },
         { line: 'arctic which 10.2.0.10 --from 10.1.0.7 --at 08:30', says: 'where it went this morning' },
       ],
-      json: { api: 'Which' },
+      json: { api: 'WhichThroughHubs' },
       load: async () => (await import('../commands/which.ts')).which,
     },
   ],

@@ -92,6 +92,8 @@ export interface Spared extends Prefixes, Addressed {}
 export interface RouteClass extends SortedClass {
   /** Traffic that skips this class, because it stays in a network of this host. Set by src/desired-state. */
   readonly spared?: RouteTable<Spared>;
+  /** At a hub: the destinations whose routes take no traffic from another service. Set by src/desired-state. */
+  readonly kept?: readonly (Cidr | null)[];
 }
 
 export interface HostRoutes {

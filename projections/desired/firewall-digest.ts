@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { sha256 } from '../digest.ts';
-import type { ClassRoute, DesiredServices, SortedClass } from './contract.ts';
+import type { ClassRoute, DesiredServices, RouteClass, SortedClass } from './contract.ts';
 
 /** Sums of SHA-256 modulo 2^256 do not depend on order, so one route is added or removed without reading the others. */
 export function addToSum(sum: bigint, text: string, sign: 1 | -1): bigint {
@@ -11,7 +11,9 @@ export function addToSum(sum: bigint, text: string, sign: 1 | -1): bigint {
 export const routeText = (route: ClassRoute): string =>
   `${route.key} ${route.service_id} ${route.number} ${route.source_cidr} ${route.dest_cidr}`;
 
-export type SummedClass = Omit<SortedClass<unknown>, 'blocks'> & { readonly spared?: readonly SummedClass[] };
+export type SummedClass = Omit<SortedClass<unknown>, 'blocks'> & {
+  readonly spared?: readonly SummedClass[];
+} & Pick<RouteClass, 'kept'>;
 
 /** A class as digests cover it. */
 export const summaryOf = (one: SummedClass): readonly unknown[] => [
@@ -21,6 +23,7 @@ export const summaryOf = (one: SummedClass): readonly unknown[] => [
   one.size,
   one.sum,
   ...(one.spared ?? []).map(summaryOf),
+  ...(one.kept ?? []),
 ];
 
 /** Returns the function that gives the SHA-256 of a firewall with these services. They are hashed only once. */

@@ -22,7 +22,7 @@ export function wireApi(
   core: Core,
   { gossip, advertise, announceCertificate, sockets }: Peering,
   { engine, tunnel }: Engines,
-  { reconcilers, serviceState, networks, coveringRoutes, guardFacts }: Enforcement,
+  { reconcilers, serviceState, networks, coveringRoutes, hub, guardFacts }: Enforcement,
   { executor }: Decisions,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
@@ -75,6 +75,7 @@ export function wireApi(
       serviceState,
       networks,
       coveringRoutes,
+      hub,
       guardFacts,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.

@@ -129,6 +129,7 @@ export function wireEnforcement(
       serviceState({ isClone, clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
     networks: networks.current,
     coveringRoutes: desired.coveringRoutes,
+    hub: desired.hub,
     async start(): Promise<void> {
       await undo.start('network watch', networkWatch);
       projections.bus.on('changed', (name) => {

@@ -4,13 +4,11 @@ import type { DataPorts } from '../../events/data-ports.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { calling, pauseIfDue } from '../../events/slices.ts';
-import { memoLast } from '../../projections/desired/memo.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { sha256 } from '../../projections/digest.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Desired } from '../desired-state/contract.ts';
-import { hubOf } from '../desired-state/hub.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { GossipService } from '../gossip/gossip.ts';
@@ -58,9 +56,8 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     const at = deps.gossip.observed(peer).dialed_at;
     return at && { host: at.host, port: at[port] };
   };
-  const hub = memoLast(hubOf);
   const tproxy = createTproxyReconciler({
-    hub: () => hub(desired.part('firewall'), desired.part('tproxy').exits, desired.digest('firewall')),
+    hub: desired.hub,
     engine,
     desired: () => desired.part('tproxy'),
     endpointOf: endpointFor('tproxy_port'),

@@ -178,6 +178,7 @@ export function factsOf(context: ApiContext): Facts {
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
+        loop: traffic.services[service.id]?.loop,
         neighbours: neighbours.get(service.id) ?? [],
         tunnelFault: paths?.tunnel.fault
           ? {

@@ -14,6 +14,7 @@ import type { Contested } from '../../projections/remarks.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import { routingAt, routingOf } from '../../projections/routing.ts';
 import type { Views } from '../../projections/views.ts';
+import { chainOf } from './chain.ts';
 import type { ApiContext, App, LogContext } from './context.ts';
 import { clientGone } from './http/client-gone.ts';
 import { Moment, momentIn, recentIn } from './moment.ts';
@@ -50,6 +51,7 @@ const WhichQuery = Type.Object(
     address: text('Destination IP address.'),
     from: Type.Optional(text('Source IP address.')),
     at: Type.Optional(Moment),
+    via: Type.Optional(text('The id of a peer that carries the traffic to this host. It sets `onward`.')),
   },
   strict,
 );
@@ -117,6 +119,10 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at && (await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods[0];
     const { head } = log;
     const found = await lookUpIn(views);
+    const traffic = { destination, source: client };
+    const chain = agent
+      ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
+      : { onward: null, next: null };
     const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
     return {
       host: host(),
@@ -128,6 +134,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       now: routingOf(source, found, head, contested),
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
+      ...chain,
     };
   });
 }

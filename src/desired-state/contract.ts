@@ -2,6 +2,7 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState, TableRoute } from '../../projections/desired/contract.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/replay.ts';
+import type { TproxyHub } from '../engines/tproxy/contract.ts';
 import type { ReconcilerName, ServiceReconcileStatus } from '../reconcilers/contract.ts';
 
 /** The state that kernel and engines must hold now. Reconcilers ask nothing else. */
@@ -13,6 +14,8 @@ export interface Desired {
   digest(name: DesiredName): string;
   /** The routes of this host that cover one of its own networks, whether they capture it or not. As of the last pass. */
   coveringRoutes(): readonly CoveringRoute[];
+  /** Undefined unless this host is an exit whose own services lead to another peer. */
+  hub(): TproxyHub | undefined;
   /** Reports changed parts and views. Returns the function that unsubscribes. */
   onChanged(listener: (name: ProjectionName) => void): () => void;
 }

@@ -17,9 +17,10 @@ import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
-import { ADJUST } from './adjust.ts';
+import { ADJUST, exitsOfEntry } from './adjust.ts';
 import type { Desired, Detours, Observed } from './contract.ts';
 import { CoveringRoutes } from './covering-routes.ts';
+import { hubOf, withKept } from './hub.ts';
 
 export interface DesiredDeps {
   readonly clock: Pick<Clock, 'now'>;
@@ -91,12 +92,16 @@ export function createDesired(deps: DesiredDeps): Desired {
   }
 
   const firewallServices = servicesOf('firewall', firewallDigester);
-  const firewall = memoLast(
-    ({ part, digest }: ReturnType<typeof firewallServices>, classes: Routes['classes']) => ({
-      part: { ...part, classes },
-      digest: digest(classes),
-    }),
+  const hasThirdParty = memoLast(({ entries, exits }: DesiredServices['tproxy']) =>
+    exits.some((exit) => entries.some((entry) => exitsOfEntry(entry).some((peer) => peer !== exit.peer_id))),
   );
+  const firewall = memoLast(
+    ({ part, digest }: ReturnType<typeof firewallServices>, captured: Routes['classes'], isHub: boolean) => {
+      const classes = isHub ? withKept(captured, part.services, covering.list()) : captured;
+      return { part: { ...part, classes }, digest: digest(classes) };
+    },
+  );
+  const hub = memoLast(hubOf);
   const tproxyServices = servicesOf('tproxy', jsonDigest);
   const tproxy = memoLast(({ part, digest }: ReturnType<typeof tproxyServices>, tables: Routes['routes']) => {
     const sources = [...new Set(part.exits.map(({ peer_id }) => peer_id))];
@@ -108,7 +113,8 @@ export function createDesired(deps: DesiredDeps): Desired {
   const current: { readonly [N in DesiredName]: () => { part: DesiredState[N]; digest: string } } = {
     interfaces: servicesOf('interfaces', jsonDigest),
     iptun: servicesOf('iptun', jsonDigest),
-    firewall: () => firewall(firewallServices(), atOnce(routes()).classes),
+    firewall: () =>
+      firewall(firewallServices(), atOnce(routes()).classes, hasThirdParty(projections.desired('tproxy'))),
     tproxy: () => tproxy(tproxyServices(), atOnce(routes()).routes),
   };
 
@@ -116,6 +122,10 @@ export function createDesired(deps: DesiredDeps): Desired {
     catchUp: () => inSlices(routes()),
     part: (name) => current[name]().part,
     digest: (name) => current[name]().digest,
+    hub() {
+      const [{ part, digest }, { entries, exits }] = [current.firewall(), tproxyServices().part];
+      return hub(part, entries, exits, digest);
+    },
     coveringRoutes: () => covering.list(),
     onChanged(listener) {
       const allChanged = (): void => {

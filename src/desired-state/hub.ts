@@ -1,35 +1,59 @@
 /**
- * A hub is an exit that has a service with `reject` towards a third peer. Its dials leave unencrypted, so it refuses those that match
- * that service. The guard cannot do this, because a dial does not carry the client's address. Pure.
+ * A hub is an exit that has services of its own. Traffic that leaves one service here and matches a route of another is carried on.
+ * This file decides for TCP and for `which`; src/reconcilers/iptun/transit.ts has the same rules for the tunnel. Pure.
  */
-import type { DesiredFirewall, DesiredTproxy } from '../../projections/desired/contract.ts';
+import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
+import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
-import type { TproxyHub } from '../engines/tproxy/contract.ts';
+import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
+import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
+import type { CoveringRoute } from './contract.ts';
 
-/** Undefined on every other host. `digest` is that of `firewall`. */
+/**
+ * A route that covers the hub's own networks is a catch-all, and does not say that a destination is at the far site. It takes no
+ * traffic from another service, which may be meant for a network behind the hub's router. With `reject` it does, because that traffic
+ * must not leave unencrypted.
+ */
+export function withKept(
+  classes: readonly RouteClass[],
+  services: DesiredFirewall['services'],
+  covering: readonly CoveringRoute[],
+): readonly RouteClass[] {
+  const direct = new Set(services.flatMap((one) => (one.on_failure === 'direct' ? one.service_id : [])));
+  const kept = new Map<string, Set<Cidr | null>>();
+  for (const { route } of covering) {
+    const key = classKey(classOfRoute(route));
+    if (direct.has(route.service_id)) kept.set(key, (kept.get(key) ?? new Set()).add(route.dest_cidr));
+  }
+  return classes.map((one) => {
+    const destinations = kept.get(classKey(one));
+    return destinations === undefined ? one : { ...one, kept: [...destinations].sort() };
+  });
+}
+
+/** Undefined on a host that carries nothing on. `digest` is that of `firewall`. */
 export function hubOf(
   firewall: DesiredFirewall,
+  entries: DesiredTproxy['entries'],
   exits: DesiredTproxy['exits'],
   digest: string,
 ): TproxyHub | undefined {
-  if (exits.length === 0) return undefined;
-  const refusing = new Map(
-    firewall.services
-      .filter(({ on_failure }) => on_failure === 'reject')
-      .map(({ service_id, mark }) => [service_id, mark]),
-  );
-  // A route back to the sender does not count: two sites may have wide routes to each other.
-  const leadingTo = new Map<string, readonly number[]>(
-    firewall.guarded_peers?.map((one) => [one.peer_id, one.exit_of]),
-  );
-  if (exits.every(({ peer_id }) => (leadingTo.get(peer_id)?.length ?? 0) === refusing.size)) return undefined;
-  return {
-    digest,
-    routes: firewall.classes,
-    refusedBy(peer, client, destination) {
-      const service = findRoute(firewall.classes, client, destination)?.service_id;
-      const mark = service && refusing.get(service);
-      return mark === undefined || leadingTo.get(peer)?.includes(mark) ? undefined : service;
-    },
+  const exitOf = new Map<ServiceId, PeerId>(entries.map(({ service_id, peer_id }) => [service_id, peer_id]));
+  const services = new Map(firewall.services.map((service) => [service.service_id, service]));
+  const leadsElsewhere = (peer: PeerId) => [...services.keys()].some((id) => exitOf.get(id) !== peer);
+  if (!exits.some(({ peer_id }) => leadsElsewhere(peer_id))) return undefined;
+  const kept = new Map(firewall.classes.map((one) => [classKey(one), one.kept ?? []]));
+
+  const onward: TproxyHub['onward'] = (peer, client, destination): Onward => {
+    const route = findRoute(firewall.classes, client, destination);
+    const service = route && services.get(route.service_id);
+    if (route === undefined || service === undefined) return { way: 'delivered' };
+    const { service_id: serviceId, mark, on_failure, rests } = service;
+    // Two sites may have wide routes to each other.
+    if (exitOf.get(serviceId) === peer) return { way: 'leads_back', serviceId };
+    const isKept = kept.get(classKey(classOfRoute(route)))?.includes(route.dest_cidr);
+    if (!isKept && !rests) return { way: 'carried', serviceId, mark };
+    return { way: on_failure === 'reject' ? 'refused' : isKept ? 'kept' : 'bypassed', serviceId };
   };
+  return { digest, routes: firewall.classes, onward };
 }

@@ -1,5 +1,5 @@
 import type { Scheme } from '../../events/endpoint.ts';
-import type { DialTimeouts, TproxyStats } from '../engines/tproxy/contract.ts';
+import type { DialTimeouts, Loop, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 
 /**
@@ -327,6 +327,7 @@ export interface ServiceFacts {
    */
   readonly full?: { readonly limit: string; readonly agoMs: number } | null;
   readonly timeouts?: DialTimeouts | undefined;
+  readonly loop?: Loop | undefined;
   /** Null while the IP tunnel to its exit works. Only the agent can tell. */
   readonly tunnelFault?: {
     readonly reason: string;

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
@@ -126,6 +126,41 @@ export const Which = Type.Object(
     service: Nullable(ServiceBrief, { description: 'The service that takes the traffic now.' }),
     local: Nullable(
       Type.String({ description: 'Why the traffic stays on this host or its own network, if it does.' }),
+    ),
+    onward: Nullable(
+      Type.Union([
+        Type.Literal('delivered'),
+        Type.Literal('carried'),
+        Type.Literal('leads_back'),
+        Type.Literal('kept'),
+        Type.Literal('bypassed'),
+        Type.Literal('refused'),
+      ]),
+      { description: 'With `via`: whether this host carries the traffic on, or why not.' },
+    ),
+    next: Nullable(Type.Object({ hub: Type.String(), hub_id: PeerIdField, via: PeerIdField }, strict), {
+      description: 'Set if the exit has a route of its own for the traffic. Ask it with this `via`.',
+    }),
+  },
+  strict,
+);
+
+/** `arctic which` also asks each hub on the way. */
+export const WhichThroughHubs = Type.Object(
+  {
+    ...Which.properties,
+    chain: Type.Array(
+      Type.Object(
+        {
+          hub: Type.String(),
+          way: Type.String({
+            description: 'A value of `onward`, or `loop`, or `unknown` if the hub did not answer.',
+          }),
+          service: Nullable(Type.String({ description: "The hub's own service that matches." })),
+          text: Type.String(),
+        },
+        strict,
+      ),
     ),
   },
   strict,

@@ -38,13 +38,27 @@ export interface TproxyPeer {
   readonly port: number;
 }
 
-/** The services with `reject` that enter at a host that is also an exit. */
+/**
+ * The way of traffic that leaves a service at a hub. The hub dials the destination itself, unless the way is `carried` or `refused`.
+ * `kept`: the route also covers the hub's own networks. `bypassed`: the service's exit is unreachable.
+ */
+export type Onward =
+  | { readonly way: 'delivered' }
+  | { readonly way: 'carried'; readonly serviceId: string; readonly mark: number }
+  | { readonly way: 'leads_back' | 'kept' | 'bypassed' | 'refused'; readonly serviceId: string };
+
+/** The services that enter at a host that is also an exit. */
 export interface TproxyHub {
   readonly digest: string;
-  /** Only a dial that matches one of these may be refused. */
+  /** Only a dial that matches one of these needs a decision. */
   readonly routes: EngineRoutes;
-  /** The id of the service that forbids this dial. The addresses are in hex. */
-  refusedBy(peerId: string, client: string, destination: string): string | undefined;
+  /** `peerId` has sent the traffic. The addresses are in hex. */
+  onward(
+    peerId: string,
+    client: string,
+    destination: string,
+    traffic: { readonly protocol: number; readonly port?: number },
+  ): Onward;
 }
 
 export interface TproxyConfig {
@@ -75,6 +89,14 @@ export interface DialTimeouts {
   /** Since the engine started. */
   readonly everConnected: boolean;
   readonly transparent: boolean;
+}
+
+/** The last connection of a service that was refused because it went in a circle. */
+export interface Loop {
+  /** `swapped` and `translated`: the exit's own dial came back. `hubs`: a ring of services. `reported`: by the exit's word. */
+  readonly kind: string;
+  readonly destination: string;
+  readonly agoMs: number;
 }
 
 /** Keys of pairs, from the handshake. Secrets stay in memory. */
@@ -205,6 +227,7 @@ export interface TproxyStats {
         /** The last connection that a limit turned away: which (`the exit` for any limit there), and how long ago. */
         readonly full?: { readonly limit: string; readonly agoMs: number };
         readonly timeouts?: DialTimeouts;
+        readonly loop?: Loop;
         /** The address of the first other host that connected through it. */
         readonly firstClient?: string;
       }

@@ -142,6 +142,11 @@ export function createTproxyEngine(
   const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
   /** By service: the last dial that timed out. */
   const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
+  /** By service. */
+  const loops = new Map<
+    string,
+    { readonly kind: string; readonly destination: string; readonly at: number }
+  >();
   /** By service: the first other host that connected through it. */
   const firstClients = new Map<string, string>();
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
@@ -205,13 +210,19 @@ export function createTproxyEngine(
       else if (kind === 'path') pathKinds.review();
       else if (kind === 'client') firstClients.set(subject, rest[0] ?? '');
       else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
-      else if (kind === 'hub') command(encodeOwnVerdict(subject, hubVerdict(subject, config, warnSeldom)));
+      else if (kind === 'hub') command(hubVerdict(subject, config, warnSeldom));
       else if (kind !== '') {
         logEvent(kind, subject, rest);
         if (kind === 'kcp') selection.review();
         if (kind === 'full') turnedAway.set(rest[0] ?? '', { limit: subject, at: clock.monotonic() });
         if (kind === 'exit-full') turnedAway.set(subject, { limit: 'the exit', at: clock.monotonic() });
         if (kind === 'timeout') timedOut.set(subject, { destination: rest[0] ?? '', at: clock.monotonic() });
+        if (kind === 'looped')
+          loops.set(rest[0] ?? '', {
+            destination: rest[1] ?? '',
+            kind: rest[2] ?? '',
+            at: clock.monotonic(),
+          });
         const peer = kind === 'dial' && config.peers.find(({ peerId }) => peerId === subject);
         if (peer) addresses.unreachable(peer.host);
       }
@@ -407,6 +418,7 @@ export function createTproxyEngine(
       const services = { ...stats.services };
       for (const { serviceId, fullyTransparent } of [...config.entries, ...config.exits]) {
         const full = turnedAway.get(serviceId);
+        const loop = loops.get(serviceId);
         const firstClient = firstClients.get(serviceId);
         const sides: TproxyStats['services'][string] = services[serviceId] ?? {
           entry: NO_FLOWS,
@@ -424,6 +436,9 @@ export function createTproxyEngine(
               everConnected: openMs > 0,
               transparent: fullyTransparent,
             },
+          }),
+          ...(loop && {
+            loop: { kind: loop.kind, destination: loop.destination, agoMs: clock.monotonic() - loop.at },
           }),
           ...(firstClient && { firstClient }),
           ...(full && { full: { limit: full.limit, agoMs: clock.monotonic() - full.at } }),

@@ -1,3 +1,4 @@
+import { MOST_HUBS } from '../../../events/hubs.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 
@@ -61,6 +62,29 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
               : 'Connect to that destination from the exit itself, and check the routes and firewalls between the two.',
           },
     ),
+  },
+  {
+    code: 'service-loop',
+    severity: 'warning',
+    area: 'services',
+    summary: 'Connections of a service go in a loop, and are refused.',
+    symptoms: ['Traffic is not being routed'],
+    dependsOn: [],
+    detect: ofConnections(({ name, loop }) => {
+      if (loop === undefined || loop.agoMs > NOTICE_MS) return undefined;
+      const ring = `'arctic which ${loop.destination}' shows the way through the hubs; remove or narrow one of its routes.`;
+      const back = `The exit must reach ${loop.destination} without passing the entry. Correct its route, or swap source and target of the service.`;
+      const [why, remedy] =
+        loop.kind === 'hubs'
+          ? [`it had passed ${MOST_HUBS} hubs`, ring]
+          : loop.kind === 'reported'
+            ? ['the exit found it in a loop', `${ring} Without hubs, run 'arctic doctor' on the exit.`]
+            : ["the exit's own connection came back through the entry", back];
+      return {
+        text: `service ${name} refused a connection to ${loop.destination} ${ago(loop.agoMs)}: ${why}.`,
+        remedy,
+      };
+    }),
   },
   {
     code: 'resume-memory-exceeded',

@@ -71,6 +71,12 @@ export const errorToDirectAnswerer = (then: readonly NftExpression[]): NftRule =
   expressions: [...errorToAnswerer, ...matchCtLabel(OPENER), ...then],
 });
 
+/** Such an error at a hub, whose answer came out of a tunnel too. */
+export const errorToCarriedAnswerer = (then: readonly NftExpression[]): NftRule => ({
+  comment: 'an error for a server behind a tunnel',
+  expressions: [...errorToAnswerer, ...matchCtLabel(ANSWERER), ...then],
+});
+
 /** A conntrack entry that is older than the guard has no room for labels, so the marks of the capture count too. */
 export const toMarkedEnd = (then: NftExpression): readonly NftRule[] => [
   { comment: 'to a tunnel', expressions: [...matchCtKind(MARK.tunnel), ...isReply, then] },

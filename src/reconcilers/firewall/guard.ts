@@ -37,6 +37,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
 import {
+  errorToCarriedAnswerer,
   errorToDirectAnswerer,
   labelSender,
   releaseSender,
@@ -242,7 +243,12 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
     base: base('filter', 'postrouting', BEFORE_MANGLE),
     rules: [
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
-      ...(shape.hasLabels ? [errorToDirectAnswerer([...matchOutputInterface(DEVICES), drop])] : []),
+      ...(shape.hasLabels
+        ? [
+            errorToCarriedAnswerer([...matchOutputInterface(DEVICES), accept]),
+            errorToDirectAnswerer([...matchOutputInterface(DEVICES), drop]),
+          ]
+        : []),
       { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },

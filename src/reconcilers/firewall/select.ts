@@ -1,4 +1,4 @@
-import type { ClassHead as Head } from '../../../projections/desired/contract.ts';
+import type { ClassHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
@@ -21,7 +21,7 @@ import { textOfAddress } from '../../kernel/rt/cidr.ts';
  * How a packet's route is found: one map a class of routes (a pair of prefix lengths at one priority), one rule a map, in
  * order of evaluation. Every table of ours that classifies has these two chains.
  */
-export type ClassHead = Head & { readonly spared?: readonly Head[] };
+export type ClassHead = Head & { readonly spared?: readonly Head[] } & Pick<RouteClass, 'kept'>;
 
 /** The same text while the chains for these classes stay the same. */
 export const shapeOf = (classes: readonly ClassHead[]): string =>

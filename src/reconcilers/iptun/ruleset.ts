@@ -49,6 +49,7 @@ import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
 import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
+import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, TUNNELS } from './twins.ts';
 
 /**
@@ -58,6 +59,7 @@ import { compileTwins, keepTwinsApart, TUNNELS } from './twins.ts';
  *                An answer goes the way its connection came: into that tunnel, or directly. What a route or an arrival
  *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
  *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
+ *   transit      only on a hub (transit.ts).
  *   output       the same for what this host sends itself.
  *   postrouting  what came out of a tunnel leaves as this host's own; what goes into one keeps its source.
  *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
@@ -108,6 +110,8 @@ export function compileTunnelRuleset(
     tunnels.length > 1 && desired.tproxy.exits.length > 0
       ? compileTwins(tunnels, interfaces.length > 0 ? [] : classes, hasZones)
       : undefined;
+  const isHub = twins !== undefined && desired.firewall.services.length > 0;
+  if (isHub) sets.push(transitSet(tunnels));
   return {
     ...TUNNEL_TABLE,
     ...(owned ? { owned: true } : {}),
@@ -117,13 +121,14 @@ export function compileTunnelRuleset(
       { name: 'arrived', rules: [...(twins ? keepTwinsApart : []), ...arrivedRules] },
       ...(twins?.chains ?? []),
       ...renumberChains(interfaces.length > 0),
-      onwardChain,
-      outputChain(resting.length > 0),
+      onwardChain(isHub),
+      ...(isHub ? [transitChain(resting.length > 0)] : []),
+      outputChain(resting.length > 0, isHub),
       { name: 'translated', base: base('route', 'output', BEHIND_NAT), rules: [translated] },
       postroutingChain,
       ...clampChains(clamps),
       ...secondLook,
-      ...classifyChains(classes),
+      ...classifyChains(classes, undefined, keptRules),
     ],
   };
 }
@@ -217,19 +222,27 @@ const translated: NftRule = {
   expressions: [...matchIntoTunnel, ...isOriginal, ...matchCtStatus({ dnat: true }), ...unmark],
 };
 
-const onwardChain: NftChain = {
+const onwardChain = (isHub: boolean): NftChain => ({
   name: 'onward',
   base: base('filter', 'prerouting', BEHIND_FILTERS),
   rules: [
     {
       // The mark was for those firewalls alone: by it the packet would be led back itself.
       comment: 'out of a tunnel and on',
-      expressions: [...matchInputInterface(DEVICES), ...matchIntoTunnel, ...setMark(0), accept],
+      expressions: [
+        ...matchInputInterface(DEVICES),
+        ...matchIntoTunnel,
+        ...setMark(0),
+        ...(isHub ? [] : [accept]),
+      ],
     },
+    ...(isHub
+      ? [{ comment: 'through this hub', expressions: [...matchInputInterface(DEVICES), goTo(TRANSIT)] }]
+      : []),
     translated,
     { comment: 'the number of the tunnel', expressions: [...mayRenumber(MARK.tunnel), goTo('renumber')] },
   ],
-};
+});
 
 const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
   {
@@ -258,7 +271,7 @@ const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
   },
 ];
 
-const outputChain = (hasResting: boolean): NftChain => ({
+const outputChain = (hasResting: boolean, isHub: boolean): NftChain => ({
   name: 'output',
   base: base('route', 'output'),
   rules: [
@@ -270,7 +283,7 @@ const outputChain = (hasResting: boolean): NftChain => ({
     {
       // A wide route to the client's site may cover the server, and that site would send the quote back unencrypted.
       comment: 'errors to the server of what came out of a tunnel',
-      expressions: [...errorToAnswerer, ...cameByTunnel, accept],
+      expressions: [...errorToAnswerer, ...cameByTunnel, isHub ? goTo(TRANSIT) : accept],
     },
     ...staysOnLink,
     classify,
@@ -319,10 +332,6 @@ const postroutingChain: NftChain = {
   name: 'postrouting',
   base: base('nat', 'postrouting', NAT_SOURCE),
   rules: [
-    {
-      comment: 'out of a tunnel and on as this host',
-      expressions: [...matchInputInterface(DEVICES), masquerade()],
-    },
     // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
     ...(['ipv4', 'ipv6'] as const).map((family) => ({
       comment: `into a tunnel as who it is, ${family}`,
@@ -333,5 +342,9 @@ const postroutingChain: NftChain = {
         sourceNat(family),
       ],
     })),
+    {
+      comment: 'out of a tunnel and on as this host',
+      expressions: [...matchInputInterface(DEVICES), masquerade()],
+    },
   ],
 };

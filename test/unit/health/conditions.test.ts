@@ -316,6 +316,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
       transparent: true,
     },
   }),
+  'service-loop': service({ loop: { kind: 'hubs', destination: '10.0.0.9', agoMs: 5_000 } }),
   'resume-memory-exceeded': { retained: { bytes: 0, budget: 64e6, overflows: 1 } },
   'service-full': service({ full: { limit: 'one service', agoMs: 5_000 } }),
   'reconciler-failed': {

@@ -1,0 +1,92 @@
+/**
+ * The rules of a hub: a packet out of one tunnel that matches a route goes into that route's tunnel, with its client's address.
+ * src/desired-state/hub.ts has the same rules for TCP. Pure.
+ *
+ * The conntrack mark names the tunnel that the flow came from. A packet without conntrack is not carried on, because its answers
+ * would not find the way back.
+ */
+import { MARK } from '../../../projections/desired/contract.ts';
+import { addressesOf } from '../../../projections/desired/route-table.ts';
+import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  compare,
+  hostWord,
+  loadCt,
+  loadMeta,
+  lookupSet,
+  maskBytes,
+  maskRegister,
+  matchCtStatus,
+  setMark,
+  storeMeta,
+} from '../../kernel/nft/expressions.ts';
+import {
+  accept,
+  isReply,
+  markSent,
+  matchCtKind,
+  matchKind,
+  restingGoesDirectly,
+  sentByThisHost,
+  staysOnLink,
+} from '../firewall/packets.ts';
+import type { ClassHead } from '../firewall/select.ts';
+import { ADDRESSES, classify, describeClass, loadAddress, peekClass, type View } from '../firewall/select.ts';
+
+export const TRANSIT = 'transit';
+/** Each tunnel's mark twice. */
+const SAME = 'same_tunnel';
+
+const cameByTunnel = matchCtKind(MARK.tunnel);
+
+export const transitSet = (tunnels: readonly number[]): NftSet => ({
+  name: SAME,
+  keyTypes: ['mark', 'mark'],
+  elements: tunnels.map((mark) => ({ key: hostWord(mark).repeat(2) })),
+});
+
+/** For a packet out of a tunnel, and for this host's error about the answer to one. It accepts every packet. */
+export const transitChain = (hasResting: boolean): NftChain => ({
+  name: TRANSIT,
+  rules: [
+    {
+      comment: 'answers return to the first tunnel',
+      expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), accept],
+    },
+    { comment: 'answers to this site', expressions: [...isReply, accept] },
+    { comment: 'sent elsewhere by this host', expressions: [...matchCtStatus({ dnat: true }), accept] },
+    ...staysOnLink,
+    { ...classify, expressions: [...cameByTunnel, ...classify.expressions] },
+    {
+      // Two sites may have wide routes to each other.
+      comment: 'the route leads back',
+      expressions: [loadMeta('mark'), loadCt('mark', 1), lookupSet(SAME), ...setMark(0), accept],
+    },
+    ...(hasResting
+      ? [{ comment: 'the peer is out of reach: directly', expressions: restingGoesDirectly }]
+      : []),
+    {
+      comment: 'sent by this host',
+      expressions: [...sentByThisHost, ...matchKind(MARK.tunnel), ...markSent],
+    },
+    { comment: 'decided', expressions: [accept] },
+  ],
+});
+
+/** Ahead of a class: its routes that take no traffic from a tunnel. */
+export const keptRules = (one: ClassHead, view: View): readonly NftRule[] =>
+  (one.kept ?? []).map((cidr) => ({
+    comment: `covers this site, ${describeClass(one)}`,
+    expressions: [
+      ...cameByTunnel,
+      ...(cidr === null || one.dest_length === 0
+        ? []
+        : [
+            loadAddress(one.family, 'dest', view),
+            maskRegister(maskBytes(one.dest_length ?? 0, ADDRESSES[one.family].length)),
+            compare('==', addressesOf({ source_cidr: null, dest_cidr: cidr })),
+          ]),
+      ...peekClass(one, view),
+      accept,
+    ],
+  }));

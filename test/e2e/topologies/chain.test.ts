@@ -1,0 +1,140 @@
+/** Services that chain through a hub. The servers' view of their clients and a counter on the line are the witnesses. */
+import t from 'tap';
+import { createSites, within } from './site.ts';
+
+const PROTOCOLS = ['tcp', 'udp'] as const;
+const CONNECT = `
+import errno, socket, sys
+try: socket.create_connection((sys.argv[1], int(sys.argv[2])), 20); print('connected')
+except OSError as error: print(errno.errorcode.get(error.errno, 'timeout'))`;
+
+const DATAGRAM = `
+import socket, sys
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.settimeout(2)
+s.sendto(bytes(int(sys.argv[2])), (sys.argv[1], 7000))
+print(s.recv(100).decode())`;
+
+t.test('through a hub', { timeout: 300_000 }, async (t) => {
+  const s = await createSites(t, { east: 'public', west: 'public', hub: 'public' });
+  const { lab } = s;
+  const west = s.lanOf('west');
+  const connect = async (address: string, port: number) =>
+    (await lab.exec('client', ['python3', '-c', CONNECT, address, String(port)])).stdout.trim();
+  const datagram = async (address: string, size: number) =>
+    (
+      await lab.exec('client', ['python3', '-c', DATAGRAM, address, String(size)], { check: false })
+    ).stdout.trim();
+  const which = async (address: string) =>
+    (await s.arctic('east', 'which', address)).stdout.replaceAll(/\s+/g, ' ');
+  const seenFrom = (to: string, site: string) =>
+    Promise.all(
+      PROTOCOLS.map((protocol) =>
+        within(
+          `${protocol} to ${to} leaves at ${site}`,
+          async () =>
+            (await s.send('east', to, protocol)) ===
+            (site === to ? s.lanOf(to).gateway : lab.host(site).address.ipv4),
+        ),
+      ),
+    );
+  const addRoute = (site: string, path: string, dest_cidr: string) =>
+    s.call(site, 'POST', `${path}/routes`, { routes: [{ priority: 100, dest_cidr }] });
+
+  const first = await s.addService('east', 'hub', { on_failure: 'reject' }, ['west', 'hub']);
+  await seenFrom('west', 'hub');
+  let second = await s.addService('hub', 'west', { on_failure: 'reject', transport_type: 'kcp' });
+
+  await t.test('the second service carries the traffic on', async (t) => {
+    await seenFrom('west', 'west');
+    await lab.exec('core', [
+      'nft',
+      `table inet watch { chain across { type filter hook forward priority -10; ip daddr ${west.network} counter; ip saddr ${west.network} counter; }; }`,
+    ]);
+    await seenFrom('west', 'west');
+    await seenFrom('hub', 'hub');
+    t.equal(await connect(west.address, 7_001), 'ECONNREFUSED', "the client gets the server's own answer");
+    await within('fragments pass', async () => (await datagram(west.address, 3_000)) === west.gateway);
+    t.notMatch((await lab.exec('core', ['nft', 'list table inet watch'])).stdout, /packets [1-9]/);
+    t.match(
+      await which(west.address),
+      /service east-to-hub to hub\) Then at hub: decrypted, then encrypted over kcp.*\(service hub-to-west to west\)/,
+    );
+    t.notMatch(await which(s.lanOf('hub').address), /Then at/);
+  });
+
+  await t.test('a route of the hub sees the client', async (t) => {
+    const { routes } = await s.call('hub', 'GET', second);
+    const route = `${second}/routes/${routes[0].id}`;
+    await s.call('hub', 'PUT', second, { transport_type: 'tcp' });
+    await s.call('hub', 'PUT', route, { source_cidr: '192.0.2.0/24' });
+    await seenFrom('west', 'hub');
+    await s.call('hub', 'PUT', route, { source_cidr: s.lanOf('east').network });
+    await t.resolves(seenFrom('west', 'west'));
+  });
+
+  await t.test('a ring ends, and is named', async (t) => {
+    const third = await s.addService('west', 'east');
+    for (const [site, path] of [
+      ['east', first],
+      ['hub', second],
+      ['west', third],
+    ] as const)
+      await addRoute(site, path, '192.0.2.0/24');
+    await within('which names it', async () =>
+      /a loop \(east -> hub -> west -> east\)/.test(await which('192.0.2.1')),
+    );
+    await within('doctor names it', async () => {
+      t.equal(await connect('192.0.2.1', 80), 'ECONNREFUSED');
+      return /service-loop/.test((await s.arctic('east', 'doctor', '--json')).stdout);
+    });
+    await lab.exec('hub', [
+      'nft',
+      'table ip ring { chain across { type filter hook forward priority 0; ip daddr 192.0.2.1 counter; }; }',
+    ]);
+    await datagram('192.0.2.1', 10);
+    const rounds = /packets (\d+)/.exec((await lab.exec('hub', ['nft', 'list table ip ring'])).stdout)?.[1];
+    t.ok(Number(rounds) > 0 && Number(rounds) <= 64 / 3, `a datagram ends after ${rounds} rounds`);
+    await s.call('west', 'DELETE', third);
+  });
+
+  await t.test("the exit's own dial returns through a NAT", async (t) => {
+    const [east, hub] = ['east', 'hub'].map((site) => lab.host(site).address.ipv4);
+    await addRoute('east', first, '198.18.0.0/24');
+    await lab.exec('core', ['ip', 'route', 'add', '198.18.0.0/24', 'via', east ?? '']);
+    await lab.exec('core', [
+      'nft',
+      `table ip back { chain out { type nat hook postrouting priority 90; ip saddr ${hub} ip daddr 198.18.0.0/24 counter masquerade fully-random; }; }`,
+    ]);
+    const dials = async () =>
+      Number(/packets (\d+)/.exec((await lab.exec('core', ['nft', 'list table ip back'])).stdout)?.[1]);
+    await within('a dial returns', async () => (await connect('198.18.0.1', 80)) && (await dials()) > 0);
+    await within(
+      'all dials end',
+      async () => (await lab.exec('hub', ['ss', '-Htn', 'dst', '198.18.0.1'])).stdout === '',
+    );
+    t.ok((await dials()) < 20, `after ${await dials()} dials`);
+    t.match((await s.arctic('hub', 'doctor', '--json')).stdout, /own connection came back through the entry/);
+  });
+
+  await t.test("a wide route of the hub leaves other services' traffic alone", async (t) => {
+    await s.call('hub', 'DELETE', second);
+    second = await s.addService('hub', 'west', {}, ['east']);
+    await addRoute('hub', second, '10.91.0.0/16');
+    await s.carries('hub', 'west', 'udp');
+    await seenFrom('west', 'hub');
+    await seenFrom('hub', 'hub');
+    t.match(await which(west.address), /Then at hub: delivered there, NOT carried on/);
+    await addRoute('hub', second, west.network);
+    await t.resolves(seenFrom('west', 'west'), 'a narrower route carries it on');
+  });
+
+  await t.test('the hub follows on_failure when the far exit is down', async (t) => {
+    await lab.exec('west', [
+      'nft',
+      'table inet cut { chain in { type filter hook input priority 0; iifname wan0 drop; }; }',
+    ]);
+    await seenFrom('west', 'hub');
+    t.match(await which(west.address), /Then at hub: delivered there; .*NOT encrypted/);
+  });
+});
