@@ -15,8 +15,11 @@ export interface Member {
 export type Reply<T> = Member &
   ({ readonly answer: T; readonly error: null } | { readonly answer: null; readonly error: string });
 
-/** A TLS connection and one request over a satellite link take 2.4 s. */
+/** A TLS connection and one request over a satellite link take 2.4 s. Between two such sites, through their hub, they take 4.2 s. */
 const SILENT_MS = 4_000;
+const SILENT_THROUGH_MS = 8_000;
+/** Kept beside the members, which are part of the JSON output. */
+const indirect = new WeakSet<Member>();
 /** Bounds the connections of the forwarding agent. */
 const AT_ONCE = 64;
 
@@ -37,7 +40,8 @@ export async function askMembers<T>(
   async function replyOf(member: Member): Promise<Reply<T>> {
     try {
       const far = member.is_local ? client : client.member(member.peer_id);
-      if (!member.is_local) await far.get('/v1/cluster/identity', { open: true, timeoutMs: SILENT_MS });
+      const timeoutMs = indirect.has(member) ? SILENT_THROUGH_MS : SILENT_MS;
+      if (!member.is_local) await far.get('/v1/cluster/identity', { open: true, timeoutMs });
       return { ...member, answer: await ask(far, member), error: null };
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
@@ -61,11 +65,16 @@ export const membersAmong = (
     readonly name: string;
     readonly is_local: boolean;
     readonly state: string;
+    readonly reached_by?: string | null;
   }[],
 ): readonly Member[] =>
   peers
     .filter(({ state, is_local }) => is_local || (state !== 'left' && state !== 'removed'))
-    .map(({ id, name, is_local }) => ({ peer_id: id, name, is_local }))
+    .map(({ id, name, is_local, reached_by }) => {
+      const member = { peer_id: id, name, is_local };
+      if (reached_by === 'member') indirect.add(member);
+      return member;
+    })
     .sort((a, b) => Number(b.is_local) - Number(a.is_local));
 
 /** `lacking`: the part of the answer that only these members have. */

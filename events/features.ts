@@ -17,6 +17,7 @@ export const FEATURES = {
   natAddresses: { since: '1.6.0', title: 'addresses found behind NAT' },
   chains: { since: '1.6.0', title: 'services that chain through a hub' },
   resumption: { since: '1.6.0', title: 'connections that outlive their link' },
+  heldConnections: { since: '1.6.0', title: 'requests to peers that cannot be dialed' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -4,6 +4,7 @@ import type { Run } from '../command.ts';
 import { ago } from '../duration.ts';
 import { show, showTime, textOf } from '../fields.ts';
 import { type Column, fold } from '../output.ts';
+import { reachedColumn } from '../reached.ts';
 import { printable } from '../terminal.ts';
 import { paintState } from './peers.ts';
 
@@ -20,9 +21,13 @@ export const identity: Run = async (context) => {
   return EXIT.success;
 };
 
-const columns = (now: number): readonly Column<ItemOf<ClusterStatus['peers']>>[] => [
+const columns = (
+  rows: ClusterStatus['peers'],
+  now: number,
+): readonly Column<ItemOf<ClusterStatus['peers']>>[] => [
   { title: 'PEER', value: (row) => show(row, 'name'), shrinkTo: 8 },
   { title: 'STATE', value: (row) => show(row, 'state'), paint: paintState },
+  ...reachedColumn(rows),
   {
     title: 'LAST SEEN',
     value: (row) => (row.is_local ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
@@ -48,7 +53,7 @@ export const status: Run = async (context) => {
         ['Lock', answer.lock ? `held by ${show(answer.lock, 'holder')}` : 'none'],
       ]),
       '\n',
-      context.output.renderTable(peers, columns(context.clock.now())),
+      context.output.renderTable(peers, columns(peers, context.clock.now())),
       ...(conditions.length === 0
         ? []
         : [

@@ -12,6 +12,7 @@ import { rememberPeers } from '../known-peers.ts';
 import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
 import type { Column } from '../output.ts';
 import { lineText, withServices } from '../peer-line.ts';
+import { reachedColumn, reachedText } from '../reached.ts';
 import { peerId } from '../resolve.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
@@ -26,15 +27,17 @@ const columns = (rows: readonly Peer[], now: number): readonly Column<Peer>[] =>
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 6 },
   { title: 'ADDRESS', value: (row) => show(row, 'address'), shrinkTo: 14 },
   { title: 'STATE', value: (row) => show(row, 'state'), paint: paintState },
+  ...reachedColumn(rows),
   {
     title: 'LAST SEEN',
     value: (row) => (row.is_local ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
   },
 ];
 
-function fieldsOf(row: Peer): readonly (readonly [string, string])[] {
+function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [string, string])[] {
   const closed = portsReason(row.closed_ports ?? []);
   const at = row.dialed_at;
+  const reached = reachedText(row, thirds);
   return [
     ['ID', show(row, 'id')],
     ['Name', show(row, 'name')],
@@ -43,6 +46,7 @@ function fieldsOf(row: Peer): readonly (readonly [string, string])[] {
     ['Endpoints', show(row, 'endpoints')],
     ...(at ? [['Traffic', `${at.host}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const] : []),
     ['State', show(row, 'state')],
+    ...(reached === undefined ? [] : [['Reached', reached] as const]),
     ['Local', yesNo(row, 'is_local')],
     ['API Access', show(row, 'api_access')],
     ['Public Key', show(row, 'public_key')],
@@ -76,7 +80,11 @@ export const get: Run = async (context, input) => {
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
   const row = await withServices(client, await client.get(`/v1/peers/${encodeURIComponent(id)}`));
-  await context.output.either(row, () => context.output.renderFields(fieldsOf(row)) + lineText(row, context));
+  const thirds = row.reached_by === 'member' ? await client.list('/v1/peers', 'peers') : [];
+  await context.output.either(
+    row,
+    () => context.output.renderFields(fieldsOf(row, thirds)) + lineText(row, context),
+  );
   return EXIT.success;
 };
 

@@ -69,7 +69,7 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
 /** An older agent lacks these. */
-type Later = 'heard_by' | 'inside_address' | keyof DataPorts;
+type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts;
 export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | Later> | 'state'> &
   Partial<Pick<Peer, Later>>;
 
@@ -87,7 +87,7 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
         endpoints: row.endpoints,
         api_access: row.api_access,
         is_local: row.is_local,
-        unreachable: row.state === 'unreachable',
+        unreachable: row.state === 'unreachable' && !row.reached_by,
         mayBeAlive: row.heard_by === null || (row.heard_by?.length ?? 0) > 0,
       }),
     );

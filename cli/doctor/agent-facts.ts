@@ -63,9 +63,11 @@ export async function askAgent(
   const remote = status.peers.filter(
     (row) => !row.is_local && !['left', 'removed', 'set_aside'].includes(show(row, 'membership')),
   );
-  const tried = await tryPeers(
+  // The agent has found that these cannot be dialed, and another host may have their private address.
+  const dialed = remote.filter(({ reached_by }) => reached_by !== 'held' && reached_by !== 'member');
+  const outcomes = await tryPeers(
     context,
-    remote.map((row) => {
+    dialed.map((row) => {
       // Traffic goes to the address; the endpoints may be older.
       const { dialed_at: at, inside_address: inside } = row;
       const address = inside && splitAddress(inside).host === at?.host ? inside : show(row, 'address');
@@ -74,6 +76,7 @@ export async function askAgent(
     }),
     ports,
   );
+  const tried = remote.map((row) => outcomes[dialed.indexOf(row)]);
   const lock = status.lock;
   // A tunnel's port is open only while there is a tunnel: without a service that carries something between the two, a refusal means nothing.
   const served = new Set(
@@ -98,6 +101,7 @@ export async function askAgent(
       closedPorts: row.closed_ports ?? [],
       lag: row.lag,
       heardBy: row.heard_by ?? null,
+      reachedBy: row.reached_by ?? null,
       clockSkewMs:
         tried[at]?.clockSkewMs ?? (typeof row.clock_skew_ms === 'number' ? row.clock_skew_ms : null),
       ...(typeof row.changes_held_until === 'string' ? { changesHeldUntil: row.changes_held_until } : {}),

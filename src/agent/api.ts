@@ -1,10 +1,12 @@
 /** Wires the REST API to the parts that it reports on. */
 
+import type { Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { Server as TlsServer } from 'node:tls';
-import { Agent as HttpAgent } from 'undici';
+import { Agent as HttpAgent, Pool } from 'undici';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
+import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
 import { hostFacts } from '../health/host.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
@@ -18,6 +20,9 @@ import type { Engines } from './engines.ts';
 import { createLogLevel } from './logging.ts';
 import type { Peering } from './peering.ts';
 
+/** Keeps a connection for the requests of one command, and for the polls of `compose apply`. */
+const HELD_IDLE_MS = 2_000;
+
 export function wireApi(
   core: Core,
   { gossip, advertise, announceCertificate, sockets }: Peering,
@@ -27,15 +32,23 @@ export function wireApi(
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
+  const { held } = gossip;
+  // A forwarded request holds an operator's token.
+  const connect = createMarkedConnector({
+    ...sockets,
+    knows: (fingerprint) =>
+      views.peers
+        .list()
+        .some((peer) => isMember(peer) && gossip.observed(peer.id).certificate === fingerprint),
+  });
   const dispatcher = new HttpAgent({
-    // A forwarded request holds an operator's token.
-    connect: createMarkedConnector({
-      ...sockets,
-      knows: (fingerprint) =>
-        views.peers
-          .list()
-          .some((peer) => isMember(peer) && gossip.observed(peer.id).certificate === fingerprint),
-    }),
+    connect: held?.connector(connect) ?? connect,
+    // A request on a connection that has lost its NAT mapping hangs. Only a new held connection is known to be alive.
+    factory: (origin, options) =>
+      new Pool(origin, {
+        ...options,
+        ...(isHeldEndpoint(String(origin)) && { keepAliveMaxTimeout: HELD_IDLE_MS }),
+      }),
     headersTimeout: 30_000,
   });
   // The API has ended by then, so nobody waits for the answers, which a peer that hangs would owe for a minute.
@@ -43,7 +56,15 @@ export function wireApi(
   const logLevel = createLogLevel(logger, settings.logLevel, clock);
   const tls = settings.tls && { ...settings.tls };
   const lineTester = createLineTester(
-    { addon: sockets.addon, ownMark: sockets.mark, clock, random, keys: gossip.keys, engine },
+    {
+      addon: sockets.addon,
+      ownMark: sockets.mark,
+      clock,
+      random,
+      keys: gossip.keys,
+      engine,
+      takeHeld: held?.take,
+    },
     logger,
   );
   const api = createApi(
@@ -71,6 +92,7 @@ export function wireApi(
       trustRoots,
       advertise,
       peerSide: gossip,
+      isHeld: (socket) => held?.isServed(socket) === true,
       reconcilers,
       serviceState,
       networks,
@@ -89,7 +111,12 @@ export function wireApi(
     },
   );
   const { server } = api.app;
-  server.on('connect', lineTester.onConnect);
+  server.on('connect', (request, socket: Socket, head) =>
+    request.url === held?.target
+      ? held?.onConnect(request, socket, head)
+      : lineTester.onConnect(request, socket),
+  );
+  held?.serveWith((socket) => server.emit('connection', socket));
   if (tls !== undefined && server instanceof TlsServer)
     undo.add(
       'certificate',

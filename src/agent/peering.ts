@@ -14,8 +14,7 @@ import { createGossip } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
-import { createHttpTransport } from '../gossip/transport.ts';
-import { createMarkedConnector } from '../kernel/marked-connector.ts';
+import { createMarkedConnector, dialMarked } from '../kernel/marked-connector.ts';
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { createLocation, type Location } from './location.ts';
@@ -93,7 +92,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
         peerId: identity.peerId,
         report,
       }),
-      transport: createHttpTransport({ connect: createMarkedConnector(sockets) }),
+      sockets: { connect: createMarkedConnector(sockets), dial: (target) => dialMarked(sockets, target) },
       ...(protocols === undefined ? {} : { protocols }),
       dataPlane: createDataPlaneTries(
         { tproxy_port: settings.tproxyPort, tunnel_port: settings.tunnelPort },

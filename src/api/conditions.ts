@@ -147,6 +147,7 @@ export function factsOf(context: ApiContext): Facts {
           unwritable: unwritable === true,
           stalled: stalled ?? null,
           heardBy: status.heard_by,
+          reachedBy: status.reached_by,
         };
       }),
     services: views.services.list().map((service) => {

@@ -22,7 +22,7 @@ interface Connection {
 
 /** The same for a TCP socket and the TLS socket on top of it. */
 const keyOf = (socket: Socket): string =>
-  `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;
+  `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress} ${socket.localPort}`;
 const networkBehind = (socket: Socket): string => networkOf(socket.remoteAddress ?? 'unknown');
 
 function longestIdle(held: ReadonlyMap<string, Connection>): readonly [string, Connection] | undefined {

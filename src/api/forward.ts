@@ -1,8 +1,9 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Dispatcher, errors, request as send } from 'undici';
-import { schemeOf } from '../../events/endpoint.ts';
+import { authorityOf, schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { PeerView } from '../../projections/views.ts';
+import type { Way } from '../gossip/contract.ts';
 import { networkOf } from '../identity/network.ts';
 import type { ApiContext } from './context.ts';
 import type { Holding } from './held-bytes.ts';
@@ -28,6 +29,10 @@ const NOT_FORWARDED = new Set([
   ...PROXY_HEADERS,
 ]);
 const ANSWER_TIMEOUT_MS = 60_000;
+const WAY_TEXT: Partial<Record<Way['by'], string>> = {
+  held: 'over the connection that it holds',
+  member: 'through another member',
+};
 
 /** Sends the request on to a member, as the caller, and streams its answer back. */
 export async function forwardTo(
@@ -61,7 +66,20 @@ async function answerOf(
 ): Promise<Dispatcher.ResponseData> {
   const { request } = reply;
   const signal = clientGone(reply);
+  const way = await context.peerSide.findWay(peer.id);
+  const endpoints = endpointsOf(peer, way);
+  const unreachable = (reason: string, cause?: unknown) =>
+    new ArcticError(
+      'UNAVAILABLE',
+      `peer ${peer.id} (${peer.name}) could not be reached ${WAY_TEXT[way.by] ?? `at ${endpoints.join(', ')}`}: ${reason}.`,
+      [],
+      { cause },
+    );
+  // Another host may have the peer's private address, and must not get the caller's token.
+  if (way.by === 'none')
+    throw unreachable(way.fault === 'invalid signature' ? 'its address leads to another agent' : way.fault);
   const headers = endToEnd(request.headers);
+  if (way.by === 'held' || way.by === 'member') headers['host'] = peer.address;
   headers['x-request-id'] = request.id;
   headers[HOP_HEADER] = writeHop(context.identity, {
     to: peer.id,
@@ -71,8 +89,6 @@ async function answerOf(
     url: request.url,
     requestId: request.id,
   });
-  // The address may have been changed since the endpoints were given.
-  const endpoints = [...new Set([...peer.endpoints, `${schemeOf(peer.endpoints)}://${peer.address}`])];
   let failure: unknown;
   for (const endpoint of endpoints) {
     try {
@@ -95,12 +111,19 @@ async function answerOf(
       break;
     }
   }
-  throw new ArcticError(
-    'UNAVAILABLE',
-    `peer ${peer.id} (${peer.name}) could not be reached at ${endpoints.join(', ')}: ${reasonOf(failure)}.`,
-    [],
-    { cause: failure },
-  );
+  throw unreachable(reasonOf(failure), failure);
+}
+
+function endpointsOf(peer: PeerView, way: Way): readonly string[] {
+  if (way.by === 'held' || way.by === 'member') return way.endpoints;
+  const scheme = schemeOf(peer.endpoints);
+  // The address may have been changed since the endpoints were given.
+  const recorded = [...new Set([...peer.endpoints, `${scheme}://${peer.address}`])];
+  if (way.by !== 'direct') return recorded;
+  // Gossip tries both schemes, but a token needs the recorded one.
+  const authority = authorityOf(way.endpoint);
+  const proven = recorded.filter((endpoint) => authorityOf(endpoint) === authority);
+  return proven.length > 0 ? proven : [`${scheme}://${authority}`];
 }
 
 /** The whole of it, because a request that finds no peer at one endpoint is sent to the next. */

@@ -45,6 +45,8 @@ export function createGatekeeper(context: ApiContext) {
           );
     request.caller = anonymous(address);
     if (access.scope === 'peer') return undefined;
+    if (hop === undefined && context.isHeld?.(request.socket))
+      throw new ArcticError('FORBIDDEN', 'a connection between members takes only forwarded requests.');
 
     const target = otherMember(request);
     const recovery = single(request, 'x-arctic-recovery');

@@ -107,6 +107,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
       const test = await lineTester.begin({
         serviceId: service.id,
         exit: { id: exit.id, name: exit.name, endpoints },
+        held: peerSide.observed(exit.id).reached_by === 'held',
         bounds,
         limitMbps: service.bandwidth_limit_mbps,
         relayFault: () => relayFault(service, exit),

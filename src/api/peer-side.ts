@@ -28,6 +28,7 @@ export function peerSideEndpoints(app: App, context: ApiContext): void {
           ),
           body: request.body instanceof Uint8Array ? request.body : new Uint8Array(),
           remoteAddress: request.caller.address,
+          held: context.isHeld?.(request.socket) === true,
         });
         return reply.code(answer.status).headers(answer.headers).send(Buffer.from(answer.body));
       },

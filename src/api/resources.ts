@@ -48,6 +48,8 @@ export function peerResource(context: ApiContext, peer: PeerView) {
         ? observed.certificate
         : null,
     heard_by: isLocal ? [peer.id] : (observed.heard_by ?? null),
+    reached_by: observed.reached_by ?? null,
+    reached_through: observed.reached_by === 'member' ? (observed.through ?? []) : [],
   };
 }
 

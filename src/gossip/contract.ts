@@ -34,6 +34,8 @@ export interface Gossip {
   clones(): CloneReport;
   /** What this host observes of a peer. */
   observed(peer: PeerId): PeerObservation;
+  /** The way for a request to the peer's API. Tries the peer for a few seconds if none is known. */
+  findWay(peer: PeerId): Promise<Way>;
   /** What of a message to this path, beginning with these bytes, is worth reading: the rest need not enter memory. */
   allowance(path: string, head: Uint8Array): MessageAllowance;
   /** Answers a peer's HTTP request (`/v1/peer/*`). Never throws for bad input: gives a status and a body. */
@@ -57,6 +59,15 @@ export interface CloneReport {
   readonly clone: string | undefined;
 }
 
+export type Way =
+  /** The peer has proved its identity at this endpoint. */
+  | { readonly by: 'direct'; readonly endpoint: string }
+  /** These URLs need the connector of held/connections.ts. */
+  | { readonly by: 'held' | 'member'; readonly endpoints: readonly string[] }
+  /** The peer is older than 1.6.0, or gossip does not run: only the recorded endpoints are known. */
+  | { readonly by: 'address' }
+  | { readonly by: 'none'; readonly fault: string };
+
 export interface PeerObservation {
   readonly state: 'pending' | 'active' | 'unreachable';
   readonly last_seen_at: string | null;
@@ -76,6 +87,10 @@ export interface PeerObservation {
   /** This host if it hears the peer, else the members that do. Null or absent: unknown. */
   readonly heard_by?: readonly PeerId[] | null;
   readonly stalled?: Stall;
+  /** How requests reach the peer's API. Null or absent: they do not. */
+  readonly reached_by?: 'direct' | 'held' | 'member' | null;
+  /** The members that pass them on. */
+  readonly through?: readonly PeerId[];
   /** Where this host's carriers and tunnel dial the peer. */
   readonly dialed_at?: DataEndpoint | undefined;
 }
@@ -115,6 +130,8 @@ export interface PeerRequest {
   readonly headers: Readonly<Record<string, string | undefined>>;
   readonly body: Uint8Array;
   readonly remoteAddress: string;
+  /** It came over a held connection, so `remoteAddress` is not the source of a dial. */
+  readonly held?: boolean;
 }
 
 export interface PeerResponse {

@@ -1,3 +1,4 @@
+import type { buildConnector } from 'undici';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -13,11 +14,13 @@ import type { Identity } from '../identity/contract.ts';
 import { verifyRaw } from '../identity/handshake-keys.ts';
 import { createAdmission } from './admission.ts';
 import { allowanceOf } from './allowance.ts';
-import type { DataPlane, DataPort, Gossip, Sighting } from './contract.ts';
+import type { DataPlane, DataPort, Gossip, Sighting, Way } from './contract.ts';
+import { createHeldConnections, type Dial } from './held/connections.ts';
+import type { HeldConnections } from './held/contract.ts';
 import { inventoryDigest, newItems } from './inventory.ts';
 import type { GossipLog, HistoryMark, JoinCommand, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
-import { createMachine } from './machine/machine.ts';
+import { createMachine, type Machine } from './machine/machine.ts';
 import type { Sessions } from './sessions.ts';
 import { createHttpTransport, type HttpTransport } from './transport.ts';
 
@@ -57,6 +60,8 @@ export interface GossipDeps {
   readonly mark?: HistoryMark;
   /** Protocol versions spoken; those of this release unless a test stands for another one. */
   readonly protocols?: readonly number[];
+  /** Opens this host's own connections. Without it the system's are used, and no connection is held. */
+  readonly sockets?: { readonly dial: Dial; readonly connect: buildConnector.connector };
   /** Another way to the peers than HTTP, in tests. */
   readonly transport?: HttpTransport;
 }
@@ -65,6 +70,8 @@ export interface GossipDeps {
 export interface GossipService extends Gossip {
   /** Session keys for the TCP engine. */
   readonly keys: Pick<Sessions, 'current' | 'byId' | 'onCurrent' | 'onRetired'>;
+  /** Undefined without `sockets`. */
+  readonly held: HeldConnections | undefined;
   /** Tunnel keys of the newest session with a peer for an epoch; undefined before a handshake. */
   tunnelKeys(peer: PeerId, epoch: number): TunnelKeys | undefined;
   /** Whether another agent with this peer's key answers at its recorded address. If so, gossip stops for good. */
@@ -97,12 +104,28 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const { random, identity, views } = deps;
   const { writes } = deps.log;
   const clock = clockBetweenWrites(deps.clock, writes);
-  const transport = deps.transport ?? createHttpTransport();
+  const heartbeat = options.heartbeatSeconds * 1_000;
+  const { sockets } = deps;
+  const held =
+    sockets &&
+    createHeldConnections(
+      { heartbeat },
+      {
+        clock: deps.clock,
+        views,
+        localPeer: identity.peerId,
+        dial: sockets.dial,
+        machine: () => machine,
+        onHeld: (peer) => writes.whenFree(() => machine.ways.held(peer)),
+      },
+    );
+  const transport =
+    deps.transport ?? createHttpTransport(sockets && held && { connect: held.connector(sockets.connect) });
   const ids = createIds({ clock, random });
   const pathListeners = new Set<() => void>();
-  const machine = createMachine(
+  const machine: Machine = createMachine(
     {
-      heartbeat: options.heartbeatSeconds * 1_000,
+      heartbeat,
       rests: options.rests === true,
       ...(options.handshakeTimeoutMs === undefined ? {} : { handshakeTimeout: options.handshakeTimeoutMs }),
       dataPorts: options.dataPorts ?? [],
@@ -117,6 +140,14 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       transport: {
         post: (post, done) => transport.post(post, (outcome) => writes.whenFree(() => done(outcome))),
       },
+      ...(held && {
+        held: {
+          generationOf: held.generationOf,
+          drop: held.drop,
+          park: (peer, endpoint, generation, ended) =>
+            held.park(peer, endpoint, generation, (how) => writes.whenFree(() => ended(how))),
+        },
+      }),
       write: (job) => void writes.run(job),
       profile: deps.profile,
       verifyLicense: deps.verifyLicense,
@@ -183,6 +214,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       writes.finishCurrent();
       // The engine stops later, and needs its links to drain and to hand over.
       machine.stop({ keepsSessions: true });
+      held?.close();
       await transport.close();
     },
     addPeer: (address, name, context, invitation, approved) =>
@@ -218,6 +250,8 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     reconnect: () => transport.reconnect(),
     resume: machine.resume,
     observed: (peer) => machine.observed(peer),
+    held,
+    findWay: (peer) => new Promise<Way>((resolve) => writes.whenFree(() => machine.findWay(peer, resolve))),
     allowance: (path, head) => allowanceOf(machine.sessions, path, head),
     handle: (request) => writes.run(machine.handling(request)),
     // After what was just appended has left: a peer that takes its leave says so in its last push.

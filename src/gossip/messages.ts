@@ -111,10 +111,19 @@ const State = Type.Object({
   projection: Type.Union([Hash, Type.Null()]),
   /** The sender could not store the last events that it received. */
   unwritable: Type.Optional(Type.Boolean()),
-  /** Peers that the sender cannot reach. */
+  /** The sender cannot dial the receiver, and asks it to hold connections. */
+  hold: Type.Optional(Type.Boolean()),
+  /** Peers that the sender cannot reach, not even through a member. Even an empty list asks for `passes`. */
   misses: Type.Optional(Type.Array(PeerIdField, { maxItems: 1_000 })),
   /** For the peers that the receiver misses: whether the sender hears them. */
   hears: Type.Optional(Type.Array(Type.Tuple([PeerIdField, Type.Boolean()]), { maxItems: 1_000 })),
+  /** The sender passes connections on to every member `except` these. All but those `behind` hold the sender's history. */
+  passes: Type.Optional(
+    Type.Object({
+      except: Type.Array(PeerIdField, { maxItems: 1_000 }),
+      behind: Type.Optional(Type.Array(PeerIdField, { maxItems: 1_000 })),
+    }),
+  ),
 });
 export type State = Static<typeof State>;
 
@@ -182,6 +191,9 @@ export const Request = Type.Union([
     host: Type.Union([Type.String({ maxLength: 45 }), Type.Null()]),
   }),
   Type.Object({ kind: Type.Literal('bye') }),
+  /** These two travel in a CONNECT request (held/connections.ts). */
+  Type.Object({ kind: Type.Literal('park'), generation: Type.String({ pattern: '^[0-9a-f]{16}$' }) }),
+  Type.Object({ kind: Type.Literal('splice'), target: PeerIdField }),
 ]);
 export type Request = Static<typeof Request>;
 
@@ -208,6 +220,12 @@ export const Reply = Type.Union([
     kind: Type.Literal('reached'),
     closed: Type.Union([DataPorts, Type.Null()]),
     heard: Type.Boolean(),
+  }),
+  /** Answers `park` and `splice`. The certificate is that of the splice's target. */
+  Type.Object({
+    kind: Type.Literal('granted'),
+    certificate: Type.Optional(Fingerprint),
+    refused: Type.Optional(Type.Union([Type.Literal('no_way'), Type.Literal('busy')])),
   }),
   /** `silent`: the peer that was asked to probe another has no answer of that one either. */
   Type.Object({ kind: Type.Literal('ok'), silent: Type.Optional(Type.Boolean()) }),

@@ -152,6 +152,24 @@ export const HURRY_EVERY = 1_000;
 /** Such pings under way at once. With the regular one they fill the transport's four connections to an endpoint. */
 export const HURRIED_PINGS = 3;
 
+/** A peer's word that it cannot dial this host counts after so long without a request from it, ms: its first dial may be under way. */
+export const HOLD_AFTER = 1_000;
+/** Spare connections that a host keeps with such a peer. A used one is replaced within two round trips. */
+export const SPARES = 2;
+/** Idle time before a TCP keep-alive on a held connection, ms: below the 30 s of the shortest NAT timeouts. 0.5 MB a day each. */
+export const spareKeepAlive = (heartbeat: number): number => 4 * heartbeat;
+/** How long a request waits for a spare, ms: one dead spare, and its replacement. */
+export const TAKE_LIMIT = 2 * HANDSHAKE_TIMEOUT;
+/** Held and spliced connections of one peer: `status --all` opens one to each member, 64 at a time. */
+export const MOST_HELD = 256;
+/** Between two dials of a peer that holds connections, ms. Its return to an open line shows earlier, by a new generation of spares. */
+export const redialPause = (heartbeat: number, failures: number): number =>
+  retryUnreachable(heartbeat) * 2 ** Math.min(failures, 3);
+/** How long a forwarded request waits for a way to its peer, ms: one dial. */
+export const WAY_SEARCH = HANDSHAKE_TIMEOUT + 500;
+/** How long a lost way, or a member's word for one, still counts, ms: an agent's restart, and the heartbeats that report it. */
+export const wayLifetime = (heartbeat: number): number => 3 * heartbeat + HANDSHAKE_TIMEOUT;
+
 /** A peer that does not know us yet will learn of us by gossip; until then we ask again this often, ms. */
 export const retryUnknown = (heartbeat: number): number => Math.max(200, heartbeat / 5);
 

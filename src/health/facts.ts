@@ -268,6 +268,8 @@ export interface PeerFacts {
   readonly version?: string | null;
   /** A service from this host has it as an exit, and reaches none. Only doctor tells. */
   readonly isMissed?: boolean;
+  /** How requests reach its API. Null or absent: not at all, or unknown. */
+  readonly reachedBy?: 'direct' | 'held' | 'member' | null;
   /** What this host found when it tried by itself. */
   readonly tried?: {
     /** Undefined when it answers; else why not. */

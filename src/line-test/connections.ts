@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import { PATIENCE_MS, type Way } from '../../events/line-test.ts';
 import { dialMarked } from '../kernel/marked-connector.ts';
+import { descriptorOf } from '../native/acknowledged-bytes.ts';
 import { type Channel, createChannel, timedOut } from './channel.ts';
 import type { LineTestOrder } from './contract.ts';
 import { type Host, socketOf } from './host.ts';
@@ -62,10 +63,16 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
 
   async function dialApi(prepare: (fd: number) => void, own: (socket: Socket) => Channel): Promise<Channel> {
     const options = { addon, mark: host.ownMark, timeoutMs: DIAL_MS, prepare };
+    const open = async (endpoint: string): Promise<Socket> => {
+      if (!order.held || host.takeHeld === undefined) return dialMarked(options, new URL(endpoint));
+      const socket = await host.takeHeld(exit.id);
+      prepare(descriptorOf(socket));
+      return socket;
+    };
     let first: unknown;
     for (const endpoint of endpoints) {
       try {
-        const channel = own(await dialMarked(options, new URL(endpoint)));
+        const channel = own(await open(endpoint));
         const session = keys.current(exit.id);
         if (session === undefined)
           throw new Fault(`${exit.name} has not completed a handshake with the entry`);
@@ -74,7 +81,7 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
         return channel;
       } catch (error) {
         first ??= error;
-        if (closed) break;
+        if (closed || order.held) break;
       }
     }
     throw first;
@@ -133,6 +140,8 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
       }),
     explain(way, error) {
       if (error instanceof Fault) return error.message;
+      if (way === 'ordinary' && order.held)
+        return `the connection that ${exit.name} holds: ${causeOf(error)}`;
       if (way === 'ordinary') return `the API port of ${exit.name} (${endpoints[0]}): ${causeOf(error)}`;
       const port = engine.configured().peers.find(({ peerId }) => peerId === exit.id)?.port;
       return order.relayFault() ?? `the relay's link to port ${port} of ${exit.name}: ${causeOf(error)}`;

@@ -4,6 +4,8 @@ import type { Bounds, Direction, LineFigures, Way } from '../../events/line-test
 export interface LineTestOrder {
   readonly serviceId: string;
   readonly exit: { readonly id: PeerId; readonly name: string; readonly endpoints: readonly string[] };
+  /** The exit cannot be dialed, so the ordinary connections are those that it holds. */
+  readonly held?: boolean;
   readonly bounds: Bounds;
   /** The service's; 0 is unlimited. */
   readonly limitMbps: number;

@@ -1,5 +1,6 @@
 /** The parts of the agent that both ends of a line test use. */
 import { Socket } from 'node:net';
+import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { CarrierKeys, TproxyEngine } from '../engines/tproxy/contract.ts';
 import { descriptorOf } from '../native/acknowledged-bytes.ts';
@@ -14,6 +15,8 @@ export interface Host {
   readonly random: Random;
   readonly keys: Pick<CarrierKeys, 'current' | 'byId'>;
   readonly engine: Pick<TproxyEngine, 'openTestFlow' | 'onTestFlow' | 'configured' | 'carriage' | 'stats'>;
+  /** A connection to the API of a peer that holds connections to this host. */
+  readonly takeHeld?: ((peer: PeerId) => Promise<Socket>) | undefined;
   /** SO_MARK of the agent's own connections, which no service captures. */
   readonly ownMark: number;
 }

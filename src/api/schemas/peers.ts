@@ -75,6 +75,12 @@ export const Peer = Type.Object(
       description:
         'The queried agent if it hears the peer, else the members that do. Null: some member has not answered.',
     }),
+    reached_by: Nullable(Type.Union([Type.Literal('direct'), Type.Literal('held'), Type.Literal('member')]), {
+      description:
+        'How the queried agent reaches its API: by a dial, over a connection that the peer holds, or through a member. ' +
+        'Null: not at all, or it is the queried agent.',
+    }),
+    reached_through: Type.Array(PeerIdField, { description: 'The members that pass requests on to it.' }),
   },
   strict,
 );

@@ -7,7 +7,12 @@ import type { MachineDeps } from './core.ts';
 
 export type { CallResult, Channel, Opened };
 
-export function createChannel(deps: MachineDeps, sessions: Sessions): Channel {
+/** A message that is sealed for one `path` opens under no other. */
+export function createChannel(
+  deps: Pick<MachineDeps, 'clock' | 'transport'>,
+  sessions: Sessions,
+  path = GOSSIP_PATH,
+): Channel {
   const other = (session: Session) => (session.side === 'initiator' ? 'responder' : 'initiator');
 
   const sealNext = (
@@ -34,7 +39,7 @@ export function createChannel(deps: MachineDeps, sessions: Sessions): Channel {
       if (session === undefined || endpoints.length === 0) return done({ ok: false, fault: 'no_session' });
       let sealed: ReturnType<typeof sealNext>;
       try {
-        sealed = sealNext(session, 'request', 'POST', GOSSIP_PATH, 0, request);
+        sealed = sealNext(session, 'request', 'POST', path, 0, request);
       } catch (error) {
         if (!(error instanceof RangeError)) throw error;
         return done({ ok: false, fault: 'too_large', session });
@@ -43,7 +48,7 @@ export function createChannel(deps: MachineDeps, sessions: Sessions): Channel {
       const sentAt = deps.clock.now();
       const startedAt = deps.clock.monotonic();
       deps.transport.post(
-        { endpoints, path: GOSSIP_PATH, contentType: 'application/octet-stream', body, timeoutMs },
+        { endpoints, path, contentType: 'application/octet-stream', body, timeoutMs },
         (outcome) => {
           if (outcome.kind === 'fault') return done({ ok: false, fault: outcome.fault, session });
           if (outcome.status === 401) return done({ ok: false, fault: 'no_session', session });
@@ -53,7 +58,7 @@ export function createChannel(deps: MachineDeps, sessions: Sessions): Channel {
           const opened = open(
             session.keys.gossip[other(session)],
             header,
-            { role: 'answer', method: 'POST', path: GOSSIP_PATH, inReplyTo: counter },
+            { role: 'answer', method: 'POST', path, inReplyTo: counter },
             outcome.body,
           );
           const reply = opened === undefined ? undefined : readReply(opened.value);

@@ -11,6 +11,7 @@ import type { Identity, Verify } from '../../identity/contract.ts';
 import type { Ephemeral, PairKeys } from '../../identity/key-schedule.ts';
 import type { DataPlane } from '../contract.ts';
 import type { TransportFault } from '../failures.ts';
+import type { HeldSockets } from '../held/contract.ts';
 import type { Sessions } from '../sessions.ts';
 import type { Channel } from './channel-contract.ts';
 
@@ -26,6 +27,8 @@ export interface MachineDeps {
   readonly log: GossipLog;
   readonly views: Views;
   readonly transport: Transport;
+  /** Connections that peers hold for each other; without them every request needs a dial. */
+  readonly held?: HeldSockets;
   /** Runs a job that stores events; by default at once. No timer, answer or request may reach the machine during a job. */
   readonly write?: (job: Work) => void;
   /** How far this host has signed, kept beside the log; without it a restored copy of the log is only noticed by its peers. */

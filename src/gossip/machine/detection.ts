@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
-import { type TransportFault, transportFailure } from '../failures.ts';
+import type { TransportFault } from '../failures.ts';
 import type { Request } from '../messages.ts';
 import {
   INDIRECT_PROBES,
@@ -14,6 +14,7 @@ import {
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { type Link, sample } from './links.ts';
+import { faultText } from './ways.ts';
 
 export interface DetectionDeps {
   readonly machine: Pick<MachineDeps, 'clock' | 'random'>;
@@ -21,6 +22,8 @@ export interface DetectionDeps {
   /** Requests can be sent to it. */
   readonly connected: (link: Link) => boolean;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
+  /** A way through a third member is known, and is enough. */
+  readonly isIndirect: (link: Link) => boolean;
   readonly giveUp: (link: Link, reason: string) => void;
 }
 
@@ -80,11 +83,10 @@ export function createDetection(
       const now = clock.monotonic();
       // Whatever was under way while this host stood still says nothing about the peer.
       if (now < slowUntil || now < link.excusedUntil) return;
+      // The silence of a star's other spokes says nothing about this host.
+      if (link.state === 'unreachable' && !link.lost) return;
       health = Math.min(MAX_HEALTH_SCORE, health + 1);
-      const reason =
-        fault === 'invalid'
-          ? 'its answers do not verify'
-          : transportFailure(fault).text.replace('handshake failed: ', '');
+      const reason = faultText(fault);
       // What it was given up for stays the reason; the pings that go on only notice its return.
       if (link.state === 'unreachable') return;
       if (link.suspectSince === undefined) {
@@ -98,7 +100,7 @@ export function createDetection(
         return;
       }
       const vouched = link.vouchedAt !== undefined && now - link.vouchedAt < vouchLifetime(heartbeat);
-      if (vouched) {
+      if (vouched && !deps.isIndirect(link)) {
         link.reason = `answers other members but not this host: ${reason}`;
         probeIndirectly(link);
       } else {

@@ -31,7 +31,7 @@ export interface ExchangeDeps extends TransferDeps {
   readonly write: (job: Work) => void;
   readonly pushAllLimit: number;
   readonly heartbeat: number;
-  readonly hearsay: Pick<Hearsay, 'stateFor'>;
+  readonly hearsay: Pick<Hearsay, 'stateFor' | 'told'>;
   readonly rest: Pick<Rest, 'proposes' | 'pinged' | 'ponged'>;
   /** How long a member must hold on to events of a removed peer before they are taken in, ms. */
   readonly beyondPatience: number;
@@ -92,6 +92,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   const noteState = (link: Link, remote: State): void => {
     const now = deps.machine.clock.monotonic();
     link.remote = remote;
+    deps.hearsay.told(link, remote);
     link.differsSince = remote.digest === history.digest() ? undefined : (link.differsSince ?? now);
     // Most differences end within a heartbeat, and need no search through every origin.
     link.gap =
@@ -389,8 +390,9 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       });
       const large = all.length > deps.pushAllLimit;
       // In a small cluster the origin tells everybody itself; its pushes need no echo.
-      // A move is the exception: two hosts that move at once know only each other's old address.
-      const echoes = large || config.some(({ type }) => type === 'peer.moved');
+      // The exceptions: a spoke of a star, and a move, for two hosts that move at once know only each other's old address.
+      const echoes =
+        large || source?.remote?.misses !== undefined || config.some(({ type }) => type === 'peer.moved');
       if (source?.peer === first.origin && receivingBy === 'push' && !echoes) return;
       // A removed peer is told so, in the last message it gets; and who leaves has no partners any more, but tells them that.
       const gone = config.flatMap((event) => {

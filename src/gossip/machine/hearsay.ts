@@ -1,27 +1,47 @@
 import type { PeerId } from '../../../events/brand.ts';
+import { namedExits } from '../../../projections/desired/relevant.ts';
+import { FAILURES } from '../failures.ts';
 import type { State } from '../messages.ts';
-import { contactLifetime, MOST_MISSED } from '../parameters.ts';
+import { contactLifetime, INDIRECT_PROBES, MOST_MISSED, wayLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
-import type { Link } from './links.ts';
+import type { History } from './history.ts';
+import { type Link, NOBODY } from './links.ts';
+import type { Rest } from './rest.ts';
+import type { Ways } from './ways.ts';
 
 /**
- * Tells a peer that is gone from one that only this host cannot reach. Question and answer travel in heartbeats, so they need
- * only one direction to each member.
+ * Tells a peer that is gone from one that only this host cannot reach, and finds the members that pass requests on to it.
+ * Question and answer travel in heartbeats, so they need only one direction to each member.
  */
 export interface Hearsay {
+  /** Sets `through` of every link. */
   tick(): void;
-  /** The fields for the next heartbeat to this peer; none in a healthy cluster. */
-  stateFor(link: Link): Pick<State, 'misses' | 'hears'>;
+  /** The fields for the next heartbeat to this peer; none in a healthy mesh. */
+  stateFor(link: Link): Pick<State, 'misses' | 'hears' | 'passes' | 'hold'>;
+  /** A heartbeat of the peer has come. */
+  told(link: Link, remote: State): void;
+  /** The peer has told every member that it stops. */
+  stopped(link: Link): void;
   /** The members that hear the peer. Null: none is known to, but some member has not answered. */
   heardBy(link: Link): readonly PeerId[] | null;
+  /** No service runs between this host and the peer, so a way through a third member is enough. */
+  mayBeIndirect(link: Link): boolean;
 }
 
 export function createHearsay(
-  { clock, identity }: Pick<MachineDeps, 'clock' | 'identity'>,
-  links: ReadonlyMap<PeerId, Link>,
+  { clock, identity, views }: Pick<MachineDeps, 'clock' | 'identity' | 'views'>,
+  deps: {
+    readonly links: ReadonlyMap<PeerId, Link>;
+    readonly ways: Pick<Ways, 'canHold' | 'isOpen'>;
+    readonly rest: Pick<Rest, 'wakeAll'>;
+    readonly history: Pick<History, 'digest' | 'tips'>;
+  },
   heartbeat: number,
 ): Hearsay {
+  const { links, ways, history } = deps;
   let misses: PeerId[] = [];
+  /** The links without a way of their own. */
+  let closed: Link[] = [];
   const isHeard = ({ heardAt }: Link): boolean =>
     heardAt !== undefined && clock.monotonic() - heardAt < contactLifetime(heartbeat, links.size);
 
@@ -32,18 +52,88 @@ export function createHearsay(
     return isHeard(link) || link.state === 'unreachable' ? [[peer, isHeard(link)]] : [];
   };
 
+  /** Names the exceptions, so the answer of a hub does not grow with its star. */
+  const passesFor = (asker: Link): State['passes'] => {
+    const except: PeerId[] = [];
+    const behind: PeerId[] = [];
+    for (const link of links.values()) {
+      if (link === asker) continue;
+      if (!ways.isOpen(link) || !ways.canHold(link)) except.push(link.peer);
+      else if (link.remote?.digest !== history.digest()) behind.push(link.peer);
+    }
+    if (except.length > MOST_MISSED || except.length === links.size - 1) return undefined;
+    return { except, ...(behind.length <= MOST_MISSED && { behind }) };
+  };
+
+  let shared: { readonly rows: unknown; readonly peers: ReadonlySet<PeerId> } | undefined;
+  const servedPeers = (): ReadonlySet<PeerId> => {
+    const rows = views.services.list();
+    if (shared?.rows !== rows) {
+      const peers = rows.flatMap((service) => {
+        const exits = namedExits(service);
+        if (service.source_peer_id === identity.peerId) return exits;
+        return exits.includes(identity.peerId) ? [service.source_peer_id] : [];
+      });
+      shared = { rows, peers: new Set(peers) };
+    }
+    return shared.peers;
+  };
+
   return {
     tick() {
       misses = [];
-      for (const { peer, state } of links.values())
-        if (state === 'unreachable' && misses.length < MOST_MISSED) misses.push(peer);
+      closed = [];
+      const thirds = [...links.values()].filter((link) => link.remote?.passes && ways.isOpen(link));
+      for (const link of links.values()) {
+        const isOpen = link.state === 'active' && ways.isOpen(link);
+        if (!isOpen && ways.canHold(link)) closed.push(link);
+        const hadThird = link.through.length > 0;
+        // A peer that has not been tried yet may still answer.
+        link.through =
+          isOpen || !link.attempted || link.reason === FAILURES.unknownPeer.text || thirds.length === 0
+            ? NOBODY
+            : thirds
+                .filter((third) => third !== link && !third.remote?.passes?.except.includes(link.peer))
+                .slice(0, INDIRECT_PROBES)
+                .map(({ peer }) => peer);
+        // The members' next word must come before their last one expires.
+        if (hadThird && !isOpen && link.through.length === 0) deps.rest.wakeAll();
+        if (link.through.length > 0) link.vouchedUntil = clock.monotonic() + wayLifetime(heartbeat);
+        else if (link.state === 'unreachable' && misses.length < MOST_MISSED) misses.push(link.peer);
+      }
     },
-    stateFor({ remote }) {
-      const hears = remote?.misses?.flatMap(answerAbout);
-      return { ...(misses.length > 0 && { misses }), ...(hears && { hears }) };
+    stateFor(link) {
+      const asked = link.remote?.misses;
+      const hears = asked?.length ? asked.flatMap(answerAbout) : undefined;
+      const modern = ways.canHold(link);
+      const passes = asked && modern && passesFor(link);
+      const asks = misses.length > 0 || (modern && closed.some((other) => other !== link));
+      return {
+        ...(asks && { misses }),
+        ...(hears && { hears }),
+        ...(passes && { passes }),
+        ...(modern && !link.direct && { hold: true }),
+      };
+    },
+    told(third, { digest, passes, hold }) {
+      third.holdAskedAt = hold && ways.canHold(third) ? (third.holdAskedAt ?? clock.monotonic()) : undefined;
+      if (passes?.behind === undefined || digest !== history.digest()) return;
+      for (const link of closed) {
+        if (link === third || passes.except.includes(link.peer) || passes.behind.includes(link.peer))
+          continue;
+        if (!link.through.includes(third.peer)) continue;
+        link.known.agree(history.tips());
+        link.lastSeenAt = clock.now();
+      }
+    },
+    stopped(link) {
+      link.through = NOBODY;
+      link.vouchedUntil = 0;
+      for (const third of links.values()) third.remote?.passes?.except.push(link.peer);
     },
     heardBy(target) {
       if (isHeard(target)) return [identity.peerId];
+      if (target.through.length > 0) return target.through;
       if (target.state !== 'unreachable') return null;
       const members: PeerId[] = [];
       let allAnswered = true;
@@ -55,5 +145,6 @@ export function createHearsay(
       }
       return members.length > 0 || allAnswered ? members : null;
     },
+    mayBeIndirect: (link) => ways.canHold(link) && !servedPeers().has(link.peer),
   };
 }

@@ -20,6 +20,21 @@ export interface Link {
   inboundAt: number | undefined;
   /** Monotonic time of the first offer that the peer has taken since then. */
   offeredAt: number | undefined;
+  /** The peer itself answered this host's last dial; else `dialFault` says why not. */
+  direct: boolean;
+  dialFault: string | undefined;
+  /** The last way of this host's own to the peer, and when it was open (monotonic ms). */
+  lastWay: { readonly by: 'direct' | 'held'; readonly at: number } | undefined;
+  /** Since when the peer says that it cannot dial this host (monotonic ms), and whether this host holds connections for it. */
+  holdAskedAt: number | undefined;
+  holds: boolean;
+  /** Members that pass connections on to the peer while this host has no way of its own. */
+  through: readonly PeerId[];
+  /** Monotonic times until which their word counts, and until which this host waits for their first word. */
+  vouchedUntil: number;
+  undecidedUntil: number;
+  /** The log says that the peer is unreachable. It does not for one that a member reaches, unless a service needs it. */
+  lost: boolean;
   /** The join found that the peer cannot open connections to this host. */
   oneWay: boolean;
   /** Ports of the data planes that were found closed. */
@@ -90,6 +105,8 @@ export interface Link {
 /** A thousand links are a thousand times all this, so what is mostly empty is shared. */
 const NONE: ReadonlyMap<PeerId, number> = new Map();
 
+export const NOBODY: readonly PeerId[] = [];
+
 export const createLink = (peer: PeerId): Link => ({
   peer,
   state: 'pending',
@@ -98,6 +115,15 @@ export const createLink = (peer: PeerId): Link => ({
   heardAt: undefined,
   inboundAt: undefined,
   offeredAt: undefined,
+  direct: false,
+  dialFault: undefined,
+  lastWay: undefined,
+  holdAskedAt: undefined,
+  holds: false,
+  through: NOBODY,
+  vouchedUntil: 0,
+  undecidedUntil: 0,
+  lost: false,
   oneWay: false,
   closed: [],
   suspectSince: undefined,

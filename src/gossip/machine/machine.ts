@@ -5,7 +5,7 @@ import { supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/outline.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
-import type { DataPort, PeerObservation, PeerRequest, PeerResponse, Sighting } from '../contract.ts';
+import type { DataPort, PeerObservation, PeerRequest, PeerResponse, Sighting, Way } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
   beyondPatience,
@@ -24,9 +24,10 @@ import { createExchange } from './exchange.ts';
 import { createForks } from './forks.ts';
 import { createHearsay } from './hearsay.ts';
 import { createHistory, lagOf } from './history.ts';
+import { createHolding } from './holding.ts';
 import { join } from './join.ts';
 import { createJoinHold } from './join-hold.ts';
-import { endpointsOf, type Link } from './links.ts';
+import type { Link } from './links.ts';
 import { createMembership } from './membership.ts';
 import { createOrphans } from './orphans.ts';
 import { clockHoldReason } from './own-clock.ts';
@@ -37,6 +38,7 @@ import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
 import { createRest } from './rest.ts';
 import { createSightings } from './sightings.ts';
+import { createWays, faultOf, type Ways } from './ways.ts';
 import { createWitnessing } from './witness.ts';
 
 export interface MachineOptions {
@@ -58,6 +60,8 @@ export interface MachineOptions {
 export interface Machine {
   readonly sessions: Sessions;
   readonly clones: Clones;
+  readonly ways: Pick<Ways, 'held' | 'dialed'>;
+  findWay(peer: PeerId, done: (way: Way) => void): void;
   start(): void;
   /** Ends the sessions, and with them all links of the engines, unless `keepsSessions`. */
   stop(options?: { readonly keepsSessions: boolean }): void;
@@ -146,28 +150,43 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
   });
   const history = createHistory(deps, forks, joining);
 
-  const call = (link: Link, request: Request, done: (result: CallResult) => void): void => {
-    const listed = endpointsOf(views.peers.get(link.peer), link);
-    const endpoints = listed.length > 0 || link.lastEndpoint === undefined ? listed : [link.lastEndpoint];
-    channel.call(
-      link.peer,
-      endpoints,
-      request,
-      requestTimeout(heartbeat) * membership.patience(link),
-      (result) => {
-        if (!running) return;
-        membership.observe(link, result);
-        done(result);
-      },
+  const holding = createHolding(
+    { machine: deps, links, hurry: (link) => membership.hurry(link) },
+    { heartbeat },
+  );
+  const ways = createWays(
+    {
+      machine: deps,
+      sessions,
+      channel,
+      links,
+      contact: (link, done) => membership.contact(link, done),
+      onDirect: holding.onDirect,
+    },
+    { heartbeat },
+  );
+
+  const call = (link: Link, request: Request, done: (result: CallResult) => void): void =>
+    ways.attempt(link, (endpoints, settle) =>
+      channel.call(
+        link.peer,
+        endpoints,
+        request,
+        requestTimeout(heartbeat) * membership.patience(link),
+        (result) => {
+          if (!settle(faultOf(result)) || !running) return;
+          membership.observe(link, result);
+          done(result);
+        },
+      ),
     );
-  };
 
   function* whileRunning(job: Work): Work {
     if (running) yield* job;
   }
 
-  const hearsay = createHearsay(deps, links, heartbeat);
   const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
+  const hearsay = createHearsay(deps, { links, ways, rest, history }, heartbeat);
   const exchange = createExchange({
     machine: deps,
     history,
@@ -189,7 +208,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     },
   });
   const membership = createMembership(
-    { machine: deps, sessions, links, exchange, rest, call, record, joining },
+    { machine: deps, sessions, links, exchange, rest, ways, hearsay, call, record, joining },
     { heartbeat, handshakeTimeout },
   );
 
@@ -279,8 +298,10 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     if (leaving) return;
     membership.late(clock.monotonic() - dueAt);
     reception.sweep();
-    membership.tick();
+    ways.tick();
     hearsay.tick();
+    membership.tick();
+    holding.tick();
     joinHold.review();
     ownHistory.review();
     removals.review();
@@ -318,6 +339,12 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     sessions,
     clones,
     sightings: sightings.all,
+    ways,
+    findWay(peer, done) {
+      const link = running ? links.get(peer) : undefined;
+      if (link === undefined) done({ by: 'address' });
+      else ways.find(link, done);
+    },
     start() {
       running = true;
       leaving = false;
@@ -341,6 +368,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       unsubscribe();
       if (keepsSessions) links.clear();
       else for (const peer of [...links.keys()]) membership.drop(peer);
+      holding.stop();
       reach.stop();
       reception.stop();
     },
@@ -390,9 +418,10 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
       const { gap } = link;
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
       return {
-        state: link.state === 'suspect' ? 'active' : link.state,
+        ...membership.stateOf(link),
+        reached_by: ways.reachedBy(link),
+        through: link.through,
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
-        reason: link.reason,
         closed_ports: link.closed,
         dialed_at: reach.endpointOf(peer),
         lag: lagOf(history.tips(), link.known),
@@ -412,6 +441,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     farewell(done) {
       // From here on silence: one more word would make us look alive again.
       leaving = true;
+      holding.stop();
       const present = [...links.values()].filter(
         (link) => link.state === 'active' || link.state === 'suspect',
       );

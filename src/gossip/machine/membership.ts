@@ -1,7 +1,9 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import type { PeerObservation } from '../contract.ts';
 import { FAILURES, type HandshakeFailure } from '../failures.ts';
+import { isHeldEndpoint } from '../held/endpoint.ts';
 import type { Request } from '../messages.ts';
 import {
   GREETINGS,
@@ -13,10 +15,12 @@ import {
   PUSH_ALL_LIMIT,
   RENEW_AFTER,
   RENEW_GRACE,
+  requestTimeout,
   retryUnknown,
   retryUnreachable,
   SKEW_LIMIT,
   UNKNOWN_TRIES,
+  wayLifetime,
   yieldToSmaller,
 } from '../parameters.ts';
 import { newSession, type Session, type Sessions } from '../sessions.ts';
@@ -25,8 +29,10 @@ import type { MachineDeps } from './core.ts';
 import { createDetection, type Detection } from './detection.ts';
 import type { Exchange } from './exchange.ts';
 import { type Agreement, initiate } from './handshake.ts';
-import { createLink, endpointsOf, isPartner, type Link, partners } from './links.ts';
+import type { Hearsay } from './hearsay.ts';
+import { createLink, isPartner, type Link, partners } from './links.ts';
 import type { Rest } from './rest.ts';
+import type { Ways } from './ways.ts';
 
 export interface MembershipDeps {
   readonly machine: MachineDeps;
@@ -34,6 +40,8 @@ export interface MembershipDeps {
   readonly links: Map<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'compare'>;
   readonly rest: Pick<Rest, 'wakeAll'>;
+  readonly ways: Pick<Ways, 'attempt' | 'canHold'>;
+  readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'stopped'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** Appends local events of this host. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -73,6 +81,8 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
   /** The peer said that it stops. */
   stopped(link: Link): void;
   reportSkew(peer: PeerId, ms: number): void;
+  /** The state that operators see. */
+  stateOf(link: Link): Pick<PeerObservation, 'state' | 'reason'>;
 }
 
 /** How long a contact waits for one under way to end, ms. */
@@ -104,9 +114,38 @@ export function createMembership(
     link.reason = reason;
     link.gap = undefined;
     if (link.state === 'unreachable') return;
+    if (link.state === 'pending' && [...links.values()].some((one) => one !== link && !one.lost))
+      link.undecidedUntil = clock.monotonic() + wayLifetime(heartbeat);
+    // The members have given up on it too.
+    if (link.through.length === 0) link.vouchedUntil = 0;
     link.state = 'unreachable';
+    link.direct = false;
     // The other members are asked about it in heartbeats.
     deps.rest.wakeAll();
+    judge(link, failure);
+  };
+
+  const isIndirect = (link: Link): boolean =>
+    clock.monotonic() < link.vouchedUntil && deps.hearsay.mayBeIndirect(link);
+
+  const setFound = (link: Link): void => {
+    link.lost = false;
+    record([{ type: 'peer.reachable', entity: link.peer, data: { peer_id: link.peer } }]);
+    report('info', 'peer is reachable again', { peer: link.peer });
+  };
+
+  /** Records an unreachable peer as lost, unless a third member reaches it or may still say so. */
+  const judge = (link: Link, failure?: HandshakeFailure): void => {
+    const undecided =
+      !link.lost && clock.monotonic() < link.undecidedUntil && deps.hearsay.mayBeIndirect(link);
+    const lost = !undecided && !isIndirect(link);
+    if (lost === link.lost) return;
+    if (!lost) {
+      setFound(link);
+      return;
+    }
+    link.lost = true;
+    const reason = link.reason ?? 'it does not answer';
     const address = viewOf(link)?.address ?? null;
     record([
       ...(failure === undefined
@@ -130,14 +169,12 @@ export function createMembership(
     link.tries = 0;
     link.refused = false;
     if (link.state !== 'active') {
-      const before = link.state;
+      if (link.state === 'unreachable') link.nextTryAt = 0;
       link.state = 'active';
       link.reason = null;
-      if (before === 'unreachable') {
-        link.nextTryAt = 0;
-        record([{ type: 'peer.reachable', entity: link.peer, data: { peer_id: link.peer } }]);
-        report('info', 'peer is reachable again', { peer: link.peer });
-      }
+      link.vouchedUntil = 0;
+      link.undecidedUntil = 0;
+      if (link.lost) setFound(link);
     }
     noteSkew(link, skew);
   };
@@ -163,14 +200,19 @@ export function createMembership(
       links,
       connected: (link) => live(link) !== undefined,
       call: deps.call,
+      isIndirect,
       giveUp: setUnreachable,
     },
     { heartbeat },
   );
 
+  const noteEndpoint = (link: Link, endpoint: string | undefined): void => {
+    if (endpoint !== undefined && !isHeldEndpoint(endpoint)) link.lastEndpoint = endpoint;
+  };
+
   const observe: Membership['observe'] = (link, result) => {
     if (result.ok) {
-      link.lastEndpoint = result.endpoint ?? link.lastEndpoint;
+      noteEndpoint(link, result.endpoint);
       detection.answered();
       return heard(link, result.skew);
     }
@@ -226,7 +268,7 @@ export function createMembership(
     link.renew = false;
     if (initiator) dropStale(link);
     link.tries = 0;
-    link.lastEndpoint = endpoint ?? link.lastEndpoint;
+    noteEndpoint(link, endpoint);
     link.nextPingAt = now + jitter(heartbeat);
     // The initiator is about to use the session; a second handshake from this side would be one too many.
     if (!initiator) link.nextTryAt = now + options.handshakeTimeout;
@@ -251,24 +293,26 @@ export function createMembership(
     link.reason === FAILURES.unknownPeer.text && link.tries >= UNKNOWN_TRIES;
 
   const shake = (link: Link, done: () => void): void => {
-    const endpoints = endpointsOf(viewOf(link), link);
     const intent = isForgotten(link) ? 'join' : 'member';
     link.shaking = true;
-    initiate(
-      { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout },
-      machine,
-      (result) => {
-        link.shaking = false;
-        link.refused = !result.ok && (!result.failure.retry || result.failure.unknown === true);
-        link.attempted ||= !result.ok;
-        if (!isPartner(viewOf(link)) && !deps.joining.has(link.peer)) return done();
-        if (result.ok) {
-          establish(result.agreement);
-          return ping(link, done);
-        }
-        failed(link, result.failure);
-        done();
-      },
+    deps.ways.attempt(link, (endpoints, settle) =>
+      initiate(
+        { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout },
+        machine,
+        (result) => {
+          if (!settle(result.ok ? undefined : result.failure.text.replace('handshake failed: ', ''))) return;
+          link.shaking = false;
+          link.refused = !result.ok && (!result.failure.retry || result.failure.unknown === true);
+          link.attempted ||= !result.ok;
+          if (!isPartner(viewOf(link)) && !deps.joining.has(link.peer)) return done();
+          if (result.ok) {
+            establish(result.agreement);
+            return ping(link, done);
+          }
+          failed(link, result.failure);
+          done();
+        },
+      ),
     );
   };
 
@@ -288,6 +332,13 @@ export function createMembership(
       // A renewal that failed; the session in use still works, and the pings judge the peer.
       if (link.state === 'unreachable' && !failure.retry) link.reason = failure.text;
       link.nextTryAt = now + jitter(Math.min(retryUnreachable(heartbeat), RENEW_GRACE));
+    } else if (
+      deps.ways.canHold(link) &&
+      now - (link.inboundAt ?? -Infinity) < 2 * requestTimeout(heartbeat) &&
+      link.state === 'active'
+    ) {
+      // The peer dials this host, so it is about to hold a connection for the next try.
+      link.nextTryAt = now + jitter(heartbeat);
     } else if (failure.retry && link.tries < HANDSHAKE_TRIES) {
       link.nextTryAt = now + jitter(HANDSHAKE_PAUSES[link.tries - 1] ?? 0);
     } else {
@@ -343,6 +394,9 @@ export function createMembership(
     reviewed = undefined;
     links.delete(peer);
     sessions.endAll(peer, 'removed');
+    // The last push tells the peer of its removal.
+    if (machine.held)
+      clock.after(requestTimeout(heartbeat), () => links.has(peer) || machine.held?.drop(peer));
   };
 
   return {
@@ -354,6 +408,12 @@ export function createMembership(
     revive,
     hurry,
     reportSkew,
+    stateOf(link) {
+      const { state, reason } = link;
+      if (state === 'active' || state === 'suspect') return { state: 'active', reason };
+      if (link.lost) return { state, reason };
+      return isIndirect(link) ? { state: 'active', reason: null } : { state: 'pending', reason };
+    },
     confirmed(link, session) {
       if (session.confirmed) return;
       sessions.confirm(session);
@@ -371,6 +431,7 @@ export function createMembership(
     },
     stopped(link) {
       link.heardAt = undefined;
+      deps.hearsay.stopped(link);
       setUnreachable(link, 'the peer announced that it stops');
       // Its sessions go with its process. Without one, connections to it wait for the next instead of being sent where nobody
       // takes them any more. Not before the answer to this has been sealed.
@@ -395,6 +456,7 @@ export function createMembership(
         if (link.endpointsKey !== '' && link.endpointsKey !== key && link.state === 'unreachable')
           revive(link);
         if (link.endpointsKey !== key) link.foundAt = undefined;
+        if (link.endpointsKey !== '' && link.endpointsKey !== key) link.direct = false;
         link.endpointsKey = key;
         // Both sides learn of each other at about the same time; the smaller id goes first. Not at a start: the others believe in
         // sessions that are gone with the process, and would not.
@@ -412,6 +474,7 @@ export function createMembership(
       sessions.sweep(now);
       let greetings = 0;
       for (const link of links.values()) {
+        if (link.state === 'unreachable') judge(link);
         const first = !link.attempted;
         if (link.shaking || (first && link.pinging)) {
           greetings += 1;

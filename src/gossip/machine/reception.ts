@@ -193,12 +193,14 @@ export function createReception(deps: ReceptionDeps): Reception {
     membership.heard(link, opened.skew);
     link.inboundAt = clock.monotonic();
     link.offeredAt = undefined;
-    deps.sightings.noteSource(link, request.remoteAddress);
+    if (!request.held) deps.sightings.noteSource(link, request.remoteAddress);
     if (link.oneWay) {
       link.oneWay = false;
       link.reason = null;
     }
     const reply = yield* answering(link, opened.request);
+    // This request came by a dial, whatever it says.
+    if (!link.holds) link.holdAskedAt = undefined;
     let body: Uint8Array;
     try {
       body = opened.answer(reply);

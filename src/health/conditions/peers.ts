@@ -61,6 +61,10 @@ const portsAdvice = ({ name, version }: PeerFacts): string =>
     ? `${name} runs v${version}, which needs both directions, and dials its own port numbers whatever this host announces.`
     : "One direction is enough. If a NAT forwards other numbers, give them with 'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT'.";
 
+const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Facts): string =>
+  [...new Set(ids)].map((id) => peers.find((one) => one.id === id)?.name ?? id).join(', ') ||
+  'another member';
+
 /** To try by hand whether it answers; for that its certificate does not matter. */
 const curlOf = ({ scheme, address }: Pick<PeerFacts, 'address' | 'scheme'>): string =>
   `curl ${scheme === 'https' ? '-k ' : ''}${scheme}://${address}/livez`;
@@ -203,6 +207,15 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const { id, name, address, state, reason, tried } = peer;
       if (state !== 'unreachable') return undefined;
       const why = reason ?? tried?.api ?? 'it does not answer';
+      if (peer.reachedBy === 'member') {
+        const hub = namesOf(peer.heardBy?.slice(0, 1), facts);
+        return {
+          text: `peer ${name} (${address}) shares a service with this host, but neither reaches the other: ${why}.`,
+          remedy:
+            `Both reach ${hub}. Replace the service by two that chain through ${hub} (topologies.md), ` +
+            'or open the ports of one of the two hosts.',
+        };
+      }
       const successor = isOtherKey(why) && !mayBeAlive(peer, facts) ? successorOf(peer, facts) : undefined;
       if (successor !== undefined)
         return {
@@ -284,6 +297,31 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         remedy: `Test both directions: '${curlOf(peer)}' here, and the same from there to this host; open or forward the port that does not answer.`,
       };
     }),
+  },
+  {
+    code: 'peer-indirect',
+    severity: 'info',
+    area: 'peers',
+    summary: 'Peers are reached only through another member.',
+    symptoms: ['Peers cannot communicate'],
+    dependsOn: [],
+    detect(facts) {
+      const far = facts.peers?.filter(({ state, reachedBy }) => state === 'active' && reachedBy === 'member');
+      if (!far?.length) return far && [];
+      const names = far.slice(0, 6).map(({ name }) => name);
+      const more = far.length > names.length ? ` and ${far.length - names.length} more` : '';
+      const hubs = namesOf(
+        far.flatMap(({ heardBy }) => heardBy?.slice(0, 1) ?? []),
+        facts,
+      );
+      return [
+        {
+          text: `this host reaches ${names.join(', ')}${more} only through ${hubs}.`,
+          remedy:
+            'Changes and --peer need nothing more. For traffic between the sites, chain two services through a hub (topologies.md).',
+        },
+      ];
+    },
   },
   {
     code: 'peer-ports-closed',

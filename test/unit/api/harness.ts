@@ -152,6 +152,7 @@ export function createHarness(
     },
     sync: async () => void messages.push('gossip'),
     holdReason: () => undefined,
+    findWay: async () => ({ by: 'address' }),
     observed: () => ({
       state: listen.peerState?.() ?? 'active',
       last_seen_at: new Date(START).toISOString(),

@@ -278,6 +278,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     reason: 'signed two histories: from its event 7 on nothing of it counts on any host',
   }),
   'peer-one-sided': peer({ reason: 'only one direction works: the connections of the peer do not arrive' }),
+  'peer-indirect': peer({ reachedBy: 'member' }),
   'peer-ports-closed': peer({
     closedPorts: [{ protocol: 'udp', port: 51_840, direction: 'out', host: '192.0.2.2' }],
   }),
