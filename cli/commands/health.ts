@@ -1,16 +1,21 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Run } from '../command.ts';
+import { Failure } from '../failure.ts';
 import { show } from '../fields.ts';
 
 export const health: Run = async (context, input) => {
   const client = await context.hostClient();
-  const ready = input.flag('readyz');
+  const exits = input.flag('exits');
+  const ready = exits || input.flag('readyz');
   const { status, body: answer } = await client.call('GET', ready ? '/readyz' : '/livez', {
     open: true,
     accept: [503],
+    ...(exits && { query: { exits } }),
   });
   const healthy = status === 200;
   const checks = 'checks' in answer ? answer.checks : [];
+  if (exits && !checks.some(({ name }) => name === 'exits'))
+    throw new Failure(EXIT.general, "this agent is too old for --exits; run 'arctic agent upgrade' there.");
   const { style } = context.output;
   await context.output.either(answer, () => {
     const width = Math.max(0, ...checks.map((check) => show(check, 'name').length)) + 2;

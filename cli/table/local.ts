@@ -14,7 +14,14 @@ export const HEALTH: Group = {
     {
       name: 'health',
       summary: 'Check that an agent is alive; exit code 0 if it is.',
-      flags: [{ name: 'readyz', type: 'boolean', summary: 'Ask whether it is ready, check by check.' }],
+      flags: [
+        { name: 'readyz', type: 'boolean', summary: 'Ask whether it is ready, check by check.' },
+        {
+          name: 'exits',
+          type: 'boolean',
+          summary: 'As --readyz, and fail while a service that enters there reaches no exit.',
+        },
+      ],
       examples: [
         { line: 'arctic health', says: 'does it answer' },
         { line: 'arctic health --readyz --url http://10.0.0.2:8080', says: 'is another agent ready' },

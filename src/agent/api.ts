@@ -27,7 +27,7 @@ export function wireApi(
   core: Core,
   { gossip, advertise, announceCertificate, sockets }: Peering,
   { engine, tunnel }: Engines,
-  { reconcilers, serviceState, networks, coveringRoutes, hub, guardFacts }: Enforcement,
+  { reconcilers, serviceState, failover, networks, coveringRoutes, hub, guardFacts }: Enforcement,
   { executor }: Decisions,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
@@ -95,6 +95,7 @@ export function wireApi(
       isHeld: (socket) => held?.isServed(socket) === true,
       reconcilers,
       serviceState,
+      exits: failover,
       networks,
       coveringRoutes,
       hub,

@@ -4,10 +4,10 @@ import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { isoTime } from '../../events/hlc.ts';
 import { isCarried } from '../../projections/desired/relevant.ts';
-import type { Views } from '../../projections/views.ts';
+import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
-import { isMember, setAsideReason } from '../commands/peers.ts';
+import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
 import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type { AgentFacts, Facts, LicenseFacts, UntrustedLicenseFacts } from '../health/facts.ts';
@@ -180,6 +180,8 @@ export function factsOf(context: ApiContext): Facts {
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
         loop: traffic.services[service.id]?.loop,
+        lostDials: traffic.services[service.id]?.lostDials,
+        standbys: paths === undefined ? [] : standbyFacts(context, service),
         neighbours: neighbours.get(service.id) ?? [],
         tunnelFault: paths?.tunnel.fault
           ? {
@@ -204,6 +206,17 @@ function neighboursByService({ coveringRoutes }: ApiContext) {
   }
   for (const own of found.values()) own.sort((a, b) => a.route - b.route);
   return found;
+}
+
+function standbyFacts({ views, exits }: ApiContext, service: ServiceView) {
+  const absent = (service.fallback_peer_ids ?? []).flatMap((peer_id) => {
+    const peer = views.peers.get(peer_id);
+    return peer === undefined || isMember(peer) ? [] : [{ peer_id, reason: `it ${absenceOf(views, peer)}` }];
+  });
+  return [...exits.standbyFaults(service.id), ...absent].map(({ peer_id, reason }) => ({
+    exit: views.peers.get(peer_id)?.name ?? peer_id,
+    reason,
+  }));
 }
 
 function fallbackFacts(views: Views, paths: ServicePaths | undefined) {

@@ -1,8 +1,8 @@
 import { isoTime } from '../../events/hlc.ts';
-import { readiness } from '../health/evaluate.ts';
+import { exitsCheck, readiness } from '../health/evaluate.ts';
 import { readinessFacts } from './conditions.ts';
 import type { ApiContext, App } from './context.ts';
-import { LogLevelBody } from './schemas/health.ts';
+import { LogLevelBody, ReadinessQuery } from './schemas/health.ts';
 
 export function healthEndpoints(app: App, context: ApiContext): void {
   const { clock } = context;
@@ -12,8 +12,9 @@ export function healthEndpoints(app: App, context: ApiContext): void {
     timestamp: isoTime(clock.now()),
   }));
 
-  app.get('/readyz', (_request, reply) => {
-    const checks = readiness(readinessFacts(context));
+  app.get('/readyz', { schema: { querystring: ReadinessQuery } }, (request, reply) => {
+    const checks = [...readiness(readinessFacts(context))];
+    if (request.query.exits) checks.push(exitsCheck(context.exits.stranded()));
     const ready = checks.every((check) => check.ok);
     return reply.code(ready ? 200 : 503).send({
       status: ready ? 'ok' : 'unavailable',

@@ -56,6 +56,14 @@ export interface ServicePaths {
 /** Holds only services with a fault. All others use their first exit. */
 export type Detours = ReadonlyMap<ServiceId, ServicePaths>;
 
+/** The faults of exits beyond the paths in use, as of the failover's last review. */
+export interface ExitWatch {
+  /** The exits after the one in use that could not take over. */
+  standbyFaults(service: ServiceId): Path['skipped'];
+  /** The number of services that enter here and reach no exit. */
+  stranded(): number;
+}
+
 /** How a service is on this host. API answers, conditions and metrics all start from it. */
 export interface ServiceState {
   readonly status: Readonly<Record<ReconcilerName, ServiceReconcileStatus>>;

@@ -9,7 +9,7 @@ import { type Recurring, recurring } from '../engines/recurring.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
-import type { Detours, Observed, Path, ServicePaths } from './contract.ts';
+import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contract.ts';
 import { observed } from './observed.ts';
 import type { TunnelWatch } from './tunnel-watch.ts';
 
@@ -53,11 +53,15 @@ function* switches(
 
 const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skipped.length > 0;
 
-export function createFailover(deps: FailoverDeps): Recurring & { readonly detours: Observed<Detours> } {
+export function createFailover(
+  deps: FailoverDeps,
+): Recurring & ExitWatch & { readonly detours: Observed<Detours> } {
   const { clock, projections, outages, tunnels, record } = deps;
   const detours = observed<Detours>(new Map());
   /** By service, plane and exit. */
   let known = new Map<string, Outage>();
+  let standbys = new Map<ServiceId, Path['skipped']>();
+  let stranded = 0;
   let bypassed: ReadonlySet<PeerId> = new Set();
 
   function review(): void {
@@ -72,6 +76,8 @@ export function createFailover(deps: FailoverDeps): Recurring & { readonly detou
     const since = isoTime(clock.now());
     const last = known;
     known = new Map();
+    standbys = new Map();
+    stranded = 0;
     const next = new Map<ServiceId, ServicePaths>();
     const events: AnyNewEvent[] = [];
     for (const entry of entries) {
@@ -94,6 +100,14 @@ export function createFailover(deps: FailoverDeps): Recurring & { readonly detou
       const paths = isBack ? { ...chosen, tcp: { ...chosen.tcp, fault: null } } : chosen;
       events.push(...switches(service_id, exits[0], used, paths));
       if (isDetour(paths.tcp) || isDetour(paths.tunnel)) next.set(service_id, paths);
+      if (paths.tcp.fault !== null) stranded += 1;
+      const faults = exits.slice(exits.indexOf(paths.tcp.exit) + 1).flatMap((peer_id) => {
+        const outage = PLANES.map((plane) => known.get(keyOf(plane, peer_id))).find(
+          (one) => one?.wellFor === 0,
+        );
+        return outage ? [{ peer_id, ...outage.fault }] : [];
+      });
+      if (faults.length > 0) standbys.set(service_id, faults);
     }
 
     const before = bypassed;
@@ -106,5 +120,10 @@ export function createFailover(deps: FailoverDeps): Recurring & { readonly detou
     detours.set(next);
   }
 
-  return { ...recurring(clock, REVIEW_EVERY_MS, review), detours };
+  return {
+    ...recurring(clock, REVIEW_EVERY_MS, review),
+    detours,
+    standbyFaults: (service) => standbys.get(service) ?? [],
+    stranded: () => stranded,
+  };
 }

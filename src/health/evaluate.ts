@@ -92,3 +92,11 @@ export function readiness(facts: Facts): readonly Check[] {
     return { name, ok: cause === undefined, detail: cause?.text ?? detail };
   });
 }
+
+/** Anybody may ask for it, so it names no service. */
+export const exitsCheck = (stranded: number): Check => ({
+  name: 'exits',
+  ok: stranded === 0,
+  detail:
+    stranded === 0 ? '-' : `${stranded} ${stranded === 1 ? 'service reaches' : 'services reach'} no exit`,
+});

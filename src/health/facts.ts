@@ -1,5 +1,5 @@
 import type { Scheme } from '../../events/endpoint.ts';
-import type { DialTimeouts, Loop, TproxyStats } from '../engines/tproxy/contract.ts';
+import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 
 /**
@@ -12,6 +12,8 @@ export interface Facts {
   readonly host?: HostFacts;
   readonly kernel?: KernelFacts;
   readonly bypassedRules?: readonly BypassedRule[];
+  /** Destination NAT in prerouting that the dials of this exit miss. */
+  readonly missedTranslations?: readonly BypassedRule[];
   readonly ownPorts?: OwnPortFacts;
   readonly placement?: PlacementFacts;
   readonly ports?: readonly PortFacts[];
@@ -330,6 +332,9 @@ export interface ServiceFacts {
   readonly full?: { readonly limit: string; readonly agoMs: number } | null;
   readonly timeouts?: DialTimeouts | undefined;
   readonly loop?: Loop | undefined;
+  readonly lostDials?: LostDials | undefined;
+  /** Its fallback exits that are not in use and could not take over. Only the agent can tell. */
+  readonly standbys?: readonly { readonly exit: string; readonly reason: string }[];
   /** Null while the IP tunnel to its exit works. Only the agent can tell. */
   readonly tunnelFault?: {
     readonly reason: string;

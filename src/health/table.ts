@@ -2,6 +2,7 @@ import { ADMISSION_CONDITIONS } from './conditions/admission.ts';
 import { AGENT_CONDITIONS } from './conditions/agent.ts';
 import { CLONE_CONDITIONS } from './conditions/clones.ts';
 import { CONNECTION_CONDITIONS } from './conditions/connections.ts';
+import { FAILOVER_CONDITIONS } from './conditions/failover.ts';
 import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
@@ -22,4 +23,5 @@ export const CONDITIONS: readonly Condition[] = [
   ...SERVICE_CONDITIONS,
   ...GUARD_CONDITIONS,
   ...CONNECTION_CONDITIONS,
+  ...FAILOVER_CONDITIONS,
 ];

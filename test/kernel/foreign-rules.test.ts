@@ -49,6 +49,40 @@ t.test('forward rules that a route bypasses', async (t) => {
   }
 });
 
+t.test('destination NAT that the dials of an exit miss', async (t) => {
+  const nat = (hook: string, rule: string) =>
+    `nft 'table ip t { chain ${hook} { type nat hook ${hook} priority -100; ${rule}; }; }'`;
+  const mapping = 'ip daddr 10.203.4.0/22 dnat prefix to 10.3.0.0/22';
+  const netmap = (chain: string) =>
+    `iptables-nft -t nat -A ${chain} -d 10.203.0.0/24 -j NETMAP --to 10.3.0.0/24`;
+  const docker = 'fib daddr type local tcp dport 80 dnat to 172.17.0.2';
+  for (const [script, expected] of [
+    [nat('prerouting', mapping), ['prerouting 1']],
+    [nat('prerouting', `iifname wan0 ${mapping}`), ['prerouting 1']],
+    [nat('prerouting', 'dnat prefix to ip daddr map { 10.203.0.0/24 : 10.3.0.0/24 }'), ['prerouting 1']],
+    [nat('prerouting', `${docker}; ip daddr 10.9.9.9 tcp dport 22 dnat to 10.3.0.2`), ['prerouting 2']],
+    [`${nat('prerouting', mapping)}; ${nat('output', docker)}`, ['prerouting 1']],
+    [`${nat('prerouting', mapping)}; ${nat('output', mapping)}`, []],
+    [nat('prerouting', 'ip daddr 192.0.2.1 dnat to 10.3.0.2; udp dport 53 dnat to 10.3.0.2'), []],
+    [nat('prerouting', `iifname wan0 tcp dport 443 dnat to 10.3.0.2; ${docker}`), []],
+    [netmap('PREROUTING'), ['PREROUTING 1']],
+    [`${netmap('PREROUTING')}; ${netmap('OUTPUT')}`, []],
+    ['iptables-nft -t nat -A PREROUTING -d 10.9.9.9 -j DNAT --to 10.3.0.2', ['PREROUTING 1']],
+  ] as const) {
+    await load(script);
+    const { missedTranslations } = await survey(kernel, {
+      otherRoutes: async () => [
+        { side: 'exit', source_cidr: null, dest_cidr: '10.0.0.0/8', entryAddress: '10.3.0.9' },
+      ],
+    });
+    t.strictSame(
+      missedTranslations.map(({ chain, position }) => `${chain} ${position}`),
+      expected,
+      script,
+    );
+  }
+});
+
 t.test('reverse path checks that drop tunnel traffic', async (t) => {
   const strict = 'fib saddr . iif oif missing drop';
   for (const [script, drops] of [

@@ -14,6 +14,12 @@ export const LogLevelBody = Type.Object(
 );
 export const LogLevelAnswer = Type.Object({ level: Type.String(), until: Time }, strict);
 export const Health = Type.Object({ status: Type.Literal('ok'), timestamp: Time }, strict);
+/** Other parameters are ignored: probes add their own. */
+export const ReadinessQuery = Type.Object({
+  exits: Type.Optional(
+    Type.Boolean({ description: 'Also fail while a service that enters here reaches none of its exits.' }),
+  ),
+});
 export const Readiness = Type.Object(
   {
     status: Type.Union([Type.Literal('ok'), Type.Literal('unavailable')]),

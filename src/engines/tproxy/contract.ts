@@ -99,6 +99,9 @@ export interface Loop {
   readonly agoMs: number;
 }
 
+/** Dials that found no route to destinations that should have one, with no answer from any destination since. */
+export type LostDials = Pick<DialTimeouts, 'count' | 'destination' | 'agoMs'>;
+
 /** Keys of pairs, from the handshake. Secrets stay in memory. */
 export interface CarrierKeys {
   /** Newest session with the peer; undefined before a handshake. */
@@ -228,6 +231,7 @@ export interface TproxyStats {
         readonly full?: { readonly limit: string; readonly agoMs: number };
         readonly timeouts?: DialTimeouts;
         readonly loop?: Loop;
+        readonly lostDials?: LostDials;
         /** The address of the first other host that connected through it. */
         readonly firstClient?: string;
       }

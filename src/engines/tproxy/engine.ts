@@ -140,6 +140,11 @@ export function createTproxyEngine(
   });
   /** By service: the last connection for which there was no room. */
   const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
+  /** By service, while its dials find no route. */
+  const lostDials = new Map<
+    string,
+    { readonly count: number; readonly destination: string; readonly at: number }
+  >();
   /** By service: the last dial that timed out. */
   const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
   /** By service. */
@@ -209,6 +214,7 @@ export function createTproxyEngine(
       else if (kind === 'test') takeTestFlows(slot);
       else if (kind === 'path') pathKinds.review();
       else if (kind === 'client') firstClients.set(subject, rest[0] ?? '');
+      else if (kind === 'found') lostDials.delete(subject);
       else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
       else if (kind === 'hub') command(hubVerdict(subject, config, warnSeldom));
       else if (kind !== '') {
@@ -221,6 +227,12 @@ export function createTproxyEngine(
           loops.set(rest[0] ?? '', {
             destination: rest[1] ?? '',
             kind: rest[2] ?? '',
+            at: clock.monotonic(),
+          });
+        if (kind === 'no-route')
+          lostDials.set(subject, {
+            count: Number(rest[1]),
+            destination: rest[0] ?? '',
             at: clock.monotonic(),
           });
         const peer = kind === 'dial' && config.peers.find(({ peerId }) => peerId === subject);
@@ -420,6 +432,7 @@ export function createTproxyEngine(
         const full = turnedAway.get(serviceId);
         const loop = loops.get(serviceId);
         const firstClient = firstClients.get(serviceId);
+        const lost = lostDials.get(serviceId);
         const sides: TproxyStats['services'][string] = services[serviceId] ?? {
           entry: NO_FLOWS,
           exit: NO_FLOWS,
@@ -439,6 +452,13 @@ export function createTproxyEngine(
           }),
           ...(loop && {
             loop: { kind: loop.kind, destination: loop.destination, agoMs: clock.monotonic() - loop.at },
+          }),
+          ...(lost && {
+            lostDials: {
+              count: lost.count,
+              destination: lost.destination,
+              agoMs: clock.monotonic() - lost.at,
+            },
           }),
           ...(firstClient && { firstClient }),
           ...(full && { full: { limit: full.limit, agoMs: clock.monotonic() - full.at } }),

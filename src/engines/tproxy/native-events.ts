@@ -38,6 +38,13 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
           'the exit timed out dialing a destination',
         );
         return;
+      case 'no-route':
+        warnSeldom(
+          `no-route ${subject}`,
+          { service: subject, destination: first },
+          'the exit found no route to a destination',
+        );
+        return;
       case 'budget':
         warnSeldom(
           'budget',

@@ -1,6 +1,6 @@
 import type { Condition } from '../contract.ts';
 import type { Facts, KernelFacts } from '../facts.ts';
-import { FORWARD_RULES_BYPASSED } from './forward-rules.ts';
+import { FORWARD_RULES_BYPASSED, TRANSLATION_MISSED } from './forward-rules.ts';
 import { OWN_PORT_CONDITIONS } from './own-ports.ts';
 
 /** Less than this and the log may not take the next change; a few thousand events and their WAL. */
@@ -331,6 +331,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       })),
   },
   FORWARD_RULES_BYPASSED,
+  TRANSLATION_MISSED,
   ...OWN_PORT_CONDITIONS,
   {
     code: 'settings-invalid',

@@ -10,6 +10,7 @@ import { obstacles } from './obstacles.ts';
 import { closedInputs, ownPorts } from './ports.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
 import type { CarriedRoute, Port } from './traffic.ts';
+import { missedTranslations } from './translations.ts';
 
 /** Each route is evaluated against every rule, so the number is limited. */
 const MOST_ROUTES = 500;
@@ -30,6 +31,7 @@ export interface SurveyOptions {
 export interface Survey {
   readonly kernel: Pick<KernelFacts, 'closedInputs' | 'obstacles' | 'foreignMarks'>;
   readonly bypassedRules: readonly BypassedRule[];
+  readonly missedTranslations: readonly BypassedRule[];
   readonly ownPorts: OwnPortFacts;
   /** Parts that were not checked. */
   readonly gaps: readonly string[];
@@ -99,6 +101,7 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
       foreignMarks: foreignMarks(host.tables.filter(({ legacy }) => !legacy)),
     },
     bypassedRules: bypassedRules(host, routes),
+    missedTranslations: missedTranslations(host, routes),
     ownPorts: ownPorts(host, routes, listening),
     gaps: all.length > MOST_ROUTES ? [`firewall: only the first ${MOST_ROUTES} routes were checked`] : [],
   }));

@@ -13,6 +13,7 @@ import {
   portBits,
   some,
   type Truth,
+  unknown,
   within,
   word,
   xor,
@@ -213,6 +214,9 @@ export function runTarget(expression: NftExpression, packet: Packet, host: Host)
         port,
       );
     }
+    case 'NETMAP 0':
+      // It maps the source instead on the later hooks, and the hook is not known here.
+      return { ...translate(packet, unknown(six ? 16 : 4)), ...UNKNOWN_EFFECT };
     default:
       if (name === 'SNAT' || name === 'MASQUERADE') return { actions: ['accept'] };
       return NEUTRAL.has(name) ? {} : UNKNOWN_EFFECT;

@@ -24,6 +24,9 @@ struct ServiceCounters {
       limiter_waits{0}, limiter_wait_us{0}, open_us{0};
   // Dials that timed out since a destination last answered.
   std::atomic<uint64_t> unanswered{0};
+  // Hashes of destinations that should be reachable, and the dials to them that found no route since a destination last answered.
+  std::atomic<uint32_t> expected[128]{};
+  std::atomic<uint64_t> lost{0};
   // Flows without a link now, flows that have got another, and flows that were reset instead.
   std::atomic<uint64_t> suspended{0}, resumed{0}, not_resumed{0};
   // Another host has connected through the service.

@@ -12,6 +12,21 @@ constexpr size_t kLeastSegment = 536;
 // What a fresh connection takes at once, whether the server reads or not: the first send buffer (tcp_wmem).
 constexpr uint64_t kTakenAtOnce = 16 * 1024;
 
+// FNV-1a.
+uint32_t HashOfDestination(const Open& open) {
+  uint32_t hash = 2166136261u ^ open.destination_port;
+  for (size_t at = 0; at < open.destination.width; ++at) hash = (hash ^ open.destination.bytes[at]) * 16777619u;
+  return hash;
+}
+
+std::atomic<uint32_t>& PlaceOf(ServiceCounters& counters, uint32_t hash) {
+  return counters.expected[(hash ^ hash >> 16) % std::size(counters.expected)];
+}
+
+std::string DestinationText(const Open& open) {
+  return AddressText(open.destination) + " port " + std::to_string(open.destination_port);
+}
+
 }  // namespace
 
 Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceState> service) {
@@ -68,19 +83,36 @@ void Flows::NoteOpened(Flow* flow) {
   ServiceCounters& counters = *flow->service->counters;
   const auto* bound = std::lower_bound(std::begin(kOpenBounds), std::end(kOpenBounds), flow->open_us);
   counters.opened[bound - std::begin(kOpenBounds)] += 1;
-  counters.open_us += flow->open_us;
+  if (counters.open_us.fetch_add(flow->open_us) == 0) {
+    for (auto& tried : counters.expected) tried = 0;
+  }
   counters.unanswered = 0;
+  const uint32_t hash = HashOfDestination(flow->open);
+  PlaceOf(counters, hash).store(hash, std::memory_order_relaxed);
+  if (counters.lost != 0 && counters.lost.exchange(0) != 0) thread_.Emit("found\t" + flow->service->config->id);
 }
 
 // The flow ends before its destination has accepted it.
 void Flows::NoteFailed(Flow* flow, int error) {
   const Service& service = *flow->service->config;
-  if (error == ECONNREFUSED) flow->service->counters->unanswered = 0;
+  ServiceCounters& counters = *flow->service->counters;
+  if (error == ECONNREFUSED) {
+    counters.unanswered = 0;
+    if (counters.lost.exchange(0) != 0) thread_.Emit("found\t" + service.id);
+  }
+  // A scan meets absent hosts too, so only a destination that has worked counts. Until one has, one that is tried again counts.
+  if (error == EHOSTUNREACH || error == ENETUNREACH) {
+    const uint32_t hash = HashOfDestination(flow->open);
+    if (PlaceOf(counters, hash) == hash) {
+      thread_.Emit("no-route\t" + service.id + '\t' + DestinationText(flow->open) + '\t' + std::to_string(++counters.lost));
+    } else if (counters.open_us == 0) {
+      PlaceOf(counters, hash) = hash;
+    }
+  }
   // An exit gives the same error at once for a port that its own firewall drops.
   if (error == ETIMEDOUT && thread_.now() - flow->begun_at >= Micros(thread_.limits().connect_timeout) / 2) {
-    flow->service->counters->unanswered += 1;
-    thread_.Emit("timeout\t" + service.id + '\t' + AddressText(flow->open.destination) + " port " +
-                  std::to_string(flow->open.destination_port));
+    counters.unanswered += 1;
+    thread_.Emit("timeout\t" + service.id + '\t' + DestinationText(flow->open));
   }
 }
 

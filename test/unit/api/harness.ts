@@ -255,6 +255,7 @@ export function createHarness(
         desired.part('firewall');
         return desired.coveringRoutes();
       },
+      exits: { standbyFaults: () => [], stranded: () => Number(Boolean(listen.paths?.tcp.fault)) },
       serviceState(service) {
         const detours = { current: () => new Map(listen.paths && [[service.id, listen.paths]]) };
         return serviceState(

@@ -20,6 +20,7 @@ const NOW = Date.parse('2026-06-01T12:00:00Z');
 const WELL = {
   now: NOW,
   bypassedRules: [],
+  missedTranslations: [],
   placement: { device: 'eth0', peers: [], services: [] },
   ownPorts: { undecided: [], tunnelled: [], unguarded: [] },
   host: {
@@ -127,6 +128,7 @@ const WELL = {
       // One-way traffic: nothing but signs of life comes back.
       tunnelFault: null,
       fallback: null,
+      standbys: [],
     },
   ],
   database: {
@@ -318,6 +320,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     },
   }),
   'service-loop': service({ loop: { kind: 'hubs', destination: '10.0.0.9', agoMs: 5_000 } }),
+  'service-dials-fail': service({ lostDials: { count: 3, destination: '10.0.0.9 port 80', agoMs: 5_000 } }),
+  'service-standby-down': service({ standbys: [{ exit: 'Oslo', reason: 'it left the cluster' }] }),
+  'host-translation-missed': { missedTranslations: [{ ...RULE, position: 1, routes: ['to 10.0.0.0/8'] }] },
   'resume-memory-exceeded': { retained: { bytes: 0, budget: 64e6, overflows: 1 } },
   'service-full': service({ full: { limit: 'one service', agoMs: 5_000 } }),
   'reconciler-failed': {
