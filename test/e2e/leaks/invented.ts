@@ -7,6 +7,7 @@ import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { eventually } from '../cluster.ts';
+import type { Topology } from '../topologies/table.ts';
 import { DISTURBANCES, throughHub } from './disturbances.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';
 
@@ -36,9 +37,12 @@ function invent(seed: number) {
 }
 
 /** Gives the readable packets of each round that had any. Throws if traffic does not flow again after a round. */
-export async function findLeaks(t: Test, seed: number, release?: Release) {
-  const { shape, rounds } = invent(seed);
-  const site = await createSite(t, shape, release && (await releaseCommand(release)));
+export async function findLeaks(t: Test, seed: number, release?: Release, topology?: Topology) {
+  const { shape: invented, rounds } = invent(seed);
+  // Two sites behind NAT have no direct service back.
+  const chained = topology?.lines['hub'] && { back: undefined, transparent: false };
+  const shape = topology ? { ...invented, hub: false, ...chained } : invented;
+  const site = await createSite(t, shape, release && (await releaseCommand(release)), topology);
   const found: Record<string, string[]> = {};
   async function recover(name: string, undos: readonly ((() => unknown) | undefined)[]) {
     await sleep(600);
@@ -51,7 +55,10 @@ export async function findLeaks(t: Test, seed: number, release?: Release) {
     if (leaks.length > 0) found[name] = leaks;
   }
   await recover('the start', []);
-  for (const round of rounds) {
+  for (const [at, round] of rounds.entries()) {
+    const exit = topology?.changes?.[at % topology.changes.length];
+    if (exit !== undefined) await site.nat.setLines({ exit });
+    else if (topology && at % 3 === 0) for (const host of GATEWAYS) await site.nat.flush(host);
     const undos = [];
     for (const [name, host] of round) {
       undos.unshift(await DISTURBANCES[name](site, host));

@@ -5,6 +5,7 @@ import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { CLIENT_NETWORK, type LabProcess, ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { clusterOn, type Topology } from '../topologies/table.ts';
 
 const FAMILIES = ['ipv4', 'ipv6'] as const;
 export const ROUTES = {
@@ -44,11 +45,16 @@ const GATEWAY =
 
 export type Site = Awaited<ReturnType<typeof createSite>>;
 
-export async function createSite(t: Test, shape: Shape, program: readonly string[] = arcticCommand()) {
-  const env = { FIREWALL_OWNER: shape.owner ? '1' : '0' };
-  const names = ['entry', 'exit', ...(shape.hub ? ['hub'] : [])];
-  const { lab, member, members } = await createCluster({
-    agents: names,
+export async function createSite(
+  t: Test,
+  shape: Shape,
+  program: readonly string[] = arcticCommand(),
+  topology?: Topology,
+) {
+  const env = { FIREWALL_OWNER: shape.owner ? '1' : '0', ...(topology && { ADVERTISE_ADDRESS: '' }) };
+  const { lab, nat, member, members } = await createCluster({
+    agents: ['entry', 'exit', ...(shape.hub ? ['hub'] : [])],
+    ...(topology && clusterOn(topology)),
     env,
     programOf: async () => program,
   });
@@ -87,7 +93,9 @@ export async function createSite(t: Test, shape: Shape, program: readonly string
     for (const host of [from, to]) await call(host, 'POST', '/v1/cluster/sync', {});
     return path;
   }
-  const service = await addService(0, 1, ROUTES[shape.routes], {
+  const isChained = topology?.lines['hub'] !== undefined;
+  if (isChained) await addService(2, 1, ROUTES[shape.routes]);
+  const service = await addService(0, isChained ? 2 : 1, ROUTES[shape.routes], {
     fully_transparent: shape.transparent,
     requires_interface: shape.transparent,
   });
@@ -104,9 +112,10 @@ export async function createSite(t: Test, shape: Shape, program: readonly string
 
   const spawn = (host: string, ...argv: string[]) =>
     lab.spawn(host, ['python3', '-S', join(ROOT, 'test/e2e/leaks/traffic.py'), ...argv]);
-  const capture = shape.hub
-    ? spawn('core', 'capture', 'wan0', 'wan1', 'wan2')
-    : spawn('entry', 'capture', 'wan0');
+  const capture =
+    members.length > 2 || topology
+      ? spawn('core', 'capture', ...members.map((_, at) => `wan${at}`))
+      : spawn('entry', 'capture', 'wan0');
   let read = await eventually(
     'the capture runs',
     async () => capture.output() === 'ready\n' && 'ready\n'.length,
@@ -128,6 +137,7 @@ export async function createSite(t: Test, shape: Shape, program: readonly string
 
   return {
     lab,
+    nat,
     members,
     agents,
     service,
@@ -140,7 +150,11 @@ export async function createSite(t: Test, shape: Shape, program: readonly string
     backupOf,
     startTraffic,
     async startAgent(host: Gateway) {
-      if (!agents[host].process.running) agents[host] = await lab.startAgent(host, { env, program });
+      if (!agents[host].process.running)
+        agents[host] = await lab.startAgent(host, {
+          env: { ...env, ...topology?.settings?.[host] },
+          program,
+        });
     },
     /** The first readable flows on the line since the last call. */
     leaks(): string[] {

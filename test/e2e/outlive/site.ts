@@ -25,7 +25,7 @@ interface SiteOptions extends ClusterOptions {
   readonly onFailure?: 'direct' | 'reject';
 }
 
-/** A third agent is the fallback exit if it is called `spare`. The lab is removed with the test. */
+/** A third agent is the fallback exit if it is called `spare`, and chains the services if it is called `hub`. The lab is removed with the test. */
 export async function createSite(t: Test, { onFailure = 'direct', ...options }: SiteOptions = {}) {
   const cluster = await createCluster({ ...options, env: { ADVERTISE_ADDRESS: '', ...options.env } });
   const { lab, member, members } = cluster;
@@ -34,19 +34,31 @@ export async function createSite(t: Test, { onFailure = 'direct', ...options }: 
   const spare = members.find(({ agent }) => agent.host.name === 'spare');
   await lab.exec('server', ['ip', 'address', 'add', `${SERVERS.kcp}/24`, 'dev', 'eth0']);
   const paths: string[] = [];
-  for (const [transport, address] of Object.entries(SERVERS)) {
-    const created = await callerOf(entry)('POST', '/v1/services', {
-      name: `over-${transport}`,
-      target_peer_id: exit.identity.peer_id,
+  const hub = members.find(({ agent }) => agent.host.name === 'hub');
+  async function connect(from: Member, to: Member, transport: string, address: string): Promise<string> {
+    await within('the exit is known', () => read(from, `/v1/peers/${to.identity.peer_id}`));
+    const created = await callerOf(from)('POST', '/v1/services', {
+      name: `${from === entry ? 'over' : 'onward'}-${transport}`,
+      target_peer_id: to.identity.peer_id,
       transport_type: transport,
       on_failure: onFailure,
       ...(spare && { fallback_peer_ids: [spare.identity.peer_id] }),
     });
     const path = `/v1/services/${JSON.parse(created).id}`;
-    await callerOf(entry)('POST', `${path}/routes`, {
+    await callerOf(from)('POST', `${path}/routes`, {
       routes: [{ priority: 100, dest_cidr: `${address}/32` }],
     });
-    paths.push(path);
+    return path;
+  }
+  for (const [transport, address] of Object.entries(SERVERS)) {
+    if (hub) {
+      const path = await connect(hub, exit, transport, address);
+      await within(
+        'the hub carries',
+        async () => (await read(hub, path)).carried_by?.transport === transport,
+      );
+    }
+    paths.push(await connect(entry, hub ?? exit, transport, address));
   }
   const services = () => Promise.all(paths.map((path) => read(entry, path)));
   const isApplied = async (by: Member, path: string) => {

@@ -7,8 +7,8 @@ import { type ClusterOptions, callerOf, createCluster, eventually } from '../clu
 import { operator } from '../operator.ts';
 import { type Protocol, sourceSeen, startSourceEcho } from '../source-echo.ts';
 
-/** Findings about the machine that runs the test. */
-const OF_THE_LAB: readonly string[] = [];
+/** Findings about the lab's settings and the machine that runs it. */
+const OF_THE_LAB = ['api-plain-http', 'clock-not-synchronised', 'host-disk-low'];
 
 export const within = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
   eventually(what, probe, 90_000);

@@ -1,0 +1,4 @@
+import t from 'tap';
+import { testTopology } from './table.ts';
+
+testTopology(t, 'exit behind NAT');
