@@ -1,7 +1,9 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
+
 import { type LateChanges, lateLines } from '../events/late-text.ts';
 import { utcText } from '../events/moment.ts';
 import { lengthText } from '../events/period.ts';
+import { choiceSuffix } from '../events/route-choice.ts';
 import type { Answer, BriefService, ItemOf } from './answers.ts';
 import { remarksText } from './event-line.ts';
 import { fold } from './output.ts';
@@ -47,7 +49,7 @@ export const exitsText = ({ target_peer, fallback_peers = [] }: Path): string =>
 
 /** `route 1 of web: anywhere -> 10.2.0.0/16, from sydney to london`. */
 export const pathText = (path: Path): string =>
-  `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}, from ${path.source_peer} to ${exitsText(path)}`;
+  `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}${choiceSuffix(path)}, from ${path.source_peer} to ${exitsText(path)}`;
 
 /** `nft (pid 4711)`. */
 export const programText = (by: Repair['by']): string =>

@@ -60,7 +60,15 @@ import {
   PeerRemoved,
   PeerUpdated,
 } from './catalogue/peer.ts';
-import { RouteAdded, RouteDeleted, RouteIncludeLocalSet, RouteUpdated } from './catalogue/route.ts';
+import {
+  RouteAdded,
+  RouteChoiceSet,
+  RouteDeleted,
+  RouteIncludeLocalSet,
+  RouteNarrowAdded,
+  RouteUpdated,
+  ServiceChosenFlowsReset,
+} from './catalogue/route.ts';
 import {
   ServiceCreated,
   ServiceDeleted,
@@ -144,8 +152,26 @@ export const CATALOGUE = {
     ServiceFlowsReset,
     'Established connections of a service were asked to be ended.',
   ),
+  'service.chosen_flows_reset': row(
+    'config',
+    1,
+    ServiceChosenFlowsReset,
+    'Established connections of a narrowed route were asked to be ended.',
+  ),
   'service.deleted': row('config', 1, ServiceDeleted, 'A service and its routes were deleted.'),
   'route.added': row('config', 1, RouteAdded, 'A route was added to a service.'),
+  'route.narrow_added': row(
+    'config',
+    1,
+    RouteNarrowAdded,
+    'A route with a protocol, ports or exceptions was added to a service. Older agents do not know it.',
+  ),
+  'route.choice_set': row(
+    'config',
+    1,
+    RouteChoiceSet,
+    'The protocol, ports and exceptions of such a route were set.',
+  ),
   'route.updated': row('config', 1, RouteUpdated, 'A route changed.'),
   'route.include_local_set': row(
     'config',

@@ -31,6 +31,18 @@ export function addressHex(cidr: string): string {
   return [head, '0'.repeat(32 - head.length - tail.length), tail].join('');
 }
 
+/** Length of a canonical CIDR's prefix. */
+export const prefixLength = (cidr: string): number => Number(cidr.slice(cidr.lastIndexOf('/') + 1));
+
+/** The network that an address is in; both in hex. */
+export function networkHex(address: string, length: number): string {
+  const digits = Math.floor(length / 4);
+  const rest = length % 4;
+  const last =
+    rest === 0 ? '' : (Number.parseInt(address.charAt(digits), 16) & (0xf0 >> rest) & 0xf).toString(16);
+  return (address.slice(0, digits) + last).padEnd(address.length, '0');
+}
+
 /** A network in canonical form; host bits are refused with the corrected network. */
 export function checkNetwork(text: string): Checked {
   const parsed = parse(text);

@@ -2,6 +2,7 @@ import type { EventData, EventType } from './catalogue.ts';
 import { CATALOGUE, isKnownType } from './catalogue.ts';
 import type { Actor, AnyEvent } from './envelope.ts';
 import { figuresText } from './line-test.ts';
+import { choiceSuffix, choiceText } from './route-choice.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
@@ -97,9 +98,15 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.fallbacks_set': (d, entity, name) =>
     `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
   'service.flows_reset': (_, entity, name) => `connections of service ${name(entity)} reset`,
+  'service.chosen_flows_reset': (d, entity, name) =>
+    `connections of service ${name(entity)} reset: ${cidrs(d.source_cidr, d.dest_cidr)}${choiceSuffix(d)}`,
   'service.deleted': (_, entity, name) => `service ${name(entity)} deleted with its routes`,
   'route.added': (d, _, name) =>
     `route ${d.number} added to ${name(d.service_id)}: ${cidrs(d.source_cidr, d.dest_cidr)}, priority ${d.priority}`,
+  'route.narrow_added': (d, _, name) =>
+    `route ${d.number} added to ${name(d.service_id)}: ${cidrs(d.source_cidr, d.dest_cidr)}${choiceSuffix(d)}, priority ${d.priority}`,
+  'route.choice_set': (d, entity, name) =>
+    `route ${name(entity)} of ${name(d.service_id)} set to ${choiceText(d)}`,
   'route.updated': (d, entity, name) =>
     `route ${name(entity)} of ${name(d.service_id)} updated: ${settings(d, name)}`,
   'route.include_local_set': ({ routes: [first = '', ...more], service_id, include_local }, _, name) =>

@@ -16,6 +16,7 @@ export const FEATURES = {
   announcedPorts: { since: '1.6.0', title: 'ports that differ between peers' },
   natAddresses: { since: '1.6.0', title: 'addresses found behind NAT' },
   chains: { since: '1.6.0', title: 'services that chain through a hub' },
+  narrowedRoutes: { since: '1.6.0', title: 'routes with a protocol, ports or exceptions' },
   resumption: { since: '1.6.0', title: 'connections that outlive their link' },
   heldConnections: { since: '1.6.0', title: 'requests to peers that cannot be dialed' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;

@@ -1,9 +1,11 @@
 /** Late changes (two-times.ts) as an answer names them. */
+
 import { actorName, type NameOf } from './describe.ts';
 import type { AnyEvent } from './envelope.ts';
 import { isoTime } from './hlc.ts';
 import type { LateChange, LateChanges } from './late-text.ts';
 import { tellEvent } from './narration.ts';
+import { addsRoute } from './outline.ts';
 import type { Work } from './slices.ts';
 import { countOf, joinedAt, pagesOf, type Run, sinceJoining, type TimedLog, timesOf } from './two-times.ts';
 
@@ -46,7 +48,7 @@ export function* tellLate(
     yield;
   }
   // New routes get their setting in an event of its own, which is a part of the same change.
-  const added = new Set(events.flatMap(({ type, entity }) => (type === 'route.added' ? [entity] : [])));
+  const added = new Set(events.flatMap((event) => (addsRoute(event) ? [event.entity] : [])));
   const found = events.filter(
     ({ type, data }) => type !== 'route.include_local_set' || !added.has(data.routes[0] ?? ''),
   );

@@ -1,6 +1,9 @@
 /** Events in words for readers who do not know the fields: `arctic history`, `arctic status` and the audit report. */
+
 import { describeEvent, type NameOf, printable } from './describe.ts';
 import type { AnyEvent } from './envelope.ts';
+import { addsRoute } from './outline.ts';
+import { choiceSuffix } from './route-choice.ts';
 
 /** The fields of a thing that an event changed; null where the thing did not exist. */
 export interface FieldChange {
@@ -10,6 +13,7 @@ export interface FieldChange {
 
 const LABELS: Readonly<Record<string, string>> = {
   dest_cidr: 'destination',
+  except_cidrs: 'exceptions',
   transport_type: 'transport',
   bandwidth_limit_mbps: 'bandwidth limit',
   desired_ipv4_cidr: 'IPv4 address',
@@ -39,6 +43,7 @@ export const labelOf = (field: string): string =>
     .replaceAll('_', ' ');
 
 export function valueText(field: string, value: unknown, nameOf: NameOf): string {
+  if (value == null && (field === 'protocol' || field === 'ports')) return 'any';
   if (value == null) return field === 'source_cidr' || field === 'dest_cidr' ? 'anywhere' : 'none';
   if (Array.isArray(value)) return value.map((one) => valueText(field, one, nameOf)).join(', ') || 'none';
   if (typeof value === 'object') return `(${fieldsText(value, nameOf)})`;
@@ -83,14 +88,18 @@ export function tellEvent(
   nameOf: NameOf,
   change: FieldChange = { before: null, after: null },
 ): string {
-  const number = event.type === 'route.added' ? Number(nameOf(event.entity)) : 0;
-  if (event.type !== 'route.added' || !(number > event.data.number)) return narrate(event, change, nameOf);
-  const text = describeEvent({ ...event, data: { ...event.data, number } }, nameOf);
+  if (event.type === 'route.deleted')
+    return narrate(event, change, nameOf) + choiceSuffix(change.before ?? {});
+  const number = addsRoute(event) ? Number(nameOf(event.entity)) : 0;
+  if (!addsRoute(event) || !(number > event.data.number)) return narrate(event, change, nameOf);
+  const text = describeEvent({ ...event, data: { ...event.data, number } } as AnyEvent, nameOf);
   return `${text} (renumbered from ${event.data.number}: another host gave that number to an earlier route)`;
 }
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
   if (type === 'peer.updated' || type === 'peer.ports_set') return `peer ${name(entity)}`;
-  return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;
+  return type === 'route.updated' || type === 'route.choice_set'
+    ? `route ${name(entity)} of ${name(data.service_id)}`
+    : undefined;
 }

@@ -51,8 +51,9 @@ const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
   cli: 'client_id made_by scopes license_id shared revoked created_at',
 };
 
-/** The fold of version 1.5.0. It has today's fields, but did not know `credential.issued`. */
+/** The fold of version 1.5.0. It has today's fields, but did not know the types that add these things. */
 const FOLD_OF_1_5 = 168_654_803;
+const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -100,7 +101,7 @@ export function createChanges(): Changes {
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
     take(written) {
       if (written.stream !== 'config') return NOTHING;
-      if (written.type === 'credential.issued' && followed !== FOLD_VERSION) return NOTHING;
+      if (followed !== FOLD_VERSION && ADDED_SINCE_1_5.includes(written.type)) return NOTHING;
       // That a peer forked counts whoever says it.
       const counts =
         written.type === 'peer.forked' ||

@@ -1,9 +1,11 @@
 /** Names to ids and back, for the things that exist and those that only the log remembers. */
+
 import type { ClientId, Position, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import { bootstrapName, isId, type NameOf } from '../events/describe.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { LogReader } from '../events/log/contract.ts';
+import { ADDS_ROUTE, addsRoute } from '../events/outline.ts';
 import { nextSlice } from '../events/slices.ts';
 import { nearest } from '../events/suggest.ts';
 import { Fold } from './fold.ts';
@@ -125,9 +127,9 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     for (const filter of service === undefined
       ? [{ entity: text }]
       : owners.map(({ id }) => ({ service: id }))) {
-      const pages = log.pages({ ...filter, types: ['route.added'] }, { reverse: true });
+      const pages = log.pages({ ...filter, types: ADDS_ROUTE }, { reverse: true });
       for await (const { type, entity: id, data } of eachEvent(pages)) {
-        if (type !== 'route.added') continue;
+        if (type !== 'route.added' && type !== 'route.narrow_added') continue;
         const own = String(nameOf(id) ?? data.number);
         if (id !== text && own !== number && String(data.number) !== number) continue;
         const gone = !views.routes.get(id as RouteKey) || !views.services.get(data.service_id as ServiceId);
@@ -188,9 +190,9 @@ export function directoryOf(log: Pick<LogReader, 'pages' | 'forks'>): Directory 
   const directory = createDirectory(log, fold);
   /** A route's number depends on the other routes that were added to its service. */
   function foldRoutesBeside(entity: string): void {
-    const types = ['route.added'];
+    const types = ADDS_ROUTE;
     const [[added] = []] = log.pages({ types, entity, limit: 1 });
-    if (added?.type !== 'route.added') return;
+    if (added === undefined || !addsRoute(added)) return;
     for (const page of log.pages({ types, service: added.data.service_id }))
       for (const event of page) fold.apply(event);
   }

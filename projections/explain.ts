@@ -1,6 +1,7 @@
 import type { EventId } from '../events/brand.ts';
 import { isKnownType } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { CHOICE_FIELDS } from '../events/route-choice.ts';
 import { SERVICE_FIELDS } from '../events/service-settings.ts';
 import type { Fold } from './fold.ts';
 import { PEER_FIELDS } from './peers.ts';
@@ -142,6 +143,6 @@ function historyOf(fold: Fold, event: AnyEvent): Found | undefined {
 
 function fieldsOf(entity: string): readonly string[] {
   if (entity.startsWith('svc_')) return SERVICE_FIELDS;
-  if (entity.startsWith('rte_')) return ROUTE_FIELDS;
+  if (entity.startsWith('rte_')) return [...ROUTE_FIELDS, ...CHOICE_FIELDS];
   return entity.startsWith('peer_') ? PEER_FIELDS : [];
 }

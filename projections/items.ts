@@ -1,3 +1,4 @@
+import { choiceSuffix } from '../events/route-choice.ts';
 import type { DesiredIptun, ListedState } from './desired/contract.ts';
 import type { ProjectionName, ReplayedState } from './replay.ts';
 
@@ -86,7 +87,7 @@ function* tproxyItems(tproxy: ListedState['tproxy'], behind: Behind): Items {
     yield item('tproxy', `exit ${row.service_id}`, `exit of ${row.name}`, row, behind(row.service_id));
     const pairs = new Set<string>();
     for (const one of destinations) {
-      const pair = cidrs(one.source_cidr, one.dest_cidr);
+      const pair = cidrs(one.source_cidr, one.dest_cidr) + choiceSuffix(one);
       if (pairs.has(pair)) continue;
       pairs.add(pair);
       yield item('tproxy', `exit ${row.service_id} ${pair}`, `exit of ${row.name} may dial ${pair}`, one, [

@@ -1,4 +1,5 @@
 /** The life of a thing or a network: its events in the order of time, each with the values it replaced. */
+
 import ipaddr from 'ipaddr.js';
 import type { Cidr, Position, RouteKey, ServiceId } from '../events/brand.ts';
 import { familyOf, isCidr } from '../events/cidr.ts';
@@ -12,6 +13,8 @@ import type { LateChanges } from '../events/late-text.ts';
 import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Moment } from '../events/moment.ts';
 import { type FieldChange, tellEvent } from '../events/narration.ts';
+import { ADDS_ROUTE } from '../events/outline.ts';
+import { type Choice, choiceOf, destinationOf, isExcepted } from '../events/route-choice.ts';
 import { forEachOf, mapping, sorting, type Work } from '../events/slices.ts';
 import { endOf, inForceFrom, joinedAt, lateAround, lateIn, startOf, timesOf } from '../events/two-times.ts';
 import { applyChange } from './change.ts';
@@ -30,7 +33,7 @@ export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'forks'>;
 export type LifeEvent = EventSummary & StoryRemarks & { readonly origin_name: string };
 
 /** A route with the path that it opens, by names. */
-export interface RoutePath {
+export interface RoutePath extends Partial<Choice<string>> {
   readonly service_id: string;
   readonly service: string;
   readonly route_id: number;
@@ -119,6 +122,7 @@ export function pathThrough(route: RouteView, service: ServiceView, nameOf: Name
     route_id: Number(nameOf(route.key) ?? route.id),
     source_cidr: route.source_cidr,
     dest_cidr: route.dest_cidr,
+    ...choiceOf(route),
     source_peer: name(service.source_peer_id),
     target_peer: name(service.target_peer_id),
     ...(service.fallback_peer_ids && { fallback_peers: service.fallback_peer_ids.map(name) }),
@@ -261,7 +265,7 @@ const hasEnded = (entry: Entry, since: Moment | undefined): boolean =>
 function* concerned(log: History, of: LifeQuestion['of']) {
   const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
   const routesOf = new Map<string, Set<RouteKey>>();
-  const types = ['route.added'];
+  const types = ADDS_ROUTE;
   const filters: readonly ReadFilter[] =
     typeof of === 'string'
       ? [{ types }, { types: ['route.updated'], setsNetwork: true }]
@@ -269,7 +273,7 @@ function* concerned(log: History, of: LifeQuestion['of']) {
   for (const filter of filters)
     for (const page of log.pages(filter)) {
       for (const { type, entity, data } of page) {
-        if (type !== 'route.added' && type !== 'route.updated') continue;
+        if (type !== 'route.added' && type !== 'route.narrow_added' && type !== 'route.updated') continue;
         const wanted =
           typeof of !== 'string' ||
           data.dest_cidr === null ||
@@ -314,8 +318,8 @@ function* ranked(
 }
 
 /** A route without a destination leads to every network of its address family. */
-const leadsTo = ({ source_cidr, dest_cidr }: RoutePath, network: Cidr): boolean =>
-  dest_cidr === null ? source_cidr?.includes(':') === network.includes(':') : overlaps(dest_cidr, network);
+const leadsTo = (path: RoutePath, network: Cidr): boolean =>
+  overlaps(destinationOf(path), network) && !isExcepted(path, network);
 
 function overlaps(cidr: string | null | undefined, network: Cidr): boolean {
   if (cidr == null || !isCidr(cidr) || familyOf(cidr as Cidr) !== familyOf(network)) return false;

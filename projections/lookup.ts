@@ -1,8 +1,15 @@
 import type { Cidr, PeerId } from '../events/brand.ts';
-import { familyOf, widerNetworks } from '../events/cidr.ts';
+import { familyOf, prefixLength, widerNetworks } from '../events/cidr.ts';
+import {
+  isExcepted,
+  isNarrowed,
+  type Protocol,
+  protocolNumber,
+  takesTraffic,
+} from '../events/route-choice.ts';
 import { isPause, type Work } from '../events/slices.ts';
 import { coverageOf, type LocalNetwork } from './desired/local-networks.ts';
-import { compareRoutes, matchesTraffic, prefixLength, type Ranked } from './desired/precedence.ts';
+import { compareRoutes, matchesTraffic, type Ranked } from './desired/precedence.ts';
 import { isCarried, namedExits, relevantServices } from './desired/relevant.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
@@ -16,7 +23,7 @@ export interface Lookup {
   readonly winner: Match | undefined;
   /** The first of the other routes to the destination, each with the reason why it does not. */
   readonly others: readonly (Match & {
-    readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local';
+    readonly reason: 'outranked' | 'other_source' | 'other_host' | 'local' | 'other_traffic' | 'excepted';
   })[];
   readonly otherCount: number;
   /** The network of the host that a route excludes, if the destination is in one. */
@@ -27,7 +34,16 @@ const MOST_OTHERS = 10;
 
 interface Candidate extends Match, Ranked {
   readonly here: boolean;
-  readonly fits: boolean;
+  /** Why the route does not take the packet, whatever the other routes say. */
+  readonly misfit: 'other_source' | 'other_traffic' | 'excepted' | undefined;
+}
+
+/** Single addresses as /32 or /128. A route that asks for an omitted part does not match. */
+export interface Question {
+  readonly destination: Cidr;
+  readonly source: Cidr | undefined;
+  readonly protocol?: Protocol | undefined;
+  readonly port?: number | undefined;
 }
 
 const compare = (a: Candidate, b: Candidate): number =>
@@ -35,23 +51,24 @@ const compare = (a: Candidate, b: Candidate): number =>
 
 const lengthOf = (cidr: string | null): number | null => (cidr === null ? null : prefixLength(cidr));
 
-/**
- * Finds the route for a packet by the precedence that the firewall is built from. The views are read before the first pause.
- * @param traffic single addresses as /32 or /128; without `source`, only routes that accept every source match
- */
+/** Finds the route for a packet by the precedence that the firewall is built from. The views are read before the first pause. */
 export function* lookUpRoute(
   views: Views,
   host: PeerId,
-  traffic: { readonly destination: Cidr; readonly source: Cidr | undefined },
+  traffic: Question,
   networks: readonly LocalNetwork[] = [],
 ): Work<Lookup> {
   const around = (address: Cidr) => new Set([null, address, ...widerNetworks(address)]);
   const family = familyOf(traffic.destination);
+  const packet = traffic.protocol && {
+    protocol: protocolNumber(traffic.protocol, family),
+    port: traffic.port,
+  };
   const destinations = around(traffic.destination);
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks.filter(({ cidr }) => destinations.has(cidr as Cidr)));
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
-  /** By prefixes: of routes with the same ones the kernel holds only the first. */
+  /** By prefixes: of plain routes with the same ones the kernel holds only the first. Narrowed routes by key. */
   const held = new Map<string, Candidate>();
   // Every route without a destination is a candidate, so only the first few are kept in order.
   const first: Candidate[] = [];
@@ -72,11 +89,20 @@ export function* lookUpRoute(
         (traffic.source !== undefined || (source_cidr !== null && familyOf(source_cidr) !== family))
       )
         continue;
+      const narrowed = isNarrowed(route) || undefined;
       const one: Candidate = {
         route,
         service,
         here: service.source_peer_id === host,
-        fits,
+        misfit:
+          narrowed && isExcepted(route, traffic.destination)
+            ? 'excepted'
+            : !fits
+              ? 'other_source'
+              : narrowed && !takesTraffic(route, family, packet)
+                ? 'other_traffic'
+                : undefined,
+        narrowed,
         source_length: lengthOf(source_cidr),
         dest_length: lengthOf(dest_cidr),
         priority,
@@ -87,8 +113,8 @@ export function* lookUpRoute(
       const place = first.findLastIndex((other) => compare(other, one) < 0) + 1;
       if (place <= MOST_OTHERS) first.splice(place, 0, one);
       if (first.length > MOST_OTHERS + 1) first.pop();
-      if (!one.here || !fits) continue;
-      const prefixes = `${source_cidr} ${dest_cidr}`;
+      if (!one.here || one.misfit) continue;
+      const prefixes = narrowed ? key : `${source_cidr} ${dest_cidr}`;
       if (compare(one, held.get(prefixes) ?? one) <= 0) held.set(prefixes, one);
     }
   const localOf = ({ route, service }: Candidate) =>
@@ -104,7 +130,7 @@ export function* lookUpRoute(
       .map((one) => ({
         route: one.route,
         service: one.service,
-        reason: !one.here ? 'other_host' : !one.fits ? 'other_source' : localOf(one) ? 'local' : 'outranked',
+        reason: !one.here ? 'other_host' : (one.misfit ?? (localOf(one) ? 'local' : 'outranked')),
       })),
     otherCount: winner ? count - 1 : count,
   };

@@ -1,10 +1,12 @@
+import { isDeepStrictEqual } from 'node:util';
 import { versionOf } from '../events/catalogue.ts';
 import { isCidr } from '../events/cidr.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { type Choice, checkPorts, isNarrowed } from '../events/route-choice.ts';
 
 /**
  * An event that the fold counts and does not read: one of a version newer than ours, whose data may mean something else, and one
- * with an address that is none. No decision makes such a one, but a member signs what it likes, and a single rule that the kernel
+ * with an address or a port that is none. No decision makes such a one, but a member signs what it likes, and a single rule that the kernel
  * refuses keeps a host from all the others.
  */
 export const readable = (event: AnyEvent): AnyEvent =>
@@ -17,6 +19,11 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
     case 'route.added':
     case 'route.updated':
       return isNetwork(data.source_cidr) && isNetwork(data.dest_cidr);
+    case 'route.narrow_added':
+    case 'service.chosen_flows_reset':
+      return isNetwork(data.source_cidr) && isNetwork(data.dest_cidr) && isChoice(data);
+    case 'route.choice_set':
+      return isChoice(data);
     case 'service.created':
     case 'service.updated':
       return (
@@ -29,5 +36,11 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
       return true;
   }
 }
+
+const isChoice = (choice: Choice<string>): boolean =>
+  isNarrowed(choice) &&
+  choice.except_cidrs.every(isCidr) &&
+  (choice.ports === null ||
+    (choice.protocol !== 'icmp' && isDeepStrictEqual(checkPorts(choice.ports), { ports: choice.ports })));
 
 const isNetwork = (cidr: string | null | undefined): boolean => cidr == null || isCidr(cidr);

@@ -1,5 +1,6 @@
 import type { Cidr, RouteKey, ServiceId } from '../events/brand.ts';
 import type { EventData } from '../events/catalogue.ts';
+import { type Choice, fullChoice } from '../events/route-choice.ts';
 import type { Registers } from './registers.ts';
 import { compareStamps, type Stamp } from './stamp.ts';
 import type { RouteView } from './views.ts';
@@ -23,7 +24,11 @@ export interface RouteEntry {
   writers: Stamp | (Stamp | undefined)[] | undefined;
   /** The register of `include_local`; the routes of one event share the object. */
   local: { readonly value: boolean | null; readonly stamp: Stamp } | undefined;
-  /** Of the earliest `route.added`; undefined while only an update has arrived. */
+  /** The register of protocol, ports and exceptions. */
+  choice: { readonly value: Choice; readonly stamp: Stamp } | undefined;
+  /** The event in `added` is a `route.narrow_added`. */
+  isNarrowed: boolean;
+  /** Of the earliest event that added it; undefined while only an update has arrived. */
   added: Stamp | undefined;
   service: ServiceId | undefined;
   proposed: number;
@@ -46,6 +51,8 @@ export const newEntry = (key: RouteKey, dumped: number): RouteEntry => ({
   dest_cidr: undefined,
   writers: undefined,
   local: undefined,
+  choice: undefined,
+  isNarrowed: false,
   added: undefined,
   service: undefined,
   proposed: 0,
@@ -91,12 +98,18 @@ function setField<F extends keyof RouteFields>(entry: RouteEntry, field: F, valu
   (entry as Partial<RouteFields>)[field] = value;
 }
 
+export function writeChoice(entry: RouteEntry, data: Choice<string>, stamp: Stamp): void {
+  if (entry.choice === undefined || compareStamps(entry.choice.stamp, stamp) < 0)
+    entry.choice = { value: fullChoice(data) as Choice, stamp };
+}
+
 /** A tombstone keeps no values. */
 export function clearFields(entry: RouteEntry): void {
   entry.priority = undefined;
   entry.source_cidr = undefined;
   entry.dest_cidr = undefined;
   entry.writers = undefined;
+  entry.choice = undefined;
 }
 
 /** The fields as registers, for whoever explains or stores them. */

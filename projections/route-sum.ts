@@ -9,7 +9,7 @@ const ROWS_A_STEP = 64;
 const digestOf = (r: RouteView): bigint =>
   BigInt(`0x${rowDigest([r.key, r.id, r.priority, r.source_cidr, r.dest_cidr, r.created_hlc, r.version])}`);
 
-/** The digests of a service's live routes, added modulo 2^256. A change is only noted; `counting` hashes it. */
+/** The digests of a service's live plain routes, added modulo 2^256. A change is only noted; `counting` hashes it. */
 export class RouteSum {
   readonly #rowOf: (entry: RouteEntry) => RouteView;
   #sum = 0n;
@@ -49,7 +49,7 @@ export class RouteSum {
       const row = this.#outdated.pop();
       if (row !== undefined) this.#sum -= digestOf(row);
       const entry = this.#missing.pop();
-      if (entry !== undefined) entry.inSum = entry.deleted === undefined ? 'yes' : 'no';
+      if (entry !== undefined) entry.inSum = entry.deleted === undefined && !entry.isNarrowed ? 'yes' : 'no';
       if (entry?.inSum === 'yes') this.#sum += digestOf(this.#rowOf(entry));
       if (done % ROWS_A_STEP === 0) yield;
     }

@@ -1,5 +1,7 @@
 import type { Hlc, RouteKey, ServiceId } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
+import { addsRoute } from '../events/outline.ts';
+import { CHOICE_FIELDS, type Choice } from '../events/route-choice.ts';
 import { atOnce, type Work } from '../events/slices.ts';
 import { listDigest } from './digest.ts';
 import { OldestFirst } from './oldest-first.ts';
@@ -12,6 +14,7 @@ import {
   type RouteFields,
   registersOf,
   restoreFields,
+  writeChoice,
   writeFields,
 } from './route-entry.ts';
 import { RouteSum } from './route-sum.ts';
@@ -31,9 +34,11 @@ type Slice = readonly [services: readonly ServiceId[], stamps: StampDump, entrie
 
 interface OfService {
   readonly live: OldestFirst<RouteEntry, RouteView>;
-  /** Everything that ever proposed a number, earliest first, deleted ones too: so a number, once seen, stays. */
+  /** Everything that ever proposed a number, in the order of `compareProposals`, deleted ones too: so a number, once seen, stays. */
   readonly proposals: Map<number, RouteEntry | RouteEntry[]>;
   highest: number;
+  /** The live ones that are narrowed. */
+  readonly narrowed: Set<RouteEntry>;
   readonly sum: RouteSum;
   /** The live ones by a hash of their prefixes: numbers, because text as key would cost as much as the routes. */
   readonly byPrefixes: Map<number, RouteEntry | RouteEntry[]>;
@@ -115,9 +120,17 @@ export class Routes implements RouteCollection {
     return (this.#services.get(service)?.highest ?? 0) + 1;
   }
 
-  history(key: string): { registers: Registers<RouteFields>; deleted: Stamp | undefined } | undefined {
+  history(
+    key: string,
+  ): { registers: Registers<RouteFields & Choice>; deleted: Stamp | undefined } | undefined {
     const entry = this.#all.get(key as RouteKey);
-    return entry && { registers: registersOf(entry), deleted: entry.deleted };
+    if (entry === undefined) return undefined;
+    const registers: Registers<RouteFields & Choice> = registersOf(entry);
+    if (entry.choice !== undefined) {
+      Object.assign(registers.values, entry.choice.value);
+      for (const field of CHOICE_FIELDS) registers.stamps[field] = entry.choice.stamp;
+    }
+    return { registers, deleted: entry.deleted };
   }
 
   /** Folds an event about a route; returns the service it belongs to, when known. */
@@ -127,11 +140,17 @@ export class Routes implements RouteCollection {
     this.#outdate(entry);
     entry.version += 1;
     let moved = true;
-    if (event.type === 'route.added') {
+    if (
+      entry.deleted === undefined &&
+      (event.type === 'route.narrow_added' || event.type === 'route.choice_set')
+    )
+      writeChoice(entry, event.data, stamp);
+    if (addsRoute(event)) {
       if (entry.deleted === undefined) writeFields(entry, event.data, stamp);
       if (entry.added === undefined || compareStamps(stamp, entry.added) < 0) {
         this.#detach(entry);
         entry.added = stamp;
+        entry.isNarrowed = event.type === 'route.narrow_added';
         entry.service = event.data.service_id as ServiceId;
         entry.proposed = event.data.number;
         this.#attach(entry);
@@ -141,8 +160,12 @@ export class Routes implements RouteCollection {
       if (entry.deleted === undefined) writeFields(entry, data, stamp);
       moved = data.source_cidr !== undefined || data.dest_cidr !== undefined;
     } else if (event.type === 'route.deleted') {
-      if (entry.deleted === undefined && entry.added && entry.service)
-        this.#services.get(entry.service)?.live.remove(entry);
+      const own =
+        entry.deleted === undefined && entry.added && entry.service && this.#services.get(entry.service);
+      if (own) {
+        own.live.remove(entry);
+        own.narrowed.delete(entry);
+      }
       entry.deleted = earlier(entry.deleted, stamp);
       clearFields(entry);
     }
@@ -166,9 +189,10 @@ export class Routes implements RouteCollection {
     const parts: string[] = [];
     for (const service of services) {
       const group = this.#services.get(service);
-      if (!group || group.live.size === 0) continue;
+      const size = group ? group.live.size - group.narrowed.size : 0;
+      if (!group || size === 0) continue;
       atOnce(group.sum.counting());
-      parts.push(`${service} ${group.live.size} ${group.sum.hex}`);
+      parts.push(`${service} ${size} ${group.sum.hex}`);
     }
     return listDigest(parts);
   }
@@ -220,6 +244,9 @@ export class Routes implements RouteCollection {
         stamps.index(entry.deleted),
         stamps.index(entry.local?.stamp),
         entry.local?.value ?? null,
+        entry.isNarrowed || entry.choice
+          ? [entry.isNarrowed, stamps.index(entry.choice?.stamp), entry.choice?.value]
+          : 0,
       );
       dumpRegisters(registersOf(entry), ROUTE_FIELDS, stamps, slice);
     };
@@ -249,6 +276,13 @@ export class Routes implements RouteCollection {
       entry.deleted = stamps.at(from[at++] as number);
       const [stamp, value] = [stamps.at(from[at++] as number), from[at++] as boolean | null];
       entry.local = stamp && { value, stamp };
+      const narrowing = from[at++] as 0 | readonly [boolean, number, Choice];
+      if (narrowing !== 0) {
+        const [isNarrowed, writer, choice] = narrowing;
+        const chosen = stamps.at(writer);
+        entry.isNarrowed = isNarrowed;
+        entry.choice = chosen && { value: choice, stamp: chosen };
+      }
       const registers = emptyRegisters<RouteFields>();
       at = loadRegisters(registers, ROUTE_FIELDS, stamps, from, at);
       restoreFields(entry, registers);
@@ -277,6 +311,7 @@ export class Routes implements RouteCollection {
       ),
       proposals: new Map(),
       highest: 0,
+      narrowed: new Set(),
       sum: new RouteSum((entry) => this.#row(entry)),
       byPrefixes: new Map(),
     };
@@ -291,14 +326,10 @@ export class Routes implements RouteCollection {
     if (number > group.highest) group.highest = number;
     const rivals = entriesOf(group.proposals.get(number));
     for (const other of rivals) this.#outdate(other);
-    group.proposals.set(
-      number,
-      rivals.length === 0
-        ? entry
-        : [...rivals, entry].sort((a, b) => compareStamps(a.added as Stamp, b.added as Stamp)),
-    );
+    group.proposals.set(number, rivals.length === 0 ? entry : [...rivals, entry].sort(compareProposals));
     if (rivals.length > 0) for (const one of [...rivals, entry]) this.#renumbered.push(one.key);
     if (entry.deleted === undefined) group.live.add(entry);
+    if (entry.deleted === undefined && entry.isNarrowed) group.narrowed.add(entry);
     group.sum.note(entry);
   }
 
@@ -319,6 +350,7 @@ export class Routes implements RouteCollection {
       for (const proposed of group.proposals.keys()) if (proposed > group.highest) group.highest = proposed;
     }
     if (entry.deleted === undefined) group.live.remove(entry);
+    group.narrowed.delete(entry);
     unplace(group, entry);
     group.sum.forget(entry);
   }
@@ -350,10 +382,15 @@ export class Routes implements RouteCollection {
       created_hlc: added.hlc as Hlc,
       version: entry.version,
       ...(entry.local?.value == null ? {} : { include_local: entry.local.value }),
+      ...(entry.isNarrowed ? entry.choice?.value : undefined),
     };
     return entry.row;
   }
 }
+
+/** Older agents number the plain routes without the narrowed ones, and the numbers are in the digest. So plain routes come first. */
+const compareProposals = (a: RouteEntry, b: RouteEntry): number =>
+  Number(a.isNarrowed) - Number(b.isNarrowed) || compareStamps(a.added as Stamp, b.added as Stamp);
 
 const entriesOf = (there: RouteEntry | RouteEntry[] | undefined): readonly RouteEntry[] =>
   there === undefined ? [] : Array.isArray(there) ? there : [there];

@@ -10,6 +10,7 @@ import type {
   RouteKey,
   ServiceId,
 } from '../events/brand.ts';
+import type { Choice } from '../events/route-choice.ts';
 import type { ServiceSettings } from '../events/service-settings.ts';
 
 /**
@@ -55,7 +56,8 @@ export interface ServiceView extends ServiceSettings {
   readonly version: number;
 }
 
-export interface RouteView {
+/** Only a narrowed route has a choice. Older agents do not know such a route, so it is not part of the digest. */
+export interface RouteView extends Partial<Choice> {
   readonly key: RouteKey;
   /** The number people see; unique in its service (a number proposed twice stays with the earlier by (hlc, origin)). */
   readonly id: number;

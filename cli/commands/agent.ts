@@ -7,6 +7,7 @@ import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import type { Input } from '../input.ts';
+import { requireFitVersion } from '../setup/downgrade.ts';
 import type { Step } from '../setup/files.ts';
 import {
   dropStaleBootGuard,
@@ -219,6 +220,13 @@ export const upgrade: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
   const file = input.optionalArg(0);
+  const asked = input.text('check-version');
+  if (asked !== undefined) {
+    if (file !== undefined || !/^v?\d+\.\d+\.\d+/.test(asked))
+      throw usageFailure('--check-version takes a version such as 1.5.0, and no FILE.');
+    await requireFitVersion(asked, context.env);
+    return show(context, { steps: [], systemd: [], notDone: [] });
+  }
   // The scripts of the package 1.5.0 run this command without asking the policy.
   const forbidden = context.env['DPKG_MAINTSCRIPT_PACKAGE'] === 'arctic' && policyForbidsRestart(UNIT_NAME);
   const restart = input.toggle('restart') !== false && !forbidden;

@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { momentText, utcText } from '../../events/moment.ts';
+import { choiceSuffix } from '../../events/route-choice.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -47,7 +48,7 @@ function accessLines({ access }: JoinedHistory, columns: number | undefined): re
   if (access.length === 0) return ['  Nobody: no route led to this network.'];
   return access.flatMap((one) => [
     entry(
-      `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'} through ${exitsText(one)} (route ${one.route_id} of ${one.service})`,
+      `${one.source_cidr ?? 'Any client'} at ${one.source_peer} could reach ${one.dest_cidr ?? 'any address'}${choiceSuffix(one)} through ${exitsText(one)} (route ${one.route_id} of ${one.service})`,
       columns,
     ),
     entry(`allowed ${endText(one.opened)}`, columns, '    '),

@@ -1,4 +1,6 @@
+import { checkNetwork } from '../../events/cidr.ts';
 import { EXIT } from '../../events/errors.ts';
+import { choiceSuffix, destinationOf, isNarrowed, isWithin } from '../../events/route-choice.ts';
 import type { Route } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
@@ -15,7 +17,8 @@ export const routeColumns: readonly Column<Route>[] = [
   { title: 'SOURCE', value: (row) => show(row, 'source_cidr') },
   {
     title: 'DESTINATION',
-    value: (row) => `${show(row, 'dest_cidr')}${row.include_local ? ' (include-local)' : ''}`,
+    value: (row) =>
+      `${show(row, 'dest_cidr')}${choiceSuffix(row)}${row.include_local ? ' (include-local)' : ''}`,
   },
 ];
 
@@ -34,7 +37,11 @@ export const flowEffect = (input: Input) => (input.flag('reset-flows') ? { reset
 function settingsOf(input: Input): Record<string, unknown> {
   const priority = input.number('priority');
   const local = input.toggle('include-local');
+  const [protocol, ports, except] = [input.text('protocol'), input.list('ports'), input.list('except')];
   return {
+    ...(protocol === undefined ? {} : { protocol: protocol === 'any' ? null : protocol }),
+    ...(ports === undefined ? {} : { ports: ports.join() || null }),
+    ...(except === undefined ? {} : { except_cidrs: except }),
     ...(local === undefined ? {} : { include_local: local }),
     ...(priority === undefined ? {} : { priority }),
   };
@@ -51,6 +58,23 @@ function pairsOf(sources: readonly string[], dests: readonly string[]) {
       .filter((dest) => fits(dest, [source_cidr]) || !fits(dest, sources) || !fits(source_cidr, dests))
       .map((dest_cidr) => ({ source_cidr, dest_cidr })),
   );
+}
+
+/** Each route gets the exceptions inside its destination. All get one that fits none, so that the agent refuses it. */
+function shareExceptions(pairs: readonly Parameters<typeof destinationOf>[0][], except: readonly string[]) {
+  const canonical = (text: string) => {
+    const checked = checkNetwork(text);
+    return 'cidr' in checked ? checked.cidr : undefined;
+  };
+  const fits = (text: string, pair: (typeof pairs)[number]): boolean => {
+    const [inner, outer] = [canonical(text), canonical(destinationOf(pair))];
+    return inner !== undefined && outer !== undefined && isWithin(inner, outer);
+  };
+  const stray = except.filter((cidr) => !pairs.some((pair) => fits(cidr, pair)));
+  return pairs.map((pair) => ({
+    ...pair,
+    except_cidrs: except.filter((cidr) => stray.includes(cidr) || fits(cidr, pair)),
+  }));
 }
 
 /** An empty value takes the CIDR away. */
@@ -97,7 +121,15 @@ export const list: Run = async (context, input) => {
 
 export const add: Run = async (context, input) => {
   const pairs = pairsOf(input.list('source-cidr') ?? [], input.list('dest-cidr') ?? []);
-  const routes = pairs.map((pair) => ({ ...settingsOf(input), ...pair }));
+  // An unset variable must not give a wider route than was meant.
+  for (const flag of ['ports', 'except'])
+    if (input.list(flag)?.length === 0)
+      throw usageFailure(`--${flag} is empty. Give a value, or leave the flag out.`);
+  const except = input.list('except');
+  const routes = (except ? shareExceptions(pairs, except) : pairs).map((pair) => ({
+    ...settingsOf(input),
+    ...pair,
+  }));
   if (routes.length === 0) throw usageFailure('a route needs --source-cidr, --dest-cidr, or both.');
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
@@ -115,12 +147,18 @@ export const update: Run = async (context, input) => {
   const route = routeNumber(input.arg(0));
   const body = { ...settingsOf(input), ...changeOfSide(input, 'source'), ...changeOfSide(input, 'dest') };
   if (Object.keys(body).length === 0)
-    throw usageFailure('nothing to change: give --priority, --source-cidr, --dest-cidr or --include-local.');
+    throw usageFailure(
+      'nothing to change: give --priority, --source-cidr, --dest-cidr, --protocol, --ports, --except or --include-local.',
+    );
   const client = await context.client();
   const service = await serviceId(input.requiredText('service'), client);
   const row = await client.put(`${routesPath(service)}/${route}`, { body, query: flowEffect(input) });
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));
-  if ('dest_cidr' in body || 'include_local' in body)
+  if (!route.startsWith('rte_') && row.id !== Number(route))
+    context.terminal.note(
+      `Note: route ${route} is now route ${row.id}, because it became ${isNarrowed(row) ? 'narrowed' : 'plain'}.`,
+    );
+  if ('dest_cidr' in body || 'except_cidrs' in body || 'include_local' in body)
     for (const note of await routeNotes(client, service, [row.id])) context.terminal.note(note);
   return EXIT.success;
 };

@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { lapseText } from '../../events/period.ts';
+import { choiceSuffix } from '../../events/route-choice.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { readBound } from '../filters.ts';
@@ -15,10 +16,12 @@ const REASONS = {
   other_source: 'only for that source; ask with --from',
   other_host: 'starts on another host; ask it with --peer',
   local: "excludes this host's own networks",
+  other_traffic: 'only for that traffic; ask with --protocol and --port',
+  excepted: 'excepts this address',
 } as const;
 
 function describe(
-  { host, address, from, at, past, late, period, now, service, local }: Which,
+  { host, address, from, protocol, port, at, past, late, period, now, service, local }: Which,
   time: number,
   isLive: boolean,
   columns: number | undefined,
@@ -26,7 +29,7 @@ function describe(
 ): string {
   const { route, others, other_count } = past ?? now;
   const heading = (text: string) => entry(text, columns, '');
-  const traffic = `${address}${from === null ? '' : ` from ${from}`} on ${host}${at === null ? '' : ` at ${momentLabel(at)}`}`;
+  const traffic = `${address}${choiceSuffix({ protocol, ports: port?.toString() })}${from === null ? '' : ` from ${from}`} on ${host}${at === null ? '' : ` at ${momentLabel(at)}`}`;
   // The agent cannot know the client's routes.
   const condition = from === null ? '' : `if its packets reach ${host}, `;
   const fallback =
@@ -61,7 +64,13 @@ function describe(
 }
 
 export const which: Run = async (context, input) => {
-  const query = { address: input.arg(0), from: input.text('from'), at: readBound(context, input, 'at') };
+  const query = {
+    address: input.arg(0),
+    from: input.text('from'),
+    protocol: input.text('protocol'),
+    port: input.number('port'),
+    at: readBound(context, input, 'at'),
+  };
   const client = await context.hostClient();
   const answer = await client.get('/v1/which', { query });
   const chain = await followChain(client, { ...query, at: undefined }, answer);

@@ -1,4 +1,7 @@
 /** Finds the earlier changes that a plan would undo. */
+
+import { addsRoute } from '../../events/outline.ts';
+import { type AnyChoice, choiceSuffix, choiceText } from '../../events/route-choice.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client.ts';
 import { Refusal } from '../failure.ts';
@@ -15,7 +18,7 @@ const MOST_LOOKUPS = 50;
 /** The events of one peer, service or route. The first write of a field is the one in force. */
 type Life = readonly ListedEvent[];
 
-const isBirth = ({ type }: ListedEvent): boolean => type === 'service.created' || type === 'route.added';
+const isBirth = (event: ListedEvent): boolean => event.type === 'service.created' || addsRoute(event);
 const isDeletion = ({ type }: ListedEvent): boolean => type.endsWith('.deleted');
 const isDeleted = (events: readonly ListedEvent[]): boolean => events.some(isDeletion);
 const stampOf = ({ hlc, origin }: ListedEvent): string => `${hlc} ${origin}`;
@@ -23,7 +26,7 @@ const stampOf = ({ hlc, origin }: ListedEvent): string => `${hlc} ${origin}`;
 const byPrecedence = (a: ListedEvent, b: ListedEvent): number =>
   Number(isDeletion(b)) - Number(isDeletion(a)) || (stampOf(a) < stampOf(b) ? 1 : -1);
 const routeName = (service: unknown, route: Row | RouteSpec): string =>
-  `${service} ${route.source_cidr} ${route.dest_cidr} ${route.priority}`;
+  `${service} ${route.source_cidr} ${route.dest_cidr} ${route.priority}${choiceSuffix(route as AnyChoice)}`;
 
 /** The moment that a rollback returns to: no earlier event is undone. */
 interface Since {
@@ -97,7 +100,14 @@ function undoneBy(change: Change, lives: ReadonlyMap<string, Life>): readonly (L
     ),
     ...added.map((route) => deletion(routeName(id, route))),
     ...changed.map(({ before, after }) =>
-      update(routeName(id, before), before.priority === after.priority ? 'include_local' : 'priority'),
+      update(
+        routeName(id, before),
+        choiceText(before) !== choiceText(after)
+          ? 'ports'
+          : before.priority === after.priority
+            ? 'include_local'
+            : 'priority',
+      ),
     ),
     ...removed.map(lastOf),
   ];

@@ -1,5 +1,6 @@
 import type { Cidr } from '../../events/brand.ts';
 import { type DataPorts, portsBy } from '../../events/data-ports.ts';
+import { choiceOf } from '../../events/route-choice.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
@@ -111,6 +112,7 @@ export function readService(row: ServiceRow, names: ReadonlyMap<string, string>)
       priority: route.priority,
       source_cidr: cidrOf(route, 'source_cidr'),
       dest_cidr: cidrOf(route, 'dest_cidr'),
+      ...choiceOf(route),
       ...statedLocal(route.include_local),
     })),
   };

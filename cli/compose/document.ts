@@ -1,5 +1,6 @@
 import { parseAddress } from '../../events/address.ts';
 import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/data-ports.ts';
+import { CHOICE_FIELDS, PROTOCOLS, type Protocol } from '../../events/route-choice.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
@@ -39,13 +40,16 @@ export interface ParsedRoute {
   readonly priority: number;
   readonly source_cidr: Placed<string> | undefined;
   readonly dest_cidr: Placed<string> | undefined;
+  readonly protocol: Protocol | undefined;
+  readonly ports: Placed<readonly string[]> | undefined;
+  readonly except_cidrs: Placed<readonly string[]> | undefined;
   readonly include_local: boolean | undefined;
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
 const PEER_KEYS = ['name', 'address', ...PORT_FIELDS, 'api_access', 'shared_address'] as const;
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
-const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', 'include_local'] as const;
+const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'include_local'] as const;
 
 /** The bounds the API has (src/api/schemas/); a file beyond them is refused before anything is asked. */
 export const MOST_PRIORITY = 65_535;
@@ -253,6 +257,11 @@ function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): Par
   );
   const source = reader.text(mapping, 'source_cidr', what);
   const dest = reader.text(mapping, 'dest_cidr', what);
+  const protocol = needed(reader, mapping, 'protocol', what, () =>
+    reader.choice(mapping, 'protocol', what, PROTOCOLS),
+  )?.value;
+  const ports = reader.words(mapping, 'ports', what);
+  const except_cidrs = reader.words(mapping, 'except_cidrs', what);
   const include_local = reader.boolean(mapping, 'include_local', what)?.value;
   const complete = reader.faults.length === faults;
   return {
@@ -261,6 +270,9 @@ function readRoute(reader: Reader, node: YamlNode, at: Range, what: string): Par
     priority: priority?.value ?? 0,
     source_cidr: source,
     dest_cidr: dest,
+    protocol,
+    ports,
+    except_cidrs,
     include_local,
   };
 }

@@ -1,6 +1,7 @@
 import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { portsBy } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
+import { portRanges } from '../../events/route-choice.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
 import { PORTABLE } from '../yaml-writer.ts';
@@ -115,6 +116,13 @@ const routeData = (route: RouteSpec) => ({
   priority: route.priority,
   ...(route.source_cidr === null ? {} : { source_cidr: route.source_cidr }),
   ...(route.dest_cidr === null ? {} : { dest_cidr: route.dest_cidr }),
+  ...(route.protocol == null ? {} : { protocol: route.protocol }),
+  ...(route.ports == null
+    ? {}
+    : {
+        ports: portRanges(route.ports).map(([first, last]) => (first === last ? first : `${first}-${last}`)),
+      }),
+  ...(route.except_cidrs?.length ? { except_cidrs: route.except_cidrs } : {}),
   ...(route.include_local ? { include_local: true } : {}),
 });
 

@@ -20,11 +20,12 @@ const RELEASED_TYPES = [
   'route.deleted',
   'peer.updated',
 ] as const;
-const UNDONE_TYPES = [
+const TYPES_OF_1_5 = [
   ...RELEASED_TYPES,
   'route.include_local_set',
   ...ADDED_SETTINGS.map(({ added }) => added.event),
 ];
+const UNDONE_TYPES = [...TYPES_OF_1_5, 'route.narrow_added', 'route.choice_set', 'peer.ports_set'];
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
 const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
@@ -66,14 +67,13 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
       ...range,
       limit: PAGE,
     });
-  for (const types of [[...UNDONE_TYPES, 'peer.ports_set'], UNDONE_TYPES]) {
+  for (const types of [UNDONE_TYPES, TYPES_OF_1_5])
     try {
       return yield* read(types);
     } catch (error) {
       // An older agent refuses the first page, because it does not know a type.
       if (!(error instanceof Refusal) || error.status !== 400) throw error;
     }
-  }
   yield* read(RELEASED_TYPES);
 }
 

@@ -1,6 +1,7 @@
 import type { Clock } from '../../events/clock.ts';
 import { portsBy } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
+import { choiceOf } from '../../events/route-choice.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import type { Client } from '../client.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -92,10 +93,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       }),
     );
 
-  const routeBody = ({ priority, source_cidr, dest_cidr, include_local }: RouteSpec) => ({
+  const routeBody = ({ priority, source_cidr, dest_cidr, include_local, ...choice }: RouteSpec) => ({
     priority,
     source_cidr,
     dest_cidr,
+    ...choiceOf(choice),
     ...statedLocal(include_local),
   });
 
@@ -156,6 +158,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
           service_id: step.id,
           id: step.route,
           priority: step.priority,
+          ...step.choice,
           ...statedLocal(step.include_local),
         };
       case 'delete route':

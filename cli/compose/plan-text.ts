@@ -1,5 +1,6 @@
 import { portsBy } from '../../events/data-ports.ts';
 import { utcText } from '../../events/moment.ts';
+import { choiceOf, choiceSuffix, choiceText } from '../../events/route-choice.ts';
 import { isDefault } from '../../events/service-settings.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
@@ -39,7 +40,7 @@ function showValue(value: Value): string {
 }
 
 const showRoute = (route: RouteSpec): string =>
-  `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}`;
+  `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}${choiceSuffix(route)}`;
 
 /** The plan for a person: a block a thing, a line a field, a summary at the end. */
 export function renderPlan(plan: Plan, style: Style): string {
@@ -126,6 +127,7 @@ const addedRoute = (route: RouteSpec): string =>
 const changedRoute = (before: RouteSpec, after: RouteSpec): string =>
   [
     `route ${showRoute(after)}`,
+    ...(choiceText(before) === choiceText(after) ? [] : [`was ${choiceText(before)}`]),
     ...(['priority', 'include_local'] as const)
       .filter((field) => before[field] !== after[field])
       .map((field) => `${field} ${before[field] ?? 'unset'} -> ${after[field] ?? 'unset'}`),
@@ -184,10 +186,11 @@ interface RouteData {
   readonly after: RouteSpec | null;
 }
 
-const bare = ({ priority, source_cidr, dest_cidr, include_local }: RouteSpec): RouteSpec => ({
+const bare = ({ priority, source_cidr, dest_cidr, include_local, ...choice }: RouteSpec): RouteSpec => ({
   priority,
   source_cidr,
   dest_cidr,
+  ...choiceOf(choice),
   ...statedLocal(include_local),
 });
 

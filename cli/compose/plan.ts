@@ -1,6 +1,7 @@
 import { type DataPorts, PORT_FIELDS } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { choiceText, isNarrowed } from '../../events/route-choice.ts';
 import { Failure } from '../failure.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
 import {
@@ -281,9 +282,16 @@ function planService(service: WantedService, before: ServiceState | undefined): 
   return [{ kind: 'service', action: 'change', name: before.name, before, after: service, fields, routes }];
 }
 
-const trafficOf = (route: RouteSpec): string => `${route.source_cidr} ${route.dest_cidr}`;
+/** A route cannot change between plain and narrowed. */
+const trafficOf = (route: RouteSpec): string =>
+  `${route.source_cidr} ${route.dest_cidr} ${isNarrowed(route)}`;
 
-/** Routes are compared as a set. One that only changed its priority is changed, so that it keeps its place among equals. */
+function takeNearest(spare: RouteState[], route: RouteSpec): RouteState | undefined {
+  const same = spare.findIndex((one) => choiceText(one) === choiceText(route));
+  return spare.splice(Math.max(0, same), 1)[0];
+}
+
+/** Routes are compared as a set. One that only changed its priority or its choice is changed, so that it keeps its place among equals. */
 function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]): RouteChanges {
   if (wanted === current) return { added: [], changed: [], removed: [] };
   const wantedKeys = new Set(wanted.map(routeKey));
@@ -298,14 +306,14 @@ function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]
   const added: RouteSpec[] = [];
   const changed: { before: RouteState; after: RouteSpec }[] = [];
   for (const route of wanted) {
-    const before = currentByKey.get(routeKey(route)) ?? spare.get(trafficOf(route))?.shift();
+    const before = currentByKey.get(routeKey(route)) ?? takeNearest(spare.get(trafficOf(route)) ?? [], route);
     if (before === undefined) {
       added.push(route);
       continue;
     }
     // Without the key a route of v1.4 keeps its meaning, and any other has the default.
     const { include_local = before.include_local === true ? false : before.include_local } = route;
-    if (before.priority !== route.priority || before.include_local !== include_local)
+    if (routeKey(before) !== routeKey(route) || before.include_local !== include_local)
       changed.push({ before, after: { ...route, ...statedLocal(include_local) } });
   }
   return { added, changed, removed: [...spare.values()].flat() };

@@ -109,6 +109,24 @@ export class Reader {
     return this.refuse(entry.key, `${what}.${key} takes at most ${max} entries, each once`);
   }
 
+  /** One text or number, or a list of them, as texts. A key without a value is refused. */
+  words(from: Mapping, key: string, what: string): Placed<readonly string[]> | undefined {
+    const entry = from.entries.get(key);
+    if (entry === undefined) return undefined;
+    const faults = this.faults.length;
+    const isList = isSeq(this.#resolve(entry.value, entry.key));
+    const items = isList ? this.list(entry, `${what}.${key}`) : [{ node: entry.value, at: entry.key }];
+    const value = items.map(({ node, at }) =>
+      String(
+        this.#scalar({ ...from, entries: new Map([[key, { key: at, value: node }]]) }, key, what)?.value ??
+          '',
+      ),
+    );
+    if (this.faults.length > faults) return undefined;
+    const at = this.rangeOf(entry.value, entry.key);
+    return value.includes('') ? this.refuse(entry.key, `${what}.${key} has an empty value`) : { value, at };
+  }
+
   number(
     from: Mapping,
     key: string,

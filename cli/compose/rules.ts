@@ -1,5 +1,6 @@
 import type { Cidr } from '../../events/brand.ts';
 import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/cidr.ts';
+import { checkChoice, destinationOf, isNarrowed } from '../../events/route-choice.ts';
 import { peersIn } from '../../events/service-settings.ts';
 import { didYouMean } from '../../events/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
@@ -158,10 +159,11 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
   return routes.map((route, index) => {
     const network = (placed: Placed<string> | undefined): Cidr | null =>
       placed === undefined ? null : canonical(placed, checkNetwork, refuse);
+    const prefixes = { source_cidr: network(route.source_cidr), dest_cidr: network(route.dest_cidr) };
     const rule: RouteSpec = {
       priority: route.priority,
-      source_cidr: network(route.source_cidr),
-      dest_cidr: network(route.dest_cidr),
+      ...prefixes,
+      ...choiceIn(route, prefixes, refuse),
       ...statedLocal(route.include_local),
     };
     if (route.complete && route.source_cidr === undefined && route.dest_cidr === undefined)
@@ -185,6 +187,24 @@ function checkRoutes(routes: readonly ParsedRoute[], refuse: Refuse): readonly R
       );
     return rule;
   });
+}
+
+/** Undefined for a plain route, and after a fault. */
+function choiceIn(
+  route: ParsedRoute,
+  prefixes: Pick<RouteSpec, 'source_cidr' | 'dest_cidr'>,
+  refuse: Refuse,
+) {
+  const given = {
+    protocol: route.protocol,
+    ports: route.ports?.value.join(),
+    except_cidrs: route.except_cidrs?.value,
+  };
+  // Exceptions cannot be compared with a network that was refused.
+  const isUnread = prefixes[route.dest_cidr === undefined ? 'source_cidr' : 'dest_cidr'] === null;
+  if (!isNarrowed(given) || isUnread) return undefined;
+  const checked = checkChoice(given, destinationOf(prefixes));
+  return 'fault' in checked ? refuse(route[checked.field]?.at ?? route.at, checked.fault) : checked;
 }
 
 /** The canonical CIDR; null when it was refused. */

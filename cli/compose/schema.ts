@@ -1,5 +1,6 @@
 import { type TSchema, Type } from 'typebox';
 import { AddressField, NameField, PortField } from '../../events/catalogue/fields.ts';
+import { ProtocolField } from '../../events/catalogue/route.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
 import type { Setting } from '../../events/service-settings.ts';
 import { MOST_PRIORITY } from './document.ts';
@@ -14,11 +15,30 @@ const name = (description: string) => Type.String({ ...NameField, maxLength: 200
 const cidr = (description: string, examples: readonly string[]) =>
   Type.Union([Type.String({ minLength: 1 }), Type.Null()], { description, examples: [...examples] });
 
+const Port = Type.Union([
+  Type.Integer({ minimum: 1, maximum: 65_535 }),
+  Type.String({ pattern: '^[0-9, -]+$' }),
+  variable,
+]);
+
 const Route = Type.Object(
   {
     priority: orVariable(Type.Integer({ minimum: 0, maximum: MOST_PRIORITY }), 'Higher wins among equals.'),
     source_cidr: Type.Optional(cidr('Traffic from this network.', ['10.1.0.0/16', '2001:db8:1::/48'])),
     dest_cidr: Type.Optional(cidr('Traffic to this network.', ['192.168.100.0/24', '2001:db8:2::/48'])),
+    protocol: Type.Optional(orVariable(ProtocolField, 'Only this protocol.')),
+    ports: Type.Optional(
+      Type.Union([Port, Type.Array(Port, { minItems: 1 })], {
+        description: 'Only these destination ports of TCP and UDP.',
+        examples: [[22, 445, '8000-8100']],
+      }),
+    ),
+    except_cidrs: Type.Optional(
+      Type.Union([Type.String({ minLength: 1 }), Type.Array(Type.String({ minLength: 1 }))], {
+        description: 'Not to these networks inside the destination.',
+        examples: [['192.168.100.64/26']],
+      }),
+    ),
     include_local: Type.Optional(
       orVariable(Type.Boolean(), "Also capture traffic to the entry's directly connected networks."),
     ),

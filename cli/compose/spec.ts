@@ -1,5 +1,6 @@
 import type { Cidr } from '../../events/brand.ts';
 import type { DataPorts } from '../../events/data-ports.ts';
+import { type Choice, choiceSuffix } from '../../events/route-choice.ts';
 import {
   mapPeers,
   peersIn,
@@ -40,7 +41,8 @@ export interface ServiceSpec extends ServiceSettings {
   readonly routes: readonly RouteSpec[];
 }
 
-export interface RouteSpec {
+/** Only a narrowed route has a choice. */
+export interface RouteSpec extends Partial<Choice<string>> {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
@@ -88,7 +90,7 @@ export function nestFields<T>(
 
 /** Two routes of a service are one when these are the same. */
 export const routeKey = (route: RouteSpec): string =>
-  `${route.priority} ${route.source_cidr} ${route.dest_cidr}`;
+  `${route.priority} ${route.source_cidr} ${route.dest_cidr}${choiceSuffix(route)}`;
 
 /** Names of all peers that a service refers to. */
 export const peersOf = (service: ServiceSettings): readonly string[] =>

@@ -1,5 +1,6 @@
 import { type DataPorts, portsBy } from '../../events/data-ports.ts';
 import { schemeOf } from '../../events/endpoint.ts';
+import { type Choice, choiceOf, isNarrowed } from '../../events/route-choice.ts';
 import type { Plan } from './plan.ts';
 import {
   type ApiAccess,
@@ -46,6 +47,7 @@ export type Step =
       readonly id: string;
       readonly route: number;
       readonly priority: number;
+      readonly choice?: Choice<string> | undefined;
       readonly include_local?: boolean | null;
     }
   | { readonly kind: 'delete route'; readonly service: string; readonly id: string; readonly route: number }
@@ -59,8 +61,13 @@ export interface PeerBody extends Partial<DataPorts> {
   readonly api_access?: ApiAccess;
 }
 
-/** A request body may not be larger than 1 MiB; a route takes some 140 bytes of it. */
-const ROUTES_AT_ONCE = 2_000;
+/** A request body may not be larger than 1 MiB; a plain route takes some 140 bytes of it. */
+const PLAIN_BYTES = 140;
+const BYTES_AT_ONCE = 2_000 * PLAIN_BYTES;
+
+const choiceBytes = (choice: Choice<string> | undefined): number =>
+  choice ? JSON.stringify(choice).length : 0;
+const bytesOf = (route: RouteSpec): number => PLAIN_BYTES + choiceBytes(choiceOf(route));
 
 /** Steps that one transaction can make together, in their order. */
 export type ChangeStep = Exclude<Step, { readonly kind: 'bootstrap' | 'join' | 'close api' }>;
@@ -71,8 +78,9 @@ const MOST_EVENTS = 9_000;
 
 /** How much of a request and of a transaction a step takes. */
 function sizeOf(step: ChangeStep): { readonly bytes: number; readonly events: number } {
-  const routes = 'routes' in step ? step.routes.length : 0;
-  return { bytes: 1_000 + routes * 140, events: 2 + routes };
+  const routes = 'routes' in step ? step.routes : [];
+  const own = 1_000 + choiceBytes('choice' in step ? step.choice : undefined);
+  return { bytes: routes.reduce((sum, route) => sum + bytesOf(route), own), events: 2 + routes.length };
 }
 
 /**
@@ -175,6 +183,7 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
         id,
         route: route.id,
         priority: wanted.priority,
+        ...(isNarrowed(wanted) && { choice: choiceOf(wanted) }),
         ...statedLocal(wanted.include_local),
       });
     for (const route of routes.removed) steps.push({ kind: 'delete route', service, id, route: route.id });
@@ -209,9 +218,18 @@ const pick = (service: ServiceSettings, fields: readonly ServiceField[]): Partia
     SERVICE_FIELDS.filter(({ field }) => fields.includes(field)).map(({ field }) => [field, service[field]]),
   );
 
-function chunks<T>(items: readonly T[]): readonly (readonly T[])[] {
-  const parts: (readonly T[])[] = [];
-  for (let at = 0; at < items.length; at += ROUTES_AT_ONCE) parts.push(items.slice(at, at + ROUTES_AT_ONCE));
+function chunks(routes: readonly RouteSpec[]): readonly (readonly RouteSpec[])[] {
+  const parts: RouteSpec[][] = [];
+  let room = 0;
+  for (const route of routes) {
+    const bytes = bytesOf(route);
+    if (bytes > room) {
+      parts.push([]);
+      room = BYTES_AT_ONCE;
+    }
+    parts.at(-1)?.push(route);
+    room -= bytes;
+  }
   return parts;
 }
 

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { ClusterIdField } from '../../events/catalogue/fields.ts';
+import { PROTOCOLS } from '../../events/route-choice.ts';
 import { ClusterFile } from '../compose/schema.ts';
 import { Count, Nullable, oneOf, strict, Texts } from './strict.ts';
 
@@ -17,6 +18,9 @@ const Rule = Nullable(
       priority: Type.Integer({ minimum: 0, maximum: 65_535 }),
       source_cidr: Nullable(Type.String()),
       dest_cidr: Nullable(Type.String()),
+      protocol: Type.Optional(Nullable(oneOf(...PROTOCOLS))),
+      ports: Type.Optional(Nullable(Type.String())),
+      except_cidrs: Type.Optional(Texts),
       include_local: Type.Optional(Nullable(Type.Boolean())),
     },
     strict,

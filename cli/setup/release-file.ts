@@ -1,10 +1,12 @@
 /** `arctic agent upgrade FILE`: installs a release. The new program then checks itself and replaces the agent. */
+
 import { createHash } from 'node:crypto';
 import { chmodSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, systemReason, usageFailure } from '../failure.ts';
+import { requireFitVersion } from './downgrade.ts';
 import { putDirectory, remove, type Step } from './files.ts';
 import { unitIsActive } from './install.ts';
 import { runProgram } from './systemd.ts';
@@ -40,12 +42,16 @@ async function installDeb(context: Context, file: string): Promise<Step> {
   if (name.code === 127)
     throw configurationFailure(`this host has no dpkg for ${file}. Use the .tar.gz release.`);
   if (name.output.trim() !== 'arctic') throw notARelease(file);
+  await requireFitVersion(
+    (await runProgram('dpkg-deb', ['--field', file, 'Version'])).output.trim(),
+    context.env,
+  );
   if ((await runShown(context, 'dpkg', ['--install', file])) !== 0) throw await failedUpgrade(file);
   return { what: 'the package arctic', done: 'updated' };
 }
 
 /** Each archive gets a directory of its own, so the previous installation stays intact. */
-async function unpack(file: string, digest: string): Promise<Step> {
+async function unpack(context: Context, file: string, digest: string): Promise<Step> {
   const part = join(RELEASES, `.arctic-part-${process.pid}`);
   putDirectory(part, 0o700);
   try {
@@ -65,6 +71,7 @@ async function unpack(file: string, digest: string): Promise<Step> {
       throw configurationFailure(
         `${file} does not run on this ${process.arch} host, so nothing was changed: ${output.trim()}`,
       );
+    await requireFitVersion(version, context.env);
     const directory = join(RELEASES, `arctic-${version}-${digest.slice(0, 8)}`);
     if (existsSync(directory)) return { what: directory, done: 'unchanged' };
     chmodSync(part, 0o755);
@@ -78,7 +85,7 @@ async function unpack(file: string, digest: string): Promise<Step> {
 async function installTarball(context: Context, file: string, content: Buffer): Promise<Step> {
   if (existsSync(PACKAGED_UNIT_PATH))
     throw configurationFailure('Arctic is installed here as a Debian package. Upgrade it with a .deb file.');
-  const step = await unpack(file, createHash('sha256').update(content).digest('hex'));
+  const step = await unpack(context, file, createHash('sha256').update(content).digest('hex'));
   const program = join(step.what, 'bin/arctic');
   const code = await runShown(context, program, ['agent', 'upgrade']);
   if (code === EXIT.success || code === EXIT.partial) return step;

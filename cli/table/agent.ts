@@ -99,6 +99,12 @@ export const AGENT: Group = {
           type: 'boolean',
           summary: 'Check the program and update the unit only.',
         },
+        {
+          name: 'check-version',
+          type: 'text',
+          value: 'VERSION',
+          summary: 'Only check that this version knows all routes of this host.',
+        },
       ],
       examples: [
         { line: 'arctic agent upgrade ./arctic.deb', says: 'install a release' },

@@ -43,6 +43,14 @@ export const WHICH: Group = {
           summary: 'Address of the client, for routes with a source.',
         },
         {
+          name: 'protocol',
+          type: 'text',
+          value: 'NAME',
+          choices: ['tcp', 'udp', 'icmp'],
+          summary: 'Protocol, for routes that choose by it. Default with --port: tcp.',
+        },
+        { name: 'port', type: 'integer', value: 'N', summary: 'Destination port, for routes with ports.' },
+        {
           name: 'at',
           type: 'text',
           value: 'WHEN',
@@ -52,6 +60,7 @@ export const WHICH: Group = {
       ],
       examples: [
         { line: 'arctic which 10.2.0.10', says: 'where this traffic goes' },
+        { line: 'arctic which 10.2.0.10 --protocol udp --port 53', says: 'where DNS to it goes' },
         { line: 'arctic which 10.2.0.10 --from 10.1.0.7 --at 08:30', says: 'where it went this morning' },
       ],
       json: { api: 'WhichThroughHubs' },

@@ -32,6 +32,28 @@ const INCLUDE_LOCAL: Flag = {
   summary: "Also capture traffic to the entry's directly connected networks.",
 };
 
+const CHOICE: readonly Flag[] = [
+  {
+    name: 'protocol',
+    type: 'text',
+    value: 'NAME',
+    choices: ['tcp', 'udp', 'icmp', 'any'],
+    summary: 'Only this protocol.',
+  },
+  {
+    name: 'ports',
+    type: 'networks',
+    value: 'PORTS',
+    summary: 'Only these destination ports of TCP and UDP, such as 22,8000-8100.',
+  },
+  {
+    name: 'except',
+    type: 'networks',
+    value: 'CIDR',
+    summary: 'Not to these networks inside the destination.',
+  },
+];
+
 export const RESET_FLOWS: Flag = {
   name: 'reset-flows',
   type: 'boolean',
@@ -62,8 +84,9 @@ export const ROUTES: Group = {
       description:
         'Adds a route to a service: a source CIDR, a destination CIDR, or both, of one address family, without host bits. ' +
         'Repeat a flag, or use commas, to add a route for each network, or for each source and destination of one family. ' +
+        'With --protocol, --ports or --except the route is narrowed: other traffic takes the next route, or goes directly. ' +
         "The route excludes the entry's directly connected networks, unless its destination is narrower than the network, or equal to it on the link to the exit.",
-      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, INCLUDE_LOCAL],
+      flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL],
       examples: [
         {
           line: 'arctic routes add --service web --priority 100 --dest-cidr 192.168.7.0/24',
@@ -73,6 +96,14 @@ export const ROUTES: Group = {
           line: 'arctic routes add --service web --priority 200 --source-cidr 10.0.0.0/8 --dest-cidr 2.2.2.2/32',
           says: 'from one network to one host',
         },
+        {
+          line: 'arctic routes add --service web --priority 100 --dest-cidr 10.2.0.0/16 --except 10.2.9.0/24',
+          says: 'a network without its telephones',
+        },
+        {
+          line: 'arctic routes add --service web --priority 100 --dest-cidr 10.3.0.0/16 --protocol tcp --ports 445,22',
+          says: 'only file shares and SSH',
+        },
       ],
       json: { api: 'RoutesAdded' },
       load: async () => (await import('../commands/routes.ts')).add,
@@ -81,9 +112,10 @@ export const ROUTES: Group = {
       name: 'routes update',
       summary: 'Change a route.',
       description:
-        "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''). --no-include-local excludes the entry's own networks.",
+        "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''), the ports or the exceptions. --no-include-local excludes the entry's own networks. " +
+        '--ports and --except replace the whole list. A route gets a new number when it becomes narrowed or plain.',
       args: [ROUTE],
-      flags: [SERVICE, PRIORITY, SOURCE, DEST, INCLUDE_LOCAL, RESET_FLOWS],
+      flags: [SERVICE, PRIORITY, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, RESET_FLOWS],
       examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],
       json: { api: 'Route' },
       load: async () => (await import('../commands/routes.ts')).update,

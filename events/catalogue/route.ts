@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { MOST_IN_CHOICE } from '../route-choice.ts';
 import { CidrField, RouteKeyField, ServiceIdField } from './fields.ts';
 
 const Priority = Type.Integer({ minimum: 0, maximum: 65_535 });
@@ -23,6 +24,35 @@ export const RouteUpdated = Type.Object(
     source_cidr: Type.Optional(OptionalCidr),
     dest_cidr: Type.Optional(OptionalCidr),
   },
+  { additionalProperties: false },
+);
+
+export const ProtocolField = Type.Union([Type.Literal('tcp'), Type.Literal('udp'), Type.Literal('icmp')]);
+
+/** An event writes all three, so concurrent changes never add up to a choice that nobody made. */
+const choice = {
+  protocol: Type.Union([ProtocolField, Type.Null()]),
+  ports: Type.Union([Type.String({ maxLength: MOST_IN_CHOICE * '65534-65535,'.length }), Type.Null()]),
+  except_cidrs: Type.Array(CidrField, { maxItems: MOST_IN_CHOICE }),
+};
+
+/**
+ * In place of `route.added`. Older agents ignore it, so they ignore `route.updated` and `route.deleted` of this key too. For that
+ * reason a key never changes between plain and narrowed: another route takes its place.
+ */
+export const RouteNarrowAdded = Type.Object(
+  { ...RouteAdded.properties, ...choice },
+  { additionalProperties: false },
+);
+
+export const RouteChoiceSet = Type.Object(
+  { service_id: ServiceIdField, ...choice },
+  { additionalProperties: false },
+);
+
+/** In place of `service.flows_reset`, which would also end connections that the narrowed route did not carry. */
+export const ServiceChosenFlowsReset = Type.Object(
+  { source_cidr: OptionalCidr, dest_cidr: OptionalCidr, ...choice },
   { additionalProperties: false },
 );
 

@@ -26,6 +26,7 @@ const SLOW = [
   'kernel/kcp/native-relay',
   'kernel/reconcilers/drift',
   'kernel/reconcilers/killed',
+  'kernel/reconcilers/narrowed-routes',
   'kernel/reconcilers/neighbours',
   'kernel/reconcilers/sequences',
   'simulation/convergence',

@@ -1,4 +1,5 @@
 import type { Cidr, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { Choice } from '../../events/route-choice.ts';
 
 /**
  * The desired state of one host, derived purely from the views and the local peer. Reconcilers make the kernel and the engines
@@ -24,7 +25,9 @@ export interface ListedState extends Pick<DesiredState, 'interfaces' | 'iptun'> 
     readonly classes: readonly (ClassHead & { readonly routes: readonly ClassRoute[] })[];
   };
   readonly tproxy: Pick<DesiredTproxy, 'entries'> & {
-    readonly exits: readonly (DesiredTproxyService & { readonly destinations: readonly Prefixes[] })[];
+    readonly exits: readonly (DesiredTproxyService & {
+      readonly destinations: readonly (Prefixes & Partial<Choice>)[];
+    })[];
   };
 }
 
@@ -42,8 +45,9 @@ export interface DesiredInterface {
 
 /**
  * Precedence of routes (SPEC section 10): those with source and destination, then source only, then destination only;
- * inside a class of these the longer prefix (source first, then destination), then the higher priority, then the older.
- * One entry of `classes` is one kernel map: all its routes share family and prefix lengths (and priority where needed);
+ * inside a class of these the longer prefix (source first, then destination), then narrowed before plain, then the higher
+ * priority, then the older.
+ * A class of plain routes is one kernel map: all its routes share family and prefix lengths (and priority where needed);
  * the order of `classes` is the order of evaluation.
  */
 export interface ClassHead {
@@ -51,6 +55,19 @@ export interface ClassHead {
   /** Prefix length, or null when routes of this class do not look at that side. */
   readonly source_length: number | null;
   readonly dest_length: number | null;
+  /** Its routes have a choice. Several of them may have the same prefixes. */
+  readonly narrowed?: true;
+}
+
+/**
+ * The part of a packet behind the addresses that a map of pieces reads, in order of evaluation: the protocol of a packet whose
+ * ports are hidden, the protocol and so many bits of the port, or the protocol alone.
+ */
+export const READINGS = ['hidden', 16, 12, 8, 4, 'protocol'] as const;
+export type Reading = (typeof READINGS)[number];
+
+export interface StepHead extends ClassHead {
+  readonly reads?: Reading;
 }
 
 export interface Prefixes {
@@ -58,10 +75,12 @@ export interface Prefixes {
   readonly dest_cidr: Cidr | null;
 }
 
-export interface ClassRoute extends Prefixes {
+export interface ClassRoute extends Prefixes, Partial<Choice> {
   readonly key: RouteKey;
   readonly number: number;
   readonly service_id: ServiceId;
+  /** Listed for a narrowed route, because its rivals are listed too. */
+  readonly priority?: number;
 }
 
 export interface Addressed {
@@ -75,7 +94,7 @@ export interface TableRoute extends ClassRoute, Addressed {
   readonly include_local: boolean | undefined;
 }
 
-export interface SortedClass<Row = TableRoute> extends ClassHead {
+export interface SortedClass<Row = TableRoute> extends StepHead {
   /** Sorted by address, then by precedence. No block is empty. */
   readonly blocks: readonly (readonly Row[])[];
   readonly size: number;
@@ -89,15 +108,30 @@ export type RouteTable<Row = TableRoute> = readonly SortedClass<Row>[];
 /** The source of a route, and a local network within its destination. */
 export interface Spared extends Prefixes, Addressed {}
 
+/** The source of narrowed routes, and a part of their destination (pieces.ts). */
+export interface Cell extends Addressed {
+  readonly head: StepHead;
+}
+
+/** Traffic in a cell that one route takes. Its `addresses` are the whole key, with protocol and port. */
+export interface Piece extends Cell {
+  readonly route: TableRoute;
+}
+
 export interface RouteClass extends SortedClass {
   /** Traffic that skips this class, because it stays in a network of this host. Set by src/desired-state. */
   readonly spared?: RouteTable<Spared>;
   /** At a hub: the destinations whose routes take no traffic from another service. Set by src/desired-state. */
   readonly kept?: readonly (Cidr | null)[];
+  /** Of narrowed routes: the kernel holds these in place of the rows. Local networks are exceptions there. Set by src/desired-state. */
+  readonly pieces?: RouteTable<Piece>;
+  readonly cells?: RouteTable<Cell>;
+  /** Stands for those local networks in digests. */
+  readonly local_sum?: string;
 }
 
 export interface HostRoutes {
-  /** Of the services that enter here: the winning route of each pair of prefixes. */
+  /** Of the services that enter here: the winning plain route of each pair of prefixes, and every narrowed route. */
   readonly captured: RouteTable;
   /** Of the services that exit here: the routes of each service, and those of all services of each source. */
   readonly exits: ReadonlyMap<ServiceId | PeerId, RouteTable>;
@@ -117,7 +151,7 @@ export interface DesiredFirewall {
      */
     readonly rests?: true;
   }[];
-  /** Duplicate (source, destination) pairs are resolved already: a class holds one route a pair. */
+  /** Duplicate (source, destination) pairs are resolved already: a class of plain routes holds one route a pair. */
   readonly classes: readonly RouteClass[];
   /** Whether this host serves as an exit with transparent services (it then needs the divert path for replies). */
   readonly transparent_exit: boolean;

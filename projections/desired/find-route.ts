@@ -1,4 +1,7 @@
+import { networkHex } from '../../events/cidr.ts';
+import type { Traffic } from '../../events/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
+import { keyOfTraffic } from './pieces.ts';
 import { findRow } from './route-table.ts';
 
 /** Finds the route of a packet, as the kernel's chains do. The addresses are in hex. */
@@ -6,25 +9,28 @@ export function findRoute(
   classes: readonly RouteClass[],
   source: string,
   destination: string,
+  { protocol, port }: Traffic,
 ): TableRoute | undefined {
   const family = source.length === 8 ? 'ipv4' : 'ipv6';
-  const keyIn = (head: ClassHead) =>
-    networkOf(source, head.source_length) + networkOf(destination, head.dest_length);
+  const keyIn = ({ source_length, dest_length }: ClassHead) =>
+    (source_length === null ? '' : networkHex(source, source_length)) +
+    (dest_length === null ? '' : networkHex(destination, dest_length));
+
+  function findPiece({ cells, pieces, dest_length }: RouteClass): TableRoute | undefined {
+    const length = cells?.find((cell) => findRow(cell.blocks, keyIn(cell)))?.dest_length ?? dest_length;
+    for (const step of pieces ?? []) {
+      if (step.dest_length !== length || step.reads === 'hidden') continue;
+      const found = findRow(step.blocks, keyIn(step) + keyOfTraffic(step.reads, protocol, port));
+      if (found !== undefined) return found.row.route;
+    }
+    return undefined;
+  }
+
   for (const one of classes) {
     if (one.family !== family || one.spared?.some((spared) => findRow(spared.blocks, keyIn(spared))))
       continue;
-    const found = findRow(one.blocks, keyIn(one));
-    if (found !== undefined) return found.row;
+    const found = one.narrowed ? findPiece(one) : findRow(one.blocks, keyIn(one))?.row;
+    if (found !== undefined) return found;
   }
   return undefined;
-}
-
-/** The network that an address is in, hex; empty where its length is null. */
-function networkOf(address: string, length: number | null): string {
-  if (length === null) return '';
-  const digits = Math.floor(length / 4);
-  const rest = length % 4;
-  const last =
-    rest === 0 ? '' : (Number.parseInt(address.charAt(digits), 16) & (0xf0 >> rest) & 0xf).toString(16);
-  return (address.slice(0, digits) + last).padEnd(address.length, '0');
 }

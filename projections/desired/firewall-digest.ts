@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { choiceText, isNarrowed } from '../../events/route-choice.ts';
 import { sha256 } from '../digest.ts';
 import type { ClassRoute, DesiredServices, RouteClass, SortedClass } from './contract.ts';
 
@@ -9,11 +10,11 @@ export function addToSum(sum: bigint, text: string, sign: 1 | -1): bigint {
 }
 
 export const routeText = (route: ClassRoute): string =>
-  `${route.key} ${route.service_id} ${route.number} ${route.source_cidr} ${route.dest_cidr}`;
+  `${route.key} ${route.service_id} ${route.number} ${route.source_cidr} ${route.dest_cidr}${isNarrowed(route) ? ` ${choiceText(route)} ${route.priority}` : ''}`;
 
 export type SummedClass = Omit<SortedClass<unknown>, 'blocks'> & {
   readonly spared?: readonly SummedClass[];
-} & Pick<RouteClass, 'kept'>;
+} & Pick<RouteClass, 'kept' | 'local_sum'>;
 
 /** A class as digests cover it. */
 export const summaryOf = (one: SummedClass): readonly unknown[] => [
@@ -24,6 +25,7 @@ export const summaryOf = (one: SummedClass): readonly unknown[] => [
   one.sum,
   ...(one.spared ?? []).map(summaryOf),
   ...(one.kept ?? []),
+  ...(one.local_sum === undefined ? [] : [one.local_sum]),
 ];
 
 /** Returns the function that gives the SHA-256 of a firewall with these services. They are hashed only once. */

@@ -1,13 +1,24 @@
+import { prefixLength } from '../../events/cidr.ts';
+import { type AnyChoice, choiceOf, isNarrowed } from '../../events/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView } from '../views.ts';
-import type { ClassHead, ClassRoute, DesiredIptun, DesiredServices, ListedState } from './contract.ts';
+import {
+  type ClassHead,
+  type ClassRoute,
+  type DesiredIptun,
+  type DesiredServices,
+  type ListedState,
+  type Prefixes,
+  READINGS,
+  type StepHead,
+} from './contract.ts';
 import { interfaceName } from './interfaces.ts';
 import type { ServiceMarks } from './marks.ts';
-import { compareClasses, compareEqualPrefixes, matchesTraffic, prefixLength } from './precedence.ts';
+import { compareClasses, compareEqualPrefixes, matchesTraffic } from './precedence.ts';
 import type { Relevant } from './relevant.ts';
 
 interface OpenClass extends ClassHead {
-  /** By (source, destination): of the routes that name one pair, the one that wins. */
+  /** By (source, destination): of the routes that name one pair, the one that wins. Narrowed routes by key. */
   readonly winners: Map<string, RouteView>;
 }
 
@@ -68,38 +79,36 @@ export function* listClasses(routes: Iterable<RouteView>): Work<ListedState['fir
       one = { ...head, winners: new Map() };
       open.set(key, one);
     }
-    const pair = source === null ? (dest ?? '') : `${source} ${dest}`;
+    const pair = head.narrowed ? route.key : source === null ? (dest ?? '') : `${source} ${dest}`;
     const held = one.winners.get(pair);
     if (held === undefined || compareEqualPrefixes(route, held) < 0) one.winners.set(pair, route);
   });
-  return [...open.values()]
-    .sort(compareRouteClasses)
-    .map(({ family, source_length, dest_length, winners }) => ({
-      family,
-      source_length,
-      dest_length,
-      routes: Array.from(winners.values(), toClassRoute),
-    }));
+  return [...open.values()].sort(compareRouteClasses).map(({ winners, ...head }) => ({
+    ...head,
+    routes: Array.from(winners.values(), toClassRoute),
+  }));
 }
 
+const placeOf = ({ reads }: StepHead): number =>
+  reads === undefined ? READINGS.length : READINGS.indexOf(reads);
+
 /** Order of evaluation; the families never meet. */
-export const compareRouteClasses = (a: ClassHead, b: ClassHead): number =>
-  a.family === b.family ? compareClasses(a, b) : a.family === 'ipv4' ? -1 : 1;
+export const compareRouteClasses = (a: StepHead, b: StepHead): number =>
+  a.family === b.family ? compareClasses(a, b) || placeOf(a) - placeOf(b) : a.family === 'ipv4' ? -1 : 1;
 
 /** The class a route belongs to. */
-export function classOfRoute({
-  source_cidr: source,
-  dest_cidr: dest,
-}: Pick<RouteView, 'source_cidr' | 'dest_cidr'>): ClassHead {
-  return {
+export function classOfRoute(route: Prefixes & AnyChoice): ClassHead {
+  const { source_cidr: source, dest_cidr: dest } = route;
+  const head: ClassHead = {
     family: (source ?? dest ?? '').includes(':') ? 'ipv6' : 'ipv4',
     source_length: source === null ? null : prefixLength(source),
     dest_length: dest === null ? null : prefixLength(dest),
   };
+  return isNarrowed(route) ? { ...head, narrowed: true } : head;
 }
 
-export const classKey = ({ family, source_length, dest_length }: ClassHead): string =>
-  `${family} ${source_length} ${dest_length}`;
+export const classKey = ({ family, source_length, dest_length, narrowed, reads }: StepHead): string =>
+  `${family} ${source_length} ${dest_length}${narrowed ? ' narrowed' : reads === undefined ? '' : ` ${reads}`}`;
 
 const toClassRoute = (route: RouteView): ClassRoute => ({
   key: route.key,
@@ -107,4 +116,5 @@ const toClassRoute = (route: RouteView): ClassRoute => ({
   service_id: route.service_id,
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
+  ...(isNarrowed(route) && { ...choiceOf(route), priority: route.priority }),
 });

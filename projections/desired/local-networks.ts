@@ -1,5 +1,5 @@
-import type { Cidr } from '../../events/brand.ts';
-import { familyOf, widerNetworks } from '../../events/cidr.ts';
+import { widerNetworks } from '../../events/cidr.ts';
+import { type AnyChoice, destinationOf, isExcepted } from '../../events/route-choice.ts';
 
 /** A network that a host is directly connected to. */
 export interface LocalNetwork {
@@ -11,7 +11,7 @@ export interface LocalNetwork {
   readonly leads_to: readonly string[];
 }
 
-export interface Prefixes {
+export interface Prefixes extends AnyChoice {
   readonly source_cidr: string | null;
   readonly dest_cidr: string | null;
 }
@@ -21,7 +21,7 @@ export type Coverage = (route: Prefixes, exits: readonly string[]) => readonly L
 
 /**
  * A route covers a local network if its destination is wider, equal or absent. A narrower prefix is intended, and so is an equal
- * one on the link to the exit: neither counts.
+ * one on the link to the exit: neither counts. Nor does a network that the route excepts.
  */
 export function coverageOf(networks: readonly LocalNetwork[]): Coverage {
   const byPrefix = new Map<string, LocalNetwork[]>();
@@ -31,10 +31,9 @@ export function coverageOf(networks: readonly LocalNetwork[]): Coverage {
       within.push(network);
       byPrefix.set(prefix, within);
     }
-  return ({ source_cidr, dest_cidr }, exits) => {
-    const within =
-      byPrefix.get(dest_cidr ?? (familyOf((source_cidr ?? '') as Cidr) === 'ipv4' ? '0.0.0.0/0' : '::/0')) ??
-      [];
+  return (route, exits) => {
+    const { dest_cidr } = route;
+    const within = byPrefix.get(destinationOf(route))?.filter(({ cidr }) => !isExcepted(route, cidr)) ?? [];
     const isIntended = within.some(
       ({ cidr, leads_to }) => cidr === dest_cidr && exits.some((exit) => leads_to.includes(exit)),
     );

@@ -17,6 +17,7 @@ export const matchesTraffic = ({
 export interface Ranked {
   readonly source_length: number | null;
   readonly dest_length: number | null;
+  readonly narrowed?: true | undefined;
   readonly priority: number;
   readonly created_hlc: string;
   readonly key: RouteKey;
@@ -26,14 +27,15 @@ export interface Ranked {
 const kind = (route: Pick<Ranked, 'source_length' | 'dest_length'>): number =>
   route.source_length === null ? 2 : route.dest_length === null ? 1 : 0;
 
-/** Order of evaluation of classes: by kind, then the longer source prefix, then the longer destination prefix. */
+/** Order of evaluation of classes: by kind, then the longer source prefix, then the longer destination prefix, then narrowed routes. */
 export const compareClasses = (
-  a: Pick<Ranked, 'source_length' | 'dest_length'>,
-  b: Pick<Ranked, 'source_length' | 'dest_length'>,
+  a: Pick<Ranked, 'source_length' | 'dest_length' | 'narrowed'>,
+  b: Pick<Ranked, 'source_length' | 'dest_length' | 'narrowed'>,
 ): number =>
   kind(a) - kind(b) ||
   (b.source_length ?? 0) - (a.source_length ?? 0) ||
-  (b.dest_length ?? 0) - (a.dest_length ?? 0);
+  (b.dest_length ?? 0) - (a.dest_length ?? 0) ||
+  Number(b.narrowed === true) - Number(a.narrowed === true);
 
 /** Between routes that name the same prefixes: the higher priority, then the older. */
 export const compareEqualPrefixes = (
@@ -50,6 +52,3 @@ export const compareRoutes = (a: Ranked, b: Ranked): number =>
   compareClasses(a, b) || compareEqualPrefixes(a, b);
 
 const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
-
-/** Length of a canonical CIDR's prefix. */
-export const prefixLength = (cidr: string): number => Number(cidr.slice(cidr.lastIndexOf('/') + 1));

@@ -1,4 +1,5 @@
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import { choiceOf, isNarrowed } from '../../events/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
@@ -29,6 +30,7 @@ const toTableRoute = (route: RouteView): TableRoute => ({
   priority: route.priority,
   created_hlc: route.created_hlc,
   include_local: route.include_local,
+  ...choiceOf(route),
 });
 
 /**
@@ -41,7 +43,10 @@ export class RouteIndex {
   readonly #rows = new Map<RouteKey, TableRoute>();
   readonly #services = new Map<ServiceId, IndexedService>();
   readonly #sources = new Map<PeerId, Editor>();
-  readonly #captured: Editor = new RouteTableEditor<TableRoute>({ textOf: routeText });
+  readonly #captured: Editor = new RouteTableEditor<TableRoute>({
+    textOf: routeText,
+    compareRivals: compareEqualPrefixes,
+  });
   #exits: HostRoutes['exits'] | undefined;
   #servicesChanged = true;
   readonly #written: Iterable<RouteKey>[] = [];
@@ -135,6 +140,10 @@ export class RouteIndex {
     service.ofSource[verb](row);
     if (service.source !== this.#local) {
       this.#exits = undefined;
+      return;
+    }
+    if (isNarrowed(row)) {
+      this.#captured[verb](row);
       return;
     }
     const [before, winner] = [this.#captured.firstLike(row), service.ofSource.firstLike(row)];

@@ -3,7 +3,7 @@
  * change. So a consumer finds the changes by comparing two versions, and may read one version over many turns.
  */
 import { addressHex } from '../../events/cidr.ts';
-import type { Addressed, ClassHead, Prefixes, RouteTable, SortedClass } from './contract.ts';
+import type { Addressed, Prefixes, RouteTable, SortedClass, StepHead } from './contract.ts';
 import { classKey, classOfRoute, compareRouteClasses } from './firewall.ts';
 import { addToSum } from './firewall-digest.ts';
 
@@ -40,6 +40,18 @@ export function findRow<Row extends Addressed>(blocks: Blocks<Row>, addresses: s
   const { block, at } = locate(blocks, (row) => row.addresses < addresses);
   const row = blocks[block]?.[at];
   return row?.addresses === addresses ? { row, block, at } : undefined;
+}
+
+/** All rows with these addresses. */
+export function rivalsAt<Row extends Addressed>(blocks: Blocks<Row>, addresses: string): readonly Row[] {
+  const rivals: Row[] = [];
+  let { block, at } = locate(blocks, (row) => row.addresses < addresses);
+  for (let row = blocks[block]?.[at]; row?.addresses === addresses; row = blocks[block]?.[at]) {
+    rivals.push(row);
+    at += 1;
+    if (at === blocks[block]?.length) [block, at] = [block + 1, 0];
+  }
+  return rivals;
 }
 
 export function* rowsOf<Row>(blocks: Blocks<Row>): Generator<Row, undefined> {
@@ -98,7 +110,7 @@ export function* pairChangedRoutes<Row extends Addressed>(before: Classes<Row>, 
 export const sizeOf = (table: Classes<unknown>): number => table.reduce((sum, one) => sum + one.size, 0);
 
 interface OpenClass<Row> {
-  readonly head: ClassHead;
+  readonly head: StepHead;
   readonly blocks: Row[][];
   size: number;
   sum: bigint;
@@ -107,6 +119,8 @@ interface OpenClass<Row> {
 }
 
 export interface RouteTableOptions<Row> {
+  /** The class of a row that has no prefixes. */
+  readonly headOf?: (row: Row) => StepHead;
   /** A total order of the rows that have equal addresses, if there may be such rows. */
   readonly compareRivals?: (a: Row, b: Row) => number;
   /** The text of a row in the sum of its class. Without it the sums stay 0. */
@@ -114,7 +128,7 @@ export interface RouteTableOptions<Row> {
 }
 
 /** Makes the versions of one table. */
-export class RouteTableEditor<Row extends Addressed & Prefixes> {
+export class RouteTableEditor<Row extends Addressed> {
   readonly #options: RouteTableOptions<Row>;
   readonly #classes = new Map<string, OpenClass<Row>>();
   /** Blocks that no version has yet, and that may therefore change in place. */
@@ -138,7 +152,7 @@ export class RouteTableEditor<Row extends Addressed & Prefixes> {
 
   /** The first row with the prefixes of this one. */
   firstLike(row: Row): Row | undefined {
-    return findRow(this.#classes.get(classKey(classOfRoute(row)))?.blocks ?? [], row.addresses)?.row;
+    return findRow(this.#classes.get(classKey(this.#headOf(row)))?.blocks ?? [], row.addresses)?.row;
   }
 
   add(row: Row): void {
@@ -157,10 +171,14 @@ export class RouteTableEditor<Row extends Addressed & Prefixes> {
       blocks.splice(block - 1, 2, previous.concat(rows));
   }
 
+  #headOf(row: Row): StepHead {
+    return this.#options.headOf?.(row) ?? classOfRoute(row as Row & Prefixes);
+  }
+
   /** Counts a row in or out, and returns its place in a block that may be written. */
   #edit(row: Row, sign: 1 | -1) {
     const { compareRivals, textOf } = this.#options;
-    const head = classOfRoute(row);
+    const head = this.#headOf(row);
     const key = classKey(head);
     const one = this.#classes.get(key) ?? { head, blocks: [], size: 0, sum: 0n, shown: undefined };
     one.size += sign;

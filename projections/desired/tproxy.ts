@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { PeerId } from '../../events/brand.ts';
+import { choiceOf, choiceSuffix } from '../../events/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';
@@ -42,8 +43,9 @@ export function* listDestinations(
   const exits = [];
   for (const { has_interface, ...exit } of services.exits) {
     const destinations: Prefixes[] = has_interface ? [{ source_cidr: null, dest_cidr: null }] : [];
-    yield* forEachOf(views.routes.eachOf(exit.service_id), ({ source_cidr, dest_cidr }) => {
-      if (matchesTraffic({ source_cidr, dest_cidr })) destinations.push({ source_cidr, dest_cidr });
+    yield* forEachOf(views.routes.eachOf(exit.service_id), (route) => {
+      const { source_cidr, dest_cidr } = route;
+      if (matchesTraffic(route)) destinations.push({ source_cidr, dest_cidr, ...choiceOf(route) });
     });
     exits.push({ ...exit, destinations });
     yield;
@@ -55,7 +57,9 @@ export function* tproxyDigest({ entries, exits }: ListedState['tproxy']): Work<s
   const hash = createHash('sha256').update(JSON.stringify(entries));
   for (const { destinations, ...exit } of exits) {
     hash.update(JSON.stringify(exit));
-    yield* forEachOf(destinations, (one) => hash.update(`${one.source_cidr} ${one.dest_cidr} `));
+    yield* forEachOf(destinations, (one) =>
+      hash.update(`${one.source_cidr} ${one.dest_cidr}${choiceSuffix(one)} `),
+    );
     yield;
   }
   return hash.digest('hex');

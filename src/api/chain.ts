@@ -1,4 +1,6 @@
 /** The part of `which` that concerns hubs: this host's decision as one, and whether the exit is one. */
+import { familyOf } from '../../events/cidr.ts';
+import { protocolNumber } from '../../events/route-choice.ts';
 import type { Cidr } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { addressesOf } from '../../projections/desired/route-table.ts';
@@ -7,7 +9,8 @@ import type { ApiContext } from './context.ts';
 
 type Traffic = Parameters<typeof lookUpRoute>[2];
 
-const IPPROTO_TCP = 6;
+/** Only a route for every protocol takes it. */
+const UNNAMED_PROTOCOL = 255;
 
 const hexOf = (address: Cidr): string => addressesOf({ source_cidr: null, dest_cidr: address });
 
@@ -15,10 +18,11 @@ export function* chainOf(context: ApiContext, traffic: Traffic, { winner }: Look
   const { views, identity } = context;
   const destination = hexOf(traffic.destination);
   const client = traffic.source ? hexOf(traffic.source) : '0'.repeat(destination.length);
+  const protocol = traffic.protocol ? protocolNumber(traffic.protocol, familyOf(traffic.destination)) : UNNAMED_PROTOCOL;
   const onward =
     via === undefined
       ? null
-      : (context.hub?.()?.onward(via, client, destination, { protocol: IPPROTO_TCP }).way ?? 'delivered');
+      : (context.hub?.()?.onward(via, client, destination, { protocol, port: traffic.port }).way ?? 'delivered');
   if (winner === undefined) return { onward, next: null };
   const path = context.serviceState(winner.service).paths?.tcp;
   const exit = path && !path.fault ? views.peers.get(path.exit) : undefined;

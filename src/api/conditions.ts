@@ -4,6 +4,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { isoTime } from '../../events/hlc.ts';
 import { isCarried } from '../../projections/desired/relevant.ts';
+import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
@@ -97,6 +98,7 @@ export function factsOf(context: ApiContext): Facts {
         ? null
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
+    ignoredRoutes: ignoredRoutes(views),
     retained: traffic.retained,
     clones: context.peerSide.clones(),
     admission: {

@@ -1,6 +1,7 @@
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { Log, ReadFilter } from '../../events/log/contract.ts';
+import { ADDS_ROUTE } from '../../events/outline.ts';
 import type { Work } from '../../events/slices.ts';
 import { lossesOf } from '../../projections/losses.ts';
 
@@ -54,7 +55,7 @@ export function* readEvents(
 
 /** The entities of a service's route events; undefined if they or their events are many. */
 function* fewRoutes(log: EventLog, service: string): Work<readonly string[] | undefined> {
-  const added = log.read({ types: ['route.added'], service, limit: FEW_ROUTES });
+  const added = log.read({ types: ADDS_ROUTE, service, limit: FEW_ROUTES });
   if (added.length === FEW_ROUTES) return undefined;
   const entities = [`routes:${service}`, ...added.map(({ entity }) => entity)];
   let count = 0;

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { Type } from 'typebox';
 import type { Cidr } from '../../events/brand.ts';
+import { ProtocolField } from '../../events/catalogue/route.ts';
 import { checkNetwork, familyOf } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { momentText } from '../../events/moment.ts';
@@ -50,6 +51,14 @@ const WhichQuery = Type.Object(
   {
     address: text('Destination IP address.'),
     from: Type.Optional(text('Source IP address.')),
+    protocol: Type.Optional(ProtocolField),
+    port: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 65_535,
+        description: 'Destination port; of TCP unless a protocol is given.',
+      }),
+    ),
     at: Type.Optional(Moment),
     via: Type.Optional(text('The id of a peer that carries the traffic to this host. It sets `onward`.')),
   },
@@ -104,12 +113,17 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const client = query.from === undefined ? undefined : addressIn(query.from, 'from');
     if (client !== undefined && familyOf(client) !== familyOf(destination))
       throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
+    const { port, protocol = port === undefined ? undefined : 'tcp' } = query;
+    if (protocol === 'icmp' && port !== undefined)
+      throw invalid('port', 'ICMP has no ports; ask without a port');
+    const chosen = { ...(protocol && { protocol }), ...(port && { port }) };
+    const traffic = { destination, source: client, ...chosen };
     const at = moment(query.at, 'at') ?? (agent ? undefined : { position: log.head });
     const until = at && momentText(at, 'last');
     const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
     const lookUpIn = (state: Views) =>
       inSlices(
-        lookUpRoute(state, log.origin, { destination, source: client }, agent?.networks() ?? []),
+        lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []),
         source.history.signal,
       );
     if (at !== undefined) await log.indexed();
@@ -119,7 +133,6 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at && (await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods[0];
     const { head } = log;
     const found = await lookUpIn(views);
-    const traffic = { destination, source: client };
     const chain = agent
       ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
       : { onward: null, next: null };
@@ -128,6 +141,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       host: host(),
       address: query.address,
       from: query.from ?? null,
+      ...chosen,
       at: until ?? null,
       ...then,
       period: period ? namedPeriod(log, nameOf, period) : null,

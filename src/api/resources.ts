@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { isoTime } from '../../events/hlc.ts';
+import { choiceOf } from '../../events/route-choice.ts';
 import { addedValues } from '../../events/service-settings.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { namesIn } from '../../projections/names.ts';
@@ -189,6 +190,7 @@ export const routeResource = (route: RouteView) => ({
   priority: route.priority,
   source_cidr: route.source_cidr,
   dest_cidr: route.dest_cidr,
+  ...choiceOf(route),
   include_local: route.include_local ?? null,
   created_at: route.created_at,
   version: route.version,

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import type { RouteKey, ServiceId } from '../../events/brand.ts';
+import { addsRoute } from '../../events/outline.ts';
 import { inSlices } from '../../events/slices.ts';
 import {
   decideAddRoutes,
@@ -49,7 +50,7 @@ export function routeEndpoints(app: App, context: ApiContext): void {
         decideAddRoutes(now, id, request.body.routes, at),
       );
       const route_ids = events
-        .filter((event) => event.type === 'route.added')
+        .filter(addsRoute)
         .map(({ entity, data }) => views.routes.numberOf(entity as RouteKey) ?? data.number);
       return reply.code(201).send({ route_ids, count: route_ids.length });
     },
@@ -69,10 +70,10 @@ export function routeEndpoints(app: App, context: ApiContext): void {
       const id = request.params.id as ServiceId;
       const route_id = request.params.route_id as RouteName;
       const { key } = requireOneRoute(views, id, route_id);
-      executor.execute(commandOf(request, key), (now, at) =>
+      const { events } = executor.execute(commandOf(request, key), (now, at) =>
         decideUpdateRoute(now, id, route_id, request.body, at, effectOf(request.query)),
       );
-      const route = requireRoute(views, id, key);
+      const route = requireRoute(views, id, (events.find(addsRoute)?.entity as RouteKey | undefined) ?? key);
       return reply.header('etag', etag(route.version)).send(routeResource(route));
     },
   );

@@ -2,10 +2,11 @@ import { ArcticError } from '../../events/errors.ts';
 import { FEATURES, type Feature, supports } from '../../events/features.ts';
 import type { PeerView } from '../../projections/views.ts';
 
-/** Refuses a feature unless all the peers that must act on it support it. */
+/** Refuses a feature unless all the peers that must act on it support it. `usedBy` names the things that have it already. */
 export function requireFeature(
   peers: readonly Pick<PeerView, 'name' | 'agent_version'>[],
   feature: Feature,
+  usedBy?: string,
 ): void {
   const old = peers.filter((peer) => !supports(peer.agent_version, feature));
   if (old.length === 0) return;
@@ -13,6 +14,6 @@ export function requireFeature(
   const versions = old.map((peer) => `peer ${peer.name} runs ${peer.agent_version ?? 'an unknown version'}`);
   throw new ArcticError(
     'INVALID_REQUEST',
-    `cannot use ${title}: ${versions.join(', ')}, and v${since} or later is needed. Run 'arctic agent upgrade' there first.`,
+    `cannot use ${title}${usedBy === undefined ? '' : ` (${usedBy})`}: ${versions.join(', ')}, and v${since} or later is needed. Run 'arctic agent upgrade' there first.`,
   );
 }

@@ -1,6 +1,8 @@
 import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { type Choice, isNarrowed } from '../../events/route-choice.ts';
 import type { RouteView } from '../../projections/views.ts';
+import { choiceData } from './narrowed-routes.ts';
 
 /**
  * What a change does to connections that are established already. By default they go on as they are, until they end by
@@ -14,9 +16,17 @@ export interface FlowEffect {
 export function flowEvents(
   service: ServiceId,
   effect: FlowEffect,
-  route?: Pick<RouteView, 'source_cidr' | 'dest_cidr'>,
+  route?: Pick<RouteView, 'source_cidr' | 'dest_cidr' | keyof Choice>,
 ): readonly AnyNewEvent[] {
   if (effect.resetFlows !== true) return [];
   const { source_cidr, dest_cidr } = route ?? { source_cidr: null, dest_cidr: null };
+  if (route !== undefined && isNarrowed(route))
+    return [
+      {
+        type: 'service.chosen_flows_reset',
+        entity: service,
+        data: { source_cidr, dest_cidr, ...choiceData(route) },
+      },
+    ];
   return [{ type: 'service.flows_reset', entity: service, data: { between: [{ source_cidr, dest_cidr }] } }];
 }

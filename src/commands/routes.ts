@@ -7,6 +7,14 @@ import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { newRouteKey } from '../../events/ids.ts';
 import { utcText } from '../../events/moment.ts';
+import {
+  type AnyChoice,
+  type Choice,
+  choiceSuffix,
+  choiceText,
+  destinationOf,
+  isNarrowed,
+} from '../../events/route-choice.ts';
 import { mapping, type Work } from '../../events/slices.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
@@ -14,9 +22,10 @@ import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
+import { choiceData, requireChoice, requireNarrowing } from './narrowed-routes.ts';
 import { requireService } from './services.ts';
 
-export interface RouteSettings {
+export interface RouteSettings extends AnyChoice {
   readonly priority: number;
   readonly source_cidr?: string | null;
   readonly dest_cidr?: string | null;
@@ -26,7 +35,7 @@ export interface RouteSettings {
 /** The number of a route in its service, or its key. */
 export type RouteName = number | RouteKey;
 
-interface Rule {
+interface Rule extends Partial<Choice> {
   readonly priority: number;
   readonly source_cidr: Cidr | null;
   readonly dest_cidr: Cidr | null;
@@ -42,16 +51,13 @@ export function* decideAddRoutes(
   requireChangeable(views, context);
   const service = requireService(views, serviceId);
   const rules = yield* mapping(routes, (route, i) => checkRule(route, `/routes/${i}`));
+  if (rules.some(isNarrowed)) requireNarrowing(views, service);
   const asked = new Map<string, string>();
   const first = views.routes.nextNumber(serviceId);
   const events = yield* mapping(rules, (rule, i): AnyNewEvent => {
     refuseDuplicate(asked.get(ruleKey(rule)) ?? sameRoute(views, serviceId, rule), rule, `/routes/${i}`);
     asked.set(ruleKey(rule), `route ${i + 1} of this request`);
-    return {
-      type: 'route.added',
-      entity: newRouteKey(context.ids),
-      data: { service_id: serviceId, number: first + i, ...rule },
-    };
+    return addition(newRouteKey(context.ids), serviceId, first + i, rule);
   });
   // An entry that is too old captures its own networks, and the route keeps that meaning after an upgrade.
   const usual = outdatedEntry(views, service).length > 0 ? null : false;
@@ -65,6 +71,14 @@ export function* decideAddRoutes(
     ),
   );
   return { events: [...settings, ...events], result: routes.map((_, i) => first + i) };
+}
+
+function addition(entity: RouteKey, service_id: ServiceId, number: number, rule: Rule): AnyNewEvent {
+  const { priority, source_cidr, dest_cidr } = rule;
+  const data = { service_id, number, priority, source_cidr, dest_cidr };
+  return isNarrowed(rule)
+    ? { type: 'route.narrow_added', entity, data: { ...data, ...choiceData(rule) } }
+    : { type: 'route.added', entity, data };
 }
 
 /** The entry, if it is known to be too old. A peer that has just joined may not have stated its version yet. */
@@ -96,10 +110,17 @@ function includeLocalEvents(
 function sameRoute(views: Views, serviceId: ServiceId, rule: Rule, except?: string): string | undefined {
   const other = views.routes
     .withPrefixes(serviceId, rule.source_cidr, rule.dest_cidr)
-    .find((route) => route.key !== except && route.priority === rule.priority);
+    .find(
+      (route) =>
+        route.key !== except && route.priority === rule.priority && choiceText(route) === choiceText(rule),
+    );
   return other && `route ${other.id}`;
 }
 
+/**
+ * An omitted field keeps its value. A route that becomes narrowed or plain is replaced by one with the next number, which is the
+ * result: only a deletion takes a route from older agents whatever else is written to it.
+ */
 export function decideUpdateRoute(
   views: Views,
   serviceId: ServiceId,
@@ -115,21 +136,43 @@ export function decideUpdateRoute(
       priority: command.priority ?? route.priority,
       source_cidr: command.source_cidr === undefined ? route.source_cidr : command.source_cidr,
       dest_cidr: command.dest_cidr === undefined ? route.dest_cidr : command.dest_cidr,
+      protocol: command.protocol === undefined ? route.protocol : command.protocol,
+      ports: command.ports === undefined ? route.ports : command.ports,
+      except_cidrs: command.except_cidrs ?? route.except_cidrs,
     },
     '',
   );
+  const service = requireService(views, serviceId);
+  const choosesOther = choiceText(rule) !== choiceText(route);
+  if (choosesOther && isNarrowed(rule)) requireNarrowing(views, service);
+  const { include_local = route.include_local ?? null } = command;
+  if (isNarrowed(rule) !== isNarrowed(route)) {
+    refuseDuplicate(sameRoute(views, serviceId, rule), rule, '');
+    const [key, number] = [newRouteKey(context.ids), views.routes.nextNumber(serviceId)];
+    const events: readonly AnyNewEvent[] = [
+      ...includeLocalEvents(views, service, include_local === null ? [] : [key], include_local),
+      addition(key, serviceId, number, rule),
+      { type: 'route.deleted', entity: route.key, data: { service_id: serviceId } },
+      ...flowEvents(serviceId, effect, route),
+    ];
+    return { events, result: number };
+  }
   const data: EventData['route.updated'] = { service_id: serviceId };
   if (rule.priority !== route.priority) data.priority = rule.priority;
   if (rule.source_cidr !== route.source_cidr) data.source_cidr = rule.source_cidr;
   if (rule.dest_cidr !== route.dest_cidr) data.dest_cidr = rule.dest_cidr;
   const events: AnyNewEvent[] = [];
-  const { include_local } = command;
-  if (include_local !== undefined && include_local !== (route.include_local ?? null))
-    events.push(...includeLocalEvents(views, requireService(views, serviceId), [route.key], include_local));
-  if (Object.keys(data).length > 1) {
-    refuseDuplicate(sameRoute(views, serviceId, rule, route.key), rule, '');
-    events.push({ type: 'route.updated', entity: route.key, data });
-  }
+  if (include_local !== (route.include_local ?? null))
+    events.push(...includeLocalEvents(views, service, [route.key], include_local));
+  const isUpdated = Object.keys(data).length > 1;
+  if (isUpdated || choosesOther) refuseDuplicate(sameRoute(views, serviceId, rule, route.key), rule, '');
+  if (isUpdated) events.push({ type: 'route.updated', entity: route.key, data });
+  if (choosesOther)
+    events.push({
+      type: 'route.choice_set',
+      entity: route.key,
+      data: { service_id: serviceId, ...choiceData(rule) },
+    });
   return { events: [...events, ...flowEvents(serviceId, effect, route)], result: route.id };
 }
 
@@ -170,8 +213,8 @@ export function requireOneRoute(views: Views, serviceId: ServiceId, name: RouteN
   const routes = keys.flatMap((key) => views.routes.get(key) ?? []);
   if (keys.length < 2 || routes.length === 0) return requireRoute(views, serviceId, name);
   const choices = routes.map(
-    ({ key, id, source_cidr, dest_cidr, priority, created_at }) =>
-      `${key} (${source_cidr ?? 'anywhere'} -> ${dest_cidr ?? 'anywhere'}, priority ${priority}, added ${utcText(created_at)}, now route ${id})`,
+    ({ key, id, source_cidr, dest_cidr, priority, created_at, ...choice }) =>
+      `${key} (${source_cidr ?? 'anywhere'} -> ${dest_cidr ?? 'anywhere'}${choiceSuffix(choice)}, priority ${priority}, added ${utcText(created_at)}, now route ${id})`,
   );
   const deleted = keys.length - routes.length;
   throw new ArcticError(
@@ -193,16 +236,18 @@ function checkRule(route: RouteSettings, at: string): Rule {
     const message = `mixes IPv4 and IPv6 (${source_cidr} and ${dest_cidr}); make a route for each`;
     throw new ArcticError('INVALID_CIDR', `a route ${message}.`, [{ pointer: at, message }]);
   }
-  return { priority: route.priority, source_cidr, dest_cidr };
+  const rule = { priority: route.priority, source_cidr, dest_cidr };
+  return isNarrowed(route) ? { ...rule, ...requireChoice(route, destinationOf(rule), at) } : rule;
 }
 
-const ruleKey = (rule: Rule): string => `${rule.priority} ${rule.source_cidr} ${rule.dest_cidr}`;
+const ruleKey = (rule: Rule): string =>
+  `${rule.priority} ${rule.source_cidr} ${rule.dest_cidr}${choiceSuffix(rule)}`;
 
 function refuseDuplicate(other: string | undefined, rule: Rule, at: string): void {
   if (other === undefined) return;
   throw new ArcticError(
     'ALREADY_EXISTS',
-    `${other} is identical (source ${rule.source_cidr ?? 'any'}, destination ${rule.dest_cidr ?? 'any'}, priority ${rule.priority}).`,
+    `${other} is identical (source ${rule.source_cidr ?? 'any'}, destination ${rule.dest_cidr ?? 'any'}${choiceSuffix(rule)}, priority ${rule.priority}).`,
     [{ pointer: at, message: `is the same as ${other}` }],
   );
 }

@@ -19,6 +19,7 @@ import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
+import { requireNarrowingAtNewEnds } from './narrowed-routes.ts';
 import { isMember } from './peers.ts';
 import { sameValue } from './same-value.ts';
 
@@ -77,6 +78,7 @@ export function decideUpdateService(
     ).map(({ field }) => field),
   );
   if (changed.size > 0) checkRules(views, id, settings, changed);
+  requireNarrowingAtNewEnds(views, service, settings);
   return {
     events: [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)],
     result: id,

@@ -1,6 +1,8 @@
 import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { addsRoute } from '../../events/outline.ts';
+import { type AnyChoice, choiceOf } from '../../events/route-choice.ts';
 import { fieldsWrittenBy } from '../../events/service-settings.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import type { Collection, PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';
@@ -109,9 +111,9 @@ export function stageViews(base: Views): StagedViews {
   }
 
   function stageRoute(key: RouteKey, event: AnyNewEvent): void {
-    const data = event.data as EventData['route.added'];
+    const data = event.data as EventData['route.added'] & AnyChoice;
     const service = data.service_id as ServiceId;
-    if (event.type === 'route.added') {
+    if (addsRoute(event)) {
       const { number, priority, source_cidr, dest_cidr } = data;
       const row = {
         key,
@@ -120,6 +122,7 @@ export function stageViews(base: Views): StagedViews {
         priority,
         source_cidr,
         dest_cidr,
+        ...choiceOf(data),
         ...UNWRITTEN,
       } as RouteView;
       next.set(service, Math.max(nextNumber(service), number + 1));

@@ -1,4 +1,5 @@
 /** The services beside the map: a table with the faults first, or the one that is selected. */
+import { choiceSuffix } from '../../events/route-choice.ts';
 import type { Network, Observations, Service } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';
@@ -54,7 +55,7 @@ function ServiceDetails({ service, network, observations }: Scene & { readonly s
             <tr key={route.id}>
               <td>{route.id}</td>
               <td>{route.source_cidr ?? 'any'}</td>
-              <td>{route.dest_cidr ?? 'any'}</td>
+              <td>{(route.dest_cidr ?? 'any') + choiceSuffix(route)}</td>
               <td>{route.priority}</td>
             </tr>
           ))}

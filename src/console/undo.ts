@@ -1,5 +1,7 @@
 /** The commands that undo a change. The console only shows them. */
+
 import { shellWord } from '../../cli/shell-word.ts';
+import { CHOICE_FIELDS } from '../../events/route-choice.ts';
 import { isDefault, SETTINGS } from '../../events/service-settings.ts';
 import type { Change } from './answers.ts';
 
@@ -13,9 +15,14 @@ function flag(name: string, value: unknown): string {
 const oldFlags = ({ kind, before, fields }: Change, names: readonly string[]): readonly string[] =>
   names
     .filter((name) =>
-      kind === 'removed' ? before?.[name] != null : fields.some(({ field }) => field === name),
+      kind === 'removed' ? String(before?.[name] ?? '') !== '' : fields.some(({ field }) => field === name),
     )
-    .map((name) => flag(name.replaceAll('_', '-'), before?.[name]));
+    .map((name) =>
+      flag(
+        name.replace('_cidrs', '').replaceAll('_', '-'),
+        before?.[name] ?? (name === 'protocol' ? 'any' : null),
+      ),
+    );
 
 const update = (command: string, flags: readonly string[]) => (flags.length === 0 ? [] : [command, ...flags]);
 
@@ -35,7 +42,13 @@ function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
   const service = flag('service', owner?.kind === 'removed' ? owner.before?.name : service_id);
   // A route of v1.4 captures local networks without saying so.
   const before = { include_local: true, ...change.before };
-  const flags = oldFlags({ ...change, before }, ['priority', 'source_cidr', 'dest_cidr', 'include_local']);
+  const flags = oldFlags({ ...change, before }, [
+    'priority',
+    'source_cidr',
+    'dest_cidr',
+    ...CHOICE_FIELDS,
+    'include_local',
+  ]);
   const route = change.ambiguous ? shellWord(change.id) : Number(id);
   if (change.kind === 'added') return [`routes delete ${route}`, service];
   return update(

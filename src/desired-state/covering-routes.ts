@@ -1,5 +1,7 @@
 /** Finds the routes that cover a network of this host, and takes those networks out of the capture. */
+
 import type { Cidr, ServiceId } from '../../events/brand.ts';
+import { isNarrowed } from '../../events/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteClass, RouteTable, Spared, TableRoute } from '../../projections/desired/contract.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
@@ -8,6 +10,7 @@ import { namedExits } from '../../projections/desired/relevant.ts';
 import { addressesOf, pairChangedRoutes, RouteTableEditor } from '../../projections/desired/route-table.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import type { CoveringRoute } from './contract.ts';
+import { NarrowedRoutes } from './narrowed-routes.ts';
 
 export interface CoverageInputs {
   readonly captured: RouteTable;
@@ -25,6 +28,7 @@ export class CoveringRoutes {
   readonly #covering = new Map<TableRoute, CoveringRoute>();
   /** By class of the covering routes. */
   readonly #spared = new Map<string, RouteTableEditor<Spared>>();
+  readonly #narrowed = new Map<string, NarrowedRoutes>();
   #classes: readonly RouteClass[] = [];
 
   list(): readonly CoveringRoute[] {
@@ -43,18 +47,37 @@ export class CoveringRoutes {
     const last = this.#inputs;
     const exitsChanged = next.services !== last.services && this.#readExits(next.services);
     if (next.networks !== last.networks) this.#coverage = coverageOf(next.networks);
+    // Narrowed routes share addresses, so one of them may leave one pair and enter another.
+    const arrived: TableRoute[] = [];
     yield* forEachOf(pairChangedRoutes(last.captured, next.captured), ([was, is]) => {
       if (was === is) return;
       if (was !== undefined) this.#set(was, []);
-      if (is !== undefined) this.#review(is);
+      if (is !== undefined) arrived.push(is);
     });
-    if (last.captured.length > 0 && (exitsChanged || next.networks !== last.networks))
+    yield* forEachOf(arrived, (route) => this.#review(route));
+    const hasMoved = exitsChanged || next.networks !== last.networks;
+    if (last.captured.length > 0 && hasMoved)
       yield* forEachOf(pairChangedRoutes([], next.captured), ([, is]) => is && this.#review(is));
+    const classes: RouteClass[] = [];
+    for (const one of next.captured)
+      classes.push(one.narrowed ? yield* this.#cut(one, hasMoved) : this.#withSpared(one));
+    for (const key of this.#narrowed.keys())
+      if (!next.captured.some((one) => classKey(one) === key)) this.#narrowed.delete(key);
     this.#inputs = next;
-    this.#classes = next.captured.map((one) => {
-      const spared = this.#spared.get(classKey(one))?.table ?? [];
-      return spared.length === 0 ? one : { ...one, spared };
-    });
+    this.#classes = classes;
+  }
+
+  #withSpared(one: RouteClass): RouteClass {
+    const spared = this.#spared.get(classKey(one))?.table ?? [];
+    return spared.length === 0 ? one : { ...one, spared };
+  }
+
+  #cut(one: RouteClass, hasMoved: boolean): Work<RouteClass> {
+    const narrowed = this.#narrowed.get(classKey(one)) ?? new NarrowedRoutes();
+    this.#narrowed.set(classKey(one), narrowed);
+    const sparedBy = (route: TableRoute) =>
+      route.include_local === false ? [...cidrsOf(this.#covering.get(route)?.networks)] : [];
+    return narrowed.follow(one, sparedBy, hasMoved);
   }
 
   /** True if a known service has other exits now. */
@@ -72,7 +95,7 @@ export class CoveringRoutes {
     const before = this.#covering.get(route)?.networks;
     if (networks.length > 0) this.#covering.set(route, { route, networks });
     else if (!this.#covering.delete(route)) return;
-    if (route.include_local !== false) return;
+    if (route.include_local !== false || isNarrowed(route)) return;
 
     const key = classKey(classOfRoute(route));
     const spared = this.#spared.get(key) ?? new RouteTableEditor<Spared>({ textOf: (row) => row.addresses });

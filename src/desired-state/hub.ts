@@ -44,8 +44,8 @@ export function hubOf(
   if (!exits.some(({ peer_id }) => leadsElsewhere(peer_id))) return undefined;
   const kept = new Map(firewall.classes.map((one) => [classKey(one), one.kept ?? []]));
 
-  const onward: TproxyHub['onward'] = (peer, client, destination): Onward => {
-    const route = findRoute(firewall.classes, client, destination);
+  const onward: TproxyHub['onward'] = (peer, client, destination, traffic): Onward => {
+    const route = findRoute(firewall.classes, client, destination, traffic);
     const service = route && services.get(route.service_id);
     if (route === undefined || service === undefined) return { way: 'delivered' };
     const { service_id: serviceId, mark, on_failure, rests } = service;

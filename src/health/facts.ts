@@ -27,6 +27,8 @@ export interface Facts {
   readonly membership?: MembershipFacts;
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
+  /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
+  readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
   readonly guard?: GuardFacts;
   readonly clones?: CloneReport;
   readonly peers?: readonly PeerFacts[];

@@ -353,6 +353,10 @@ export interface FlowFilter {
   readonly mask: number;
   /** Remote addresses (`source`) and local ones (`destination`) of the socket, any of these pairs; absent: all. */
   readonly between?: readonly { readonly source: string | null; readonly destination: string | null }[];
+  /** Local ports of the socket, as ranges; absent: all. */
+  readonly ports?: readonly (readonly [first: number, last: number])[];
+  /** Local networks that are left out. */
+  readonly except?: readonly string[];
 }
 
 /** A flow of another protocol than TCP, as conntrack knows it. Addresses are lower-case hex. */
@@ -360,6 +364,9 @@ export interface TrackedFlow {
   readonly family: IpFamily;
   readonly source: string;
   readonly destination: string;
+  /** The number of its IP protocol, and its destination port if it has one. */
+  readonly protocol: number;
+  readonly port?: number | undefined;
   /** Source and destination of an answer: others than those above where NAT translates them. */
   readonly answeredBy: string;
   readonly answeredTo: string;

@@ -1,7 +1,9 @@
 import type { ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { portRanges } from '../../events/route-choice.ts';
 import { MARK } from '../../projections/desired/contract.ts';
+import { readable } from '../../projections/readable.ts';
 import type { FlowFilter, Kernel } from '../kernel/contract.ts';
 
 export interface FlowResetDeps {
@@ -27,6 +29,19 @@ export interface FlowReset {
 const SOCKET_MASK = (MARK.ownMask | MARK.numberMask) >>> 0;
 /** A firewall that takes longer gets a warning. */
 const LATE_MS = 5_000;
+
+/** The connections that an event asks to end, if any. */
+function flowsOf(event: AnyEvent): Omit<FlowFilter, 'mark' | 'mask'> | undefined {
+  const pair = (one: { readonly source_cidr: string | null; readonly dest_cidr: string | null }) => ({
+    source: one.source_cidr,
+    destination: one.dest_cidr,
+  });
+  if (event.type === 'service.flows_reset') return { between: event.data.between.map(pair) };
+  if (event.type !== 'service.chosen_flows_reset' || readable(event) !== event) return undefined;
+  const { protocol, ports, except_cidrs: except } = event.data;
+  if (protocol !== null && protocol !== 'tcp') return undefined;
+  return { between: [pair(event.data)], except, ...(ports !== null && { ports: portRanges(ports) }) };
+}
 
 /**
  * Ends connections that somebody asked to be ended, on the host that took them: the engine sees its sockets go and tells the
@@ -63,17 +78,15 @@ export function createFlowReset(deps: FlowResetDeps): FlowReset {
   return {
     follow(events) {
       for (const event of events) {
-        if (event.type !== 'service.flows_reset') continue;
+        const chosen = flowsOf(event);
+        if (chosen === undefined) continue;
         const service = event.entity as ServiceId;
         const mark = deps.markOf(service);
         if (mark === undefined) continue;
         const filter: FlowFilter = {
           mark: (MARK.arrived | (mark & MARK.numberMask)) >>> 0,
           mask: SOCKET_MASK,
-          between: event.data.between.map(({ source_cidr, dest_cidr }) => ({
-            source: source_cidr,
-            destination: dest_cidr,
-          })),
+          ...chosen,
         };
         void resetWhenApplied(service, filter);
       }

@@ -208,10 +208,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
 
   async function applyTable({ desired, tables: planned }: IptunPlan): Promise<void> {
     await tables.apply(planned);
-    if (planned.steps.length > 0)
-      sweeps.start(() =>
-        forgetMisled(kernel, desired.firewall.classes, planned.ruleset.maps, restingMarks(desired)),
-      );
+    if (planned.steps.length === 0) return;
+    const { values } = marksOf(desired.iptun, desired.firewall.services);
+    sweeps.start(() => forgetMisled(kernel, desired.firewall.classes, values, restingMarks(desired)));
   }
 
   return {

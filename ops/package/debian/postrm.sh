@@ -32,6 +32,10 @@ case "$1" in
     # dpkg has unpacked the new files and still holds the old ones. This is the last step whose failure makes it put
     # them back (Debian Policy 6.6), so the agent is upgraded here and not in postinst.
     rm -f "$WAS_RUNNING"
+    if [ -e "$REFUSED" ]; then
+      rm "$REFUSED"
+      exit 1
+    fi
     if unit_is_foreign; then exit 0; fi
     if agent_runs; then touch "$WAS_RUNNING"; fi
     trap : HUP INT TERM

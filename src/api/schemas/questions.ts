@@ -1,10 +1,12 @@
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './fields.ts';
 import { HistoryPeriods, Period } from './periods.ts';
+import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
 
 const Count = Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' });
@@ -52,6 +54,7 @@ const path = {
   route_id: RouteNumber,
   source_cidr: Nullable(CidrText),
   dest_cidr: Nullable(CidrText),
+  ...ChoiceFields,
   source_peer: Type.String(),
   target_peer: Type.String(),
   fallback_peers: Type.Optional(Type.Array(Type.String())),
@@ -98,6 +101,8 @@ const Routing = Type.Object(
             Type.Literal('other_source'),
             Type.Literal('other_host'),
             Type.Literal('local'),
+            Type.Literal('other_traffic'),
+            Type.Literal('excepted'),
           ]),
         },
         strict,
@@ -116,6 +121,8 @@ export const Which = Type.Object(
     host: Type.String({ description: 'Name of the peer that answers.' }),
     address: Type.String(),
     from: Nullable(Type.String()),
+    protocol: Type.Optional(ProtocolField),
+    port: Type.Optional(Type.Integer()),
     at: Nullable(Type.String({ description: 'The position or time asked for.' })),
     past: Nullable(Routing, { description: 'By the state that was in force on this host then.' }),
     late: Nullable(LateChanges),

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { PeerIdField, RouteKeyField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { CidrText, Nullable, Priority, RouteNumber, strict, Time, Version } from './fields.ts';
 
 const IncludeLocal = Type.Optional(
@@ -8,6 +9,27 @@ const IncludeLocal = Type.Optional(
       "Whether the route also captures the entry's directly connected networks. Default false. Null marks a route of v1.4, which captures them.",
   }),
 );
+/** An answer has these fields only for a narrowed route. */
+export const ChoiceFields = {
+  protocol: Type.Optional(
+    Nullable(ProtocolField, {
+      description: 'The only protocol that the route takes. `icmp` includes ICMPv6.',
+    }),
+  ),
+  ports: Type.Optional(
+    Nullable(Type.String({ maxLength: 2_000, examples: ['22,445,8000-8100'] }), {
+      description: 'The only destination ports that the route takes. Without a protocol: of TCP and UDP.',
+    }),
+  ),
+  except_cidrs: Type.Optional(
+    Type.Unsafe<readonly string[]>(
+      Type.Array(CidrText, {
+        maxItems: 1_000,
+        description: 'Networks inside the destination that the route does not take.',
+      }),
+    ),
+  ),
+};
 export const Route = Type.Object(
   {
     id: RouteNumber,
@@ -15,6 +37,7 @@ export const Route = Type.Object(
     priority: Priority,
     source_cidr: Nullable(CidrText),
     dest_cidr: Nullable(CidrText),
+    ...ChoiceFields,
     include_local: IncludeLocal,
     created_at: Time,
     version: Version,
@@ -28,6 +51,7 @@ export const RouteParams = Type.Object({ id: ServiceIdField, route_id: RouteName
 const RouteMatch = {
   source_cidr: Type.Optional(Nullable(CidrText)),
   dest_cidr: Type.Optional(Nullable(CidrText)),
+  ...ChoiceFields,
   include_local: IncludeLocal,
 };
 export const AddRoutesBody = Type.Object(

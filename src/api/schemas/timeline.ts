@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { LateChanges } from './events.ts';
 import { listOf, Nullable, strict, Time } from './fields.ts';
-import { Route } from './routes.ts';
+import { ChoiceFields, Route } from './routes.ts';
 
 const Count = Type.Integer({ minimum: 0 });
 const Fields = Type.Record(Type.String(), Type.Unknown());
@@ -81,7 +81,7 @@ export const TimelineState = Type.Object(
           target_peer_id: PeerIdField,
           settings: Type.Array(Type.Object({ label: Type.String(), text: Type.String() }, strict)),
           route_count: Count,
-          routes: Type.Array(Type.Object({ id, priority, source_cidr, dest_cidr }, strict), {
+          routes: Type.Array(Type.Object({ id, priority, source_cidr, dest_cidr, ...ChoiceFields }, strict), {
             description: 'The first 4; of the service in the query, the first 200 that match.',
           }),
         },

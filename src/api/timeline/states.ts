@@ -7,6 +7,7 @@ import type { AnyEvent } from '../../../events/envelope.ts';
 import { tellLate } from '../../../events/late-changes.ts';
 import type { LateChanges } from '../../../events/late-text.ts';
 import { labelOf, valueText } from '../../../events/narration.ts';
+import { CHOICE_FIELDS, choiceOf } from '../../../events/route-choice.ts';
 import { isDefault, SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
 import { inSlices } from '../../../events/slices.ts';
 import { lateIn } from '../../../events/two-times.ts';
@@ -25,7 +26,7 @@ const MOST_ROWS = 200;
 const SHOWN = {
   peers: ['name', 'address', 'tproxy_port', 'tunnel_port', 'api_access', 'membership', 'agent_version'],
   services: SERVICE_FIELDS,
-  routes: ['id', 'service_id', 'source_cidr', 'dest_cidr', 'priority', 'include_local'],
+  routes: ['id', 'service_id', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'priority', 'include_local'],
   credentials: ['name', 'scopes', 'revoked'],
 } as const;
 type Resource = keyof typeof SHOWN;
@@ -49,10 +50,11 @@ function placesOf({ log, views }: ApiContext): readonly string[] {
 
 function firstRoutes(routes: Iterable<RouteView>, limit: number, text: string) {
   const found = [];
-  for (const { id, priority, source_cidr, dest_cidr } of routes) {
+  for (const route of routes) {
+    const { id, priority, source_cidr, dest_cidr } = route;
     if (found.length === limit) break;
     if (source_cidr?.includes(text) || dest_cidr?.includes(text))
-      found.push({ id, priority, source_cidr, dest_cidr });
+      found.push({ id, priority, source_cidr, dest_cidr, ...choiceOf(route) });
   }
   return found;
 }

@@ -1,6 +1,8 @@
 /** Encodes what the native threads work by; the layouts are native/tunnel/table.h and native/tunnel/policy.h. */
+
 import type { Work } from '../../../events/slices.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
+import { encodeChoice } from '../route-choice.ts';
 import type { TunnelPolicy } from './contract.ts';
 import type { HeldDevice } from './device.ts';
 
@@ -134,6 +136,8 @@ export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
   return out.done();
 }
 
+const BLOCK = { plain: 0, shared: 1, narrowed: 2 } as const;
+
 /**
  * Refers to the blocks of `previous`, the policy that the threads have, instead of repeating them. `serviceNumber` gives the
  * number that limits of the same peer name.
@@ -151,18 +155,19 @@ export function* encodePolicy(
       for (const block of blocks) known.set(block, known.size);
     out.u32(fallback === null ? NO_SERVICE : serviceNumber(fallback));
     out.u32(classes.reduce((sum, { blocks }) => sum + blocks.length, 0));
-    for (const { family, source_length, dest_length, blocks } of classes)
+    for (const { family, source_length, dest_length, narrowed, blocks } of classes)
       for (const block of blocks) {
         const index = known.get(block);
         out.u8(family === 'ipv4' ? 4 : 6);
         out.u8(source_length ?? ANY_ADDRESS);
         out.u8(dest_length ?? ANY_ADDRESS);
-        out.u8(index === undefined ? 0 : 1);
+        out.u8(index !== undefined ? BLOCK.shared : narrowed ? BLOCK.narrowed : BLOCK.plain);
         out.u32(index ?? block.length);
         if (index !== undefined) continue;
-        for (const { addresses, service_id } of block) {
-          out.hex(addresses);
-          out.u32(serviceNumber(service_id));
+        for (const route of block) {
+          out.hex(route.addresses);
+          out.u32(serviceNumber(route.service_id));
+          if (narrowed) out.hex(encodeChoice(route, family));
         }
         yield;
       }

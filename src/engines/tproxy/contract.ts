@@ -57,7 +57,7 @@ export interface TproxyHub {
     peerId: string,
     client: string,
     destination: string,
-    traffic: { readonly protocol: number; readonly port?: number },
+    traffic: { readonly protocol: number; readonly port?: number | undefined },
   ): Onward;
 }
 

@@ -2,6 +2,7 @@
 
 import { addressBytes } from '../../native/sockaddr.ts';
 import type { EngineRoute } from '../contract.ts';
+import { encodeChoice } from '../route-choice.ts';
 import type { CarrierSession, TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
 import type { PathKind } from './path-kind.ts';
 
@@ -203,6 +204,8 @@ export function encodeConfigure(config: {
 
 /** In place of a prefix length (`RuleClass::kAny`). */
 const ANY = 0xff;
+/** `RuleClass::kNarrowed` */
+const NARROWED = 0x80;
 /** In latin1, because a small Buffer would keep its whole pool alive. */
 const packed = new WeakMap<readonly EngineRoute[], string>();
 
@@ -213,6 +216,16 @@ function keysOf(block: readonly EngineRoute[]): string {
     packed.set(block, keys);
   }
   return keys;
+}
+
+const packedChoices = new WeakMap<readonly EngineRoute[], string>();
+
+function choicesOf(block: readonly EngineRoute[], family: 'ipv4' | 'ipv6'): string {
+  const choices =
+    packedChoices.get(block) ??
+    Buffer.from(block.map((route) => encodeChoice(route, family)).join(''), 'hex').toString('latin1');
+  packedChoices.set(block, choices);
+  return choices;
 }
 
 export type RulesOfExit = Pick<TproxyExit, 'serviceId' | 'allowed'>;
@@ -231,11 +244,12 @@ export function encodeSetRules(before: readonly RulesOfExit[], exits: readonly R
     out.text(serviceId).u32(allowed.length);
     for (const one of allowed) {
       out
-        .u8(one.family === 'ipv4' ? 4 : 16)
+        .u8((one.family === 'ipv4' ? 4 : 16) + (one.narrowed ? NARROWED : 0))
         .u8(one.source_length ?? ANY)
         .u8(one.dest_length ?? ANY)
         .u32(one.size);
       for (const block of one.blocks) out.latin1(keysOf(block));
+      if (one.narrowed) for (const block of one.blocks) out.latin1(choicesOf(block, one.family));
     }
   }
   return out.done();

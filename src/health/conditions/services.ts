@@ -260,4 +260,18 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
           remedy: "'arctic drift' shows them; 'arctic cluster sync' runs a full pass now.",
         })),
   },
+  {
+    code: 'peer-ignores-routes',
+    severity: 'critical',
+    area: 'services',
+    summary: 'An entry or exit is too old for routes with a protocol, ports or exceptions.',
+    symptoms: [],
+    dependsOn: ['left-cluster'],
+    detect: ({ ignoredRoutes }) =>
+      ignoredRoutes?.map(({ peer, routes }) => ({
+        subject: peer,
+        text: `the older agent of ${peer} ignores the routes ${routes}. As an entry it sends their traffic unencrypted, and as an exit it refuses it.`,
+        remedy: `Run 'arctic agent upgrade' on ${peer}, or make these routes plain.`,
+      })),
+  },
 ];

@@ -17,6 +17,7 @@ const CTA_TUPLE = { addresses: 1, protocol: 2 } as const;
 /** Source and destination. */
 const CTA_IP = { ipv4: [1, 2], ipv6: [3, 4] } as const;
 const CTA_PROTO_NUM = 1;
+const CTA_PROTO_DST_PORT = 3;
 const IPPROTO_TCP = 6;
 
 /** How a message names its entry: the tuple, and what tells it from a successor with the same. A zone of one direction is part of the tuple. */
@@ -90,8 +91,9 @@ function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefin
   const message = { start: start + GENERIC_HEADER, end };
   const find = (outer: typeof message | undefined, id: number) =>
     outer && findAttribute(bytes, outer.start, outer.end, id);
-  const protocol = find(find(find(message, CTA.original), CTA_TUPLE.protocol), CTA_PROTO_NUM);
-  if (protocol !== undefined && bytes[protocol.start] === IPPROTO_TCP) return undefined;
+  const transport = find(find(message, CTA.original), CTA_TUPLE.protocol);
+  const protocol = find(transport, CTA_PROTO_NUM);
+  if (protocol === undefined || bytes[protocol.start] === IPPROTO_TCP) return undefined;
   const family = familyOf(bytes.readUInt8(start));
   if (family === undefined) return undefined;
   const [source, destination, answeredBy, answeredTo] = [CTA.original, CTA.reply].flatMap((tuple) =>
@@ -102,10 +104,13 @@ function readFlow({ bytes, start, end }: ReceivedMessage): TrackedFlow | undefin
   );
   if (!source || !destination || !answeredBy || !answeredTo) return undefined;
   const mark = find(message, CTA.mark);
+  const port = find(transport, CTA_PROTO_DST_PORT);
   return {
     family,
     source,
     destination,
+    protocol: bytes.readUInt8(protocol.start),
+    port: port && bytes.readUInt16BE(port.start),
     answeredBy,
     answeredTo,
     mark: mark ? bytes.readUInt32BE(mark.start) : 0,

@@ -98,7 +98,8 @@ function requestOf(family: number, states = STATES): Buffer {
 
 type Matcher = (message: ReceivedMessage) => boolean;
 
-function matcherOf({ mark, mask, between }: FlowFilter): Matcher {
+function matcherOf({ mark, mask, between, ports, except = [] }: FlowFilter): Matcher {
+  const excepted = except.map((cidr) => parseCidr(cidr));
   const pairs = between?.map(({ source, destination }) => ({
     source: source === null ? undefined : parseCidr(source),
     destination: destination === null ? undefined : parseCidr(destination),
@@ -106,8 +107,11 @@ function matcherOf({ mark, mask, between }: FlowFilter): Matcher {
   return ({ bytes, start, end }) => {
     if (end - start < MESSAGE || (markOf(bytes, start + MESSAGE, end) & mask) >>> 0 !== mark >>> 0)
       return false;
-    if (pairs === undefined) return true;
+    const port = bytes.readUInt16BE(start + MESSAGE_ID);
+    if (ports !== undefined && !ports.some(([first, last]) => first <= port && port <= last)) return false;
     const local = addressAt(bytes, start, ID_LOCAL);
+    if (excepted.some((network) => contains(network, local))) return false;
+    if (pairs === undefined) return true;
     const remote = addressAt(bytes, start, ID_REMOTE);
     return pairs.some(
       ({ source, destination }) =>

@@ -65,6 +65,13 @@ export function loadPayload(
   return expression('payload', { dreg: register(slot), base: PAYLOAD_BASES[base], offset, len: length });
 }
 
+/** 2 bytes. A rule ends here for a packet of IPv6 that is no fragment. */
+export function loadFragmentOffset(family: 'ipv4' | 'ipv6'): NftExpression[] {
+  return family === 'ipv4'
+    ? [loadPayload('network', 6, 2), maskRegister('1fff')]
+    : [expression('exthdr', { dreg: register(0), type: 44, offset: 2, len: 2 }), maskRegister('fff8')];
+}
+
 /** NFT_META_* */
 export const META_KEYS = {
   length: 0,

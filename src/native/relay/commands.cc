@@ -7,14 +7,19 @@ namespace {
 
 RuleClass ReadRuleClass(Reader& in) {
   RuleClass one;
-  one.width = in.U8();
+  const uint8_t width = in.U8();
+  one.width = width & static_cast<uint8_t>(~RuleClass::kNarrowed);
   one.source = in.U8();
   one.destination = in.U8();
   if ((one.width != 4 && one.width != 16) || one.key_length() == 0) in.Fail();
   for (const uint8_t length : {one.source, one.destination}) {
     if (length != RuleClass::kAny && length > one.width * 8) in.Fail();
   }
-  one.keys = in.Bytes(in.U32() * one.key_length());
+  const uint32_t count = in.U32();
+  one.keys = in.Bytes(count * one.key_length());
+  while ((width & RuleClass::kNarrowed) != 0 && one.choices.size() < count && in.ok()) {
+    if (!one.choices.emplace_back().Read(in, one.width)) in.Fail();
+  }
   return one;
 }
 

@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "../route_choice.h"
 #include "frames.h"
 
 namespace arctic::relay {
@@ -32,10 +33,14 @@ inline int SpecialPrefix(const Address& address) {
 struct RuleClass {
   // In place of a length: the routes do not look at that side.
   static constexpr uint8_t kAny = 0xff;
+  // Added to the encoded width: the choices follow the keys.
+  static constexpr uint8_t kNarrowed = 0x80;
 
   uint8_t width = 4, source = kAny, destination = kAny;
   // The networks of each route, source first. Sorted.
   std::vector<uint8_t> keys;
+  // One for each key if the routes are narrowed, else none.
+  std::vector<RouteChoice> choices;
 
   size_t key_length() const { return (source == kAny ? 0 : width) + (destination == kAny ? 0 : width); }
 
@@ -46,15 +51,18 @@ struct RuleClass {
     if (special >= 0 && (destination == kAny || destination < special)) return false;
     uint8_t wanted[32];
     WriteNetwork(open.destination, destination, WriteNetwork(open.source, source, wanted));
-    for (size_t low = 0, high = keys.size() / length; low < high;) {
+    const size_t count = keys.size() / length;
+    size_t low = 0;
+    for (size_t high = count; low < high;) {
       const size_t middle = (low + high) / 2;
-      const int order = memcmp(keys.data() + middle * length, wanted, length);
-      if (order == 0) return true;
-      if (order < 0) {
+      if (memcmp(keys.data() + middle * length, wanted, length) < 0) {
         low = middle + 1;
       } else {
         high = middle;
       }
+    }
+    for (; low < count && memcmp(keys.data() + low * length, wanted, length) == 0; low += 1) {
+      if (choices.empty() || choices[low].Takes(open.destination.bytes, IPPROTO_TCP, open.destination_port)) return true;
     }
     return false;
   }

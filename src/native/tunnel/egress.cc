@@ -180,7 +180,7 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
   if (packet.version == 6 ? packet.dest[0] == 0xff : packet.dest[0] >= 224) return;
   traffic_ = std::max(traffic_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
   if (!entry.limits.empty() && entry.policy) {
-    const auto limit = entry.limits.find(entry.policy->Outbound(packet));
+    const auto limit = entry.limits.find(entry.policy->Outbound(packet, frame + sizeof header, length - sizeof header));
     if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);
   }
   if (entry.peer->line.holds()) {

@@ -18,6 +18,34 @@ void Mask(uint8_t* address, size_t length, uint8_t prefix) {
   }
 }
 
+struct Transport {
+  uint8_t protocol;
+  int32_t source_port = kNoPort, dest_port = kNoPort;
+};
+
+// Skips the extension headers of IPv6, as the kernel's `meta l4proto` does. The ports count only for TCP and UDP.
+Transport ReadTransport(const Packet& packet, const uint8_t* bytes, size_t length) {
+  uint8_t protocol = packet.protocol;
+  size_t at = packet.header;
+  bool later = packet.version == 4 && (Read16(bytes + 6) & 0x1fff) != 0;
+  while (packet.version == 6 && !later && at + 8 <= length) {
+    const uint8_t* header = bytes + at;
+    if (protocol == IPPROTO_FRAGMENT) {
+      later = (Read16(header + 2) & 0xfff8) != 0;
+      at += 8;
+    } else if (protocol == IPPROTO_HOPOPTS || protocol == IPPROTO_ROUTING || protocol == IPPROTO_DSTOPTS) {
+      at += (header[1] + 1u) * 8;
+    } else {
+      break;
+    }
+    protocol = header[0];
+  }
+  if (later) return {protocol, kHiddenPort, kHiddenPort};
+  return at + 4 <= length ? Transport{protocol, Read16(bytes + at), Read16(bytes + at + 2)} : Transport{protocol};
+}
+
+constexpr uint8_t kSharedBlock = 1, kNarrowedBlock = 2;
+
 }  // namespace
 
 std::shared_ptr<const Policy> Policy::Parse(const uint8_t* bytes, size_t length, const Policy* previous) {
@@ -31,36 +59,43 @@ std::shared_ptr<const Policy> Policy::Parse(const uint8_t* bytes, size_t length,
 bool Policy::Side::Read(Reader& in, const Side* previous) {
   fallback = in.U32();
   for (uint32_t count = in.U32(); count > 0; --count) {
-    const uint8_t family = in.U8(), source = in.U8(), dest = in.U8(), shared = in.U8();
+    const uint8_t family = in.U8(), source = in.U8(), dest = in.U8(), kind = in.U8();
     const uint32_t number = in.U32();
-    if (!in.ok() || (family != 4 && family != 6) || shared > 1) return false;
+    if (!in.ok() || (family != 4 && family != 6) || kind > kNarrowedBlock) return false;
+    const bool shared = kind == kSharedBlock;
     const size_t address = family == 4 ? 4 : 16;
     for (const uint8_t prefix : {source, dest})
       if (prefix != kAnyAddress && prefix > address * 8) return false;
     const size_t key = (source == kAnyAddress ? 0 : address) + (dest == kAnyAddress ? 0 : address);
     if (shared && (previous == nullptr || number >= previous->blocks.size())) return false;
-    const Block* block = blocks.emplace_back(shared ? previous->blocks[number] : ReadBlock(in, key, number)).get();
+    const size_t choice_width = kind == kNarrowedBlock ? address : 0;
+    const Block* block = blocks.emplace_back(shared ? previous->blocks[number] : ReadBlock(in, key, number, choice_width)).get();
     if (block == nullptr || block->key != key) return false;
-    if (classes.empty() || classes.back().family != family || classes.back().source != source || classes.back().dest != dest)
-      classes.push_back({family, source, dest, {}});
+    const bool narrowed = block->choice_width != 0;
+    if (narrowed && block->choice_width != address) return false;
+    const Class* last = classes.empty() ? nullptr : &classes.back();
+    if (last == nullptr || last->family != family || last->source != source || last->dest != dest || last->narrowed != narrowed)
+      classes.push_back({family, source, dest, narrowed, {}});
     if (!block->services.empty()) classes.back().blocks.push_back(block);
   }
   return in.ok();
 }
 
-std::shared_ptr<const Policy::Block> Policy::ReadBlock(Reader& in, size_t key, uint32_t routes) {
+std::shared_ptr<const Policy::Block> Policy::ReadBlock(Reader& in, size_t key, uint32_t routes, size_t choice_width) {
   if (key == 0 || routes > in.left() / (key + 4)) return nullptr;
-  auto block = std::make_shared<Block>(Block{key, std::vector<uint8_t>(routes * key), std::vector<uint32_t>(routes)});
+  auto block = std::make_shared<Block>(Block{key, choice_width, std::vector<uint8_t>(routes * key), std::vector<uint32_t>(routes), {}});
   for (uint32_t r = 0; r < routes; ++r) {
     uint8_t* at = block->keys.data() + r * key;
     in.Copy(at, key);
     block->services[r] = in.U32();
+    if (choice_width != 0 && !block->choices.emplace_back().Read(in, choice_width)) return nullptr;
     if (r > 0 && memcmp(at - key, at, key) > 0) return nullptr;
   }
   return block;
 }
 
-uint32_t Policy::Side::Find(const uint8_t* source, const uint8_t* dest, size_t address_length) const {
+uint32_t Policy::Side::Find(const Question& question) const {
+  const auto& [source, dest, address_length, protocol, port] = question;
   for (const Class& one : classes) {
     if ((one.family == 4 ? 4u : 16u) != address_length) continue;
     uint8_t wanted[32];
@@ -74,43 +109,49 @@ uint32_t Policy::Side::Find(const uint8_t* source, const uint8_t* dest, size_t a
       memcpy(wanted + at, dest, address_length);
       Mask(wanted + at, address_length, one.dest);
     }
-    const auto found = std::partition_point(one.blocks.begin(), one.blocks.end(), [&](const Block* block) {
+    auto found = std::partition_point(one.blocks.begin(), one.blocks.end(), [&](const Block* block) {
       return memcmp(block->keys.data() + block->keys.size() - block->key, wanted, block->key) < 0;
     });
     if (found == one.blocks.end()) continue;
-    const Block& block = **found;
-    size_t low = 0, high = block.services.size() - 1;
+    const Block* block = *found;
+    size_t low = 0, high = block->services.size() - 1;
     while (low < high) {
       const size_t middle = (low + high) / 2;
-      if (memcmp(block.keys.data() + middle * block.key, wanted, block.key) < 0) {
+      if (memcmp(block->keys.data() + middle * block->key, wanted, block->key) < 0) {
         low = middle + 1;
       } else {
         high = middle;
       }
     }
-    if (memcmp(block.keys.data() + low * block.key, wanted, block.key) == 0)
-      return block.services[low];
+    while (memcmp(block->keys.data() + low * block->key, wanted, block->key) == 0) {
+      if (!one.narrowed || block->choices[low].Takes(dest, protocol, port)) return block->services[low];
+      if (++low < block->services.size()) continue;
+      if (++found == one.blocks.end()) break;
+      block = *found;
+      low = 0;
+    }
   }
   return fallback;
 }
 
-uint32_t Policy::Outbound(const Packet& packet) const {
-  const uint32_t service = entries_.Find(packet.source, packet.dest, packet.address_length);
-  return service != kNoService ? service : exits_.Find(packet.dest, packet.source, packet.address_length);
+uint32_t Policy::ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length) {
+  const Transport transport = ReadTransport(packet, bytes, length);
+  const uint32_t service = asked.Find({packet.source, packet.dest, packet.address_length, transport.protocol, transport.dest_port});
+  if (service != kNoService) return service;
+  return answered.Find({packet.dest, packet.source, packet.address_length, transport.protocol, transport.source_port});
 }
 
-uint32_t Policy::Inbound(const Packet& packet) const {
-  const uint32_t service = exits_.Find(packet.source, packet.dest, packet.address_length);
-  return service != kNoService ? service : entries_.Find(packet.dest, packet.source, packet.address_length);
+uint32_t Policy::Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const {
+  return ServiceOf(entries_, exits_, packet, bytes, length);
 }
 
 bool Policy::MayArrive(const Packet& packet, const uint8_t* bytes, size_t length) const {
-  if (Inbound(packet) != kNoService) return true;
+  if (ServiceOf(exits_, entries_, packet, bytes, length) != kNoService) return true;
   // Any router on the way may say that a packet did not get through; what it quotes has to be one of ours.
   const size_t quoted = QuotedOffset(packet, bytes, length);
   Packet ours;
   return quoted != 0 && ParseQuoted(bytes + quoted, length - quoted, &ours) && ours.version == packet.version &&
-         Outbound(ours) != kNoService;
+         Outbound(ours, bytes + quoted, length - quoted) != kNoService;
 }
 
 }  // namespace arctic::tunnel

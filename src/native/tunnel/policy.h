@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "../route_choice.h"
 #include "packet.h"
 #include "reader.h"
 
@@ -22,37 +23,51 @@ constexpr uint8_t kAnyAddress = 0xff;
 //     u8 family (4, 6), u8 source length, u8 destination length (kAnyAddress: not looked at), then either
 //       u8 0, u32 number of routes; each source and destination address (4 or 16 bytes, absent when not looked at), u32 service
 //       u8 1, u32 index of a block in the same side of the previous policy, which both then share
-// Adjacent blocks with the same family and lengths are one class, in ascending order. Of equal addresses the first counts.
+//       u8 2, like 0, and each route ends with its choice (route_choice.h)
+// Adjacent blocks of one kind with the same family and lengths are one class, in ascending order. Of equal addresses the first
+// route that takes the packet counts.
 class Policy {
  public:
   // Null when the bytes are not a policy.
   static std::shared_ptr<const Policy> Parse(const uint8_t* bytes, size_t length, const Policy* previous = nullptr);
 
   // The service a packet of ours to the peer belongs to.
-  uint32_t Outbound(const Packet& packet) const;
+  uint32_t Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const;
   // Whether the peer may send this packet: it belongs to a service, or is an ICMP error about a packet of ours that does.
   bool MayArrive(const Packet& packet, const uint8_t* bytes, size_t length) const;
 
  private:
   struct Block {
     size_t key;                     // Bytes of a key.
+    size_t choice_width;            // Bytes of an address, or 0 for plain routes.
     std::vector<uint8_t> keys;      // Sorted.
     std::vector<uint32_t> services;
+    std::vector<RouteChoice> choices;  // Empty unless the routes are narrowed.
   };
   struct Class {
     uint8_t family, source, dest;
+    bool narrowed;
     std::vector<const Block*> blocks;  // None is empty.
+  };
+  // A packet as the routes see it: an answer is turned round.
+  struct Question {
+    const uint8_t* source;
+    const uint8_t* dest;
+    size_t address_length;
+    uint8_t protocol;
+    int32_t port;
   };
   struct Side {
     uint32_t fallback = kNoService;
     std::vector<std::shared_ptr<const Block>> blocks;
     std::vector<Class> classes;
     bool Read(Reader& in, const Side* previous);
-    uint32_t Find(const uint8_t* source, const uint8_t* dest, size_t address_length) const;
+    uint32_t Find(const Question& question) const;
   };
 
-  static std::shared_ptr<const Block> ReadBlock(Reader& in, size_t key, uint32_t routes);
-  uint32_t Inbound(const Packet& packet) const;
+  static std::shared_ptr<const Block> ReadBlock(Reader& in, size_t key, uint32_t routes, size_t choice_width);
+  // The service of a packet that a route of `asked` takes, or that answers one which a route of `answered` takes.
+  static uint32_t ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length);
 
   Side entries_;  // This host is the source.
   Side exits_;    // The peer is.

@@ -1,3 +1,4 @@
+import { choiceSuffix } from '../../../events/route-choice.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import type { Difference } from '../contract.ts';
 import { INTERFACES } from './packets.ts';
@@ -21,7 +22,7 @@ export function elementNames(
       const { route } = element;
       if (route)
         return {
-          item: `route ${route.number} of ${nameOf(route.service_id)}: ${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}`,
+          item: `route ${route.number} of ${nameOf(route.service_id)}: ${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}${choiceSuffix(route)}`,
           service_id: route.service_id,
         };
       if (set === INTERFACES)

@@ -71,7 +71,15 @@ import {
   staysOnLink,
   unmark,
 } from './packets.ts';
-import { type ClassHead, classify, classifyChains, describeClass, peekClass, type View } from './select.ts';
+import {
+  type ClassHead,
+  classify,
+  classifyChains,
+  describeClass,
+  type Lookup,
+  peekClass,
+  type View,
+} from './select.ts';
 import type { TableFrame } from './table-frame.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: 'arctic_guard' } as const;
@@ -121,7 +129,7 @@ const dropRestoredMark: NftRule = {
   expressions: [...matchMark(MARK.arrived, MARK.ownMask), ...unmark],
 };
 
-const routeExceptions = (one: ClassHead, view: View): readonly NftRule[] => [
+const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
   {
     // Classifying overwrites the mark, which another program may still need to masquerade a packet that goes directly.
     comment: `marked and direct, ${describeClass(one)}`,

@@ -1,9 +1,16 @@
 /** The kernel's sets of routes, as views of the desired classes: they hold no copy of any route. */
 import type { ServiceId } from '../../../events/brand.ts';
-import type { RouteClass, SortedClass, Spared, TableRoute } from '../../../projections/desired/contract.ts';
+import type {
+  Cell,
+  Piece,
+  RouteClass,
+  SortedClass,
+  Spared,
+  TableRoute,
+} from '../../../projections/desired/contract.ts';
 import { findRow, pairChangedRows, pairRows, rowsOf } from '../../../projections/desired/route-table.ts';
 import type { NftElement, NftExpectedSet } from '../../kernel/contract.ts';
-import { className, keyTypesOf, sparedName } from './select.ts';
+import { cellsName, className, keyTypesOf, mapName, sparedName } from './select.ts';
 
 /** The value that the routes of each service have in the maps, in hex. */
 export type MapValues = ReadonlyMap<ServiceId, string>;
@@ -13,9 +20,9 @@ export interface RouteElement extends NftElement {
   readonly route?: TableRoute;
 }
 
-type Row = TableRoute | Spared;
+type Row = TableRoute | Spared | Piece | Cell;
 
-/** The map of one class, or a set of the traffic that a class spares. */
+/** A map of routes or of their pieces, or a set of the traffic that a class spares or excepts. */
 export interface RouteMap extends NftExpectedSet {
   readonly blocks: SortedClass<Row>['blocks'];
   readonly values: MapValues;
@@ -26,10 +33,12 @@ export type RouteMaps = ReadonlyMap<string, RouteMap>;
 
 const NO_VALUES: MapValues = new Map();
 
-const elementOf = (row: Row, values: MapValues): RouteElement =>
-  'service_id' in row
-    ? { key: row.addresses, data: values.get(row.service_id) ?? '', route: row }
+function elementOf(row: Row, values: MapValues): RouteElement {
+  const route = 'service_id' in row ? row : 'route' in row ? row.route : undefined;
+  return route
+    ? { key: row.addresses, data: values.get(route.service_id) ?? '', route }
     : { key: row.addresses };
+}
 
 function mapOf(name: string, one: SortedClass<Row>, values: MapValues): RouteMap {
   const { blocks, size } = one;
@@ -64,7 +73,9 @@ export function routeMaps(classes: readonly RouteClass[], values: MapValues, bef
     maps.set(name, known?.blocks === one.blocks && known.values === its ? known : mapOf(name, one, its));
   };
   for (const one of classes) {
-    put(className(one), one, values);
+    if (!one.narrowed) put(className(one), one, values);
+    for (const head of one.pieces ?? []) put(mapName({ of: one, head }), head, values);
+    for (const cells of one.cells ?? []) put(cellsName(one, cells), cells, NO_VALUES);
     for (const spared of one.spared ?? []) put(sparedName(one, spared), spared, NO_VALUES);
   }
   return maps;

@@ -1,9 +1,10 @@
-import type { ClassHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
+import type { StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
   goTo,
   jumpTo,
+  loadFragmentOffset,
   loadMeta,
   loadPayload,
   lookupMap,
@@ -18,31 +19,57 @@ import {
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
 
 /**
- * How a packet's route is found: one map a class of routes (a pair of prefix lengths at one priority), one rule a map, in
- * order of evaluation. Every table of ours that classifies has these two chains.
+ * How a packet's route is found: one map a class of plain routes (a pair of prefix lengths at one priority), a few maps of pieces
+ * a class of narrowed routes, and one rule a map, in order of evaluation. Every table of ours that classifies has these two chains.
  */
-export type ClassHead = Head & { readonly spared?: readonly Head[] } & Pick<RouteClass, 'kept'>;
+export type ClassHead = Head & {
+  readonly spared?: readonly Head[];
+  readonly pieces?: readonly Head[];
+  readonly cells?: readonly Head[];
+} & Pick<RouteClass, 'kept'>;
+
+/** One map. `head` describes its key. */
+export interface Lookup {
+  readonly of: ClassHead;
+  readonly head: Head;
+}
+
+export const lookupsOf = (classes: readonly ClassHead[]): readonly Lookup[] =>
+  classes.flatMap((of) => (of.narrowed ? (of.pieces ?? []) : [of]).map((head) => ({ of, head })));
 
 /** The same text while the chains for these classes stay the same. */
 export const shapeOf = (classes: readonly ClassHead[]): string =>
-  classes.map((one) => [className(one), ...(one.spared ?? []).map(className)].join('+')).join();
+  lookupsOf(classes)
+    .map((one) => [mapName(one), ...(one.of.spared ?? one.of.cells ?? []).map(className)].join('+'))
+    .join();
 
-/** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. */
-export function className({ family, source_length, dest_length }: ClassHead): string {
+/** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. Narrowed routes have `n`. */
+export function className({ family, source_length, dest_length, narrowed }: ClassHead): string {
   const source = source_length === null ? '' : `_s${source_length}`;
   const dest = dest_length === null ? '' : `_d${dest_length}`;
-  return `m${family === 'ipv4' ? 4 : 6}${source}${dest}`;
+  return `${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}`;
 }
 
-/** The inverse of `className` and `addressesOf`; undefined for a key that is no route. */
+/** Of pieces `n4_d16_in24_port12`: the class, the length of an excepted cell, and the rest of the key. */
+export function mapName({ of, head: { dest_length, reads } }: Lookup): string {
+  const cell = dest_length === of.dest_length ? '' : `_in${dest_length}`;
+  return `${className(of)}${cell}${reads === undefined ? '' : `_${typeof reads === 'number' ? 'port' : ''}${reads}`}`;
+}
+
+/** The cells of one length, such as `n4_d16_except24`. */
+export const cellsName = (one: Head, cells: Head): string => `${className(one)}_except${cells.dest_length}`;
+
+/** The networks of a route or a piece; undefined for a key of another set. */
 export function routeOfKey(
   set: string,
   key: string,
 ): Record<'source_cidr' | 'dest_cidr', string | null> | undefined {
-  const [, family, source, dest] = /^m([46])(?:_s(\d+))?(?:_d(\d+))?$/.exec(set) ?? [];
+  const [, family, source, whole, dest = whole, reads] =
+    /^[mn]([46])(?:_s(\d+))?(?:_d(\d+))?(?:_in(\d+))?(?:_(port\d+|protocol|hidden))?$/.exec(set) ?? [];
   const digits = family === '4' ? 8 : 32;
   const sides = [source, dest].filter((length) => length !== undefined).length;
-  if (family === undefined || key.length !== digits * sides) return undefined;
+  const behind = reads === undefined ? 0 : reads.startsWith('port') ? 16 : 8;
+  if (family === undefined || key.length !== digits * sides + behind) return undefined;
   const cidr = (length: string | undefined, at: number): string | null =>
     length === undefined ? null : `${textOfAddress(key.slice(at, at + digits))}/${length}`;
   return { source_cidr: cidr(source, 0), dest_cidr: cidr(dest, source === undefined ? 0 : digits) };
@@ -111,31 +138,75 @@ export function loadAddress(
     : loadPayload('network', offset, length, slot);
 }
 
-/** Matches a packet that a route of the class claims, and leaves the route's mark in the first register. */
-const matchClass = (one: ClassHead, view: View): readonly NftExpression[] => [
-  ...(one.spared ?? []).flatMap((spared) => [...loadKey(spared, view), notInSet(sparedName(one, spared))]),
-  ...loadKey(one, view),
-  lookupMap(className(one)),
-];
+/** The length of an IP header without options, and the place of its protocol. */
+const HEADERS = { ipv4: { size: 20, protocol: 9 }, ipv6: { size: 40, protocol: 6 } } as const;
+const IPV6_FRAGMENT = '2c';
 
-/** The first register behind a key of two IPv6 addresses. */
-const BEHIND_KEY = 8;
+/** The ports are not in their usual place: the packet is a later fragment, or the quoted one has options or a fragment header. */
+function matchHidden(family: IpFamily, view: View): readonly NftExpression[] {
+  if (view !== 'quote') return [...loadFragmentOffset(family), compare('!=', '0000')];
+  return family === 'ipv4'
+    ? [loadPayload('transport', ICMP_HEADER, 1), compare('!=', '45')]
+    : [loadPayload('transport', ICMP_HEADER + HEADERS.ipv6.protocol, 1), compare('==', IPV6_FRAGMENT)];
+}
+
+/** The part of a key behind the addresses. An answer has the route's port as its source. */
+function loadTraffic(head: Head, view: View): readonly NftExpression[] {
+  const { family, reads } = head;
+  if (reads === undefined) return [];
+  const slot = (addressTypes(head).length * ADDRESSES[family].length) / 4;
+  const { size, protocol } = HEADERS[family];
+  const quotedAt = ICMP_HEADER + (reads === 'hidden' && family === 'ipv6' ? size : protocol);
+  const first = view === 'quote' ? loadPayload('transport', quotedAt, 1, slot) : loadMeta('l4proto', slot);
+  if (typeof reads !== 'number') return [first];
+  const portAt = { packet: 2, answer: 0, quote: ICMP_HEADER + size }[view];
+  const mask = reads === 16 ? [] : [maskRegister(maskBytes(reads, 4).slice(0, 4), slot + 1)];
+  return [first, loadPayload('transport', portAt, 2, slot + 1), ...mask];
+}
+
+/** The packet is in no smaller cell. The masks get shorter, so one load serves them all. */
+function outsideOfCells({ of, head }: Lookup, view: View): readonly NftExpression[] {
+  const { length } = ADDRESSES[of.family];
+  const slot = of.source_length === null ? 0 : length / 4;
+  return (of.cells ?? [])
+    .filter((cells) => (cells.dest_length ?? 0) > (head.dest_length ?? 0))
+    .flatMap((cells, at) => [
+      ...(at === 0 ? loadKey(cells, view) : [maskRegister(maskBytes(cells.dest_length ?? 0, length), slot)]),
+      notInSet(cellsName(of, cells)),
+    ]);
+}
+
+/** Matches a packet that a route of the map claims, and leaves the route's mark in the first register. */
+function matchClass(one: Lookup, view: View): readonly NftExpression[] {
+  const { of, head } = one;
+  return [
+    ...(head.reads === 'hidden' ? matchHidden(of.family, view) : []),
+    ...(of.spared ?? []).flatMap((spared) => [...loadKey(spared, view), notInSet(sparedName(of, spared))]),
+    ...outsideOfCells(one, view),
+    ...loadKey(head, view),
+    ...loadTraffic(head, view),
+    lookupMap(mapName(one)),
+  ];
+}
+
+/** The first register behind the longest key: two IPv6 addresses, and for a piece its protocol and port. */
+const behindKey = ({ of }: Lookup): number => (of.narrowed ? 12 : 8);
 
 /** The same for a further lookup. The value passes through the packet's mark, because `nft list` crashes on a direct lookup of it. */
-export const peekClass = (one: ClassHead, view: View): readonly NftExpression[] => [
-  loadMeta('mark', BEHIND_KEY),
+export const peekClass = (one: Lookup, view: View): readonly NftExpression[] => [
+  loadMeta('mark', behindKey(one)),
   ...matchClass(one, view),
   storeMeta('mark'),
   loadMeta('mark'),
-  storeMeta('mark', BEHIND_KEY),
+  storeMeta('mark', behindKey(one)),
 ];
 
-type RulesAhead = (one: ClassHead, view: View) => readonly NftRule[];
+type RulesAhead = (one: Lookup, view: View) => readonly NftRule[];
 
 /**
- * One rule a class; the first that finds the packet's addresses in its map marks it and returns. `condition` is asked only
+ * One rule a map; the first that finds the packet's addresses in its map marks it and returns. `condition` is asked only
  * of a packet that a map has; it must leave the first register alone, which holds the mark. `ahead` gives the rules that
- * precede the rule of a class.
+ * precede the rule of a map.
  */
 export const selectChains = (
   classes: readonly ClassHead[],
@@ -146,15 +217,13 @@ export const selectChains = (
   FAMILIES.map((family) => ({
     name: selectName(family, view),
     rules: [
-      ...classes
-        .filter((one) => one.family === family)
-        .flatMap((one) => [
-          ...ahead(one, view),
-          {
-            comment: describeClass(one),
-            expressions: [...matchClass(one, view), ...condition, storeMeta('mark'), verdict('return')],
-          },
-        ]),
+      ...lookupsOf(classes.filter((one) => one.family === family)).flatMap((one) => [
+        ...ahead(one, view),
+        {
+          comment: describeClass(one),
+          expressions: [...matchClass(one, view), ...condition, storeMeta('mark'), verdict('return')],
+        },
+      ]),
       ...(view === 'packet'
         ? []
         : [{ comment: 'by its own addresses', expressions: [goTo(selectName(family))] }]),
@@ -180,7 +249,13 @@ export const classifyChains = (
   ...selectChains(classes, condition, ahead, 'quote'),
 ];
 
-export function keyTypesOf({ family, source_length, dest_length }: ClassHead): NftSet['keyTypes'] {
+export const keyTypesOf = (head: Head): NftSet['keyTypes'] => [
+  ...addressTypes(head),
+  ...(head.reads === undefined ? [] : (['inet_proto'] as const)),
+  ...(typeof head.reads === 'number' ? (['inet_service'] as const) : []),
+];
+
+function addressTypes({ family, source_length, dest_length }: Head): NftSet['keyTypes'] {
   const address = family === 'ipv4' ? 'ipv4_addr' : 'ipv6_addr';
   return source_length !== null && dest_length !== null ? [address, address] : [address];
 }
@@ -201,10 +276,11 @@ function loadKey({ family, source_length, dest_length }: ClassHead, view: View):
   return [...first, ...second];
 }
 
-export function describeClass({ family, source_length, dest_length }: ClassHead): string {
+export function describeClass(one: Lookup): string {
+  const { family, source_length, dest_length, narrowed } = one.of;
   const sides = [
     source_length === null ? undefined : `source /${source_length}`,
     dest_length === null ? undefined : `destination /${dest_length}`,
   ];
-  return `${family} ${sides.filter((side) => side !== undefined).join(', ')}`;
+  return `${family} ${sides.filter((side) => side !== undefined).join(', ')}${narrowed ? `, narrowed (${mapName(one)})` : ''}`;
 }

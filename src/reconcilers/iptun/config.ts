@@ -52,14 +52,21 @@ export function createTunnelConfig(endpointOf: EndpointOf) {
 
   function* routesByTunnel(captured: RouteTable): Work<ReadonlyMap<string, EngineRoutes>> {
     const tables = new Map<string, EngineRoutes[number][]>();
-    for (const { family, source_length, dest_length, blocks } of captured) {
+    for (const { family, source_length, dest_length, narrowed, blocks } of captured) {
       const byTunnel = new Map<string, Block[]>();
       for (const block of blocks)
         for (const [tunnel, rows] of shares.get(block) ?? (yield* split(block)))
           append(byTunnel, tunnel, rows);
       for (const [tunnel, own] of byTunnel) {
         const size = own.reduce((sum, rows) => sum + rows.length, 0);
-        append(tables, tunnel, { family, source_length, dest_length, blocks: own, size });
+        append(tables, tunnel, {
+          family,
+          source_length,
+          dest_length,
+          ...(narrowed && { narrowed }),
+          blocks: own,
+          size,
+        });
       }
     }
     return tables;

@@ -1,11 +1,9 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
-import { classOfRoute } from '../../../projections/desired/firewall.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
-import type { RouteMaps } from '../firewall/route-maps.ts';
-import { className } from '../firewall/select.ts';
+import type { MapValues } from '../firewall/route-maps.ts';
 
 /**
  * NAT is decided with the first packet of a flow, and a call or a VPN may go on for days. Where a route is changed under it, it
@@ -15,13 +13,13 @@ import { className } from '../firewall/select.ts';
 export async function forgetMisled(
   kernel: Pick<Kernel, 'flows'>,
   classes: DesiredFirewall['classes'],
-  maps: RouteMaps,
+  tunnels: MapValues,
   resting: readonly number[],
 ): Promise<void> {
   const passedBy = new Set(resting.map(hostWord));
   const isTunnelled = (flow: TrackedFlow): boolean => {
-    const route = findRoute(classes, flow.source, flow.destination);
-    const tunnel = route && maps.get(className(classOfRoute(route)))?.values.get(route.service_id);
+    const route = findRoute(classes, flow.source, flow.destination, flow);
+    const tunnel = route && tunnels.get(route.service_id);
     return tunnel !== undefined && !passedBy.has(tunnel);
   };
   await kernel.flows.forget(

@@ -30,7 +30,7 @@ import {
   sentByThisHost,
   staysOnLink,
 } from '../firewall/packets.ts';
-import type { ClassHead } from '../firewall/select.ts';
+import type { Lookup } from '../firewall/select.ts';
 import { ADDRESSES, classify, describeClass, loadAddress, peekClass, type View } from '../firewall/select.ts';
 
 export const TRANSIT = 'transit';
@@ -73,17 +73,17 @@ export const transitChain = (hasResting: boolean): NftChain => ({
   ],
 });
 
-/** Ahead of a class: its routes that take no traffic from a tunnel. */
-export const keptRules = (one: ClassHead, view: View): readonly NftRule[] =>
-  (one.kept ?? []).map((cidr) => ({
+/** Ahead of a map: its routes that take no traffic from a tunnel. */
+export const keptRules = (one: Lookup, view: View): readonly NftRule[] =>
+  (one.of.kept ?? []).map((cidr) => ({
     comment: `covers this site, ${describeClass(one)}`,
     expressions: [
       ...cameByTunnel,
-      ...(cidr === null || one.dest_length === 0
+      ...(cidr === null || one.of.dest_length === 0
         ? []
         : [
-            loadAddress(one.family, 'dest', view),
-            maskRegister(maskBytes(one.dest_length ?? 0, ADDRESSES[one.family].length)),
+            loadAddress(one.of.family, 'dest', view),
+            maskRegister(maskBytes(one.of.dest_length ?? 0, ADDRESSES[one.of.family].length)),
             compare('==', addressesOf({ source_cidr: null, dest_cidr: cidr })),
           ]),
       ...peekClass(one, view),

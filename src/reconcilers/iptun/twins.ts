@@ -31,7 +31,9 @@ import {
   describeClass,
   FAMILIES,
   ifIcmpError,
+  type Lookup,
   loadAddress,
+  lookupsOf,
   peekClass,
   type View,
 } from '../firewall/select.ts';
@@ -115,8 +117,8 @@ const holdRules = (hasZones: boolean): readonly NftRule[] => [
 ];
 
 /** A twin's packet may look like the answer to a flow that this host has routed to the other site. */
-const answerRules = (one: ClassHead): readonly NftRule[] => {
-  const routed = [...matchFamily(one.family), ...peekClass(one, 'answer')];
+const answerRules = (one: Lookup): readonly NftRule[] => {
+  const routed = [...matchFamily(one.of.family), ...peekClass(one, 'answer')];
   return [
     {
       comment: `from the tunnel that was asked, ${describeClass(one)}`,
@@ -176,6 +178,6 @@ export const compileTwins = (
       })),
     },
     { name: 'hold', rules: holdRules(hasZones) },
-    { name: 'asked', rules: classes.flatMap(answerRules) },
+    { name: 'asked', rules: lookupsOf(classes).flatMap(answerRules) },
   ],
 });

@@ -326,8 +326,8 @@ void FuzzSharedBlocks() {
     for (uint8_t first = 0; first < 32; ++first) {
       packet[12] = first;
       Packet parsed;
-      Require(ParsePacket(packet.data(), packet.size(), &parsed) && policy->Outbound(parsed) == services[first], "a route's service");
-      if (mutated) mutated->Outbound(parsed);
+      Require(ParsePacket(packet.data(), packet.size(), &parsed) && policy->Outbound(parsed, packet.data(), packet.size()) == services[first], "a route's service");
+      if (mutated) mutated->Outbound(parsed, packet.data(), packet.size());
     }
   }
 }
@@ -350,7 +350,7 @@ void FuzzPolicy() {
     Packet parsed;
     if (ParsePacket(packet.data(), packet.size(), &parsed)) {
       policy->MayArrive(parsed, packet.data(), packet.size());
-      policy->Outbound(parsed);
+      policy->Outbound(parsed, packet.data(), packet.size());
     }
   }
   free(exact);

@@ -1,11 +1,13 @@
 /** The ruleset on the real kernel, judged by packets and by independent readers. */
+
 import { spawn } from 'node:child_process';
 import { createServer, isIPv6 } from 'node:net';
 import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
+import { prefixLength } from '../../../events/cidr.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { compareRoutes, prefixLength } from '../../../projections/desired/precedence.ts';
+import { compareRoutes } from '../../../projections/desired/precedence.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openListener } from '../../../src/native/transparent.ts';
 import { mayMakeNamespaces } from '../netns.ts';

@@ -298,6 +298,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'host-has-clone': { clones: { original: undefined, clone: '10.0.0.9' } },
   'cluster-open': { admission: { closed: false, tooOld: [] } },
   'peer-ignores-invitations': { admission: { closed: true, tooOld: ['New York'] } },
+  'peer-ignores-routes': { ignoredRoutes: [{ peer: 'New York', routes: 'web/3' }] },
   'peer-unwritable': peer({ unwritable: true }),
   'replication-stalled': peer({ stalled: { behind: 'peer', ms: 90_000 } }),
   'peer-lagging': peer({ lag: 50_000 }),

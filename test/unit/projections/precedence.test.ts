@@ -2,9 +2,10 @@ import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t from 'tap';
 import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
+import { prefixLength } from '../../../events/cidr.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { listClasses } from '../../../projections/desired/firewall.ts';
-import { compareRoutes, prefixLength } from '../../../projections/desired/precedence.ts';
+import { compareRoutes } from '../../../projections/desired/precedence.ts';
 import type { RouteView } from '../../../projections/views.ts';
 import { hlcAt, id } from './history.ts';
 

@@ -76,7 +76,7 @@ const classesOf = ({ classes }: ListedState['firewall']): readonly string[] =>
     const routes = one.routes.map(
       (route) => `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'} by route ${route.number}`,
     );
-    return `${describeClass(one)}: ${routes.join(', ')}`;
+    return `${describeClass({ of: one, head: one })}: ${routes.join(', ')}`;
   });
 
 const numberIn = (text: string): number => Number.parseInt(text.slice(text.indexOf('_') + 1), 10);

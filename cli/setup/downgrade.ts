@@ -1,0 +1,39 @@
+/** Refuses a version that would ignore routes of this host: their traffic would go unencrypted, or be refused. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { FEATURES, supports } from '../../events/features.ts';
+import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
+import { readAgentSettings } from '../agent-settings.ts';
+import { configurationFailure } from '../failure.ts';
+
+const OVERRIDE = 'ARCTIC_FORCE_DOWNGRADE';
+
+/** A log that cannot be read is no obstacle: the older program checks it next. */
+async function narrowedRoutesHere(): Promise<string | undefined> {
+  try {
+    const path = join(readAgentSettings({}).dataDir, 'arctic.db');
+    if (!existsSync(path)) return undefined;
+    const log = (await import('../../events/log/log.ts')).openLogReader({ path, verify: 'tail' });
+    try {
+      return narrowedRoutesOfHost(log);
+    } finally {
+      log.close();
+    }
+  } catch {
+    return undefined;
+  }
+}
+
+/** @throws Failure */
+export async function requireFitVersion(
+  version: string,
+  env: Readonly<Record<string, string | undefined>>,
+): Promise<void> {
+  if (supports(version, 'narrowedRoutes') || env[OVERRIDE] === '1') return;
+  const routes = await narrowedRoutesHere();
+  if (routes === undefined) return;
+  throw configurationFailure(
+    `cannot downgrade to ${version}: it ignores ${FEATURES.narrowedRoutes.title}, and this host carries ${routes}. ` +
+      `Nothing was changed. Delete these routes or make them plain. To downgrade without them, set ${OVERRIDE}=1.`,
+  );
+}

@@ -1,0 +1,52 @@
+import type { PeerId, ServiceId } from '../events/brand.ts';
+import { CATALOGUE } from '../events/catalogue.ts';
+import { supports } from '../events/features.ts';
+import type { LogReader } from '../events/log/contract.ts';
+import { ADDS_ROUTE } from '../events/outline.ts';
+import { isNarrowed } from '../events/route-choice.ts';
+import { namedExits } from './desired/relevant.ts';
+import { Fold } from './fold.ts';
+import type { Views } from './views.ts';
+
+const MOST_NAMED = 10;
+
+/** `web/3, web/4`: the narrowed routes of these services. Undefined if they have none. */
+export function narrowedRoutesText(views: Views, services: readonly ServiceId[]): string | undefined {
+  const names: string[] = [];
+  let count = 0;
+  for (const service of services)
+    for (const route of views.routes.eachOf(service))
+      if (isNarrowed(route) && ++count <= MOST_NAMED)
+        names.push(`${views.services.get(service)?.name}/${route.id}`);
+  if (count === 0) return undefined;
+  return `${names.join(', ')}${count > MOST_NAMED ? ` and ${count - MOST_NAMED} more` : ''}`;
+}
+
+/** The same for the services that enter or exit at a peer. */
+function narrowedRoutesAt(views: Views, peer: PeerId): string | undefined {
+  const own = views.services.list().filter((one) => [one.source_peer_id, ...namedExits(one)].includes(peer));
+  return narrowedRoutesText(
+    views,
+    own.map(({ id }) => id),
+  );
+}
+
+/** The same at the host of a log, without an agent. */
+export function narrowedRoutesOfHost(log: Pick<LogReader, 'pages' | 'forks' | 'origin'>): string | undefined {
+  const [first] = log.pages({ types: ['route.narrow_added'], limit: 1 });
+  if (first === undefined || first.length === 0) return undefined;
+  const fold = new Fold(log.forks());
+  const services = Object.keys(CATALOGUE).filter((type) => type.startsWith('service.'));
+  for (const page of log.pages({ types: [...services, ...ADDS_ROUTE, 'route.deleted'], stream: 'config' }))
+    for (const event of page) fold.apply(event);
+  return narrowedRoutesAt(fold, log.origin);
+}
+
+/** A forced downgrade leaves such a peer, and so does a change that was made at an older host or during a partition. */
+export const ignoredRoutes = (views: Views) =>
+  views.peers.list().flatMap(({ id, name, membership, agent_version }) => {
+    const isOld =
+      membership === 'member' && agent_version !== undefined && !supports(agent_version, 'narrowedRoutes');
+    const routes = isOld ? narrowedRoutesAt(views, id) : undefined;
+    return routes === undefined ? [] : [{ peer: name, routes }];
+  });

@@ -1,0 +1,339 @@
+/**
+ * `which` and the kernel choose the same route, for random routes and packets. The tables follow the log change by change.
+ *
+ *   ROUTE_SEEDS=7,8 npm test -- test/kernel/reconcilers/narrowed-routes.test.ts
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import fc from 'fast-check';
+import ipaddr from 'ipaddr.js';
+import t, { type Test } from 'tap';
+import type { Cidr } from '../../../events/brand.ts';
+import { addressHex } from '../../../events/cidr.ts';
+import {
+  type AnyChoice,
+  checkChoice,
+  destinationOf,
+  isNarrowed,
+  isWithin,
+} from '../../../events/route-choice.ts';
+import { atOnce } from '../../../events/slices.ts';
+import { findRoute } from '../../../projections/desired/find-route.ts';
+import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import { lookUpRoute } from '../../../projections/lookup.ts';
+import { createProjections } from '../../../projections/runner.ts';
+import { choiceData } from '../../../src/commands/narrowed-routes.ts';
+import { hostWord } from '../../../src/kernel/nft/expressions.ts';
+import { elementNames } from '../../../src/reconcilers/firewall/element-names.ts';
+import { type RouteMaps, routeMaps } from '../../../src/reconcilers/firewall/route-maps.ts';
+import { canonicalFrame } from '../../../src/reconcilers/firewall/table-frame.ts';
+import { createTables } from '../../../src/reconcilers/firewall/tables.ts';
+import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
+import { compileTunnelRuleset, SECOND_LOOK, TUNNEL_TABLE } from '../../../src/reconcilers/iptun/ruleset.ts';
+import { History, id, peer } from '../../unit/projections/history.ts';
+import { MemoryLog } from '../../unit/projections/memory-log.ts';
+import { desiredIn } from '../../unit/reconcilers/kernel-reconcilers.ts';
+import { VirtualClock } from '../../unit/reconcilers/virtual-clock.ts';
+import { firewallOf, makeLab, WORLD } from './lab.ts';
+import { errorAboutAnswer, type Flow, firstPacket, numberOf, UNTRACKED_HOPS } from './packets.ts';
+
+const SEEDS = (process.env['ROUTE_SEEDS'] ?? '1').split(',').map(Number);
+const [ROUNDS, CHANGES, PACKETS] = [5, 12, 400];
+const SERVICES = [2, 3, 4, 5];
+const HERE = peer(1);
+
+/** A packet is known by its length. The probe notes its mark and removes it, so the guard acts as without an agent. */
+const PROBE = `table inet probe {
+  set marked { typeof meta length . meta mark; flags dynamic; }
+  set passed { typeof meta length . meta mark; flags dynamic; }
+  chain untracked { type filter hook prerouting priority -500; ip ttl ${UNTRACKED_HOPS} notrack; ip6 hoplimit ${UNTRACKED_HOPS} notrack; }
+  chain captured { type filter hook prerouting priority -120; iifname lan0 meta length >= 200 add @marked { meta length . meta mark } meta mark set 0; }
+  chain leaving { type filter hook postrouting priority 2000; iifname lan0 meta length >= 200 add @passed { meta length . meta mark } drop; }
+}`;
+const SEND = `
+import socket, sys
+sockets = {4: socket.socket(socket.AF_INET, socket.SOCK_RAW, 255), 6: socket.socket(socket.AF_INET6, socket.SOCK_RAW, 255)}
+for start, length in (word.split(',') for word in sys.argv[1:]):
+    packet = bytes.fromhex(start).ljust(int(length), bytes(1))
+    sockets[packet[0] >> 4].sendto(packet, ('10.1.0.1' if packet[0] >> 4 == 4 else 'fd01::1', 0))`;
+
+/** Addresses and networks differ in their last 10 bits, so that routes overlap. */
+const addressIn = (v6: boolean, side: 'sources' | 'dests', n: number): string => {
+  const bytes = ipaddr.parseCIDR(WORLD[v6 ? 'ipv6' : 'ipv4'][side])[0].toByteArray();
+  return ipaddr.fromByteArray([...bytes.slice(0, -2), n >> 8, n & 255]).toString();
+};
+const network = (v6: boolean, side: 'sources' | 'dests', [n, free]: readonly [number, number]) =>
+  `${addressIn(v6, side, (n >> free) << free)}/${(v6 ? 128 : 32) - free}`;
+
+const anyHost = fc.noBias(fc.integer({ min: 0, max: 1_023 }));
+const anyNetwork = (...free: number[]) => fc.tuple(anyHost, fc.constantFrom(...free));
+const EDGES = [1, 22, 255, 256, 445, 4_095, 4_096, 8_000, 8_100, 40_000, 65_535];
+const anyPort = fc
+  .tuple(fc.constantFrom(...EDGES), fc.constantFrom(-1, 0, 0, 1, 17))
+  .map(([port, near]) => Math.min(65_535, Math.max(1, port + near)));
+const anyChange = fc.record({
+  verb: fc.constantFrom('add', 'add', 'add', 'add', 'choose', 'move', 'delete'),
+  victim: fc.nat(),
+  v6: fc.boolean(),
+  service: fc.constantFrom(...SERVICES),
+  priority: fc.integer({ min: 1, max: 3 }),
+  source: fc.oneof(fc.constant(null), fc.constant(null), anyNetwork(9)),
+  dest: fc.option(anyNetwork(10, 10, 9, 7), { freq: 8 }),
+  protocol: fc.constantFrom(null, null, null, 'tcp', 'udp', 'icmp'),
+  ports: fc.option(
+    fc.array(fc.array(anyPort, { minLength: 1, maxLength: 2 }), { minLength: 1, maxLength: 3 }),
+    { freq: 2 },
+  ),
+  except: fc.option(fc.array(anyNetwork(0, 3, 5, 6, 7, 8, 9), { maxLength: 5 }), { freq: 2 }),
+  local: fc.boolean(),
+});
+const anyPacket = fc.record({
+  v6: fc.boolean(),
+  source: anyHost,
+  dest: anyHost,
+  protocol: fc.constantFrom('tcp', 'udp', 'icmp'),
+  port: anyPort,
+  kind: fc.constantFrom('first', 'first', 'untracked', 'error', 'hidden error', 'later fragment'),
+});
+type Sample<A> = A extends fc.Arbitrary<infer Value> ? Value : never;
+
+async function makeHost(t: Test) {
+  const lab = await makeLab(t);
+  const [log, history] = [new MemoryLog(), new History()];
+  const projections = createProjections({ localPeer: HERE }, { log, clock: new VirtualClock() });
+  projections.start();
+  for (const n of [1, ...SERVICES]) history.member(n);
+  for (const n of SERVICES)
+    history.service(HERE, n, HERE, peer(n), { on_failure: n % 2 ? 'reject' : 'direct' });
+  const state = { networks: [] as readonly LocalNetwork[] };
+  const desired = desiredIn(projections, { current: () => state.networks, onChanged: () => () => undefined });
+  const firewall = firewallOf(lab);
+  const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, {
+    nft: lab.kernel.nft,
+    pause: async () => undefined,
+  });
+  let maps: RouteMaps = new Map();
+  let [appended, added] = [0, 0];
+  const parts = () => ({
+    firewall: desired.part('firewall'),
+    iptun: desired.part('iptun'),
+    tproxy: desired.part('tproxy'),
+  });
+
+  function add(
+    service: number,
+    priority: number,
+    source_cidr: string | null,
+    dest_cidr: string | null,
+    choice: AnyChoice,
+  ) {
+    added += 1;
+    const data = { service_id: id('svc', service), number: added, priority, source_cidr, dest_cidr };
+    if (!isNarrowed(choice)) return history.add(HERE, 'route.added', id('rte', added), data);
+    return history.add(HERE, 'route.narrow_added', id('rte', added), {
+      ...data,
+      ...choiceData(choice as never),
+    });
+  }
+
+  /** Answers the differences that a full comparison finds afterwards. */
+  async function apply(): Promise<readonly string[]> {
+    log.append(history.events.slice(appended));
+    appended = history.events.length;
+    const wanted = parts();
+    const change = await firewall.reconciler.change?.(wanted.firewall);
+    await (change ? firewall.reconciler.apply(change) : firewall.pass(wanted.firewall));
+    const values = new Map([...marksOfServices(wanted)].map(([service, mark]) => [service, hostWord(mark)]));
+    maps = routeMaps(wanted.firewall.classes, values, maps);
+    const frames = [compileTunnelRuleset(wanted, false) ?? []].flat().map(canonicalFrame);
+    const ruleset = { frames, maps, names: elementNames([], String) };
+    await tables.apply(
+      atOnce(tables.plan(ruleset, tables.applied() ?? (await tables.observe('full', maps)))),
+    );
+    const left = atOnce(tables.plan(ruleset, await tables.observe('full', maps))).differences;
+    return [...left.map(({ item }) => item), ...(await firewall.pass(wanted.firewall))];
+  }
+  return { lab, history, views: projections.views, state, parts, add, apply };
+}
+type Host = Awaited<ReturnType<typeof makeHost>>;
+
+function change({ views, history, add }: Host, one: Sample<typeof anyChange>): void {
+  const routes = views.services.list().flatMap((service) => views.routes.ofService(service.id));
+  const victim = one.verb === 'add' ? undefined : routes[one.victim % routes.length];
+  const v6 = victim ? destinationOf(victim).includes(':') : one.v6;
+  const dest_cidr = one.dest && network(v6, 'dests', one.dest);
+  const source_cidr = one.source || !dest_cidr ? network(v6, 'sources', one.source ?? [0, 10]) : null;
+  const destination = destinationOf(victim ?? { source_cidr, dest_cidr });
+  const ranges = one.ports?.map((ends) => ends.toSorted((a, b) => a - b).join('-'));
+  const except = (one.except ?? []).map((cidr) => network(v6, 'dests', cidr));
+  const choice = checkChoice(
+    {
+      protocol: one.protocol,
+      ports: one.protocol === 'icmp' ? null : ranges?.join(),
+      except_cidrs: except.filter((cidr) => cidr !== destination && isWithin(cidr, destination)),
+    },
+    destination,
+  );
+  if ('fault' in choice) throw new Error(choice.fault);
+  if (victim === undefined) {
+    const { entity } = add(one.service, one.priority, source_cidr, dest_cidr, choice);
+    const data = { service_id: id('svc', one.service), routes: [entity], include_local: one.local };
+    history.add(HERE, 'route.include_local_set', 'routes', data);
+    return;
+  }
+  const { key, service_id } = victim;
+  // A move leaves exceptions outside of the destination and around it, as concurrent changes do.
+  if (one.verb === 'move')
+    history.add(HERE, 'route.updated', key, { service_id, priority: one.priority, source_cidr, dest_cidr });
+  else if (one.verb === 'choose')
+    history.add(HERE, 'route.choice_set', key, { service_id, ...choiceData(choice) });
+  else history.add(HERE, 'route.deleted', key, { service_id });
+}
+
+/** By length: the mark that the capture gave, and whether the guard let the packet leave. */
+async function send({ lab }: Host, packets: readonly { readonly bytes: string; readonly length: number }[]) {
+  await lab.client.exec('python3', '-Sc', SEND, ...packets.map(({ bytes, length }) => `${bytes},${length}`));
+  const read = async (set: string) => {
+    const pairs = (await lab.router.exec('nft', `list set inet probe ${set}`)).matchAll(
+      /(\d+) \. (0x[0-9a-f]+)/g,
+    );
+    return new Map(Array.from(pairs, ([, length, mark]) => [Number(length), Number(mark)]));
+  };
+  for (let tries = 0; ; tries += 1) {
+    const marked = await read('marked');
+    if (packets.every(({ length }) => marked.has(length)) || tries === 50)
+      return { marked, passed: await read('passed') };
+    await sleep(100);
+  }
+}
+
+const single = (address: string) => `${address}/${address.includes(':') ? 128 : 32}` as Cidr;
+
+/** The packet, and the routes that may take it. `which` cannot ask for hidden ports, so it asks for every edge of a range. */
+function prepare(host: Host, { v6, kind, ...one }: Sample<typeof anyPacket>, length: number) {
+  const flow: Flow = {
+    ...one,
+    source: addressIn(v6, 'sources', one.source),
+    dest: addressIn(v6, 'dests', one.dest),
+  };
+  const which = ({ source, dest, protocol, port }: Flow) =>
+    atOnce(
+      lookUpRoute(
+        host.views,
+        HERE,
+        { source: single(source), destination: single(dest), protocol, port },
+        host.state.networks,
+      ),
+    ).winner?.route;
+  const isHidden = kind === 'hidden error' || kind === 'later fragment';
+  const ports = isHidden ? EDGES.flatMap((port) => [port - 1, port, port + 1, port + 17]) : [flow.port];
+  const found = ports.flatMap((port) => which({ ...flow, port }) ?? []);
+  const router = addressIn(v6, 'sources', 1_023 - one.source);
+  const isError = kind === 'error' || kind === 'hidden error';
+  const own =
+    isError && found.length === 0 ? which({ ...flow, source: router, protocol: 'icmp' }) : undefined;
+  const shape = { length, offset: isHidden ? (isError ? 0 : 1_480) : undefined };
+  const bytes = isError
+    ? errorAboutAnswer(flow, router, shape)
+    : firstPacket(flow, kind === 'first' ? shape : { ...shape, hops: UNTRACKED_HOPS });
+  return {
+    flow,
+    kind,
+    length,
+    bytes,
+    routes: own ? [own] : found,
+    isTcp: flow.protocol === 'tcp' && !isError,
+  };
+}
+
+for (const seed of SEEDS)
+  t.test(
+    `which, findRoute, both captures and the guard agree, seed ${seed}`,
+    { timeout: 300_000 },
+    async (t) => {
+      const host = await makeHost(t);
+      const { router, client } = host.lab;
+      await router.exec('nft', PROBE);
+      await client.exec('ip', 'link', 'set', 'uplink', 'mtu', '9000');
+      for (const device of ['lan0', 'wan0']) await router.exec('ip', 'link', 'set', device, 'mtu', '9000');
+      // The neighbours are resolved first, because only a few packets can wait for that.
+      for (const ends of Object.values(WORLD))
+        t.equal(await host.lab.ask(client, ends.client, ends.server), 'direct');
+      const winners = { narrowed: 0, plain: 0, none: 0 };
+      for (let round = 0; round < ROUNDS; round += 1) {
+        const sample = <Value>(of: fc.Arbitrary<Value>, numRuns: number) =>
+          fc.sample(fc.noBias(of), { seed: seed * 100 + round, numRuns });
+        for (const one of sample(anyChange, CHANGES)) change(host, one);
+        if (round % 3 === 1)
+          host.state.networks = sample(anyNetwork(6, 7, 9), 2).map((cidr, at) => ({
+            interface: 'lan1',
+            address: '',
+            cidr: network(at === 0, 'dests', cidr),
+            leads_to: [],
+          }));
+        t.strictSame(await host.apply(), [], 'the kernel holds the desired tables');
+        const wanted = host.parts();
+        const tunnels = marksOfServices(wanted);
+        // The TCP engine takes a connection by its SYN, which is no later fragment.
+        const packets = sample(anyPacket, PACKETS)
+          .map((one, at) => prepare(host, one, 200 + round * PACKETS + at))
+          .filter(({ kind, isTcp }) => kind !== 'later fragment' || !isTcp);
+        const { marked, passed } = await send(host, packets);
+        const wrong = packets.flatMap(({ flow, kind, length, routes, isTcp }) => {
+          const outcomes = routes.map(({ service_id }) => {
+            const service = wanted.firewall.services.find((one) => one.service_id === service_id);
+            return `${isTcp ? service?.mark : tunnels.get(service_id)} ${service?.on_failure === 'direct'}`;
+          });
+          const seen = `${marked.get(length)} ${passed.has(length)}`;
+          const [route] = routes;
+          winners[route ? (isNarrowed(route) ? 'narrowed' : 'plain') : 'none'] += 1;
+          const [source, dest] = [addressHex(single(flow.source)), addressHex(single(flow.dest))];
+          const found = findRoute(wanted.firewall.classes, source, dest, {
+            protocol: numberOf(flow),
+            port: flow.port,
+          });
+          const isRight =
+            (route ? outcomes.includes(seen) : seen === '0 true') &&
+            (kind !== 'first' || found?.key === route?.key);
+          return isRight ? [] : [{ flow, kind, seen, outcomes: [...new Set(outcomes)], route, found }];
+        });
+        t.strictSame(wrong.slice(0, 3), [], `round ${round}`);
+      }
+      t.ok(Math.min(...Object.values(winners)) > 20, JSON.stringify(winners));
+      for (const chain of ['sel4', 'sel6', 'quote4', 'quote6'])
+        t.match(
+          await router.exec('nft', `list chain inet arctic_guard ${chain}`),
+          '_port16',
+          `nft reads ${chain}`,
+        );
+    },
+  );
+
+t.test('the number of rules does not depend on the number of routes', { timeout: 300_000 }, async (t) => {
+  const host = await makeHost(t);
+  const counts: number[] = [];
+  for (const [from, to] of [
+    [0, 20],
+    [20, 1_000],
+  ] as const) {
+    for (let n = from; n < to; n += 1) {
+      const net = `172.${16 + (n >> 8)}.${n & 255}`;
+      host.add(3, 1, null, `${net}.0/24`, { ports: '22,8000-8100', except_cidrs: [`${net}.64/28`] });
+      host.add(2, 1, null, '172.16.0.0/12', { protocol: 'tcp', ports: String(n + 1) });
+    }
+    t.strictSame(await host.apply(), []);
+    const { table } = await host.lab.kernel.nft.readTable('inet', 'arctic_guard', { elements: false });
+    counts.push(table?.chains.flatMap(({ rules }) => rules).length ?? 0);
+  }
+  t.strictSame(counts, [counts[0], counts[0]], `${counts[0]} rules`);
+});
+
+t.test('the kernel takes the longest rule', { timeout: 300_000 }, async (t) => {
+  const host = await makeHost(t);
+  const except = Array.from({ length: 16 }, (_, n) => {
+    const bytes = Array.from({ length: 16 }, (_, at) => (at === n ? 0x20 : 0));
+    return `${ipaddr.fromByteArray(bytes).toString()}/${8 * (n + 1)}`;
+  });
+  host.add(3, 1, 'fd55::/16', null, { ports: '1-65534', except_cidrs: except });
+  t.strictSame(await host.apply(), []);
+  t.match(await host.lab.router.exec('nft', 'list', 'ruleset'), '@n6_s16_except128');
+});
