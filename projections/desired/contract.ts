@@ -92,6 +92,8 @@ export interface TableRoute extends ClassRoute, Addressed {
   readonly priority: number;
   readonly created_hlc: string;
   readonly include_local: boolean | undefined;
+  /** Of a narrowed route (engine-choice.ts). */
+  readonly engine_choice?: string;
 }
 
 export interface SortedClass<Row = TableRoute> extends StepHead {

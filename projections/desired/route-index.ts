@@ -3,6 +3,8 @@ import { choiceOf, isNarrowed } from '../../events/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
+import { encodeChoice } from './engine-choice.ts';
+import { classOfRoute } from './firewall.ts';
 import { routeText } from './firewall-digest.ts';
 import { compareEqualPrefixes, matchesTraffic } from './precedence.ts';
 import { relevantServices } from './relevant.ts';
@@ -30,7 +32,10 @@ const toTableRoute = (route: RouteView): TableRoute => ({
   priority: route.priority,
   created_hlc: route.created_hlc,
   include_local: route.include_local,
-  ...choiceOf(route),
+  ...(isNarrowed(route) && {
+    ...choiceOf(route),
+    engine_choice: encodeChoice(route, classOfRoute(route).family),
+  }),
 });
 
 /**

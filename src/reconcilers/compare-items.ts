@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isNarrowed } from '../../events/route-choice.ts';
 import { pairChangedRoutes, sizeOf } from '../../projections/desired/route-table.ts';
 import type { EngineRoutes } from '../engines/contract.ts';
 import type { Difference } from './contract.ts';
@@ -9,7 +8,7 @@ export function isSameRoutes(a: EngineRoutes, b: EngineRoutes): boolean {
   if (a === b) return true;
   if (sizeOf(a) !== sizeOf(b)) return false;
   for (const [was, is] of pairChangedRoutes(a, b))
-    if (was?.service_id !== is?.service_id || (was !== is && was && isNarrowed(was))) return false;
+    if (was?.service_id !== is?.service_id || (was !== is && was?.engine_choice !== undefined)) return false;
   return true;
 }
 

@@ -2,7 +2,6 @@
 
 import type { Work } from '../../../events/slices.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
-import { encodeChoice } from '../route-choice.ts';
 import type { TunnelPolicy } from './contract.ts';
 import type { HeldDevice } from './device.ts';
 
@@ -167,7 +166,7 @@ export function* encodePolicy(
         for (const route of block) {
           out.hex(route.addresses);
           out.u32(serviceNumber(route.service_id));
-          if (narrowed) out.hex(encodeChoice(route, family));
+          if (route.engine_choice !== undefined) out.hex(route.engine_choice);
         }
         yield;
       }

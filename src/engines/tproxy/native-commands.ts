@@ -2,7 +2,6 @@
 
 import { addressBytes } from '../../native/sockaddr.ts';
 import type { EngineRoute } from '../contract.ts';
-import { encodeChoice } from '../route-choice.ts';
 import type { CarrierSession, TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
 import type { PathKind } from './path-kind.ts';
 
@@ -218,16 +217,6 @@ function keysOf(block: readonly EngineRoute[]): string {
   return keys;
 }
 
-const packedChoices = new WeakMap<readonly EngineRoute[], string>();
-
-function choicesOf(block: readonly EngineRoute[], family: 'ipv4' | 'ipv6'): string {
-  const choices =
-    packedChoices.get(block) ??
-    Buffer.from(block.map((route) => encodeChoice(route, family)).join(''), 'hex').toString('latin1');
-  packedChoices.set(block, choices);
-  return choices;
-}
-
 export type RulesOfExit = Pick<TproxyExit, 'serviceId' | 'allowed'>;
 
 /** Sets the rules of the exits whose routes are not those of `before`. An exit that is gone gets none. */
@@ -249,7 +238,9 @@ export function encodeSetRules(before: readonly RulesOfExit[], exits: readonly R
         .u8(one.dest_length ?? ANY)
         .u32(one.size);
       for (const block of one.blocks) out.latin1(keysOf(block));
-      if (one.narrowed) for (const block of one.blocks) out.latin1(choicesOf(block, one.family));
+      if (one.narrowed)
+        for (const block of one.blocks)
+          out.raw(Buffer.from(block.map((route) => route.engine_choice).join(''), 'hex'));
     }
   }
   return out.done();

@@ -89,6 +89,17 @@ t.test('the boot guard', { timeout: 1_800_000 }, async (t) => {
   t.equal(await entry.sh(CYCLES), '', 'a firewall that starts after the network makes no cycle');
   t.ok(await carries());
 
+  await entry.sh(`arctic routes add --service ${id} --priority 1 --dest-cidr 10.9.0.0/16 --ports 22`);
+  await exit.sh('until arctic routes list | grep -q 10.9.0.0; do sleep 0.2; done');
+  const pids = await onBoth(agentPid);
+  t.match(await entry.attempt(`dpkg -i ${RELEASED.deb}`), { code: 1, stdout: /cannot downgrade to 1\.5\.0/ });
+  t.strictSame(await changeTo(RELEASED), [`3 ${tree.version}`, `3 ${tree.version}`], 'a narrowed route forbids a downgrade');
+  t.strictSame(await onBoth(agentPid), pids);
+  t.equal(await entry.sh('dpkg --verify arctic'), '');
+  const narrowed = JSON.parse(await entry.sh('arctic routes list --json')).at(-1).id;
+  await entry.sh(`arctic routes delete ${narrowed} --service ${id} --yes`);
+  await exit.sh('while arctic routes list | grep -q 10.9.0.0; do sleep 0.2; done');
+
   await sh(SAVED);
   t.strictSame(await changeTo(RELEASED), ['0 1.5.0', '0 1.5.0']);
   t.strictSame(await sh(TRACES), ['', ''], 'a downgrade leaves no boot guard');

@@ -283,12 +283,17 @@ std::vector<uint8_t> MakePolicy() {
     Put32(&bytes, 2);
     for (const uint8_t family : {uint8_t{4}, uint8_t{6}}) {
       const size_t address = family == 4 ? 4 : 16;
-      bytes.insert(bytes.end(), {family, static_cast<uint8_t>(Pick(address * 8 + 1)), kAnyAddress, 0});
+      const uint8_t kind = Pick(2) == 0 ? 0 : 2;
+      bytes.insert(bytes.end(), {family, static_cast<uint8_t>(Pick(address * 8 + 1)), kAnyAddress, kind});
       const uint32_t routes = static_cast<uint32_t>(Pick(5));
       Put32(&bytes, routes);
       for (uint32_t r = 0; r < routes; ++r) {
         for (size_t i = 0; i < address; ++i) bytes.push_back(static_cast<uint8_t>(i == 0 ? r * 50 + Pick(50) : Pick(256)));
         Put32(&bytes, r);
+        if (kind == 0) continue;
+        // UDP to the ports from 1 to 32,767, with one exception.
+        bytes.insert(bytes.end(), {kUdp, 1, 0, 1, 127, 255, 1, static_cast<uint8_t>(Pick(address * 8 + 1))});
+        for (size_t i = 0; i < address; ++i) bytes.push_back(static_cast<uint8_t>(Pick(256)));
       }
     }
   }
@@ -340,7 +345,12 @@ void FuzzPolicy() {
   memcpy(exact, bytes.data(), bytes.size());
   if (const auto policy = Policy::Parse(exact, bytes.size())) {
     std::vector<uint8_t> packet = MakePacket(Pick(2) == 0, kUdp, Pick(60), 0);
-    if (Pick(2) == 0) {
+    if (packet[0] == 0x60 && Pick(2) == 0) {
+      // Extension headers of any length.
+      const uint8_t values[] = {0, 1, 43, 44, 60, kUdp};
+      packet[6] = values[Pick(sizeof values)];
+      for (size_t i = 40; i < packet.size(); ++i) packet[i] = values[Pick(sizeof values)];
+    } else if (Pick(2) == 0) {
       // An ICMP error that quotes something.
       const size_t at = packet[0] == 0x60 ? 40 : 20;
       packet[packet[0] == 0x60 ? 6 : 9] = packet[0] == 0x60 ? kIcmp6 : kIcmp;

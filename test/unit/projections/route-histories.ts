@@ -13,6 +13,9 @@ const step = fc.record({
     'add route',
     'add route',
     'add route',
+    'add narrowed',
+    'add narrowed',
+    'set choice',
     'update route',
     'delete route',
     'remove peer',
@@ -23,6 +26,7 @@ const step = fc.record({
   number: fc.integer({ min: 1, max: 3 }),
   priority: fc.integer({ min: 1, max: 2 }),
   source: fc.constantFrom(null, '10.1.0.0/16', '10.1.1.0/24', 'fd01::/16'),
+  ports: fc.constantFrom('22', '22,445', '1-1024'),
   dest: fc.constantFrom(null, '10.2.0.0/16', '10.2.2.0/24', '10.3.0.0/16'),
 });
 type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
@@ -32,6 +36,12 @@ function write(history: History, one: Step): void {
   const service = id('svc', one.service);
   const route = id('rte', one.route);
   const { source, dest, priority } = one;
+  const choice = {
+    service_id: service,
+    protocol: null,
+    ports: one.ports,
+    except_cidrs: one.number === 1 ? ['10.2.2.64/27'] : [],
+  };
   switch (one.what) {
     case 'create service':
       history.service(origin, one.service, peer(1 + (one.number % 2)), peer(one.number === 1 ? 1 : 3));
@@ -57,6 +67,18 @@ function write(history: History, one: Step): void {
       return;
     case 'add route':
       history.route(origin, one.route, service, source, dest, { number: one.number, priority });
+      return;
+    case 'add narrowed':
+      history.add(origin, 'route.narrow_added', route, {
+        ...choice,
+        number: one.number,
+        priority,
+        source_cidr: source,
+        dest_cidr: dest,
+      });
+      return;
+    case 'set choice':
+      history.add(origin, 'route.choice_set', route, choice);
       return;
     case 'update route':
       history.add(origin, 'route.updated', route, {
