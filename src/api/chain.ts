@@ -1,8 +1,9 @@
 /** The part of `which` that concerns hubs: this host's decision as one, and whether the exit is one. */
-import { familyOf } from '../../events/cidr.ts';
-import { protocolNumber } from '../../events/route-choice.ts';
+
 import type { Cidr } from '../../events/brand.ts';
+import { familyOf } from '../../events/cidr.ts';
 import { supports } from '../../events/features.ts';
+import { protocolNumber } from '../../events/route-choice.ts';
 import { addressesOf } from '../../projections/desired/route-table.ts';
 import { type Lookup, lookUpRoute } from '../../projections/lookup.ts';
 import type { ApiContext } from './context.ts';
@@ -18,11 +19,14 @@ export function* chainOf(context: ApiContext, traffic: Traffic, { winner }: Look
   const { views, identity } = context;
   const destination = hexOf(traffic.destination);
   const client = traffic.source ? hexOf(traffic.source) : '0'.repeat(destination.length);
-  const protocol = traffic.protocol ? protocolNumber(traffic.protocol, familyOf(traffic.destination)) : UNNAMED_PROTOCOL;
+  const protocol = traffic.protocol
+    ? protocolNumber(traffic.protocol, familyOf(traffic.destination))
+    : UNNAMED_PROTOCOL;
   const onward =
     via === undefined
       ? null
-      : (context.hub?.()?.onward(via, client, destination, { protocol, port: traffic.port }).way ?? 'delivered');
+      : (context.hub?.()?.onward(via, client, destination, { protocol, port: traffic.port }).way ??
+        'delivered');
   if (winner === undefined) return { onward, next: null };
   const path = context.serviceState(winner.service).paths?.tcp;
   const exit = path && !path.fault ? views.peers.get(path.exit) : undefined;

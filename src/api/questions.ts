@@ -122,10 +122,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const until = at && momentText(at, 'last');
     const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
     const lookUpIn = (state: Views) =>
-      inSlices(
-        lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []),
-        source.history.signal,
-      );
+      inSlices(lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []), source.history.signal);
     if (at !== undefined) await log.indexed();
     const then = at ? await routingAt(source, at, lookUpIn) : { past: null, late: null };
     const services = then.past?.route ? [then.past.route.service_id] : [];

@@ -1,10 +1,11 @@
 /** Routes with a protocol, ports and exceptions, from the command to the server's view of the client. */
-import { openLogReader } from '../../events/log/log.ts';
-import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
+import { openLogReader } from '../../events/log/log.ts';
+import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
 import { callerOf, createCluster, eventually } from './cluster.ts';
 import { operator } from './operator.ts';
 
@@ -199,8 +200,7 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   await member(0).agent.stop();
   await lab.exec('entry', ['sysctl', '-w', 'net.ipv4.ip_forward=1', 'net.ipv6.conf.all.forwarding=1']);
   await goes('the guard blocks only the chosen traffic', guarded);
-  await lab
-    .exec('entry', ['nft', 'delete table inet arctic_guard']);
+  await lab.exec('entry', ['nft', 'delete table inet arctic_guard']);
   await goes('without the guard', { [`tcp ${FILES} 22`]: 'direct' });
   t.match(await arctic('agent --load-guard'), { code: 0 });
   await goes('so does the saved guard', guarded);

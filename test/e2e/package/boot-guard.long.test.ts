@@ -93,7 +93,11 @@ t.test('the boot guard', { timeout: 1_800_000 }, async (t) => {
   await exit.sh('until arctic routes list | grep -q 10.9.0.0; do sleep 0.2; done');
   const pids = await onBoth(agentPid);
   t.match(await entry.attempt(`dpkg -i ${RELEASED.deb}`), { code: 1, stdout: /cannot downgrade to 1\.5\.0/ });
-  t.strictSame(await changeTo(RELEASED), [`3 ${tree.version}`, `3 ${tree.version}`], 'a narrowed route forbids a downgrade');
+  t.strictSame(
+    await changeTo(RELEASED),
+    [`3 ${tree.version}`, `3 ${tree.version}`],
+    'a narrowed route forbids a downgrade',
+  );
   t.strictSame(await onBoth(agentPid), pids);
   t.equal(await entry.sh('dpkg --verify arctic'), '');
   const narrowed = JSON.parse(await entry.sh('arctic routes list --json')).at(-1).id;

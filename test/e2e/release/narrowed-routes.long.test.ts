@@ -18,14 +18,18 @@ for (const release of ['1.4.0', '1.5.0'] as const)
     t.teardown(() => lab.destroy());
     const [call, atExit, atSpare] = [callerOf(member(0)), callerOf(member(1)), callerOf(member(2))];
     const env = { ...operatorEnvironment(lab.host('entry')), ARCTIC_TOKEN: member(0).token };
-    const run = (line: string, program = current) =>
+    const run = (line: string, program: readonly string[] = current) =>
       lab.exec('entry', [...program, ...line.split(' ')], { env, check: false, timeout: 120_000 });
     const agree = () =>
       eventually(
         'all have the same events and one digest',
         async () => {
-          const answers = await Promise.all(members.map(async (one) => JSON.parse(await callerOf(one)('GET', '/v1/cluster/status'))));
-          const isSettled = answers.every(({ peers }) => peers.every(({ lag }: { lag: number }) => lag === 0));
+          const answers = await Promise.all(
+            members.map(async (one) => JSON.parse(await callerOf(one)('GET', '/v1/cluster/status'))),
+          );
+          const isSettled = answers.every(({ peers }) =>
+            peers.every(({ lag }: { lag: number }) => lag === 0),
+          );
           return isSettled && new Set(answers.map((one) => one.projection_digest)).size === 1;
         },
         60_000,
@@ -33,8 +37,13 @@ for (const release of ['1.4.0', '1.5.0'] as const)
     await agree();
 
     await run('services create --name old --target-peer spare');
-    t.match((await run('routes add --service old --priority 1 --dest-cidr 10.9.0.0/16 --ports 22')).stderr, /peer spare runs/);
-    const { id } = JSON.parse(await call('POST', '/v1/services', { name: 'web', target_peer_id: member(1).identity.peer_id }));
+    t.match(
+      (await run('routes add --service old --priority 1 --dest-cidr 10.9.0.0/16 --ports 22')).stderr,
+      /peer spare runs/,
+    );
+    const { id } = JSON.parse(
+      await call('POST', '/v1/services', { name: 'web', target_peer_id: member(1).identity.peer_id }),
+    );
     const routes = `/v1/services/${id}/routes`;
     const listed = async (ask: typeof call): Promise<readonly number[]> =>
       JSON.parse(await ask('GET', routes)).routes.map((route: { id: number }) => route.id);
@@ -45,11 +54,20 @@ for (const release of ['1.4.0', '1.5.0'] as const)
     await run('routes update 3 --service web --ports 7000');
     t.ok(await agree(), 'the release computes the same digest');
     t.strictSame([await listed(call), await listed(atSpare)], [[2, 3], [2]]);
-    t.match((await run('services update web --target-peer spare')).stderr.replace(/\s+/g, ' '), /\(web\/3\): peer spare runs/);
+    t.match(
+      (await run('services update web --target-peer spare')).stderr.replace(/\s+/g, ' '),
+      /\(web\/3\): peer spare runs/,
+    );
 
     await atSpare('POST', routes, { routes: [{ priority: 1, dest_cidr: '10.7.0.0/16' }] });
     t.ok(await agree(), 'also after it has given the number of a narrowed route to its own');
-    t.strictSame([await listed(call), await listed(atSpare)], [[2, 2 ** 32 + 3, 3], [2, 3]]);
+    t.strictSame(
+      [await listed(call), await listed(atSpare)],
+      [
+        [2, 2 ** 32 + 3, 3],
+        [2, 3],
+      ],
+    );
     const { gives } = await serve(lab);
     t.ok(await gives(EXIT, 'udp'), 'the narrowed route carries');
     t.ok(await gives(CLIENT, 'tcp'), 'and only its protocol');
@@ -67,8 +85,11 @@ for (const release of ['1.4.0', '1.5.0'] as const)
     await lab.startAgent('entry', { program: released });
     t.ok(await agree(), 'an entry that was downgraded by force');
     t.strictSame(await listed(call), [2, 3]);
-    for (const protocol of ['tcp', 'udp'] as const) t.ok(await gives(CLIENT, protocol), `captures no ${protocol}`);
-    await eventually('the exit names it', async () => /peer-ignores-routes.*web\/4294967299/.test(await atExit('GET', '/v1/cluster/status')));
+    for (const protocol of ['tcp', 'udp'] as const)
+      t.ok(await gives(CLIENT, protocol), `captures no ${protocol}`);
+    await eventually('the exit names it', async () =>
+      /peer-ignores-routes.*web\/4294967299/.test(await atExit('GET', '/v1/cluster/status')),
+    );
 
     await lab.agents.findLast(({ host }) => host.name === 'entry')?.stop();
     await lab.startAgent('entry', { program: current });

@@ -22,7 +22,11 @@ const NEW_TYPES = ['route.narrow_added', 'route.choice_set'];
 
 /** An older agent counts the events of types that it does not know, and does not read them. */
 const olderFoldOf = (events: readonly AnyEvent[]): Fold =>
-  foldOf(events.map((event) => (NEW_TYPES.includes(event.type) ? ({ ...event, type: 'unknown' } as never) : event)));
+  foldOf(
+    events.map((event) =>
+      NEW_TYPES.includes(event.type) ? ({ ...event, type: 'unknown' } as never) : event,
+    ),
+  );
 
 /** Peers 1 to 3 are current, and peer 4 runs 1.4.0. The service leads from 1 to 2. */
 function cluster() {
@@ -32,21 +36,36 @@ function cluster() {
   history.license(peer(1), 10);
   history.service(peer(1), 1, peer(1), peer(2), { name: 'web' });
   let keys = 0;
-  const context = { now: Date.parse('2026-03-01'), actor: OPERATOR, ids: { ulid: () => id('', ++keys).slice(1) } };
+  const context = {
+    now: Date.parse('2026-03-01'),
+    actor: OPERATOR,
+    ids: { ulid: () => id('', ++keys).slice(1) },
+  };
   const decide = (origin: PeerId, views: Views, ...changes: readonly Change[]) =>
-    atOnce(decideChanges(views, changes, { ...context, localPeer: origin } as unknown as DecisionContext)).events.map(
-      ({ type, entity, data }) => history.add(origin, type, entity, data as never),
-    );
+    atOnce(
+      decideChanges(views, changes, { ...context, localPeer: origin } as unknown as DecisionContext),
+    ).events.map(({ type, entity, data }) => history.add(origin, type, entity, data as never));
   const views = () => foldOf(history.events);
-  const change = (...changes: readonly Change[]) => decide(peer(1), views(), ...changes).map(({ type }) => type);
+  const change = (...changes: readonly Change[]) =>
+    decide(peer(1), views(), ...changes).map(({ type }) => type);
   return { history, decide, views, change, routes: () => views().routes.ofService(WEB) };
 }
 const add = (...routes: readonly RouteSettings[]): Change => ({ kind: 'add_routes', service: WEB, routes });
-const update = (number: number, settings: Partial<RouteSettings>): Change => ({ kind: 'update_route', service: WEB, number, settings });
+const update = (number: number, settings: Partial<RouteSettings>): Change => ({
+  kind: 'update_route',
+  service: WEB,
+  number,
+  settings,
+});
 
 t.test('a choice is stored in one form, and bad ones are refused', async (t) => {
   const { change, routes } = cluster();
-  change(add({ ...NET, ports: '445, 22,23-30,25', except_cidrs: ['10.2.10.0/24', '10.2.9.0/24', '10.2.9.0/24'] }, NET));
+  change(
+    add(
+      { ...NET, ports: '445, 22,23-30,25', except_cidrs: ['10.2.10.0/24', '10.2.9.0/24', '10.2.9.0/24'] },
+      NET,
+    ),
+  );
   t.strictSame(routes().map(choiceText), ['TCP and UDP 22-30,445 except 10.2.9.0/24, 10.2.10.0/24', '']);
   const many = Array.from({ length: 65 }, (_, n) => n);
   for (const [choice, message] of [
@@ -73,14 +92,24 @@ t.test('a route is replaced only when it becomes narrowed or plain', async (t) =
   change(add({ ...NET, include_local: true }));
   const replaced = (added: string) => ['route.include_local_set', added, 'route.deleted'];
   t.strictSame(change(update(1, { ports: '22' })), replaced('route.narrow_added'));
-  t.strictSame(change(update(2, { priority: 2 }), update(2, { protocol: 'tcp' })), ['route.updated', 'route.choice_set']);
+  t.strictSame(change(update(2, { priority: 2 }), update(2, { protocol: 'tcp' })), [
+    'route.updated',
+    'route.choice_set',
+  ]);
   t.match(routes(), [{ id: 2, priority: 2, protocol: 'tcp', ports: '22', include_local: true }]);
   t.strictSame(change(update(2, { protocol: null, ports: null })), replaced('route.added'));
-  t.strictSame(routes().map((route) => [route.id, isNarrowed(route), route.include_local]), [[3, false, true]]);
+  t.strictSame(
+    routes().map((route) => [route.id, isNarrowed(route), route.include_local]),
+    [[3, false, true]],
+  );
 });
 
 t.test('an older entry or exit is refused by name', async (t) => {
-  for (const settings of [{ source_peer_id: peer(4) }, { target_peer_id: peer(4) }, { fallback_peer_ids: [peer(4)] }]) {
+  for (const settings of [
+    { source_peer_id: peer(4) },
+    { target_peer_id: peer(4) },
+    { fallback_peer_ids: [peer(4)] },
+  ]) {
     const move: Change = { kind: 'update_service', id: WEB, settings };
     const narrowed = add({ ...NET, protocol: 'udp', include_local: true });
     const { history, change, views } = cluster();
@@ -92,7 +121,10 @@ t.test('an older entry or exit is refused by name', async (t) => {
     t.strictSame(ignoredRoutes(views()), []);
     history.add(peer(2), 'peer.updated', peer(2), { version: '1.5.0' });
     t.strictSame(ignoredRoutes(views()), [{ peer: 'host-2', routes: 'web/1' }]);
-    t.ok(change({ kind: 'update_service', id: WEB, settings: { target_peer_id: peer(3) } }), 'the way out stays open');
+    t.ok(
+      change({ kind: 'update_service', id: WEB, settings: { target_peer_id: peer(3) } }),
+      'the way out stays open',
+    );
   }
 });
 
@@ -142,14 +174,20 @@ t.test('whatever hosts change without contact, an older agent has exactly the pl
       for (const events of [history.events, history.events.toReversed(), ...known.values()]) {
         const [current, older] = [foldOf(events), olderFoldOf(events)];
         const routes = current.routes.ofService(WEB);
-        deepStrictEqual(older.routes.ofService(WEB), routes.filter((route) => !isNarrowed(route)));
+        deepStrictEqual(
+          older.routes.ofService(WEB),
+          routes.filter((route) => !isNarrowed(route)),
+        );
         deepStrictEqual(older.digest(), current.digest());
         deepStrictEqual(Fold.decode(current.encode()).routes.ofService(WEB), routes);
         deepStrictEqual(Fold.decode(current.encode()).digest(), current.digest());
         ok(new Set(routes.map((route) => route.id)).size === routes.length, 'numbers are unique');
         narrowed += routes.filter(isNarrowed).length;
       }
-      deepStrictEqual(foldOf(history.events.toReversed()).routes.ofService(WEB), foldOf(history.events).routes.ofService(WEB));
+      deepStrictEqual(
+        foldOf(history.events.toReversed()).routes.ofService(WEB),
+        foldOf(history.events).routes.ofService(WEB),
+      );
     }),
     { seed: 38, numRuns: 100 },
   );
@@ -158,7 +196,15 @@ t.test('whatever hosts change without contact, an older agent has exactly the pl
 
 t.test('an event with a bad choice adds no route', async (t) => {
   const { history, routes } = cluster();
-  const data = { service_id: WEB, number: 1, source_cidr: null, ...NET, protocol: null, ports: null, except_cidrs: [] };
+  const data = {
+    service_id: WEB,
+    number: 1,
+    source_cidr: null,
+    ...NET,
+    protocol: null,
+    ports: null,
+    except_cidrs: [],
+  };
   for (const [n, bad] of [{}, { ports: '70000' }, { ports: '23,22' }, { except_cidrs: ['phones'] }].entries())
     history.add(peer(3), 'route.narrow_added', id('rte', n + 1), { ...data, ...bad });
   t.strictSame(routes(), []);
