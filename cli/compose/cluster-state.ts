@@ -25,6 +25,8 @@ export interface MemberState extends Partial<DataPorts> {
   readonly unreachable: boolean;
   /** A member hears it, or some member could not be asked. */
   readonly mayBeAlive?: boolean;
+  /** It answers, but not at its address, which another host may have. */
+  readonly isHidden?: true;
 }
 
 /**
@@ -71,7 +73,7 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
 
 /** An older agent lacks these. */
 type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts;
-export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | Later> | 'state'> &
+export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'> &
   Partial<Pick<Peer, Later>>;
 
 /** Rows of `GET /v1/peers` and `GET /v1/services`, which hold their routes. */
@@ -89,6 +91,7 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
         api_access: row.api_access,
         is_local: row.is_local,
         unreachable: row.state === 'unreachable' && !row.reached_by,
+        ...((row.reached_by === 'held' || row.reached_by === 'member') && { isHidden: true }),
         mayBeAlive: row.heard_by === null || (row.heard_by?.length ?? 0) > 0,
       }),
     );

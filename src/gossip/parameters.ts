@@ -162,7 +162,7 @@ export const spareKeepAlive = (heartbeat: number): number => 4 * heartbeat;
 export const TAKE_LIMIT = 2 * HANDSHAKE_TIMEOUT;
 /** Held and spliced connections of one peer: `status --all` opens one to each member, 64 at a time. */
 export const MOST_HELD = 256;
-/** Between two dials of a peer that holds connections, ms. Its return to an open line shows earlier, by a new generation of spares. */
+/** Between two dials of a peer that is reached in another way, ms. A new generation of spares ends the pause: the line may have changed. */
 export const redialPause = (heartbeat: number, failures: number): number =>
   retryUnreachable(heartbeat) * 2 ** Math.min(failures, 3);
 /** How long a forwarded request waits for a way to its peer, ms: one dial. */

@@ -83,23 +83,26 @@ export function createHearsay(
     tick() {
       misses = [];
       closed = [];
+      const now = clock.monotonic();
       const thirds = [...links.values()].filter((link) => link.remote?.passes && ways.isOpen(link));
       for (const link of links.values()) {
         const isOpen = link.state === 'active' && ways.isOpen(link);
         if (!isOpen && ways.canHold(link)) closed.push(link);
-        const hadThird = link.through.length > 0;
         // A peer that has not been tried yet may still answer.
-        link.through =
-          isOpen || !link.attempted || link.reason === FAILURES.unknownPeer.text || thirds.length === 0
+        const isTried = link.attempted && link.reason !== FAILURES.unknownPeer.text;
+        const through =
+          isOpen || !isTried
             ? NOBODY
             : thirds
                 .filter((third) => third !== link && !third.remote?.passes?.except.includes(link.peer))
                 .slice(0, INDIRECT_PROBES)
                 .map(({ peer }) => peer);
         // The members' next word must come before their last one expires.
-        if (hadThird && !isOpen && link.through.length === 0) deps.rest.wakeAll();
-        if (link.through.length > 0) link.vouchedUntil = clock.monotonic() + wayLifetime(heartbeat);
-        else if (link.state === 'unreachable' && misses.length < MOST_MISSED) misses.push(link.peer);
+        if (link.isVouched && !isOpen && through.length === 0) deps.rest.wakeAll();
+        link.isVouched = through.length > 0;
+        if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);
+        if (link.isVouched || isOpen || now >= link.vouchedUntil) link.through = through;
+        if (!link.isVouched && link.state === 'unreachable' && misses.length < MOST_MISSED) misses.push(link.peer);
       }
     },
     stateFor(link) {
@@ -128,6 +131,7 @@ export function createHearsay(
     },
     stopped(link) {
       link.through = NOBODY;
+      link.isVouched = false;
       link.vouchedUntil = 0;
       for (const third of links.values()) third.remote?.passes?.except.push(link.peer);
     },

@@ -30,6 +30,8 @@ export interface Link {
   holds: boolean;
   /** Members that pass connections on to the peer while this host has no way of its own. */
   through: readonly PeerId[];
+  /** Their last heartbeats still say so. */
+  isVouched: boolean;
   /** Monotonic times until which their word counts, and until which this host waits for their first word. */
   vouchedUntil: number;
   undecidedUntil: number;
@@ -121,6 +123,7 @@ export const createLink = (peer: PeerId): Link => ({
   holdAskedAt: undefined,
   holds: false,
   through: NOBODY,
+  isVouched: false,
   vouchedUntil: 0,
   undecidedUntil: 0,
   lost: false,

@@ -15,6 +15,7 @@ import {
   PUSH_ALL_LIMIT,
   RENEW_AFTER,
   RENEW_GRACE,
+  redialPause,
   requestTimeout,
   retryUnknown,
   retryUnreachable,
@@ -109,7 +110,9 @@ export function createMembership(
   const setUnreachable = (link: Link, reason: string, failure?: HandshakeFailure): void => {
     // A final refusal is not authenticated either, so it does not silence a peer for ever.
     const pause = retryUnreachable(heartbeat) * (failure?.retry === false ? 10 : 1);
-    link.nextTryAt = clock.monotonic() + jitter(pause);
+    // A spoke of a star would otherwise dial every other spoke twice a minute.
+    const rarely = isIndirect(link) ? redialPause(heartbeat, Math.max(0, link.tries - HANDSHAKE_TRIES)) : 0;
+    link.nextTryAt = clock.monotonic() + jitter(Math.max(pause, rarely));
     link.suspectSince = undefined;
     link.reason = reason;
     link.gap = undefined;
@@ -117,7 +120,7 @@ export function createMembership(
     if (link.state === 'pending' && [...links.values()].some((one) => one !== link && !one.lost))
       link.undecidedUntil = clock.monotonic() + wayLifetime(heartbeat);
     // The members have given up on it too.
-    if (link.through.length === 0) link.vouchedUntil = 0;
+    if (!link.isVouched) link.vouchedUntil = 0;
     link.state = 'unreachable';
     link.direct = false;
     // The other members are asked about it in heartbeats.
@@ -145,6 +148,8 @@ export function createMembership(
       return;
     }
     link.lost = true;
+    // A new service needs a session with the peer.
+    if (link.isVouched) link.nextTryAt = 0;
     const reason = link.reason ?? 'it does not answer';
     const address = viewOf(link)?.address ?? null;
     record([

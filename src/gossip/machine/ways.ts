@@ -26,7 +26,7 @@ export interface Ways {
   /** This host has a way of its own to the peer, or had one a moment ago. */
   isOpen(link: Link): boolean;
   reachedBy(link: Link): 'direct' | 'held' | 'member' | null;
-  /** The endpoint at which the peer answered this host's last dial. */
+  /** The endpoint to dial, also after a lost heartbeat. The caller must have the peer prove its identity there. */
   dialed(peer: PeerId): string | undefined;
   /** Tries the peer now if no way is known. */
   find(link: Link, done: (way: Way) => void): void;
@@ -169,7 +169,8 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
       (link.through.length > 0 ? 'member' : null),
     dialed(peer) {
       const link = links.get(peer);
-      return link?.direct ? link.lastEndpoint : undefined;
+      const dials = link && (ownWay(link) ?? link.lastWay?.by) === 'direct';
+      return dials ? link.lastEndpoint : undefined;
     },
     find(link, done) {
       const way = wayOf(link);

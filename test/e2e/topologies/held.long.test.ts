@@ -113,7 +113,7 @@ t.test('a star', async (t) => {
       await lab.exec('east', ['ip', 'address', 'add', `${address}/32`, 'dev', 'lo']);
       const { status, text } = await forward(sites, 'east', 'west', 'GET', '/v1/services');
       t.equal(status, 503);
-      t.match(text, /could not be reached .*: its address leads to another agent/);
+      t.match(text, /could not be reached .*: its (address leads to another agent|answers do not verify)/);
     });
     Object.assign(sites.memberOf('west'), { agent: west });
     await reaches(sites, 'east', 'west', 'member');
@@ -124,7 +124,7 @@ t.test('a star', async (t) => {
   await t.test('TLS runs from end to end', async (t) => {
     const ask = () => forward(sites, 'east', 'west', 'GET', '/v1/services');
     const plain = await watch(sites, beginning('GET /v1/serv'));
-    t.equal((await ask()).status, 200);
+    t.match(await ask(), { status: 200, text: /services/ });
     const before = await plain();
     t.ok(before > 0, 'the router reads a request to a site without a certificate');
     for (const site of ['hub', 'west']) {
@@ -135,7 +135,7 @@ t.test('a star', async (t) => {
       (await seen(sites, 'east', 'west')).endpoints[0].startsWith('https:'),
     );
     await answers(sites, 'east', 'west');
-    t.equal((await ask()).status, 200);
+    t.match(await ask(), { status: 200, text: /services/ });
     t.equal(await plain(), before);
   });
 });

@@ -98,6 +98,7 @@ const checkError = Compile(ErrorAnswer);
 export function createHarness(
   t: Test,
   listen: {
+    readonly isHeld?: () => boolean;
     readonly port?: number;
     readonly trustedProxies?: readonly string[];
     readonly tls?: ApiOptions['tls'];
@@ -246,6 +247,7 @@ export function createHarness(
       trustRoots: () => [{ name: 'test', publicKey: root.publicKey }],
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
       peerSide,
+      ...(listen.isHeld && { isHeld: listen.isHeld }),
       acknowledgedBytes,
       reconcilers,
       networks: () => networks,
