@@ -60,7 +60,9 @@ export async function rememberPeers(context: Context, client: Client, rows: read
     .flatMap((row): ConfigPeer[] => {
       const { id, name } = row;
       const before = saved.peers.find((peer) => peer.peer_id === id)?.endpoints ?? [];
-      const endpoints = mergeEndpoints(before, endpointsOf(row));
+      // The private address of a site behind NAT may be another host's here, which must not get the credential.
+      const isHidden = row.reached_by === 'held' || row.reached_by === 'member';
+      const endpoints = isHidden ? before : mergeEndpoints(before, endpointsOf(row));
       return endpoints.length === 0 ? [] : [{ peer_id: id, name, endpoints }];
     });
   if (peers.length === 0 || JSON.stringify(peers) === JSON.stringify(saved.peers)) return;

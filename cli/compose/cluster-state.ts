@@ -73,7 +73,10 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
 
 /** An older agent lacks these. */
 type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts;
-export type PeerRow = Pick<Peer, Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'> &
+export type PeerRow = Pick<
+  Peer,
+  Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'
+> &
   Partial<Pick<Peer, Later>>;
 
 /** Rows of `GET /v1/peers` and `GET /v1/services`, which hold their routes. */

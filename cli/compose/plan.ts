@@ -359,7 +359,8 @@ function replacedWarnings(
     if (shared_address) return [];
     const member = members.get(name);
     const contact = contacts.get(name);
-    if (member === undefined || member.isHidden || contact === undefined || contact.kind === 'unreachable') return [];
+    if (member === undefined || member.isHidden || contact === undefined || contact.kind === 'unreachable')
+      return [];
     if (contact.kind === 'bootstrapped' && contact.peerId === member.id) return [];
     const found = contact.kind === 'bare' ? 'one that is not bootstrapped' : contact.peerId;
     return [

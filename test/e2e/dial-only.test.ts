@@ -50,14 +50,14 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
       });
     }
     await within('east meets itself there, and asks the hub', async () => {
-      const { reason, heard_by } = await seen(east, west);
-      return /invalid signature/.test(reason) && heard_by?.[0] === hub.identity.peer_id;
+      const { address, state, reason, reached_by } = await seen(east, west);
+      return address.startsWith(SHARED) && state === 'active' && reason === null && reached_by === 'member';
     });
     const arctic = operator(cluster, 1);
     const doctor = (await arctic('doctor', '--json')).stdout;
-    t.match(doctor, /heard by hub/);
+    t.match(doctor, /reaches west only through hub/);
     t.notMatch(doctor, /peers delete|is gone/);
-    t.match((await arctic('services', 'list', '--peer', 'west')).stderr, /leads\s+to\s+another\s+agent/);
+    t.match((await arctic('cluster', 'identity', '--peer', 'west')).stdout, west.identity.peer_id);
 
     await arctic('routes', 'add', '--service', 'from-west', '--priority', '1', '--dest-cidr', '192.0.2.0/24');
     const file = join(east.agent.host.directory, 'cluster.yaml');
@@ -76,6 +76,8 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
     await callerOf(east)('PUT', pathOf(west), {
       endpoints: [`http://${SHARED}:8080`, `http://${west.agent.address.replace(/\d+$/, '9090')}`],
     });
-    await t.resolves(within('east reaches west', async () => (await seen(east, west)).state === 'active'));
+    await t.resolves(
+      within('east reaches west', async () => (await seen(east, west)).reached_by === 'direct'),
+    );
   });
 });

@@ -130,10 +130,7 @@ t.test(
       const answer = await add(west, `${PUBLIC.north}:8080`);
       t.equal(answer.status, 201, answer.text);
       const row = await seenBy(west, north);
-      t.match(
-        row?.reason,
-        /only one direction works.*10\.91\.22\.1:8080.*TCP port 8080 in to this host \(on a NAT, forward it\), or set ADVERTISE_ADDRESS/,
-      );
+      t.equal(row?.reason, null, 'west holds connections for north');
       t.equal(
         portsReason(row?.closed_ports ?? []),
         'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.22.1) for traffic from the peer',

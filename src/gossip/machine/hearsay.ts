@@ -102,7 +102,8 @@ export function createHearsay(
         link.isVouched = through.length > 0;
         if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);
         if (link.isVouched || isOpen || now >= link.vouchedUntil) link.through = through;
-        if (!link.isVouched && link.state === 'unreachable' && misses.length < MOST_MISSED) misses.push(link.peer);
+        if (!link.isVouched && link.state === 'unreachable' && misses.length < MOST_MISSED)
+          misses.push(link.peer);
       }
     },
     stateFor(link) {

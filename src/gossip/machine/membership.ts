@@ -120,7 +120,7 @@ export function createMembership(
     if (link.state === 'pending' && [...links.values()].some((one) => one !== link && !one.lost))
       link.undecidedUntil = clock.monotonic() + wayLifetime(heartbeat);
     // The members have given up on it too.
-    if (!link.isVouched) link.vouchedUntil = 0;
+    if (link.state === 'suspect' && !link.isVouched) link.vouchedUntil = 0;
     link.state = 'unreachable';
     link.direct = false;
     // The other members are asked about it in heartbeats.

@@ -46,7 +46,7 @@ export const answers = (sites: Sites, by: string, peer: string) =>
 export async function peerFindings(sites: Sites, site: string): Promise<string[]> {
   const { findings } = JSON.parse((await sites.arctic(site, 'doctor', '--json')).stdout);
   return (findings as Record<string, string>[])
-    .filter(({ area, code }) => area === 'peers' && !code?.includes('ports'))
+    .filter(({ area }) => area === 'peers')
     .map(({ severity, code }) => `${severity} ${code}`);
 }
 

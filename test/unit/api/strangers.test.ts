@@ -196,3 +196,14 @@ t.test('what strangers send for another member is bounded like what they send fo
   t.equal((await send('GET', '/livez')).status, 200);
   t.equal(asked.length, 2);
 });
+
+t.test('a held connection is never local, and takes only requests that a member has signed', async (t) => {
+  let isHeld = false;
+  const harness = createHarness(t, { isHeld: () => isHeld });
+  await harness.bootstrap();
+  const { port } = await harness.listening();
+  const status = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).status;
+  t.equal(await status('/metrics'), 200);
+  isHeld = true;
+  for (const path of ['/metrics', '/v1/cluster/identity']) t.equal(await status(path), 403, path);
+});
