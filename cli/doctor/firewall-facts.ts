@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { isNarrowed } from '../../events/route-choice.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import type { Client } from '../client.ts';
 import { inspectFirewall } from '../commands/agent.ts';
@@ -21,14 +22,20 @@ export async function firewallFacts(
       .filter(([, host]) => isIP(host) !== 0),
   );
   async function otherRoutes() {
-    const ids = new Set(services.filter(({ toHere, routes }) => toHere && routes > 0).map(({ id }) => id));
+    const ids = new Set(
+      services
+        .filter(({ fromHere, toHere, routes }) => (fromHere || toHere) && routes > 0)
+        .map(({ id }) => id),
+    );
     const all = ids.size === 0 ? [] : await client.list('/v1/services', 'services');
-    const exits = all
+    const entering = new Set(services.filter(({ fromHere }) => fromHere).map(({ id }) => id));
+    // The kernel's maps give the plain routes of an entry, but only pieces of the narrowed ones.
+    const listed = all
       .filter(({ id }) => ids.has(id))
-      .flatMap(({ routes, source_peer_id }) =>
-        routes.map((route) => ({
+      .flatMap(({ id, routes, source_peer_id }) =>
+        (entering.has(id) ? routes.filter(isNarrowed) : routes).map((route) => ({
           ...route,
-          side: 'exit' as const,
+          side: entering.has(id) ? ('entry' as const) : ('exit' as const),
           entryAddress: addresses.get(source_peer_id),
         })),
       );
@@ -38,7 +45,7 @@ export async function firewallFacts(
         services.some((one) => one.requiresInterface && (side === 'entry' ? one.fromHere : one.toHere)),
       )
       .map((side) => ({ side, source_cidr: null, dest_cidr: '0.0.0.0/0' }));
-    return [...interfaces, ...exits];
+    return [...interfaces, ...listed];
   }
   try {
     const { gaps: unchecked, ...found } = await inspectFirewall({

@@ -49,6 +49,20 @@ t.test('forward rules that a route bypasses', async (t) => {
   }
 });
 
+t.test('a narrowed route bypasses only the rules for its traffic', async (t) => {
+  await load(forward('tcp dport 22 drop; tcp dport 8100 drop; ip daddr 10.3.9.7 drop'));
+  for (const [choice, expected] of [
+    [{ protocol: 'udp' }, []],
+    [{ except_cidrs: ['10.3.9.0/24'] }, [1, 2]],
+    [{ ports: '23-8100' }, [2, 3]],
+    [{ protocol: 'tcp', ports: '445,8101', except_cidrs: ['10.3.9.6/31'] }, []],
+  ] as const) {
+    const route = { side: 'entry', source_cidr: null, dest_cidr: '10.3.0.0/16', ...choice } as const;
+    const { bypassedRules } = await survey(kernel, { otherRoutes: async () => [route] });
+    t.strictSame(bypassedRules.map(({ position }) => position).sort(), expected, JSON.stringify(choice));
+  }
+});
+
 t.test('destination NAT that the dials of an exit miss', async (t) => {
   const nat = (hook: string, rule: string) =>
     `nft 'table ip t { chain ${hook} { type nat hook ${hook} priority -100; ${rule}; }; }'`;

@@ -2,27 +2,40 @@
 import type { BypassedRule } from '../../health/facts.ts';
 import { varying } from '../../kernel/rule-walk/bits.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
-import { newPacket } from '../../kernel/rule-walk/packet.ts';
+import { type End, newPacket } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
 import { chainFacts, ruleName } from './names.ts';
-import { type CarriedRoute, describe, networksOf } from './traffic.ts';
+import { type CarriedRoute, describe, networksOf, tcpOf } from './traffic.ts';
+
+/** Each pair of an address and a port pattern is evaluated against every rule. */
+const MOST_PATTERNS = 64;
+
+/** A route with more patterns counts as a plain one. */
+function destinationsOf(route: CarriedRoute): readonly End[] {
+  const { addresses, ports } = tcpOf(route);
+  return addresses.length * ports.length > MOST_PATTERNS
+    ? [{ address: networksOf(route).to, port: varying(2) }]
+    : addresses.flatMap((address) => ports.map((port) => ({ address, port })));
+}
 
 /** Pure. It errs on the side of naming a rule. */
 export function bypassedRules(host: Host, routes: readonly CarriedRoute[]): readonly BypassedRule[] {
   const found = new Map<string, BypassedRule & { readonly routes: string[] }>();
   for (const route of routes) {
-    const { from, to } = networksOf(route);
-    const syn = newPacket({
-      kind: 'syn',
-      source: { address: from, port: varying(2) },
-      destination: { address: to, port: varying(2) },
-      arrival: route.arrival ?? 'any',
-      departure: route.departure ?? 'any',
-      tracking: 'tracked',
-      mark: varying(4),
-      connectionMark: varying(4),
-    });
-    for (const refusal of walk(host, ['forward'], syn).refusals) {
+    const syn = (destination: End) =>
+      newPacket({
+        kind: 'syn',
+        source: { address: networksOf(route).from, port: varying(2) },
+        destination,
+        arrival: route.arrival ?? 'any',
+        departure: route.departure ?? 'any',
+        tracking: 'tracked',
+        mark: varying(4),
+        connectionMark: varying(4),
+      });
+    for (const refusal of destinationsOf(route).flatMap(
+      (end) => walk(host, ['forward'], syn(end)).refusals,
+    )) {
       const rule = found.get(ruleName(refusal)) ?? {
         ...chainFacts(refusal),
         position: refusal.position,

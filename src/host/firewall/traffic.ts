@@ -1,7 +1,16 @@
 /** The traffic that doctor follows through a host's rules. Pure. */
+import { type AnyChoice, choiceSuffix, portRanges } from '../../../events/route-choice.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { Link } from '../../kernel/contract.ts';
-import { addressBits, type Bits, portBits, word } from '../../kernel/rule-walk/bits.ts';
+import {
+  addressBits,
+  type Bits,
+  highest,
+  lowest,
+  portBits,
+  varying,
+  word,
+} from '../../kernel/rule-walk/bits.ts';
 import type { Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import type { End, Packet } from '../../kernel/rule-walk/packet.ts';
@@ -9,7 +18,7 @@ import { type Hook, walk } from '../../kernel/rule-walk/walk.ts';
 import { BEHIND_FILTERS, PRIORITY } from '../../reconcilers/firewall/hooks.ts';
 import { deviceName } from '../../reconcilers/iptun/desired.ts';
 
-export interface CarriedRoute {
+export interface CarriedRoute extends AnyChoice {
   /** This host's part in it. */
   readonly side: 'entry' | 'exit';
   readonly source_cidr: string | null;
@@ -24,8 +33,9 @@ export interface Port {
   readonly port: number;
 }
 
-export const describe = ({ source_cidr, dest_cidr }: CarriedRoute): string =>
-  [source_cidr && `from ${source_cidr}`, dest_cidr && `to ${dest_cidr}`].filter(Boolean).join(' ');
+export const describe = ({ source_cidr, dest_cidr, ...choice }: CarriedRoute): string =>
+  [source_cidr && `from ${source_cidr}`, dest_cidr && `to ${dest_cidr}`].filter(Boolean).join(' ') +
+  choiceSuffix(choice);
 
 export function networksOf({ source_cidr, dest_cidr }: CarriedRoute): {
   readonly from: Bits;
@@ -33,6 +43,39 @@ export function networksOf({ source_cidr, dest_cidr }: CarriedRoute): {
 } {
   const any = (dest_cidr ?? source_cidr)?.includes(':') ? '::/0' : '0.0.0.0/0';
   return { from: addressBits(source_cidr ?? any), to: addressBits(dest_cidr ?? any) };
+}
+
+/** Halves a pattern until `judge` takes or drops each part whole. */
+function partsOf(bits: Bits, judge: (first: Bits, last: Bits) => boolean | 'split'): readonly Bits[] {
+  const verdict = judge(lowest(bits), highest(bits));
+  if (verdict !== 'split') return verdict ? [bits] : [];
+  return ['0', '1'].flatMap((bit) => partsOf(bits.replace('*', bit), judge));
+}
+
+/** Whether one of the ranges holds all from `first` to `last`, or none holds any. */
+const within = (ranges: readonly (readonly Bits[])[], first: Bits, last: Bits): boolean | 'split' =>
+  ranges.some(([low = '', high = '']) => low <= first && last <= high) ||
+  (ranges.some(([low = '', high = '']) => low <= last && first <= high) && 'split');
+
+/** The destinations and ports of the TCP that a route takes, as patterns. */
+export function tcpOf(route: CarriedRoute): {
+  readonly addresses: readonly Bits[];
+  readonly ports: readonly Bits[];
+} {
+  if ((route.protocol ?? 'tcp') !== 'tcp') return { addresses: [], ports: [] };
+  const { to } = networksOf(route);
+  const excepted = (route.except_cidrs ?? [])
+    .map(addressBits)
+    .filter(({ length }) => length === to.length)
+    .map((bits) => [lowest(bits), highest(bits)]);
+  const ranges = portRanges(route.ports).map((range) => range.map(portBits));
+  return {
+    addresses: partsOf(to, (first, last) => {
+      const isExcepted = within(excepted, first, last);
+      return isExcepted === 'split' ? isExcepted : !isExcepted;
+    }),
+    ports: partsOf(varying(2), (first, last) => ranges.length === 0 || within(ranges, first, last)),
+  };
 }
 
 /** The default is a port that no rule is likely to name. */

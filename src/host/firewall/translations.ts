@@ -14,6 +14,7 @@ import {
   networksOf,
   ownAddresses,
   sampleOf,
+  tcpOf,
   walkFromTunnel,
 } from './traffic.ts';
 
@@ -57,10 +58,14 @@ export function missedTranslations(host: Host, routes: readonly CarriedRoute[]):
   let left = tables.length === 0 ? 0 : MOST_DESTINATIONS;
   for (const route of routes.filter(({ side }) => side === 'exit')) {
     const { to } = networksOf(route);
+    const carried = tcpOf(route).addresses;
     const named = constants.map((prefix) => prefix.padEnd(to.length, '*'));
     const addresses = [to, ...named]
       .map((network) => sampleOf(network))
-      .filter((address) => equals(address, to) === true && isLocal(host, address) === false)
+      .filter(
+        (address) =>
+          carried.some((part) => equals(address, part) === true) && isLocal(host, address) === false,
+      )
       .slice(0, left);
     left -= addresses.length;
     for (const address of addresses) {

@@ -59,17 +59,15 @@ export function mapName({ of, head: { dest_length, reads } }: Lookup): string {
 /** The cells of one length, such as `n4_d16_except24`. */
 export const cellsName = (one: Head, cells: Head): string => `${className(one)}_except${cells.dest_length}`;
 
-/** The networks of a route or a piece; undefined for a key of another set. */
+/** The inverse of `className` and `addressesOf`; undefined for a key that is no plain route. */
 export function routeOfKey(
   set: string,
   key: string,
 ): Record<'source_cidr' | 'dest_cidr', string | null> | undefined {
-  const [, family, source, whole, dest = whole, reads] =
-    /^[mn]([46])(?:_s(\d+))?(?:_d(\d+))?(?:_in(\d+))?(?:_(port\d+|protocol|hidden))?$/.exec(set) ?? [];
+  const [, family, source, dest] = /^m([46])(?:_s(\d+))?(?:_d(\d+))?$/.exec(set) ?? [];
   const digits = family === '4' ? 8 : 32;
   const sides = [source, dest].filter((length) => length !== undefined).length;
-  const behind = reads === undefined ? 0 : reads.startsWith('port') ? 16 : 8;
-  if (family === undefined || key.length !== digits * sides + behind) return undefined;
+  if (family === undefined || key.length !== digits * sides) return undefined;
   const cidr = (length: string | undefined, at: number): string | null =>
     length === undefined ? null : `${textOfAddress(key.slice(at, at + digits))}/${length}`;
   return { source_cidr: cidr(source, 0), dest_cidr: cidr(dest, source === undefined ? 0 : digits) };
