@@ -13,7 +13,6 @@ export interface FieldChange {
 
 const LABELS: Readonly<Record<string, string>> = {
   dest_cidr: 'destination',
-  except_cidrs: 'exceptions',
   transport_type: 'transport',
   bandwidth_limit_mbps: 'bandwidth limit',
   desired_ipv4_cidr: 'IPv4 address',
@@ -43,7 +42,6 @@ export const labelOf = (field: string): string =>
     .replaceAll('_', ' ');
 
 export function valueText(field: string, value: unknown, nameOf: NameOf): string {
-  if (value == null && (field === 'protocol' || field === 'ports')) return 'any';
   if (value == null) return field === 'source_cidr' || field === 'dest_cidr' ? 'anywhere' : 'none';
   if (Array.isArray(value)) return value.map((one) => valueText(field, one, nameOf)).join(', ') || 'none';
   if (typeof value === 'object') return `(${fieldsText(value, nameOf)})`;
@@ -99,7 +97,5 @@ export function tellEvent(
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
   if (type === 'peer.updated' || type === 'peer.ports_set') return `peer ${name(entity)}`;
-  return type === 'route.updated' || type === 'route.choice_set'
-    ? `route ${name(entity)} of ${name(data.service_id)}`
-    : undefined;
+  return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;
 }

@@ -6,6 +6,7 @@ import type { Views } from '../../projections/views.ts';
 import { type Change, decideChanges } from '../commands/changes.ts';
 import type { RouteName } from '../commands/routes.ts';
 import { type ApiContext, type App, readingCommand } from './context.ts';
+import { refuseLostChoices } from './older-compose.ts';
 import { type Change as ChangeSchema, ChangesBody } from './schemas/changes.ts';
 
 /** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
@@ -15,11 +16,9 @@ export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
     const { events } = await executor.executeInSlices(command, function* (now, at) {
       const named = (change: Change): Change =>
         'number' in change && at.fence !== undefined ? asListed(log, now, at.fence, change) : change;
-      return yield* decideChanges(
-        now,
-        yield* mapping(request.body.changes, (one) => named(changeOf(one))),
-        at,
-      );
+      const changes = yield* mapping(request.body.changes, (one) => named(changeOf(one)));
+      yield* refuseLostChoices(log, request.headers['user-agent'], changes);
+      return yield* decideChanges(now, changes, at);
     });
     // From the events, so that a request that is sent again gets the same answer.
     const services = events.flatMap((event) =>

@@ -122,6 +122,16 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
     'a PUT without the fields keeps them',
   );
 
+  const forward = (rules: string) =>
+    `table inet site { chain forward { type filter hook forward priority 0; ${rules}; }; }`;
+  await lab.exec('entry', ['nft', forward('tcp dport 23 drop; tcp dport 22 drop')]);
+  t.match(
+    (await arctic('doctor')).stdout.replace(/\s+/g, ' '),
+    /\(TCP 22,445\) bypasses rule 2 in/,
+    'doctor names only the rule for a chosen port',
+  );
+  await lab.exec('entry', ['nft', 'delete table inet site']);
+
   const file = join(lab.directory, 'cluster.yaml');
   const exported = (await arctic('compose export')).stdout;
   writeFileSync(file, exported);
@@ -157,7 +167,7 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
 
   const story = (await arctic('history web')).stdout.replace(/\s+/g, ' ');
   t.match(story, 'route 2 added to web: anywhere -> 10.91.3.0/24 (TCP 22,445)');
-  t.match(story, 'route 2 of web changed: protocol from tcp to any');
+  t.match(story, 'route 2 of web set to TCP and UDP 22,445');
   t.match(
     JSON.parse(await call('GET', `/v1/history?of=${PHONES}`))
       .access.map(({ route_id }: { route_id: number }) => route_id)

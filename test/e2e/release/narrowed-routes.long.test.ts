@@ -59,6 +59,21 @@ for (const release of ['1.4.0', '1.5.0'] as const)
       /\(web\/3\): peer spare runs/,
     );
 
+    await t.rejects(
+      atSpare('POST', routes, { routes: [{ priority: 1, dest_cidr: '10.6.0.0/16', ports: '22' }] }),
+      /ports/,
+      'the release does not drop the field',
+    );
+    await run('routes add --service web --priority 1 --dest-cidr 10.6.0.0/16 --ports 22');
+    await run('routes delete 4 --service web --yes');
+    const rollback = await run('compose rollback --yes', released);
+    t.match(
+      (rollback.stdout + rollback.stderr).replace(/\s+/g, ' '),
+      'it was narrowed',
+      'its rollback would add a plain route',
+    );
+    await agree();
+
     await atSpare('POST', routes, { routes: [{ priority: 1, dest_cidr: '10.7.0.0/16' }] });
     t.ok(await agree(), 'also after it has given the number of a narrowed route to its own');
     t.strictSame(
@@ -76,7 +91,10 @@ for (const release of ['1.4.0', '1.5.0'] as const)
       const file = join(lab.directory, `audit.${format}`);
       t.match(await run(`audit export --format ${format} --file ${file}`), { code: 0 });
       for (const program of [current, released]) {
-        const { code, stdout, stderr } = await run(`audit verify ${file}`, program);
+        const { code, stdout, stderr } = await run(
+          `audit verify ${file}${format === 'report' ? ` --against ${join(lab.directory, 'audit.jsonl')}` : ''}`,
+          program,
+        );
         t.equal(code, 0, `${format} verifies`, { stdout, stderr });
       }
     }

@@ -83,6 +83,7 @@ const WELL = {
   trust: { directory: '/etc/arctic/trust-roots', roots: 1, fault: undefined },
   membership: { local: 'member', setAside: [] },
   admission: { closed: true, tooOld: [] },
+  ignoredRoutes: [],
   guard: { kept: false, unsaved: undefined, full: false },
   retained: { bytes: 0, budget: 64e6, overflows: 0 },
   clones: { original: undefined, clone: undefined },
