@@ -92,6 +92,11 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
       .read({ entity: id, types: ['peer.moved'] })
       .some(({ type, data }) => type === 'peer.moved' && (data.from === address || data.to === address));
 
+  const wasAdmittedAt = ({ id, address }: PeerView): boolean =>
+    log
+      .read({ entity: id, types: ['peer.admitted'] })
+      .some(({ type, data }) => type === 'peer.admitted' && data.address === address);
+
   async function findOriginal(): Promise<void> {
     if (!(await gossip.findOriginal(ANSWER_MS)) || stopped || isClone.current()) return;
     logger.error(
@@ -135,12 +140,13 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   /** Adopts the address at which members reach this host. False: to be repeated soon. */
   function followNat(): boolean {
     const peer = self();
-    if (stopped || peer === undefined || settings.advertiseAddress !== undefined) return true;
+    if (stopped || peer === undefined) return true;
     const events = decideAdoption(peer, {
       peers: views.peers.list(),
       sightings: gossip.sightings(),
       isOwn: (host) => findAddress(addresses, host) !== undefined,
       uplink: addresses.uplink[0]?.host,
+      advertised: settings.advertiseAddress,
     });
     if (
       events.length === 0 ||
@@ -152,6 +158,8 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     disputedSince ??= clock.monotonic();
     if (peer.inside_address !== undefined && clock.monotonic() - disputedSince < REPLACE_AFTER_MS)
       return false;
+    // The announcement of a new ADVERTISE_ADDRESS comes first.
+    if (settings.advertiseAddress !== undefined && !wasAdmittedAt(peer)) return true;
     if (gossip.holdReason() !== undefined) return false;
     disputedSince = undefined;
     core.record(events);

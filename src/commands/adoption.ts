@@ -1,4 +1,5 @@
 /** Decides whether a host behind NAT goes by the address at which members have reached it. */
+import { isIP } from 'node:net';
 import { formatAddress, splitAddress } from '../../events/address.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
@@ -16,6 +17,8 @@ export interface Surroundings {
   readonly isOwn: (host: string) => boolean;
   /** Replaces a private address that the host has lost. */
   readonly uplink: string | undefined;
+  /** ADVERTISE_ADDRESS. */
+  readonly advertised?: string | undefined;
 }
 
 /** Whether an operator has written the address in force. `updates` are the peer's `peer.updated` events. */
@@ -29,12 +32,17 @@ export function isChosenByOperator(peer: PeerView, updates: readonly AnyEvent[])
 
 /** No events while the recorded address stays. */
 export function decideAdoption(self: PeerView, around: Surroundings): readonly AnyNewEvent[] {
-  const { peers, sightings, isOwn, uplink } = around;
+  const { peers, sightings, isOwn, uplink, advertised } = around;
   const { host: recorded, port } = splitAddress(self.address);
   const wasAdopted = self.inside_address !== undefined;
   // An older member would send its traffic to the new address, even if it reaches only the private one.
   const hasOlder = peers.some((peer) => isMember(peer) && !supports(peer.agent_version, 'natAddresses'));
   if (!wasAdopted && (hasOlder || !isOwn(recorded))) return [];
+  if (advertised !== undefined) {
+    // A host that joins through the private address records it for all members, and those outside would lose this host.
+    const { host } = splitAddress(advertised);
+    return wasAdopted || isIP(host) === 0 || isOwn(host) ? [] : adoption(self, self.address, advertised);
+  }
 
   const current = sightings.flatMap(({ host, isCurrent }) => (isCurrent ? [host] : [])).sort();
   const translated = current.find((host) => host !== recorded && !isOwn(host));
@@ -51,9 +59,12 @@ export function decideAdoption(self: PeerView, around: Surroundings): readonly A
   const before = self.inside_address ?? self.address;
   const inside = isOwn(splitAddress(before).host) || !uplink ? before : formatAddress({ host: uplink, port });
   const outside = formatAddress({ host: outer ?? recorded, port });
-  if (outside === self.address && inside === before) return [];
+  return outside === self.address && inside === before ? [] : adoption(self, inside, outside);
+}
+
+function adoption(self: PeerView, inside: string, outside: string): readonly AnyNewEvent[] {
   const kept = self.endpoints.filter(
-    (url) => ![self.address, before].some((old) => url.endsWith(`//${old}`)),
+    (url) => ![self.address, self.inside_address].some((old) => url.endsWith(`//${old}`)),
   );
   // The private address comes first: a member that reaches it keeps its traffic there.
   const both = [inside, outside].map((address) => `${schemeOf(self.endpoints)}://${address}`);

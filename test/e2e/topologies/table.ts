@@ -24,6 +24,7 @@ export const TOPOLOGIES = {
       second: { forwards: { 8080: 8080, 61000: 61_000, 51840: 51_840 }, beside: 'exit' },
     },
     settings: {
+      second: { ADVERTISE_ADDRESS: '203.0.113.11:8080' },
       exit: {
         ADVERTISE_ADDRESS: '203.0.113.11:18080',
         ADVERTISE_TPROXY_PORT: '62000',

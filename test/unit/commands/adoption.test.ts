@@ -41,6 +41,19 @@ t.test('a proved address is adopted, and the private one is dialed first', async
   t.equal(after(ADOPTED, [], { isOwn: () => false, uplink: '10.0.0.7' }).inside_address, '10.0.0.7:8080');
 });
 
+t.test('a join through the private address does not hide ADVERTISE_ADDRESS', async (t) => {
+  t.match(after(peer(), [OTHER], { advertised: `${NAT}:18080` }), {
+    address: `${NAT}:18080`,
+    inside_address: `${OWN}:8080`,
+  });
+  for (const [self, advertised] of [
+    [peer(), `${OWN}:8080`],
+    [peer(), 'site.example:8080'],
+    [ADOPTED, `${NAT}:8080`],
+  ] as const)
+    t.equal(after(self, [OTHER], { advertised }), self, advertised);
+});
+
 t.test('the address stays', async (t) => {
   const stays = (why: string, ...given: Parameters<typeof after>) => t.equal(after(...given), given[0], why);
   stays('without a proof', peer(), [`-${NAT}`]);
