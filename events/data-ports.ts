@@ -9,6 +9,12 @@ export const PORT_FIELDS = ['tproxy_port', 'tunnel_port'] as const;
 /** An agent announces only other ports than these. */
 export const DEFAULT_PORTS: DataPorts = { tproxy_port: 61_000, tunnel_port: 51_840 };
 
+/** The inside ports are those on which the agent listens; absent while they are the same. */
+export interface AnnouncedPorts extends DataPorts {
+  readonly inside_tproxy_port?: number;
+  readonly inside_tunnel_port?: number;
+}
+
 export interface DataEndpoint extends DataPorts {
   readonly host: string;
 }

@@ -18,7 +18,6 @@ const LABELS: Readonly<Record<string, string>> = {
   desired_ipv4_cidr: 'IPv4 address',
   desired_ipv6_cidr: 'IPv6 address',
   api_access: 'API access',
-  tproxy_port: 'carrier port',
 };
 /** Bookkeeping and key material. Without its signature a license is worthless. */
 const UNTOLD = new Set([

@@ -11,9 +11,13 @@ import type { PeerView } from './views.ts';
 export function dataEndpointOf(peer: PeerView, own: DataPorts, dialed?: string): DataEndpoint {
   const usual = supports(peer.agent_version, 'announcedPorts') ? DEFAULT_PORTS : own;
   const { inside_address: inside } = peer;
+  const [address, tproxy, tunnel] =
+    inside !== undefined && dialed?.endsWith(`//${inside}`)
+      ? [inside, peer.inside_tproxy_port, peer.inside_tunnel_port]
+      : [peer.address, peer.tproxy_port, peer.tunnel_port];
   return {
-    host: splitAddress(inside !== undefined && dialed?.endsWith(`//${inside}`) ? inside : peer.address).host,
-    tproxy_port: peer.tproxy_port ?? usual.tproxy_port,
-    tunnel_port: peer.tunnel_port ?? usual.tunnel_port,
+    host: splitAddress(address).host,
+    tproxy_port: tproxy ?? usual.tproxy_port,
+    tunnel_port: tunnel ?? usual.tunnel_port,
   };
 }

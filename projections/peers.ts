@@ -1,5 +1,6 @@
 import type { ClusterId, EventId, PeerId } from '../events/brand.ts';
 import type { EventData } from '../events/catalogue.ts';
+import { DEFAULT_PORTS } from '../events/data-ports.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import { mayBeKeyOf } from '../events/peer-id.ts';
 import { listDigest, rowDigest } from './digest.ts';
@@ -17,6 +18,8 @@ interface Fields {
   version: string;
   tproxy_port: number;
   tunnel_port: number;
+  inside_tproxy_port: number;
+  inside_tunnel_port: number;
   inside: string;
   outside: string;
 }
@@ -28,11 +31,13 @@ export const PEER_FIELDS = [
   'version',
   'tproxy_port',
   'tunnel_port',
+  'inside_tproxy_port',
+  'inside_tunnel_port',
   'inside',
   'outside',
 ] as const satisfies readonly (keyof Fields)[];
 
-const UPDATES = ['peer.updated', 'peer.ports_announced', 'peer.ports_set', 'peer.address_adopted'];
+const UPDATES = ['peer.updated', 'peer.ports_set', 'peer.address_adopted'];
 
 /** A leave or a removal. It stands until an admission names it; no clock undoes it. */
 interface Departure {
@@ -114,6 +119,12 @@ export class Peers implements Collection<PeerId, PeerView> {
       }
     } else if (event.type === 'peer.admitted') {
       this.#admit(entry, event.data, stamp);
+    } else if (event.type === 'peer.ports_announced') {
+      const inside = {
+        inside_tproxy_port: event.data.tproxy_port,
+        inside_tunnel_port: event.data.tunnel_port,
+      };
+      write(entry.registers, PEER_FIELDS, { ...inside, ...event.data }, stamp);
     } else if (UPDATES.includes(event.type)) {
       write(entry.registers, PEER_FIELDS, event.data as Partial<Fields>, stamp);
     } else if (event.type === 'peer.left') {
@@ -296,7 +307,11 @@ function toRow(
     ...(values.tproxy_port === undefined ? {} : { tproxy_port: values.tproxy_port }),
     ...(values.tunnel_port === undefined ? {} : { tunnel_port: values.tunnel_port }),
     ...(values.inside !== undefined && values.outside === values.address
-      ? { inside_address: values.inside }
+      ? {
+          inside_address: values.inside,
+          inside_tproxy_port: values.inside_tproxy_port ?? DEFAULT_PORTS.tproxy_port,
+          inside_tunnel_port: values.inside_tunnel_port ?? DEFAULT_PORTS.tunnel_port,
+        }
       : {}),
     api_access: values.api_access ?? 'open',
     membership:

@@ -26,11 +26,14 @@ export interface PeerView {
   readonly stated_keys?: readonly string[];
   readonly address: string;
   readonly endpoints: readonly string[];
-  /** Absent until announced or set; `dataEndpointOf` gives the ports to dial. Not part of the digest, like the next two. */
+  /** Absent until announced or set; `dataEndpointOf` gives the ports to dial. Not part of the digest, like the next four. */
   readonly tproxy_port?: number;
   readonly tunnel_port?: number;
   /** The agent's own `host:port`, while `address` is one that it has adopted from a NAT. */
   readonly inside_address?: string;
+  /** The ports to dial there. */
+  readonly inside_tproxy_port?: number;
+  readonly inside_tunnel_port?: number;
   readonly api_access: 'open' | 'internal';
   /** From the log alone; `active`, `pending` and `unreachable` are told apart by sessions (src/gossip). */
   readonly membership: 'member' | 'left' | 'removed' | 'set_aside';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { ADDRESS_FORM, parseAddress } from '../events/address.ts';
-import { type DataPorts, DEFAULT_PORTS } from '../events/data-ports.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../events/data-ports.ts';
 import { ArcticError } from '../events/errors.ts';
 
 /** Everything an operator can set (SPEC section 3). Read once at start; a fault names its variable. */
@@ -53,7 +53,7 @@ export interface Settings {
   /** `host:port` given to other peers; undefined: derived from the parent interface and the API port. */
   readonly advertiseAddress: string | undefined;
   /** The ports that other peers dial: those on which the agent listens, unless a NAT forwards others to them. */
-  readonly advertisePorts: DataPorts;
+  readonly advertisePorts: AnnouncedPorts;
   readonly tls: TlsFiles | undefined;
 }
 
@@ -200,6 +200,8 @@ const reasonOf = (error: unknown): string => (error instanceof Error ? error.mes
 export function readSettings(env: Environment, isHere = true): Settings {
   const tproxyPort = integer(env, 'TPROXY_PORT', DEFAULT_PORTS.tproxy_port, 1, 65_535);
   const tunnelPort = integer(env, 'TUNNEL_PORT', DEFAULT_PORTS.tunnel_port, 1, 65_535);
+  const tproxy_port = integer(env, 'ADVERTISE_TPROXY_PORT', tproxyPort, 1, 65_535);
+  const tunnel_port = integer(env, 'ADVERTISE_TUNNEL_PORT', tunnelPort, 1, 65_535);
   return {
     apiPort: integer(env, 'API_PORT', 8080, 1, 65_535),
     apiBind:
@@ -240,8 +242,10 @@ export function readSettings(env: Environment, isHere = true): Settings {
       `this agent's ${ADDRESS_FORM}`,
     ),
     advertisePorts: {
-      tproxy_port: integer(env, 'ADVERTISE_TPROXY_PORT', tproxyPort, 1, 65_535),
-      tunnel_port: integer(env, 'ADVERTISE_TUNNEL_PORT', tunnelPort, 1, 65_535),
+      tproxy_port,
+      tunnel_port,
+      ...(tproxy_port === tproxyPort ? {} : { inside_tproxy_port: tproxyPort }),
+      ...(tunnel_port === tunnelPort ? {} : { inside_tunnel_port: tunnelPort }),
     },
     tls: tlsFiles(env, isHere),
   };

@@ -74,7 +74,13 @@ export const PeerAddressAdopted = Type.Object(
 
 /** The ports that other peers dial for carriers and for the tunnel, by the settings of the agent itself. */
 export const PeerPortsAnnounced = Type.Object(
-  { tproxy_port: PortField, tunnel_port: PortField },
+  {
+    tproxy_port: PortField,
+    tunnel_port: PortField,
+    /** Those on which it listens, where a NAT forwards other numbers to them. */
+    inside_tproxy_port: Type.Optional(PortField),
+    inside_tunnel_port: Type.Optional(PortField),
+  },
   { additionalProperties: false },
 );
 

@@ -159,7 +159,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     if (peer.inside_address !== undefined && clock.monotonic() - disputedSince < REPLACE_AFTER_MS)
       return false;
     // The announcement of a new ADVERTISE_ADDRESS comes first.
-    if (settings.advertiseAddress !== undefined && !wasAdmittedAt(peer)) return true;
+    if ((settings.advertiseAddress ?? peer.address) !== peer.address && !wasAdmittedAt(peer)) return true;
     if (gossip.holdReason() !== undefined) return false;
     disputedSince = undefined;
     core.record(events);

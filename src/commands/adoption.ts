@@ -37,20 +37,25 @@ export function decideAdoption(self: PeerView, around: Surroundings): readonly A
   const wasAdopted = self.inside_address !== undefined;
   // An older member would send its traffic to the new address, even if it reaches only the private one.
   const hasOlder = peers.some((peer) => isMember(peer) && !supports(peer.agent_version, 'natAddresses'));
-  if (!wasAdopted && (hasOlder || !isOwn(recorded))) return [];
-  if (advertised !== undefined) {
-    // A host that joins through the private address records it for all members, and those outside would lose this host.
-    const { host } = splitAddress(advertised);
-    return wasAdopted || isIP(host) === 0 || isOwn(host) ? [] : adoption(self, self.address, advertised);
-  }
-
   const current = sightings.flatMap(({ host, isCurrent }) => (isCurrent ? [host] : [])).sort();
+  const own = current.find(isOwn);
+  if (advertised !== undefined) {
+    const { host } = splitAddress(advertised);
+    if (wasAdopted || hasOlder || isIP(host) === 0 || isOwn(host)) return [];
+    // A host that joins through the private address records it for all members, and those outside would lose this host.
+    if (isOwn(recorded)) return adoption(self, self.address, advertised);
+    // A member behind the same router reaches only the private address.
+    return own && self.address === advertised
+      ? adoption(self, formatAddress({ host: own, port }), advertised)
+      : [];
+  }
+  if (!wasAdopted && (hasOlder || !isOwn(recorded))) return [];
+
   const translated = current.find((host) => host !== recorded && !isOwn(host));
   // One member that reaches an adopted address keeps it in force, so two that disagree cause no flapping.
   const outer = wasAdopted && current.includes(recorded) ? undefined : translated;
   if (outer === undefined) {
     if (!wasAdopted) return [];
-    const own = current.find(isOwn);
     // A member that is away will need the adopted address when it returns.
     if (own !== undefined && !sightings.some(({ host }) => host === recorded))
       return decideMove(self, own).events;

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { type DataPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
 import { schemeOf } from '../../events/endpoint.ts';
 import type { Actor, AnyNewEvent, ArcticEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -56,7 +56,7 @@ export interface Announcement {
 }
 
 export function createAnnouncement(
-  own: OwnProfile & { readonly peerId: PeerId; readonly ports?: DataPorts },
+  own: OwnProfile & { readonly peerId: PeerId; readonly ports?: AnnouncedPorts },
   deps: {
     readonly clock: Clock;
     readonly ids: Ids;

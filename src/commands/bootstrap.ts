@@ -1,5 +1,5 @@
 import type { ClientId, ClusterId, LicenseId, PeerId } from '../../events/brand.ts';
-import { type DataPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { newClientId, newClusterId } from '../../events/ids.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
@@ -19,7 +19,7 @@ export interface BootstrapCommand {
     readonly address: string;
     readonly endpoints: readonly string[];
     readonly agentVersion: string;
-    readonly ports?: DataPorts;
+    readonly ports?: AnnouncedPorts;
   };
   /** Hash of the first client's secret. */
   readonly secretHash: string;

@@ -1,7 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import { type DataPorts, DEFAULT_PORTS, PORT_FIELDS } from '../../events/data-ports.ts';
+import { type AnnouncedPorts, type DataPorts, DEFAULT_PORTS, PORT_FIELDS } from '../../events/data-ports.ts';
 import type { Scheme } from '../../events/endpoint.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
@@ -25,7 +26,8 @@ export interface PeerCandidate {
   readonly invited: boolean;
 }
 
-export interface UpdatePeerCommand extends Partial<DataPorts> {
+/** A port that is null stays as it is, so that an answer of the API can be sent back. */
+export interface UpdatePeerCommand extends Partial<Record<keyof DataPorts, number | null>> {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -150,7 +152,7 @@ export function decideUpdatePeer(
   }
   const events: AnyNewEvent[] =
     Object.keys(data).length > 0 ? [{ type: 'peer.updated', entity: id, data }] : [];
-  const ports = PORT_FIELDS.filter((field) => command[field] !== undefined && command[field] !== peer[field]);
+  const ports = PORT_FIELDS.filter((field) => (command[field] ?? peer[field]) !== peer[field]);
   if (ports.length > 0) {
     requireFeature(entriesOf(views, id), 'announcedPorts');
     const set = Object.fromEntries(ports.map((field) => [field, command[field]]));
@@ -168,10 +170,12 @@ function entriesOf(views: Views, exit: PeerId): readonly PeerView[] {
 }
 
 /** The announcement of a peer's ports. While they are the `announced` ones, an operator's word stands. */
-export const portNews = (id: PeerId, ports: DataPorts, announced = DEFAULT_PORTS): readonly AnyNewEvent[] =>
-  PORT_FIELDS.every((field) => ports[field] === announced[field])
-    ? []
-    : [{ type: 'peer.ports_announced', entity: id, data: ports }];
+export const portNews = (
+  id: PeerId,
+  ports: AnnouncedPorts,
+  announced: AnnouncedPorts = DEFAULT_PORTS,
+): readonly AnyNewEvent[] =>
+  isDeepStrictEqual(ports, announced) ? [] : [{ type: 'peer.ports_announced', entity: id, data: ports }];
 
 /** What an agent knows of itself when it starts. */
 export interface OwnProfile {

@@ -53,7 +53,7 @@ t.test(
     const cluster = await createCluster({
       agents: ['north', 'south', 'west'],
       join: false,
-      env: { HEARTBEAT_SECONDS: '1' },
+      env: { HEARTBEAT_SECONDS: '1', ADVERTISE_ADDRESS: '' },
     });
     t.teardown(() => cluster.lab.destroy());
     const [north, south, west] = [cluster.member(0), cluster.member(1), cluster.member(2)];
@@ -76,16 +76,17 @@ t.test(
       t.equal(answer.status, 201, answer.text);
       const row = answer.json<PeerRow>();
       t.equal(row.address, `${PUBLIC.south}:8080`, 'the address given is the one used');
-      t.equal(
-        portsReason(row.closed_ports),
-        `ports are closed: UDP port 51840 of the peer (${PUBLIC.south}) for traffic from this host; ` +
-          'TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.20.1) for traffic from the peer',
-        'no route leads to the address that north goes by; of the ports of south one is not forwarded',
-      );
-      t.equal(
-        await eventually('the other side knows as well', () => closed(south, north)),
-        'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of the peer (10.91.20.1) for traffic from this host; ' +
-          `UDP port 51840 of this host (${PUBLIC.south}) for traffic from the peer`,
+      const tunnel = (there: string, here: string) =>
+        `ports are closed: UDP port 51840 of the peer (${there}) for traffic from this host; ` +
+        `UDP port 51840 of this host (${here}) for traffic from the peer`;
+      t.match(portsReason(row.closed_ports), /UDP port 51840 of the peer/);
+      t.notMatch(portsReason(row.closed_ports), /61000/, 'one direction is enough for the carriers');
+      await eventually(
+        'north adopts its outside address, and both sides name the port that nobody forwards',
+        async () =>
+          (await closed(north, south)) === tunnel(PUBLIC.south, PUBLIC.north) &&
+          (await closed(south, north)) === tunnel(PUBLIC.north, PUBLIC.south),
+        60_000,
       );
       const seen = await seenBy(south, north);
       t.ok(seen?.endpoints.includes(`http://${PUBLIC.north}:8080`), 'the observed address is learned');
@@ -100,20 +101,17 @@ t.test(
       );
     });
 
-    await t.test('then all of it, at the address the others reach', async (t) => {
+    await t.test('then all of it', async (t) => {
       await cluster.lab.exec('core', ['nft', 'add', 'element', 'ip', 'nat', 'forwarded_udp', '{ 51840 }']);
-      const updated = await north.agent.request('PUT', `/v1/peers/${north.identity.peer_id}`, {
-        token: north.token,
-        body: { address: `${PUBLIC.north}:8080` },
-      });
-      t.equal(updated.status, 200, updated.text);
-      await eventually(
-        'nothing is complained of',
-        async () => {
-          const both = [await seenBy(north, south), await seenBy(south, north)];
-          return both.every((peer) => peer?.reason === null && peer.closed_ports.length === 0);
-        },
-        30_000,
+      await t.resolves(
+        eventually(
+          'nothing is complained of',
+          async () => {
+            const both = [await seenBy(north, south), await seenBy(south, north)];
+            return both.every((peer) => peer?.reason === null && peer.closed_ports.length === 0);
+          },
+          30_000,
+        ),
       );
     });
 
@@ -131,10 +129,7 @@ t.test(
       t.equal(answer.status, 201, answer.text);
       const row = await seenBy(west, north);
       t.equal(row?.reason, null, 'west holds connections for north');
-      t.equal(
-        portsReason(row?.closed_ports ?? []),
-        'ports are closed: TCP port 61000, UDP port 61000, and UDP port 51840 of this host (10.91.22.1) for traffic from the peer',
-      );
+      t.same(row?.closed_ports, [], 'and needs no open port');
       await eventually('but what is written arrives', async () => {
         const peers = await status(west);
         return peers.length === 3;

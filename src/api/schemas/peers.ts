@@ -133,8 +133,8 @@ export const UpdatePeerBody = Type.Object(
     address: Type.Optional(AddressField),
     endpoints: Type.Optional(Type.Array(EndpointField, { minItems: 1, maxItems: 16 })),
     api_access: Type.Optional(ApiAccess),
-    tproxy_port: Type.Optional(PortField),
-    tunnel_port: Type.Optional(PortField),
+    tproxy_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
+    tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
   },
   { ...strict, minProperties: 1 },
 );

@@ -44,14 +44,11 @@ const tunnelAt = (at: DataEndpoint): DataPort => ({ protocol: 'udp', port: at.tu
  */
 function missed(
   closed: readonly DataPort[],
-  at: DataEndpoint,
   back: readonly DataPort[],
-  backAt: DataEndpoint,
+  isTunnel: (port: DataPort) => boolean,
 ) {
-  const isTunnel = (port: DataPort, end: DataEndpoint) => isDeepStrictEqual(port, tunnelAt(end));
   const isCalledBack = closed.some(isTcp) && !back.some(isTcp);
-  const isTunnelLost = back.some((port) => isTunnel(port, backAt));
-  return closed.filter((port) => (isTunnel(port, at) ? isTunnelLost : !isCalledBack));
+  return closed.filter((port) => (isTunnel(port) ? back.some(isTunnel) : !isCalledBack));
 }
 
 /** `out: "udp 61000"`: of the peer, and `in`: of this host. */
@@ -91,9 +88,12 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   const note = (link: Link, found: Found, again: number, isWhole = true): void => {
     const [there, here] = [endpointOf(link.peer), endpointOf(identity.peerId)];
     if (there === undefined || here === undefined) return;
+    // The peer may have dialed this host at its inside port.
+    const tunnels = [there.tunnel_port, here.tunnel_port, plane?.ports.tunnel_port];
+    const isTunnel = (one: DataPort): boolean => !isTcp(one) && tunnels.includes(one.port);
     const needsBoth = !isWhole || isOlder(link.peer);
-    const out = needsBoth ? found.out : missed(found.out, there, found.in, here);
-    const into = needsBoth ? found.in : missed(found.in, here, found.out, there);
+    const out = needsBoth ? found.out : missed(found.out, found.in, isTunnel);
+    const into = needsBoth ? found.in : missed(found.in, found.out, isTunnel);
     const before = link.closed;
     link.closed = [
       ...out.map((port) => ({ ...port, direction: 'out' as const, host: there.host })),

@@ -84,7 +84,7 @@ t.test('ports differ between hosts', LIMIT, async (t) => {
   await within('the exit learns of it', async () => (await call('exit', 'GET', path)).tproxy_port === 443);
   await lab.restartAgent('exit');
   await isCarried("an operator's ports, after a restart", { tproxy_port: 443, tunnel_port: 4_500 });
-  t.match((await sites.arctic('entry', 'history', 'exit')).stdout, /carrier port.*62000.*443/);
+  t.match((await sites.arctic('entry', 'history', 'exit')).stdout, /tproxy port.*62000.*443/);
   t.not((await sites.arctic('entry', 'peers', 'update', 'exit', '--tproxy-port', '0')).code, 0);
 
   const file = join(lab.directory, 'cluster.yaml');

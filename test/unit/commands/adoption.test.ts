@@ -46,6 +46,10 @@ t.test('a join through the private address does not hide ADVERTISE_ADDRESS', asy
     address: `${NAT}:18080`,
     inside_address: `${OWN}:8080`,
   });
+  const advertising = peer({ address: `${NAT}:8080` });
+  t.match(after(advertising, [OWN, NAT], { advertised: advertising.address }), {
+    inside_address: `${OWN}:8080`,
+  });
   for (const [self, advertised] of [
     [peer(), `${OWN}:8080`],
     [peer(), 'site.example:8080'],
@@ -86,6 +90,7 @@ t.test('traffic goes to the announced ports, and follows gossip to the private a
   const own = { tproxy_port: 1, tunnel_port: 2 };
   t.same(dataEndpointOf(peer({ tunnel_port: 7 }), own), { host: OWN, tproxy_port: 61_000, tunnel_port: 7 });
   t.same(dataEndpointOf(peer({ agent_version: '1.5.0' }), own), { host: OWN, ...own });
-  t.equal(dataEndpointOf(ADOPTED, own, `https://${OWN}:8080`).host, OWN);
+  const forwarded = { ...ADOPTED, tproxy_port: 443, inside_tproxy_port: 62_000 };
+  t.match(dataEndpointOf(forwarded, own, `https://${OWN}:8080`), { host: OWN, tproxy_port: 62_000 });
   t.equal(dataEndpointOf(ADOPTED, own, 'https://proxy.example:8080').host, NAT);
 });
