@@ -125,6 +125,7 @@ class Association {
   bool Doubtful(int64_t now_us) const { return unanswered_since_ != kNever && now_us - unanswered_since_ > kDoubtUs; }
   int64_t UnansweredFor(int64_t now_us) const { return unanswered_since_ == kNever ? 0 : now_us - unanswered_since_ + 1; }
   int64_t confirmed_at() const { return confirmed_at_; }
+  int64_t heard_at() const { return heard_at_; }
   // It ended since nothing but short datagrams arrived, although it had sent none longer than any path should carry.
   bool unusable() const { return unusable_; }
   // Has the peer acknowledge something.

@@ -38,12 +38,13 @@ void Caller::Renew(Peer* peer) {
   if (state.missed_since == 0) state.missed_since = thread_.now() - kLeadUs;
 }
 
-// An entry pings an exit that it has flows with, so a longer silence means that the way here is closed.
+// Pulse pings a peer that has flows and is quiet, so a longer silence means that the way here is closed.
 bool Caller::IsOverdue(const Peer* peer) const {
   const Presence& presence = *peer->presence;
-  const int64_t now = thread_.now(), late = Pulse::kOutageUs + 2 * static_cast<int64_t>(peer->counters->rtt_us);
-  if (peer->roster->has_missing()) return now - presence.alive_at() >= late;
-  return now - presence.served <= 2 * Pulse::kEveryUs && now - presence.alive_at() >= Pulse::QuietFor(presence, now) + late;
+  const int64_t now = thread_.now(), silent = now - presence.opener_heard;
+  const int64_t late = Pulse::kOutageUs + 2 * static_cast<int64_t>(peer->counters->rtt_us);
+  if (peer->roster->has_missing()) return silent >= late;
+  return now - presence.served <= 2 * Pulse::kEveryUs && silent >= Pulse::QuietFor(presence, now) + Pulse::kExitWaitsUs + late;
 }
 
 void Caller::Review(Peer* peer, State& state) {
@@ -67,7 +68,7 @@ bool Caller::Works(Peer* peer, Link* link) {
   const int64_t now = thread_.now();
   if (link->pinged_at > link->heard_at) {
     // While other links bring data, the answer may only be waiting in a queue.
-    const bool alone = peer->presence->alive_at() > link->pinged_at;
+    const bool alone = peer->presence->opener_heard > link->pinged_at;
     return now - link->pinged_at < (alone ? 4 : 1) * Pulse::kOutageUs + 2 * int64_t{link->path.least_rtt_us};
   }
   if (now - link->heard_at >= Micros(thread_.limits().call_every) || IsOverdue(peer)) {

@@ -166,6 +166,7 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   }
   link->stage = Link::Stage::kEstablished;
   if (type == FrameType::kCalls) link->use = Link::Use::kCalls;
+  if (link->dialer == (type != FrameType::kConfirm)) link->peer->presence->opener_heard.Note(thread_.now());
   if (type == FrameType::kTurn) {
     link->turned = true;
     link->use = Link::Use::kCarrier;

@@ -82,6 +82,8 @@ void Links::Read(Link* link) {
       link->suspect = false;
       if (link->stage == Link::Stage::kEstablished && !link->hangup) {
         link->peer->presence->NoteHeard(thread_.now());
+        // An exit dials its call link.
+        if (link->dialer == (link->use == Link::Use::kCalls)) link->peer->presence->opener_heard.Note(thread_.now());
         if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->peer->presence->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));

@@ -27,8 +27,6 @@ class Presence {
  public:
   // When a TCP link last brought something.
   int64_t heard_at() const { return heard_; }
-  // The same for any sign of life.
-  int64_t alive_at() const { return alive_; }
   void NoteHeard(int64_t now_us) {
     heard_.Note(now_us);
     alive_.Note(now_us);
@@ -54,15 +52,17 @@ class Presence {
   bool GoneSince(int64_t since_us) const { return gone_at_ >= since_us && alive_ <= gone_at_ + kLastWordsUs; }
 
   // Pulse: when a flow last needed the peer watched, and when a thread last asked it or doubted its links.
-  Latest watched, pinged, doubted;
+  Latest watched, pinged, asked_entry, doubted;
   // Pulse: when a flow last moved. Training: when a bulk flow last ended.
   Latest moved, bulk_ended;
   // Watchdog: when an idle link last had its turn, and when one was lost.
   Latest polled, lost;
   // Resumption: when flows last waited for a link, and when the peer was asked for missing ones.
   Latest awaited, asked;
-  // Caller: when a link that the peer dialed for its flows last brought something, and when it last had a resumable flow here.
-  Latest dialed_in, served;
+  // Caller: when the peer, as an entry, was last heard over TCP, and when on a link that it has dialed.
+  Latest opener_heard, dialed_in;
+  // Caller: when the peer's flows here last needed a TCP link that works.
+  Latest served;
   // LineReports: when the peer last got one.
   Latest reported;
   // The last lines for the log.

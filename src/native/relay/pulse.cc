@@ -40,7 +40,7 @@ void Pulse::Check() {
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= kProvenUs) flow->resume.strikes = 0;
       link->peer->presence->moved.Note(flow->moved_at);
-      if (!link->dialer) link->peer->presence->served.Note(now);
+      if (!link->dialer && link->stream == nullptr) link->peer->presence->served.Note(now);
       flows_.ReportFragility(flow);
     }
     links_.SendOwed(link);
@@ -50,6 +50,7 @@ void Pulse::Check() {
       continue;
     }
     CheckLink(link);
+    if (!link->dead && !link->dialer) AskEntry(link);
     // A PING on a flow's link would hide from the exit that its data does not arrive.
     if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->peer->counters->idle > 0)) continue;
     // The links take turns, so that each is tried in time.
@@ -61,6 +62,14 @@ void Pulse::Check() {
     if (link->dead || now - presence.watched > 2 * kEveryUs || now - presence.heard_at() < QuietFor(presence, now)) continue;
     if (presence.pinged.Due(now, kEveryUs / 2 + static_cast<int64_t>(peer->counters->rtt_us))) Ping(link);
   }
+}
+
+void Pulse::AskEntry(Link* link) {
+  const int64_t now = thread_.now();
+  Presence& presence = *link->peer->presence;
+  if (thread_.limits().call_every == 0 || link->flow != nullptr || link->undecided() || link->refusing || link->retiring) return;
+  if (now - presence.served > 2 * kEveryUs || now - presence.opener_heard < QuietFor(presence, now) + kExitWaitsUs) return;
+  if (presence.asked_entry.Due(now, kOutageUs + static_cast<int64_t>(link->peer->counters->rtt_us))) links_.Ping(link, kToken);
 }
 
 void Pulse::Ping(Link* link) {
@@ -84,6 +93,7 @@ void Pulse::CheckStream(Link* link) {
   }
   // The flow may soon need a TCP link that works.
   if (link->dialer && unanswered > kEveryUs + association.smoothed_rtt()) presence.watched.Note(thread_.now());
+  if (!link->dialer && thread_.now() - association.heard_at() >= quiet + kExitWaitsUs) presence.served.Note(thread_.now());
   if (association.Doubtful(thread_.now())) links_.Close(link, "the peer does not answer over KCP");
 }
 

@@ -12,6 +12,8 @@ class Pulse {
   static constexpr int64_t kEveryUs = 250 * 1000;
   // With two round trips, the time without any answer that means an outage. TCP gets over a shorter one within 3 s by itself.
   static constexpr int64_t kOutageUs = 1250 * 1000;
+  // An exit asks so much later. Its entry may be content with other signs of life, such as links in the other direction.
+  static constexpr int64_t kExitWaitsUs = 3 * kEveryUs;
   // An entry with flows asks a peer that has been silent for so long.
   static int64_t QuietFor(const Presence& presence, int64_t now_us);
 
@@ -28,6 +30,7 @@ class Pulse {
   void Report(const Link* link, bool all);
   bool IsReplaceable(const Link* link) const;
   void Ping(Link* link);
+  void AskEntry(Link* link);
 
   Thread& thread_;
   Links& links_;

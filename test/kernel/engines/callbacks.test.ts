@@ -69,6 +69,7 @@ for (const [transport, threads] of [
       await until(async () => (await links(lab, 'sport')) <= 1, 'the exit has hung up', 40);
       t.notOk(await isCalledBack(lab));
       await lab.spaces.exit.exec('nft', ONLY_OUT);
+      await lab.spaces.exit.exec('conntrack', '-F');
       t.ok(await lives(), 'and the fall back to the other');
       t.ok(await isCalledBack(lab));
     }
