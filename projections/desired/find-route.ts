@@ -1,6 +1,7 @@
 import { networkHex } from '../../events/cidr.ts';
 import type { Traffic } from '../../events/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
+import { classKey, classOfRoute } from './firewall.ts';
 import { keyOfTraffic } from './pieces.ts';
 import { findRow } from './route-table.ts';
 
@@ -33,4 +34,10 @@ export function findRoute(
     if (found !== undefined) return found;
   }
   return undefined;
+}
+
+/** Whether a hub delivers traffic of other services itself, although this route matches. */
+export function isKept(classes: readonly RouteClass[], route: TableRoute): boolean {
+  const key = classKey(classOfRoute(route));
+  return classes.some((one) => one.kept?.includes(route.dest_cidr) && classKey(one) === key);
 }

@@ -4,7 +4,7 @@
  */
 import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
-import { findRoute } from '../../projections/desired/find-route.ts';
+import { findRoute, isKept } from '../../projections/desired/find-route.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
 import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
 import type { CoveringRoute } from './contract.ts';
@@ -42,7 +42,6 @@ export function hubOf(
   const services = new Map(firewall.services.map((service) => [service.service_id, service]));
   const leadsElsewhere = (peer: PeerId) => [...services.keys()].some((id) => exitOf.get(id) !== peer);
   if (!exits.some(({ peer_id }) => leadsElsewhere(peer_id))) return undefined;
-  const kept = new Map(firewall.classes.map((one) => [classKey(one), one.kept ?? []]));
 
   const onward: TproxyHub['onward'] = (peer, client, destination, traffic): Onward => {
     const route = findRoute(firewall.classes, client, destination, traffic);
@@ -51,9 +50,9 @@ export function hubOf(
     const { service_id: serviceId, mark, on_failure, rests } = service;
     // Two sites may have wide routes to each other.
     if (exitOf.get(serviceId) === peer) return { way: 'leads_back', serviceId };
-    const isKept = kept.get(classKey(classOfRoute(route)))?.includes(route.dest_cidr);
-    if (!isKept && !rests) return { way: 'carried', serviceId, mark };
-    return { way: on_failure === 'reject' ? 'refused' : isKept ? 'kept' : 'bypassed', serviceId };
+    const kept = isKept(firewall.classes, route);
+    if (!kept && !rests) return { way: 'carried', serviceId, mark };
+    return { way: on_failure === 'reject' ? 'refused' : kept ? 'kept' : 'bypassed', serviceId };
   };
   return { digest, routes: firewall.classes, onward };
 }

@@ -210,7 +210,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     await tables.apply(planned);
     if (planned.steps.length === 0) return;
     const { values } = marksOf(desired.iptun, desired.firewall.services);
-    sweeps.start(() => forgetMisled(kernel, desired.firewall.classes, values, restingMarks(desired)));
+    const now = { classes: desired.firewall.classes, tunnels: values, resting: restingMarks(desired) };
+    sweeps.start(() => forgetMisled(kernel, now));
   }
 
   return {
@@ -298,6 +299,6 @@ export async function removeTunnels(deps: {
   const routing = planTunnelRouting([], [], await observeTunnelRouting(kernel, known, []));
   await deleteTunnelRouting(kernel, routing);
   await addTunnelRouting(kernel, routing);
-  await forgetMisled(kernel, [], new Map(), []);
+  await forgetMisled(kernel, { classes: [], tunnels: new Map(), resting: [] });
   await restoreParameters(kernel, memory);
 }

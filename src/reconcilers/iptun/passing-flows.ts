@@ -1,32 +1,54 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { findRoute } from '../../../projections/desired/find-route.ts';
+import { findRoute, isKept } from '../../../projections/desired/find-route.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
+import { hexOfAddress } from '../../kernel/rt/cidr.ts';
 import type { MapValues } from '../firewall/route-maps.ts';
+
+/** The routes, the tunnel of each service, and the tunnels that are bypassed. */
+interface Steering {
+  readonly classes: DesiredFirewall['classes'];
+  readonly tunnels: MapValues;
+  readonly resting: readonly number[];
+}
+
+const cameByTunnel = ({ mark }: TrackedFlow): boolean => (mark & MARK.kindMask) >>> 0 === MARK.tunnel;
+
+/** For a flow out of a tunnel, the rules of transit.ts apply too. */
+function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedFlow): string | undefined {
+  const route = findRoute(classes, flow.source, flow.destination, flow);
+  const tunnel = route && tunnels.get(route.service_id);
+  if (route === undefined || resting.some((mark) => hostWord(mark) === tunnel)) return undefined;
+  return cameByTunnel(flow) && (tunnel === hostWord(flow.mark) || isKept(classes, route))
+    ? undefined
+    : tunnel;
+}
 
 /**
  * NAT is decided with the first packet of a flow, and a call or a VPN may go on for days. Where a route is changed under it, it
  * would leave a gateway with a private address, or enter a tunnel with that of the gateway, which the peer refuses. So conntrack
  * forgets such flows, and their next packet is a first one again. The others it has to keep: they would get other ports.
  */
-export async function forgetMisled(
-  kernel: Pick<Kernel, 'flows'>,
-  classes: DesiredFirewall['classes'],
-  tunnels: MapValues,
-  resting: readonly number[],
-): Promise<void> {
-  const passedBy = new Set(resting.map(hostWord));
-  const isTunnelled = (flow: TrackedFlow): boolean => {
-    const route = findRoute(classes, flow.source, flow.destination, flow);
-    const tunnel = route && tunnels.get(route.service_id);
-    return tunnel !== undefined && !passedBy.has(tunnel);
-  };
+export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steering): Promise<void> {
+  const isTunnelled = (flow: TrackedFlow): boolean => tunnelOf(now, flow) !== undefined;
   await kernel.flows.forget(
     (flow) => (flow.mark & MARK.kindMask) >>> 0 === MARK.entered && !isTunnelled(flow),
     { mark: MARK.entered, mask: MARK.kindMask },
   );
-  if (classes.length > 0)
+  // A flow out of a tunnel keeps its client's address only if it ends on this host, or has entered another tunnel.
+  const own = new Set(
+    (await kernel.rt.addresses()).map(({ cidr }) => hexOfAddress(cidr.split('/')[0] ?? '')),
+  );
+  await kernel.flows.forget(
+    (flow) =>
+      cameByTunnel(flow) &&
+      flow.answeredTo === flow.source &&
+      !own.has(flow.answeredBy) &&
+      !isTunnelled(flow),
+    { mark: MARK.tunnel, mask: MARK.kindMask },
+  );
+  if (now.classes.length > 0)
     await kernel.flows.forget(
       (flow) => flow.answeredTo !== flow.source && flow.answeredBy === flow.destination && isTunnelled(flow),
       'source-nat',

@@ -15,6 +15,17 @@ s.settimeout(2)
 s.sendto(bytes(int(sys.argv[2])), (sys.argv[1], 7000))
 print(s.recv(100).decode())`;
 
+/** One flow that asks ten times a second, and prints the address that the server sees. */
+const CALL = `
+import socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.settimeout(1)
+while True:
+    s.sendto(b'x', (sys.argv[1], 7000))
+    try: print(s.recv(100).decode(), flush=True)
+    except OSError: pass
+    time.sleep(0.1)`;
+
 t.test('through a hub', { timeout: 300_000 }, async (t) => {
   const s = await createSites(t, { east: 'public', west: 'public', hub: 'public' });
   const { lab } = s;
@@ -38,6 +49,9 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
         ),
       ),
     );
+  const call = lab.spawn('client', ['python3', '-c', CALL, west.address]);
+  const callLeavesAt = (address: string) =>
+    within(`an open flow moves to ${address}`, async () => call.output().endsWith(`${address}\n`));
   const addRoute = (site: string, path: string, dest_cidr: string) =>
     s.call(site, 'POST', `${path}/routes`, { routes: [{ priority: 100, dest_cidr }] });
 
@@ -47,6 +61,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
 
   await t.test('the second service carries the traffic on', async (t) => {
     await seenFrom('west', 'west');
+    await callLeavesAt(west.gateway);
     await lab.exec('core', [
       'nft',
       `table inet watch { chain across { type filter hook forward priority -10; ip daddr ${west.network} counter; ip saddr ${west.network} counter; }; }`,
@@ -69,7 +84,9 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     await s.call('hub', 'PUT', second, { transport_type: 'tcp' });
     await s.call('hub', 'PUT', route, { source_cidr: '192.0.2.0/24' });
     await seenFrom('west', 'hub');
+    await callLeavesAt(lab.host('hub').address.ipv4);
     await s.call('hub', 'PUT', route, { source_cidr: s.lanOf('east').network });
+    await callLeavesAt(west.gateway);
     await t.resolves(seenFrom('west', 'west'));
   });
 
@@ -135,6 +152,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
       'table inet cut { chain in { type filter hook input priority 0; iifname wan0 drop; }; }',
     ]);
     await seenFrom('west', 'hub');
+    await callLeavesAt(lab.host('hub').address.ipv4);
     t.match(await which(west.address), /Then at hub: delivered there; .*NOT encrypted/);
   });
 });
