@@ -10,9 +10,11 @@ const NAMES = Object.values(SERVERS)
   .flatMap((address) => KINDS.map((kind) => `${address} ${kind}`))
   .sort();
 const AGENTS = ['entry', 'exit'] as const;
-/** Counts the packets of these connections that leave unencrypted, whether the line is up or not. */
-const WATCH = `table inet watch { chain out { type filter hook postrouting priority 500;
-  oifname wan0 tcp dport 7100-7103 counter; oifname wan0 tcp sport 7100-7103 counter; }; }`;
+/** Notes the packets of these connections that leave unencrypted, whether the line is up or not. */
+const NOTE = 'add @seen { tcp sport . tcp dport . tcp flags counter }';
+const WATCH = `table inet watch { set seen { typeof tcp sport . tcp dport . tcp flags; flags dynamic; size 1000; };
+  chain out { type filter hook postrouting priority 500;
+  oifname wan0 tcp dport 7100-7103 ${NOTE}; oifname wan0 tcp sport 7100-7103 ${NOTE}; }; }`;
 
 export const CONNECTIONS = NAMES.length;
 
@@ -105,7 +107,7 @@ export async function createSite(t: Test, { onFailure = 'direct', ...options }: 
   };
   const leaked = async () => {
     const tables = await Promise.all(AGENTS.map((host) => lab.exec(host, ['nft', 'list table inet watch'])));
-    return tables.flatMap(({ stdout }) => stdout.match(/packets [1-9]\d*/g) ?? []);
+    return tables.flatMap(({ stdout }) => stdout.match(/\d+ \. \d+ \. .* packets \d+/g) ?? []);
   };
   const onBoth = (commands: string) => Promise.all(AGENTS.map((host) => lab.exec(host, ['nft', commands])));
 
