@@ -119,7 +119,10 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
         logger.info({ connections: Number(subject), reset: Number(first) }, 'took over connections');
         return;
       case 'handshake':
-        warnSeldom(`handshake ${subject}`, { peer: subject, reason: first }, 'carrier handshake failed');
+        // Port checks, and dials that a peer no longer needs, end before they name a session.
+        if (subject === '' && /peer closed the link|reset by peer/.test(first))
+          logger.debug({ reason: first }, 'carrier closed before its handshake');
+        else warnSeldom(`handshake ${subject}`, { peer: subject, reason: first }, 'carrier handshake failed');
         return;
       case 'datagrams':
         warnSeldom(
