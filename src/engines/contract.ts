@@ -7,6 +7,8 @@ export interface EngineRoute extends Addressed {
   readonly service_id: string;
   /** Of a narrowed route, in hex, as src/native/route_choice.h reads it. */
   readonly engine_choice?: string;
+  /** Orders the routes with equal addresses. */
+  readonly priority?: number;
 }
 
 /** Immutable classes in order of evaluation. Of routes with equal addresses the first that takes a packet counts. */

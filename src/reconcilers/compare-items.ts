@@ -7,8 +7,11 @@ import type { Difference } from './contract.ts';
 export function isSameRoutes(a: EngineRoutes, b: EngineRoutes): boolean {
   if (a === b) return true;
   if (sizeOf(a) !== sizeOf(b)) return false;
-  for (const [was, is] of pairChangedRoutes(a, b))
-    if (was?.service_id !== is?.service_id || (was !== is && was?.engine_choice !== undefined)) return false;
+  for (const [was, is] of pairChangedRoutes(a, b)) {
+    if (was?.service_id !== is?.service_id || was?.engine_choice !== is?.engine_choice) return false;
+    // A narrowed route may have moved past its rivals in a block that was skipped.
+    if (was?.engine_choice !== undefined && was.priority !== is?.priority) return false;
+  }
   return true;
 }
 
