@@ -125,6 +125,8 @@ export interface RouteClass extends SortedClass {
   readonly spared?: RouteTable<Spared>;
   /** At a hub: the destinations whose routes take no traffic from another service. Set by src/desired-state. */
   readonly kept?: readonly (Cidr | null)[];
+  /** At a hub: its own networks that the routes capture. Traffic from another service is delivered there. Set likewise. */
+  readonly home?: readonly Cidr[];
   /** Of narrowed routes: the kernel holds these in place of the rows. Local networks are exceptions there. Set by src/desired-state. */
   readonly pieces?: RouteTable<Piece>;
   readonly cells?: RouteTable<Cell>;

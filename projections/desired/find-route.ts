@@ -1,4 +1,4 @@
-import { networkHex } from '../../events/cidr.ts';
+import { addressHex, networkHex, prefixLength } from '../../events/cidr.ts';
 import type { Traffic } from '../../events/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
@@ -36,8 +36,15 @@ export function findRoute(
   return undefined;
 }
 
-/** Whether a hub delivers traffic of other services itself, although this route matches. */
-export function isKept(classes: readonly RouteClass[], route: TableRoute): boolean {
+/** The reason why a hub does not carry traffic of another service on, although this route matches. `destination` is in hex. */
+export function whyNotOnward(
+  classes: readonly RouteClass[],
+  route: TableRoute,
+  destination: string,
+): 'home' | 'kept' | undefined {
   const key = classKey(classOfRoute(route));
-  return classes.some((one) => one.kept?.includes(route.dest_cidr) && classKey(one) === key);
+  const one = classes.find((each) => (each.kept ?? each.home) && classKey(each) === key);
+  if (one?.home?.some((cidr) => networkHex(destination, prefixLength(cidr)) === addressHex(cidr)))
+    return 'home';
+  return one?.kept?.includes(route.dest_cidr) ? 'kept' : undefined;
 }

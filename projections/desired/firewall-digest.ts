@@ -14,7 +14,7 @@ export const routeText = (route: ClassRoute): string =>
 
 export type SummedClass = Omit<SortedClass<unknown>, 'blocks'> & {
   readonly spared?: readonly SummedClass[];
-} & Pick<RouteClass, 'kept' | 'local_sum'>;
+} & Pick<RouteClass, 'kept' | 'home' | 'local_sum'>;
 
 /** A class as digests cover it. */
 export const summaryOf = (one: SummedClass): readonly unknown[] => [
@@ -25,6 +25,7 @@ export const summaryOf = (one: SummedClass): readonly unknown[] => [
   one.sum,
   ...(one.spared ?? []).map(summaryOf),
   ...(one.kept ?? []),
+  ...(one.home === undefined ? [] : [one.home]),
   ...(one.local_sum === undefined ? [] : [one.local_sum]),
 ];
 

@@ -4,7 +4,7 @@
  */
 import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
-import { findRoute, isKept } from '../../projections/desired/find-route.ts';
+import { findRoute, whyNotOnward } from '../../projections/desired/find-route.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';
 import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
 import type { CoveringRoute } from './contract.ts';
@@ -12,7 +12,7 @@ import type { CoveringRoute } from './contract.ts';
 /**
  * A route that covers the hub's own networks is a catch-all, and does not say that a destination is at the far site. It takes no
  * traffic from another service, which may be meant for a network behind the hub's router. With `reject` it does, because that traffic
- * must not leave unencrypted.
+ * must not leave unencrypted. No route takes traffic that is meant for the hub's own networks themselves.
  */
 export function withKept(
   classes: readonly RouteClass[],
@@ -21,13 +21,22 @@ export function withKept(
 ): readonly RouteClass[] {
   const direct = new Set(services.flatMap((one) => (one.on_failure === 'direct' ? one.service_id : [])));
   const kept = new Map<string, Set<Cidr | null>>();
-  for (const { route } of covering) {
+  const home = new Map<string, Set<Cidr>>();
+  for (const { route, networks } of covering) {
     const key = classKey(classOfRoute(route));
     if (direct.has(route.service_id)) kept.set(key, (kept.get(key) ?? new Set()).add(route.dest_cidr));
+    // Other routes spare those networks anyway.
+    if (route.include_local !== false)
+      for (const { cidr } of networks) home.set(key, (home.get(key) ?? new Set()).add(cidr as Cidr));
   }
   return classes.map((one) => {
-    const destinations = kept.get(classKey(one));
-    return destinations === undefined ? one : { ...one, kept: [...destinations].sort() };
+    const [destinations, networks] = [kept.get(classKey(one)), home.get(classKey(one))];
+    if (destinations === undefined && networks === undefined) return one;
+    return {
+      ...one,
+      ...(destinations && { kept: [...destinations].sort() }),
+      ...(networks && { home: [...networks].sort() }),
+    };
   });
 }
 
@@ -50,7 +59,8 @@ export function hubOf(
     const { service_id: serviceId, mark, on_failure, rests } = service;
     // Two sites may have wide routes to each other.
     if (exitOf.get(serviceId) === peer) return { way: 'leads_back', serviceId };
-    const kept = isKept(firewall.classes, route);
+    const kept = whyNotOnward(firewall.classes, route, destination);
+    if (kept === 'home') return { way: 'delivered' };
     if (!kept && !rests) return { way: 'carried', serviceId, mark };
     return { way: on_failure === 'reject' ? 'refused' : kept ? 'kept' : 'bypassed', serviceId };
   };

@@ -124,13 +124,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   function compile(desired: DesiredTunnels): Ruleset {
     const { services, classes } = desired.firewall;
     const { values, names } = marksOf(desired.iptun, services);
-    const key = JSON.stringify([
-      owned,
-      hasZones,
-      mss?.clamps,
-      shapeOf(classes),
-      classes.map(({ kept }) => kept),
-    ]);
+    const key = JSON.stringify([owned, hasZones, mss?.clamps, shapeOf(classes)]);
     if (compiled?.key !== key || compiled.values !== values) {
       const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, hasZones);
       compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };

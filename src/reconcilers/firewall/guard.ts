@@ -77,6 +77,7 @@ import {
   classifyChains,
   describeClass,
   type Lookup,
+  matchDestination,
   peekClass,
   type View,
 } from './select.ts';
@@ -146,6 +147,10 @@ const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
     comment: `the route leads back, ${describeClass(one)}`,
     expressions: [...fromTunnel, ...peekClass(one, view), loadMeta('iifname', 1), lookupSet(EXITS), accept],
   },
+  ...(one.of.home ?? []).map((cidr) => ({
+    comment: `from another service to this site, ${describeClass(one)}`,
+    expressions: [...fromTunnel, ...matchDestination(cidr, view), ...peekClass(one, view), accept],
+  })),
 ];
 
 interface Shape {

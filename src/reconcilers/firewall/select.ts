@@ -1,3 +1,5 @@
+import type { Cidr } from '../../../events/brand.ts';
+import { addressHex, familyOf, prefixLength } from '../../../events/cidr.ts';
 import type { StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
@@ -26,7 +28,7 @@ export type ClassHead = Head & {
   readonly spared?: readonly Head[];
   readonly pieces?: readonly Head[];
   readonly cells?: readonly Head[];
-} & Pick<RouteClass, 'kept'>;
+} & Pick<RouteClass, 'kept' | 'home'>;
 
 /** One map. `head` describes its key. */
 export interface Lookup {
@@ -40,7 +42,13 @@ export const lookupsOf = (classes: readonly ClassHead[]): readonly Lookup[] =>
 /** The same text while the chains for these classes stay the same. */
 export const shapeOf = (classes: readonly ClassHead[]): string =>
   lookupsOf(classes)
-    .map((one) => [mapName(one), ...(one.of.spared ?? one.of.cells ?? []).map(className)].join('+'))
+    .map((one) =>
+      [
+        mapName(one),
+        ...(one.of.spared ?? one.of.cells ?? []).map(className),
+        JSON.stringify([one.of.kept, one.of.home]),
+      ].join('+'),
+    )
     .join();
 
 /** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. Narrowed routes have `n`. */
@@ -281,4 +289,14 @@ export function describeClass(one: Lookup): string {
     dest_length === null ? undefined : `destination /${dest_length}`,
   ];
   return `${family} ${sides.filter((side) => side !== undefined).join(', ')}${narrowed ? `, narrowed (${mapName(one)})` : ''}`;
+}
+
+/** Matches a packet whose destination is in the network, which has the packet's family. Null is any. */
+export function matchDestination(cidr: Cidr | null, view: View): readonly NftExpression[] {
+  if (cidr === null || prefixLength(cidr) === 0) return [];
+  return [
+    loadAddress(familyOf(cidr), 'dest', view),
+    maskRegister(maskBytes(prefixLength(cidr), ADDRESSES[familyOf(cidr)].length)),
+    compare('==', addressHex(cidr)),
+  ];
 }

@@ -1,6 +1,6 @@
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
-import { findRoute, isKept } from '../../../projections/desired/find-route.ts';
+import { findRoute, whyNotOnward } from '../../../projections/desired/find-route.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
@@ -20,7 +20,8 @@ function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedFlow): s
   const route = findRoute(classes, flow.source, flow.destination, flow);
   const tunnel = route && tunnels.get(route.service_id);
   if (route === undefined || resting.some((mark) => hostWord(mark) === tunnel)) return undefined;
-  return cameByTunnel(flow) && (tunnel === hostWord(flow.mark) || isKept(classes, route))
+  return cameByTunnel(flow) &&
+    (tunnel === hostWord(flow.mark) || whyNotOnward(classes, route, flow.destination))
     ? undefined
     : tunnel;
 }

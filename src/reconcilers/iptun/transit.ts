@@ -6,16 +6,12 @@
  * would not find the way back.
  */
 import { MARK } from '../../../projections/desired/contract.ts';
-import { addressesOf } from '../../../projections/desired/route-table.ts';
 import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
-  compare,
   hostWord,
   loadCt,
   loadMeta,
   lookupSet,
-  maskBytes,
-  maskRegister,
   matchCtStatus,
   setMark,
   storeMeta,
@@ -30,8 +26,14 @@ import {
   sentByThisHost,
   staysOnLink,
 } from '../firewall/packets.ts';
-import type { Lookup } from '../firewall/select.ts';
-import { ADDRESSES, classify, describeClass, loadAddress, peekClass, type View } from '../firewall/select.ts';
+import {
+  classify,
+  describeClass,
+  type Lookup,
+  matchDestination,
+  peekClass,
+  type View,
+} from '../firewall/select.ts';
 
 export const TRANSIT = 'transit';
 /** Each tunnel's mark twice. */
@@ -73,20 +75,9 @@ export const transitChain = (hasResting: boolean): NftChain => ({
   ],
 });
 
-/** Ahead of a map: its routes that take no traffic from a tunnel. */
+/** Ahead of a map: the destinations to which its routes take no traffic from a tunnel. */
 export const keptRules = (one: Lookup, view: View): readonly NftRule[] =>
-  (one.of.kept ?? []).map((cidr) => ({
+  [...(one.of.kept ?? []), ...(one.of.home ?? [])].map((cidr) => ({
     comment: `covers this site, ${describeClass(one)}`,
-    expressions: [
-      ...cameByTunnel,
-      ...(cidr === null || one.of.dest_length === 0
-        ? []
-        : [
-            loadAddress(one.of.family, 'dest', view),
-            maskRegister(maskBytes(one.of.dest_length ?? 0, ADDRESSES[one.of.family].length)),
-            compare('==', addressesOf({ source_cidr: null, dest_cidr: cidr })),
-          ]),
-      ...peekClass(one, view),
-      accept,
-    ],
+    expressions: [...cameByTunnel, ...matchDestination(cidr, view), ...peekClass(one, view), accept],
   }));

@@ -78,6 +78,15 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     t.notMatch(await which(s.lanOf('hub').address), /Then at/);
   });
 
+  await t.test("a wide route never takes traffic away from an exit's own network", async (t) => {
+    const back = await s.addService('west', 'east', { on_failure: 'reject' });
+    const routes = [{ priority: 100, dest_cidr: '10.91.0.0/21', include_local: true }];
+    await s.call('west', 'POST', `${back}/routes`, { routes });
+    await s.carries('west', 'east', 'udp');
+    await t.resolves(seenFrom('west', 'west'));
+    await s.call('west', 'DELETE', back);
+  });
+
   await t.test('a route of the hub sees the client', async (t) => {
     const { routes } = await s.call('hub', 'GET', second);
     const route = `${second}/routes/${routes[0].id}`;
@@ -88,6 +97,21 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     await s.call('hub', 'PUT', route, { source_cidr: s.lanOf('east').network });
     await callLeavesAt(west.gateway);
     await t.resolves(seenFrom('west', 'west'));
+  });
+
+  await t.test('a narrowed route of the hub carries only its choice on', async (t) => {
+    const { routes } = await s.call('hub', 'GET', second);
+    const { id } = await s.call('hub', 'PUT', `${second}/routes/${routes[0].id}`, {
+      protocol: 'udp',
+      ports: '7000',
+    });
+    await within(
+      'TCP stays',
+      async () => (await s.send('east', 'west', 'tcp')) === lab.host('hub').address.ipv4,
+    );
+    await t.resolves(s.carries('east', 'west', 'udp'));
+    await s.call('hub', 'DELETE', `${second}/routes/${id}`);
+    await addRoute('hub', second, west.network);
   });
 
   await t.test('a ring ends, and is named', async (t) => {
