@@ -87,7 +87,7 @@ void Association::Tick(int64_t now_us, Batch* out) {
     // What is long may be lost for its length.
     want_short_ = true;
   }
-  if (now_us >= PingAt()) {
+  if (want_ping_ || now_us >= PingAt()) {
     pinged_at_ = now_us;
     want_ping_ = true;
   }
