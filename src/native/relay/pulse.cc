@@ -93,7 +93,8 @@ void Pulse::CheckStream(Link* link) {
   }
   // The flow may soon need a TCP link that works.
   if (link->dialer && unanswered > kEveryUs + association.smoothed_rtt()) presence.watched.Note(thread_.now());
-  if (!link->dialer && thread_.now() - association.heard_at() >= quiet + kExitWaitsUs) presence.served.Note(thread_.now());
+  const int64_t overdue = quiet + kExitWaitsUs + kOutageUs + 2 * association.smoothed_rtt();
+  if (!link->dialer && thread_.now() - association.heard_at() >= overdue) presence.served.Note(thread_.now());
   if (association.Doubtful(thread_.now())) links_.Close(link, "the peer does not answer over KCP");
 }
 
