@@ -10,6 +10,8 @@ export interface FlowCounts {
   readonly connections: number;
   readonly failed: number;
   readonly refused: number;
+  /** The exit has reached the destination. */
+  readonly opened: number;
 }
 
 /** Reads Prometheus text. */
@@ -29,6 +31,7 @@ export function flowCounts(metrics: string, service: string): FlowCounts {
     connections: value('connections_total'),
     failed: value('failed_total'),
     refused: value('refused_total'),
+    opened: value('open_seconds_count'),
   };
 }
 
@@ -87,6 +90,12 @@ export function judge(
     return {
       proved: false,
       text: `service ${service} took the connection to ${address}, but it failed behind the exit (${spoken.refusal ?? 'no route'}). Check that something listens there and that the exit reaches it.`,
+    };
+  // The entry itself accepts a connection to a known destination.
+  if (spoken.bytes === 0 && after.opened === before.opened)
+    return {
+      proved: false,
+      text: `service ${service} took the connection to ${address}, but its exit did not answer. 'arctic doctor' looks for the cause.`,
     };
   return {
     proved: true,

@@ -134,17 +134,19 @@ t.test('the same by hand, and as a file', async (t) => {
 });
 
 t.test('a connection proves a service only when the engine took it and it got through', async (t) => {
-  const metrics = (connections: number, failed: number) =>
+  const metrics = (connections: number, failed: number, opened = connections - failed) =>
+    `arctic_tproxy_open_seconds_count{service="svc_1",name="web",side="entry"} ${opened}\n` +
     `arctic_tproxy_connections_total{service="svc_1",name="web",side="exit"} 99\n` +
     `arctic_tproxy_connections_total{service="svc_1",name="web",side="entry"} ${connections}\n` +
     `arctic_tproxy_failed_total{service="svc_1",name="web",side="entry"} ${failed}\n`;
   const none = flowCounts('', 'svc_1');
-  t.same(none, { connections: 0, failed: 0, refused: 0 });
+  t.same(none, { connections: 0, failed: 0, refused: 0, opened: 0 });
   const one = flowCounts(metrics(1, 0), 'svc_1');
   const verdict = (after: typeof one, refusal?: string, bytes = 10) =>
     judge('10.9.0.1:80', 'web', none, after, { refusal, bytes }).proved;
   t.equal(verdict(one), true);
   t.equal(verdict(one, undefined, 0), true, 'a silent server');
+  t.equal(verdict(flowCounts(metrics(1, 0, 0), 'svc_1'), undefined, 0), false, 'a silent exit');
   t.equal(verdict(none), false, 'it went another way');
   t.equal(verdict(one, 'connection refused', 0), false);
   t.equal(verdict(flowCounts(metrics(1, 1), 'svc_1')), false);
