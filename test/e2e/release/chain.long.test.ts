@@ -31,7 +31,8 @@ for (const release of RELEASES)
       await leavesAt('east', 'hub', s.lanOf('hub').gateway);
       await leavesAt('west', 'hub', s.lanOf('hub').gateway);
       await leavesAt('hub', 'west', s.lanOf('west').gateway);
-      await leavesAt('east', 'west', lab.host('hub').address.ipv4);
+      // A wide route of 1.4 captures the direct traffic to west's own LAN.
+      if (release !== '1.4.0') await leavesAt('east', 'west', lab.host('hub').address.ipv4);
     };
     await t.resolves(delivered(), 'before the upgrade');
 
