@@ -45,6 +45,7 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ...(row.inside_address ? [['Behind NAT', row.inside_address] as const] : []),
     ['Endpoints', show(row, 'endpoints')],
     ...(at ? [['Traffic', `${at.host}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const] : []),
+    ...(row.calls_back ? [['Links', 'the peer dials them, because this host cannot'] as const] : []),
     ['State', show(row, 'state')],
     ...(reached === undefined ? [] : [['Reached', reached] as const]),
     ['Local', yesNo(row, 'is_local')],

@@ -86,7 +86,9 @@ export async function askAgent(
       .filter((ends) => ends.includes(self ?? ''))
       .flat(),
   );
-  const missed = new Set((services ?? []).flatMap((row) => (row.unreachable ? namedExits(row) : [])));
+  const exits = new Set(
+    (services ?? []).flatMap((row) => (row.source_peer_id === self ? namedExits(row) : [])),
+  );
   const peers = remote.map(
     (row, at): PeerFacts => ({
       id: show(row, 'id'),
@@ -97,7 +99,7 @@ export async function askAgent(
       reason: textOf(row, 'reason') ?? null,
       ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
       version: row.agent_version,
-      isMissed: missed.has(row.id),
+      isMissed: exits.has(row.id) && row.calls_back !== true,
       closedPorts: row.closed_ports ?? [],
       lag: row.lag,
       heardBy: row.heard_by ?? null,

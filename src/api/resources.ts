@@ -49,6 +49,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
         ? observed.certificate
         : null,
     heard_by: isLocal ? [peer.id] : (observed.heard_by ?? null),
+    calls_back: context.traffic.callsBack(peer.id),
     reached_by: observed.reached_by ?? null,
     reached_through: observed.reached_by === 'member' ? (observed.through ?? []) : [],
   };

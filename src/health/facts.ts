@@ -270,7 +270,7 @@ export interface PeerFacts {
   readonly heardBy?: readonly string[] | null;
   /** Of its agent. Null or absent: unknown. */
   readonly version?: string | null;
-  /** A service from this host has it as an exit, and reaches none. Only doctor tells. */
+  /** A service from this host has it as an exit, and it does not call back. Only doctor tells. */
   readonly isMissed?: boolean;
   /** How requests reach its API. Null or absent: not at all, or unknown. */
   readonly reachedBy?: 'direct' | 'held' | 'member' | null;

@@ -65,11 +65,11 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   t.same(Object.keys(JSON.parse(repeated.stdout)), ['did', 'commands', 'cluster_yaml', 'proof']);
 
   await t.test('with TCP 61000 dropped, the last lines name the port', async (t) => {
-    const chain = 'add chain inet site input { type filter hook input priority 0; }';
-    await lab.exec('exit', [
-      'nft',
-      `add table inet site; ${chain}; add rule inet site input tcp dport 61000 drop`,
-    ]);
+    // One open direction would be enough.
+    const chains = ['input', 'output'].map(
+      (hook) => `chain ${hook} { type filter hook ${hook} priority 0; tcp dport 61000 drop; };`,
+    );
+    await lab.exec('exit', ['nft', `table inet site { ${chains.join(' ')} }`]);
     const person = operate(entry.setup('--prove', `10.91.3.2:${PORT}`));
     await person.choose(SUMMARY, /^Go ahead/);
     await person.choose(/\? Network behind exit\n/, /^10\.91\.3\.0\/24 +check service entry-exit/);

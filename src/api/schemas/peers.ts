@@ -75,6 +75,10 @@ export const Peer = Type.Object(
       description:
         'The queried agent if it hears the peer, else the members that do. Null: some member has not answered.',
     }),
+    calls_back: Type.Boolean({
+      description:
+        'It is an exit of the queried agent, which cannot dial its carrier port. So it dials the links itself.',
+    }),
     reached_by: Nullable(Type.Union([Type.Literal('direct'), Type.Literal('held'), Type.Literal('member')]), {
       description:
         'How the queried agent reaches its API: by a dial, over a connection that the peer holds, or through a member. ' +

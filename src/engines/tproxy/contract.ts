@@ -303,6 +303,8 @@ export interface TproxyEngine {
   flows(serviceId?: string): Promise<readonly FlowView[]>;
   /** Over what flows that enter here travel now; undefined for a service that does not. */
   carriage(serviceId: string, exit?: string): Carriage | undefined;
+  /** Whether this entry gets its links to the peer by callbacks. */
+  callsBack(peerId: string): boolean;
   /** Peers that should be reached over KCP and answer over TCP only, and the UDP port they were asked on. */
   silentOverKcp(): readonly { readonly peerId: string; readonly port: number }[];
   /** Opens a flow to the agent of the exit in use; undefined for a service that does not enter here. Throws SystemCallError. */

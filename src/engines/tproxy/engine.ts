@@ -412,6 +412,7 @@ export function createTproxyEngine(
       selection.review();
     },
     configured: () => config,
+    callsBack: (peerId) => counters().carriers[peerId]?.calledBack === true,
     silentOverKcp() {
       const { kcp, carriers } = counters();
       // Some links are always kept ready; those in use may stand for long after the path is gone.

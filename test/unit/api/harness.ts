@@ -219,6 +219,7 @@ export function createHarness(
     flows: async () => [],
     carriage: () => undefined,
     silentOverKcp: () => [],
+    callsBack: () => false,
     ...listen.traffic,
   };
 
