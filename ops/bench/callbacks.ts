@@ -1,10 +1,9 @@
 /**
- * An exit that only dials out, beside one that can be dialed, in turns. Needs root and `npm run build`; takes three minutes.
+ * An exit that only dials out, beside one that can be dialed, in turns. Needs root and `npm run build`; takes four minutes.
  *
  *   node --import=tsx ops/bench/callbacks.ts [--rounds=5]
  */
 import './lab-programs.ts';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { eventually } from '../../test/e2e/cluster.ts';
 import { describeMachine } from './machine.ts';
@@ -18,19 +17,23 @@ const WORKS: Readonly<Record<string, (lab: TcpLab, way: Contender) => Promise<nu
   'download, Mbit/s': async (lab, way) => (await lab.load(way, 'down', 1, 2)).mbit,
   'first byte, ms': async (lab, way) => (await lab.load(way, 'get', 100, 9)).p50,
 };
-const NAT = `table inet nat {
-  chain in { type filter hook input priority 0; iifname wan0 ct direction reply accept; iifname wan0 drop; }
-  chain out { type nat hook postrouting priority 100; oifname wan0 masquerade fully-random; }
+const ONLY_OUT = `table inet only_out {
+  chain in { type filter hook input priority 0; udp sport 61000 ct direction reply counter;
+    iifname wan0 ct direction reply accept; iifname wan0 drop; }
 }`;
 
-async function hideExit({ lab }: TcpLab): Promise<void> {
-  await lab.exec('exit', ['nft', NAT]);
+async function hideExit({ lab, load, contenders }: TcpLab): Promise<void> {
+  await lab.exec('exit', ['nft', ONLY_OUT]);
+  await lab.exec('exit', ['conntrack', '-F']);
   await lab.exec('exit', ['ss', '-Kt', 'sport', '=', ':61000']);
   const linksIn = async () =>
     (await lab.exec('entry', ['ss', '-Htn', 'sport', '=', ':61000'])).stdout.split('\n').length;
   await eventually('the exit calls back', async () => (await linksIn()) > 8, 60_000);
-  // KCP has to find its way, too, and the links finish their training.
-  await sleep(15_000);
+  const carriesKcp = async () => {
+    for (const way of contenders) if (way.name === 'arctic-kcp') await load(way, 'up', 1, 1);
+    return /packets \d{4}/.test((await lab.exec('exit', ['nft', 'list table inet only_out'])).stdout);
+  };
+  await eventually('KCP finds its way', carriesKcp, 60_000);
 }
 
 console.log(`${describeMachine()}\n${ROUNDS} rounds\n`);
