@@ -204,7 +204,12 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     await tables.apply(planned);
     if (planned.steps.length === 0) return;
     const { values } = marksOf(desired.iptun, desired.firewall.services);
-    const now = { classes: desired.firewall.classes, tunnels: values, resting: restingMarks(desired) };
+    const now = {
+      classes: desired.firewall.classes,
+      tunnels: values,
+      resting: restingMarks(desired),
+      isExit: desired.tproxy.exits.length > 0,
+    };
     sweeps.start(() => forgetMisled(kernel, now));
   }
 

@@ -11,6 +11,7 @@ interface Steering {
   readonly classes: DesiredFirewall['classes'];
   readonly tunnels: MapValues;
   readonly resting: readonly number[];
+  readonly isExit?: boolean;
 }
 
 const cameByTunnel = ({ mark }: TrackedFlow): boolean => (mark & MARK.kindMask) >>> 0 === MARK.tunnel;
@@ -37,7 +38,16 @@ export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: St
     (flow) => (flow.mark & MARK.kindMask) >>> 0 === MARK.entered && !isTunnelled(flow),
     { mark: MARK.entered, mask: MARK.kindMask },
   );
-  // A flow out of a tunnel keeps its client's address only if it ends on this host, or has entered another tunnel.
+  if (now.isExit) await forgetStranded(kernel, now);
+  if (now.classes.length > 0)
+    await kernel.flows.forget(
+      (flow) => flow.answeredTo !== flow.source && flow.answeredBy === flow.destination && isTunnelled(flow),
+      'source-nat',
+    );
+}
+
+/** A flow out of a tunnel keeps its client's address only if it ends on this host, or has entered another tunnel. */
+async function forgetStranded(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steering): Promise<void> {
   const own = new Set(
     (await kernel.rt.addresses()).map(({ cidr }) => hexOfAddress(cidr.split('/')[0] ?? '')),
   );
@@ -46,12 +56,7 @@ export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: St
       cameByTunnel(flow) &&
       flow.answeredTo === flow.source &&
       !own.has(flow.answeredBy) &&
-      !isTunnelled(flow),
+      tunnelOf(now, flow) === undefined,
     { mark: MARK.tunnel, mask: MARK.kindMask },
   );
-  if (now.classes.length > 0)
-    await kernel.flows.forget(
-      (flow) => flow.answeredTo !== flow.source && flow.answeredBy === flow.destination && isTunnelled(flow),
-      'source-nat',
-    );
 }
