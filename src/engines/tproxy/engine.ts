@@ -60,6 +60,7 @@ import { createPathKinds } from './path-kinds.ts';
 import { createPeerAddresses } from './peer-addresses.ts';
 import { createWarnSeldom } from './rate-limited-log.ts';
 import { completeOptions, type RelayOptions } from './relay-options.ts';
+import { createServiceNotices } from './service-notices.ts';
 
 export interface TproxyEngineOptions extends RelayOptions {
   readonly sockets: CarrierTuningOptions;
@@ -79,6 +80,8 @@ export interface TproxyEngineDependencies {
 const EMPTY: TproxyConfig = { entries: [], exits: [], peers: [] };
 /** Milliseconds between looks at what is left while stopping. */
 const DRAIN_POLL = 20;
+/** The empty last line of the relay's events, and the notices that are no fault. */
+const UNLOGGED = ['', 'client', 'found'];
 
 const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen])[] =>
   Object.entries(carriers).flatMap(([peerId, { path }]) =>
@@ -138,22 +141,7 @@ export function createTproxyEngine(
       command(encodeSetPath(peerId, kind));
     },
   });
-  /** By service: the last connection for which there was no room. */
-  const turnedAway = new Map<string, { readonly limit: string; readonly at: number }>();
-  /** By service, while its dials find no route. */
-  const lostDials = new Map<
-    string,
-    { readonly count: number; readonly destination: string; readonly at: number }
-  >();
-  /** By service: the last dial that timed out. */
-  const timedOut = new Map<string, { readonly destination: string; readonly at: number }>();
-  /** By service. */
-  const loops = new Map<
-    string,
-    { readonly kind: string; readonly destination: string; readonly at: number }
-  >();
-  /** By service: the first other host that connected through it. */
-  const firstClients = new Map<string, string>();
+  const notices = createServiceNotices(clock);
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
   const known = new Map<string, boolean>();
 
@@ -208,33 +196,17 @@ export function createTproxyEngine(
     if (slot === undefined) return;
     for (const line of relay.relayEvents(slot).split('\n')) {
       const [kind = '', subject = '', ...rest] = line.split('\t');
+      notices.take(kind, subject, rest);
       if (kind === 'session') handOver(subject);
       else if (kind === 'want') handOverCurrent(subject);
       else if (kind === 'flows') views.ready(Number(subject));
       else if (kind === 'test') takeTestFlows(slot);
       else if (kind === 'path') pathKinds.review();
-      else if (kind === 'client') firstClients.set(subject, rest[0] ?? '');
-      else if (kind === 'found') lostDials.delete(subject);
       else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
       else if (kind === 'hub') command(hubVerdict(subject, config, warnSeldom));
-      else if (kind !== '') {
+      else if (!UNLOGGED.includes(kind)) {
         logEvent(kind, subject, rest);
         if (kind === 'kcp') selection.review();
-        if (kind === 'full') turnedAway.set(rest[0] ?? '', { limit: subject, at: clock.monotonic() });
-        if (kind === 'exit-full') turnedAway.set(subject, { limit: 'the exit', at: clock.monotonic() });
-        if (kind === 'timeout') timedOut.set(subject, { destination: rest[0] ?? '', at: clock.monotonic() });
-        if (kind === 'looped')
-          loops.set(rest[0] ?? '', {
-            destination: rest[1] ?? '',
-            kind: rest[2] ?? '',
-            at: clock.monotonic(),
-          });
-        if (kind === 'no-route')
-          lostDials.set(subject, {
-            count: Number(rest[1]),
-            destination: rest[0] ?? '',
-            at: clock.monotonic(),
-          });
         const peer = kind === 'dial' && config.peers.find(({ peerId }) => peerId === subject);
         if (peer) addresses.unreachable(peer.host);
       }
@@ -429,41 +401,9 @@ export function createTproxyEngine(
       const { flows: _, ...stats } = counters();
       // A configured service has counters, also when nothing has happened yet.
       const services = { ...stats.services };
-      for (const { serviceId, fullyTransparent } of [...config.entries, ...config.exits]) {
-        const full = turnedAway.get(serviceId);
-        const loop = loops.get(serviceId);
-        const firstClient = firstClients.get(serviceId);
-        const lost = lostDials.get(serviceId);
-        const sides: TproxyStats['services'][string] = services[serviceId] ?? {
-          entry: NO_FLOWS,
-          exit: NO_FLOWS,
-        };
-        const { unanswered = 0, openMs = 0 } = sides.entry.detail ?? sides.exit.detail ?? {};
-        const last = unanswered > 0 ? timedOut.get(serviceId) : undefined;
-        services[serviceId] = {
-          ...sides,
-          ...(last && {
-            timeouts: {
-              count: unanswered,
-              destination: last.destination,
-              agoMs: clock.monotonic() - last.at,
-              everConnected: openMs > 0,
-              transparent: fullyTransparent,
-            },
-          }),
-          ...(loop && {
-            loop: { kind: loop.kind, destination: loop.destination, agoMs: clock.monotonic() - loop.at },
-          }),
-          ...(lost && {
-            lostDials: {
-              count: lost.count,
-              destination: lost.destination,
-              agoMs: clock.monotonic() - lost.at,
-            },
-          }),
-          ...(firstClient && { firstClient }),
-          ...(full && { full: { limit: full.limit, agoMs: clock.monotonic() - full.at } }),
-        };
+      for (const service of [...config.entries, ...config.exits]) {
+        const sides = services[service.serviceId] ?? { entry: NO_FLOWS, exit: NO_FLOWS };
+        services[service.serviceId] = notices.addTo(sides, service);
       }
       return { ...stats, services };
     },
