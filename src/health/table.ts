@@ -6,8 +6,10 @@ import { FAILOVER_CONDITIONS } from './conditions/failover.ts';
 import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
+import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
+import { REPLICATION_CONDITIONS } from './conditions/replication.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
 import type { Condition } from './contract.ts';
 
@@ -18,6 +20,8 @@ export const CONDITIONS: readonly Condition[] = [
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,
   ...PEER_CONDITIONS,
+  ...PEER_PORT_CONDITIONS,
+  ...REPLICATION_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,
   ...SERVICE_CONDITIONS,

@@ -1,0 +1,60 @@
+/** The remedies for a failed handshake with a peer. */
+import type { Facts, PeerFacts } from '../facts.ts';
+
+export const isOtherKey = (reason: string): boolean => reason.includes('invalid signature');
+
+/** Who answers at the address of a peer in its stead: its host was bootstrapped again, and added. */
+export function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts): string | undefined {
+  if (agent?.address === address) return 'this host';
+  return peers?.find((other) => other.id !== id && other.address === address && other.state === 'active')
+    ?.name;
+}
+
+/** The advice while another agent answers at the address of a peer that may be alive: two sites can use one private address. */
+export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): string | undefined {
+  if (heardBy == null ? peers.length === 1 : heardBy.length === 0) return undefined;
+  const names = heardBy
+    ?.slice(0, 3)
+    .map((member) => peers.find((one) => one.id === member)?.name ?? 'this host');
+  const evidence =
+    names === undefined
+      ? "Other members may still hear the peer: check 'arctic peers list' on each."
+      : `Keep the peer: it was recently heard by ${names.join(', ')}.`;
+  return (
+    `${evidence} From this host its address leads to another agent. ` +
+    `If the two need a direct path, run 'arctic peers update ${id} --address HOST:PORT'.`
+  );
+}
+
+/** To try by hand whether it answers; for that its certificate does not matter. */
+export const curlOf = ({ scheme, address }: Pick<PeerFacts, 'address' | 'scheme'>): string =>
+  `curl ${scheme === 'https' ? '-k ' : ''}${scheme}://${address}/livez`;
+
+/** The fix for each sentence of the troubleshooting page's handshake failures. */
+export function handshakeRemedy(reason: string, peer: PeerFacts, facts: Facts): string {
+  const { id, address, scheme } = peer;
+  const alive = (isOtherKey(reason) || reason.includes('is not bootstrapped')) && mayBeAlive(peer, facts);
+  if (alive) return alive;
+  if (reason.includes('license mismatch'))
+    return `Compare 'arctic license status' here and with --url ${scheme}://${address}; re-bootstrap one of the two with the right license.`;
+  // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
+  if (isOtherKey(reason))
+    return (
+      `The agent there has another key. If it was bootstrapped again, run 'arctic peers delete ${id}', then ` +
+      `'arctic peers add ${address}'. If not, its key was replaced or is damaged: re-bootstrap it.`
+    );
+  if (reason.includes('is not bootstrapped'))
+    return (
+      `The host there was reinstalled, or its database is gone. Restore a backup there ('arctic restore FILE'), or remove the old peer ` +
+      `('arctic peers delete ${id}'), bootstrap the agent there, and 'arctic peers add ${address}'.`
+    );
+  if (reason.includes('has removed this host'))
+    return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";
+  if (reason.includes('node limit'))
+    return "Remove peers that are not used ('arctic peers list'), or install a license with a higher cap.";
+  if (reason.includes('timeout'))
+    return `Look for a firewall or NAT between the hosts, in both directions: '${curlOf(peer)}'.`;
+  if (reason.includes('refused') || reason.includes('it stops'))
+    return `Start the agent there ('systemctl start arctic') and open its port: '${curlOf(peer)}'.`;
+  return `Check the path in both directions: '${curlOf(peer)}', then 'arctic cluster sync'.`;
+}

@@ -1,0 +1,15 @@
+/** Makes the detector of a condition from a test of one peer. */
+import type { Instance } from '../contract.ts';
+import type { Facts, PeerFacts } from '../facts.ts';
+
+export const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | undefined) => (facts: Facts) =>
+  facts.peers?.flatMap((peer) => {
+    const instance = select(peer, facts);
+    return instance === undefined ? [] : [{ subject: peer.name, ...instance }];
+  });
+
+/** For a fact that only the agent knows. A check from outside lacks the field, and leaves the condition to the agent's report. */
+export const ofPeersWith =
+  (field: 'kcpSilent' | 'rewrote' | 'unwritable' | 'stalled', select: Parameters<typeof ofPeers>[0]) =>
+  (facts: Facts): readonly Instance[] | undefined =>
+    facts.peers?.every((peer) => peer[field] !== undefined) === true ? ofPeers(select)(facts) : undefined;

@@ -1,0 +1,124 @@
+/** The conditions about a peer's API, carrier and tunnel ports. */
+import { supports } from '../../../events/features.ts';
+import { portsReason } from '../closed-ports.ts';
+import type { Condition } from '../contract.ts';
+import type { PeerFacts } from '../facts.ts';
+import { handshakeRemedy } from './handshake-advice.ts';
+import { ofPeers, ofPeersWith } from './of-peers.ts';
+
+/** This host cannot dial the peer's carrier port, and need not: the peer dials this host. */
+const dialsIn = ({ tried, version, state, isMissed, closedPorts }: PeerFacts): boolean =>
+  tried?.carrier !== undefined &&
+  supports(version, 'announcedPorts') &&
+  state === 'active' &&
+  isMissed !== true &&
+  !closedPorts.some(({ protocol }) => protocol === 'tcp');
+
+const portsAdvice = ({ name, version }: PeerFacts): string =>
+  typeof version === 'string' && !supports(version, 'announcedPorts')
+    ? `${name} runs v${version}, which needs both directions, and dials its own port numbers whatever this host announces.`
+    : "One direction is enough. If a NAT forwards other numbers, give them with 'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT'.";
+
+export const PEER_PORT_CONDITIONS: readonly Condition[] = [
+  {
+    code: 'peer-ports-closed',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'Ports that the traffic between two peers needs are closed.',
+    symptoms: ['Traffic is not being routed', 'Peers cannot communicate', 'High latency'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
+    detect: ofPeers((peer) => {
+      const { name, address, closedPorts } = peer;
+      const closed = portsReason(closedPorts);
+      return closed === null
+        ? undefined
+        : {
+            text: `peer ${name} (${address}): ${closed}.`,
+            remedy:
+              'Open these ports in the stated direction, or forward them on the NAT. TCP and UDP of TPROXY_PORT carry connections ' +
+              `(UDP over KCP), UDP of TUNNEL_PORT other protocols. ${portsAdvice(peer)} The agent probes them again every six heartbeats.`,
+          };
+    }),
+  },
+  {
+    code: 'peer-api-closed',
+    severity: 'warning',
+    area: 'peers',
+    summary: "A peer's API does not answer this host.",
+    symptoms: ['Peers cannot communicate'],
+    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-unreachable'],
+    detect: ofPeers((peer, facts) => {
+      const { name, address, scheme, tried } = peer;
+      if (tried?.api === undefined || !tried.resolves) return undefined;
+      return {
+        text: `${scheme}://${address}/livez of ${name} does not answer this host: ${tried.api}.`,
+        remedy: handshakeRemedy(tried.api, peer, facts),
+      };
+    }),
+  },
+  {
+    code: 'peer-carrier-closed',
+    severity: 'critical',
+    area: 'peers',
+    summary: 'The carrier port of a peer cannot be reached.',
+    symptoms: ['Traffic is not being routed', 'High latency', 'TProxy engine not applying config'],
+    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
+    detect: ofPeers((peer) => {
+      const { name, tried } = peer;
+      if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
+      return {
+        text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; accelerated connections fail.`,
+        remedy: `Open TCP ${tried.carrierPort} between the hosts. ${portsAdvice(peer)}`,
+      };
+    }),
+  },
+  {
+    code: 'peer-calls-back',
+    severity: 'info',
+    area: 'peers',
+    summary: 'The carrier port of a peer cannot be reached, so the peer has to dial this host.',
+    symptoms: [],
+    dependsOn: ['peer-name-unresolved'],
+    detect: ofPeers((peer) =>
+      dialsIn(peer)
+        ? {
+            text: `TCP ${peer.tried?.carrierPort} of ${peer.name} (TPROXY_PORT) cannot be reached: ${peer.tried?.carrier}; links between the two hosts must come from ${peer.name}.`,
+            remedy:
+              'Nothing, while the ports of this host are open. If neither can be dialed, chain two services through a hub.',
+          }
+        : undefined,
+    ),
+  },
+  {
+    code: 'peer-tunnel-closed',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'The tunnel port of a peer is closed.',
+    symptoms: ['Peers cannot communicate', 'IP tunnel not applying config'],
+    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
+    detect: ofPeers((peer) => {
+      const { name, tried } = peer;
+      if (tried?.tunnel === undefined || !tried.resolves || dialsIn(peer)) return undefined;
+      return {
+        text: `UDP ${tried.tunnelPort} of ${name} (TUNNEL_PORT) is refused: ${tried.tunnel}; only TCP is carried.`,
+        remedy: `Open UDP ${tried.tunnelPort} between the hosts; 'ss -ulnp' there shows the listening program. ${portsAdvice(peer)}`,
+      };
+    }),
+  },
+  {
+    code: 'peer-kcp-silent',
+    severity: 'warning',
+    area: 'peers',
+    summary: 'A peer does not answer over KCP; its services go over TCP.',
+    symptoms: ['High latency'],
+    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'],
+    detect: ofPeersWith('kcpSilent', ({ name, kcpSilent }) =>
+      kcpSilent == null
+        ? undefined
+        : {
+            text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not answer this host; its services over KCP are carried over TCP until it does.`,
+            remedy: `Open UDP ${kcpSilent} between the hosts, in both directions.`,
+          },
+    ),
+  },
+];
