@@ -4,8 +4,8 @@ import { varying } from '../../kernel/rule-walk/bits.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { type End, newPacket } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
-import { chainFacts, ruleName } from './names.ts';
-import { type CarriedRoute, describe, networksOf, tcpOf } from './traffic.ts';
+import { groupByRule } from './bypassed.ts';
+import { type CarriedRoute, networksOf, tcpOf } from './traffic.ts';
 
 /** Each pair of an address and a port pattern is evaluated against every rule. */
 const MOST_PATTERNS = 64;
@@ -20,8 +20,7 @@ function destinationsOf(route: CarriedRoute): readonly End[] {
 
 /** Pure. It errs on the side of naming a rule. */
 export function bypassedRules(host: Host, routes: readonly CarriedRoute[]): readonly BypassedRule[] {
-  const found = new Map<string, BypassedRule & { readonly routes: string[] }>();
-  for (const route of routes) {
+  return groupByRule(routes, (route) => {
     const syn = (destination: End) =>
       newPacket({
         kind: 'syn',
@@ -33,17 +32,6 @@ export function bypassedRules(host: Host, routes: readonly CarriedRoute[]): read
         mark: varying(4),
         connectionMark: varying(4),
       });
-    for (const refusal of destinationsOf(route).flatMap(
-      (end) => walk(host, ['forward'], syn(end)).refusals,
-    )) {
-      const rule = found.get(ruleName(refusal)) ?? {
-        ...chainFacts(refusal),
-        position: refusal.position,
-        routes: [] as string[],
-      };
-      rule.routes.push(describe(route));
-      found.set(ruleName(refusal), rule);
-    }
-  }
-  return [...found.values()];
+    return destinationsOf(route).flatMap((end) => walk(host, ['forward'], syn(end)).refusals);
+  });
 }

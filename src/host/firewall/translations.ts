@@ -6,10 +6,9 @@ import type { Host, Place } from '../../kernel/rule-walk/host.ts';
 import { isLocal } from '../../kernel/rule-walk/loads.ts';
 import { newPacket } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
-import { chainFacts, ruleName } from './names.ts';
+import { groupByRule } from './bypassed.ts';
 import {
   type CarriedRoute,
-  describe,
   endOf,
   networksOf,
   ownAddresses,
@@ -54,9 +53,9 @@ export function missedTranslations(host: Host, routes: readonly CarriedRoute[]):
     chains.some(({ base }) => base?.type === 'nat' && base.hook === 'prerouting'),
   );
   const constants = [...new Set(tables.flatMap(constantsOf))];
-  const found = new Map<string, BypassedRule & { readonly routes: string[] }>();
   let left = tables.length === 0 ? 0 : MOST_DESTINATIONS;
-  for (const route of routes.filter(({ side }) => side === 'exit')) {
+  const exits = routes.filter(({ side }) => side === 'exit');
+  return groupByRule(exits, (route) => {
     const { to } = networksOf(route);
     const carried = tcpOf(route).addresses;
     const named = constants.map((prefix) => prefix.padEnd(to.length, '*'));
@@ -68,17 +67,6 @@ export function missedTranslations(host: Host, routes: readonly CarriedRoute[]):
       )
       .slice(0, left);
     left -= addresses.length;
-    for (const address of addresses) {
-      const place = missedAt(host, route, address);
-      if (place === undefined) continue;
-      const rule = found.get(ruleName(place)) ?? {
-        ...chainFacts(place),
-        position: place.position,
-        routes: [] as string[],
-      };
-      rule.routes.push(describe(route));
-      found.set(ruleName(place), rule);
-    }
-  }
-  return [...found.values()];
+    return addresses.flatMap((address) => missedAt(host, route, address) ?? []);
+  });
 }
