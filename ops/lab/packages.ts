@@ -2,17 +2,24 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
-/**
- * Installs Debian packages that a lab or a benchmark wants and the product does not, as root and without questions. Throws when
- * apt-get is not here or refuses.
- */
+/** Test files run side by side, and `apt-get update` fails while another one runs. */
+const LOCK = '/run/lock/arctic-lab-apt';
+
+/** Runs apt-get as root, without questions, after any other lab's run has ended. Throws when apt-get is missing or refuses. */
+export function aptGet(argv: readonly string[], cwd?: string): void {
+  execFileSync('flock', [LOCK, 'apt-get', '-qq', '-o', 'DPkg::Lock::Timeout=300', ...argv], {
+    cwd,
+    env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+}
+
+/** Installs Debian packages that a lab or a benchmark needs and the product does not. */
 export function installPackages(packages: readonly string[]): void {
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  const aptGet = (...argv: string[]) =>
-    execFileSync('apt-get', argv, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  aptGet(['update']);
+  if (packages.length === 0) return;
   process.stderr.write(`installing ${packages.join(' ')}\n`);
-  aptGet('update', '-qq');
-  aptGet('install', '-y', '-qq', '--no-install-recommends', ...packages);
+  aptGet(['install', '-y', '--no-install-recommends', ...packages]);
 }
 
 export const programPath = (name: string): string | undefined =>

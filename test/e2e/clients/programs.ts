@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../../../ops/lab/lab.ts';
-import { installPackages } from '../../../ops/lab/packages.ts';
+import { aptGet, installPackages } from '../../../ops/lab/packages.ts';
 
 /** Unpacks Debian packages into .lab and gives their root. Installing them would start their daemons on this host. */
 export function unpackDaemon(packages: readonly string[], libraries: readonly string[]): string {
@@ -12,7 +12,7 @@ export function unpackDaemon(packages: readonly string[], libraries: readonly st
   installPackages(libraries);
   mkdirSync(join(ROOT, '.lab'), { recursive: true });
   const cwd = mkdtempSync(`${root}-`);
-  execFileSync('apt-get', ['download', ...packages], { cwd, stdio: 'pipe' });
+  aptGet(['download', ...packages], cwd);
   for (const file of readdirSync(cwd)) execFileSync('dpkg-deb', ['--extract', file, '.'], { cwd });
   renameSync(cwd, root);
   return root;
