@@ -28,10 +28,10 @@ class Loss {
   };
 
   // True if the loss is so far above the line's own that chance does not explain it (Page's CUSUM test). Without `learns`, loss
-  // under an unknown load does not count as the line's own.
-  bool Note(const Feedback& feedback, Load load, bool learns) {
+  // under an unknown load does not count as the line's own. `lump`: the sender may report so many packets before their losses.
+  bool Note(const Feedback& feedback, Load load, bool learns, double lump) {
     const Count seen{static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))};
-    CheckForLess(seen);
+    CheckForLess(seen, lump);
     const bool innocent = load == Load::kLight || load == Load::kReduced || load == Load::kYielded;
     learns = learns && !innocent && load != Load::kHeavy;
     if (seen.lost > 0 && (innocent || (learns && evidence_ == 0))) burst_ += (std::min(seen.lost, 6.0) - burst_) / 16;
@@ -60,6 +60,8 @@ class Loss {
     all_.Add({static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))});
     all_.Limit(kRecent, kRecent);
   }
+  // The recent loss has gone on at a far lower rate, so it is the line's own.
+  void Adopt() { own_ = all_; }
 
   bool suspects() const { return evidence_ > 0; }
   double alarming() const { return alarming_.share(); }
@@ -100,9 +102,9 @@ class Loss {
     samples_ += static_cast<uint64_t>(seen.packets);
   }
   // Far less loss than expected replaces the estimate, at any load.
-  void CheckForLess(const Count& seen) {
+  void CheckForLess(const Count& seen, double lump) {
     block_.Add(seen);
-    if (block_.packets * own() < 20 * std::sqrt(burst_)) return;
+    if (block_.packets * own() < 20 * std::sqrt(burst_) || block_.packets < 3 * lump) return;
     if (block_.share() < own() / 4) own_ = block_;
     block_ = {};
   }

@@ -57,6 +57,10 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
                                        lag_us_, rate_, trim_.peak(), QueueStands(), may_pause});
   if (longer > 0) delay_.Lengthen(longer);
   trim_.Note(now_us, feedback, delay_.queue() > 2 * Target());
+  if (trim_.GivesUp(now_us) && trims_ && !QueueStands()) {
+    loss_.Adopt();
+    ceiling_ = {};
+  }
 }
 
 int64_t Model::PacketTime() const { return rate_ > 0 ? static_cast<int64_t>(std::min(kPacket / rate_, kSlowestPacketUs)) : 0; }
@@ -88,7 +92,9 @@ void Model::FollowLoss(int64_t now_us, const Feedback& feedback) {
   if (feedback.lost == 0) depth_ = std::max(depth_, Real(delay_.queue()));
   // A buffer that ends just under the target overflows steadily, and that loss must not pass for the line's own.
   const bool presses = feedback.backlogged && QueueStands() && delay_.queue() < Target() && !ceiling_.Reduced(delay_.rtt());
-  const bool alarm = loss_.Note(feedback, LoadOf(feedback), !presses);
+  // The kernel counts a loss when it retransmits, which is up to a round trip after the arrivals around it.
+  const double lump = feedback.self_regulated ? rate_ * Real(delay_.rtt()) / kPacket : 0;
+  const bool alarm = loss_.Note(feedback, LoadOf(feedback), !presses, lump);
   const bool explained = ceiling_.IsExplainedBy(loss_.own());
   const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || ceiling_.Rate() > (QueueStands() ? 2 : 16) * rate_);
   if (explained && ceiling_.alarm().first) full_rate_ = 0;

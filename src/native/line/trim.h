@@ -22,6 +22,15 @@ class Trim {
     // The queue belongs to others, or the path has become longer. Yielding further would only starve the senders.
     if (now_us - calm_at_ >= kPatienceUs) released_until_ = now_us + kReleaseUs;
   }
+  // True once the senders have stayed well under their best rate for long. Least follows the peak, and the peak follows Least,
+  // so a cause that does not go away would lower both without end. The senders are then released for a moment.
+  bool GivesUp(int64_t now_us) {
+    if (slower_us_ < kSlowerUs) return false;
+    slower_us_ = 0;
+    top_ = peak();
+    released_until_ = std::max(released_until_, now_us + 4 * kCountUs);
+    return true;
+  }
   // The best rate of the last five to ten seconds under load; 0 before the first.
   double peak() const { return std::max(best_, before_); }
   // The same of about the last minute under load.
@@ -30,6 +39,8 @@ class Trim {
 
  private:
   static constexpr int64_t kCountUs = 750'000, kWindowUs = 5'000'000, kPatienceUs = 4'000'000, kReleaseUs = 10'000'000;
+  // After two windows, Least is under the rate that has arrived since the cause began.
+  static constexpr int64_t kSlowerUs = 2 * kWindowUs + 2'000'000;
 
   void NoteRate(int64_t now_us, double rate) {
     if (now_us - window_at_ >= kWindowUs) {
@@ -39,11 +50,16 @@ class Trim {
     }
     best_ = std::max(best_, rate);
     record_ = std::max(record_ * 0.99, rate);
+    top_ = std::max(top_, rate);
+    slower_us_ = rate < 0.9 * top_ ? slower_us_ + kCountUs : 0;
   }
 
   uint64_t bytes_ = 0;
   double best_ = 0, before_ = 0, record_ = 0;
   int64_t counted_since_ = 0, window_at_ = 0, calm_at_ = 0, released_until_ = 0;
+  // The best rate since the senders were last released by GivesUp, and their time under load since they were near it.
+  double top_ = 0;
+  int64_t slower_us_ = 0;
 };
 
 }  // namespace arctic::line

@@ -1,0 +1,40 @@
+/** The model of a line under TCP links, on seeded lines that change during a long transfer. */
+import { execFileSync } from 'node:child_process';
+import t from 'tap';
+import { createBuilder } from '../fuzz/relay/build.ts';
+import { seededRandom } from './virtual-clock.ts';
+
+const builder = createBuilder();
+t.teardown(() => builder.remove());
+const program = builder.overAddon('trimmed', ['../../simulation/line/trimmed.cc']);
+
+function* cases(change) {
+  for (let seed = 1; seed <= 60; seed += 1) {
+    const chance = seededRandom(seed).fraction;
+    const between = (least, most) => least * (most / least) ** chance();
+    const line = { megabits: between(10, 300), rtt: between(20, 300), before: 0, after: 0, longer: 0 };
+    const { megabits, rtt, before, after, longer } = { ...line, ...change(between, line) };
+    const input = [seed, megabits, rtt, before, after, longer].join(' ');
+    yield { input, after, ...JSON.parse(execFileSync(program, { input, encoding: 'utf8' })) };
+  }
+}
+
+t.test('a line that begins to lose packets stays full', async (t) => {
+  for (const { input, use } of cases((between) => ({ after: between(0.002, 0.15) })))
+    t.ok(use > 0.8, input, { use });
+});
+
+t.test('a path that becomes a little longer does not starve the links', async (t) => {
+  for (const { input, use } of cases((between, { rtt }) => ({
+    longer: between(1, 2.5) * Math.max(16, rtt / 8),
+  })))
+    t.ok(use > 0.7, input, { use });
+});
+
+t.test('the first round trip of a transfer does not erase the known loss', async (t) => {
+  const lossy = (between) => {
+    const loss = between(0.02, 0.15);
+    return { before: loss, after: loss };
+  };
+  for (const { input, after, ownLoss } of cases(lossy)) t.ok(ownLoss > after / 3, input, { ownLoss });
+});
