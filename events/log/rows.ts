@@ -52,7 +52,11 @@ const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-export const isIntact = (row: EventRow): boolean => row[2] === checksum(row);
+/** A flipped bit in SQLite's header of a row changes the type of a column, and a text then comes as a blob, a number or null. */
+const hasTexts = (row: EventRow): boolean =>
+  typeof row[3] === 'string' && typeof row[4] === 'string' && (row[5] === null || typeof row[5] === 'string');
+
+export const isIntact = (row: EventRow): boolean => hasTexts(row) && row[2] === checksum(row);
 
 export function rowOf(event: AnyEvent, body: string, recordedAtMs: number): EventRow {
   const row: EventRow = [event.position, recordedAtMs, 0, body, event.hash, event.signature];

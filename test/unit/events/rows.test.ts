@@ -28,6 +28,9 @@ t.test('the checksum is the CRC-32 of position, time, hash, signature and body',
     [3, '{"a":2}'],
     [4, `${'a'.repeat(63)}b`],
     [5, 'A'.repeat(88)],
+    ...[3, 4, 5].flatMap((at) => [Buffer.from('{"a":1}'), 7].map((retyped) => [at, retyped] as const)),
+    [3, null],
+    [4, null],
   ] as const) {
     const changed: EventRow = [...row];
     (changed as unknown[])[column] = other;
