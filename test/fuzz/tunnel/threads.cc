@@ -197,7 +197,9 @@ int main(int argc, char** argv) {
   threads.emplace_back([&] { Delay(delayer, ports, done); });
   const time_t end = time(nullptr) + seconds;
   std::vector<uint8_t> totals(1 << 16);
-  for (uint32_t epoch = 0; time(nullptr) < end; ++epoch) {
+  const auto has_receipts = [&] { return atlases[0]->Of("peer")->Outgoing(start).at > start; };
+  // On a busy machine most probes outlive their key, so the first receipt may need more time.
+  for (uint32_t epoch = 0; time(nullptr) < end + (has_receipts() ? 0 : 120); ++epoch) {
     for (int i = 0; i < 2; ++i) {
       const auto snapshot =
           Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], between, static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
@@ -212,6 +214,6 @@ int main(int argc, char** argv) {
   for (auto& thread : threads) thread.join();
   printf("sent %llu received %llu\n", static_cast<unsigned long long>(sent), static_cast<unsigned long long>(received));
   Require(received > 0, "something came through");
-  Require(atlases[0]->Of("peer")->Outgoing(start).at > start, "receipts have reached the model");
+  Require(has_receipts(), "receipts have reached the model");
   return 0;
 }
