@@ -39,8 +39,8 @@ const kernel = options.findLast((option) => option.startsWith('--kernel='))?.spl
 const wanted = options
   .filter((option) => !option.startsWith('-'))
   .map((path) => relative(ROOT, join(ROOT, path)));
-/** Of one file. */
-const LIMIT_S = long ? 1_800 : 600;
+/** Of one file. The crash points of the long tier need more than half an hour. */
+const LIMIT_S = long ? 10_800 : 600;
 /** Of all files on one emulated kernel. */
 const EMULATED_LIMIT_S = 7_200;
 const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0 };

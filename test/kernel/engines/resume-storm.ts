@@ -129,7 +129,9 @@ export async function runStorm(
   await until(allDialed, 'the late ones are connected', 60);
 
   const faults = faultsOf(lab, line, random);
-  if (dialsOut) faults['the NAT forgets'] = () => lab.spaces.exit.exec('conntrack', '-D', '-d', line.entry());
+  // conntrack fails when it finds no entry, as right after a move.
+  const forget = () => `conntrack -D -d ${line.entry()} 2>&1 | grep 'have been deleted'`;
+  if (dialsOut) faults['the NAT forgets'] = () => lab.spaces.exit.exec('sh', '-c', forget());
   const left = Array.from({ length: rounds }, () => Object.keys(faults)).flat();
   while (left.length > 0) {
     const [name = ''] = left.splice(random(left.length), 1);
