@@ -8,10 +8,12 @@ const builder = createBuilder();
 t.teardown(() => builder.remove());
 const program = builder.overAddon('trimmed', ['../../simulation/line/trimmed.cc']);
 
-function* cases(change) {
+type Between = (least: number, most: number) => number;
+
+function* cases(change: (between: Between, line: { rtt: number }) => object) {
   for (let seed = 1; seed <= 60; seed += 1) {
     const chance = seededRandom(seed).fraction;
-    const between = (least, most) => least * (most / least) ** chance();
+    const between: Between = (least, most) => least * (most / least) ** chance();
     const line = { megabits: between(10, 300), rtt: between(20, 300), before: 0, after: 0, longer: 0 };
     const { megabits, rtt, before, after, longer } = { ...line, ...change(between, line) };
     const input = [seed, megabits, rtt, before, after, longer].join(' ');
@@ -32,7 +34,7 @@ t.test('a path that becomes a little longer does not starve the links', async (t
 });
 
 t.test('the first round trip of a transfer does not erase the known loss', async (t) => {
-  const lossy = (between) => {
+  const lossy = (between: Between) => {
     const loss = between(0.02, 0.15);
     return { before: loss, after: loss };
   };
