@@ -115,11 +115,8 @@ export async function runStorm(
     clients.push(converse(socket, storm, index, 'client', 'server').catch(told));
   }
   const allDialed = () => clients.every((_, index) => servers[index]?.length);
-  // Under a sanitizer, one burst of all would not get its links within the 5 s that a new connection waits.
-  while (clients.length < CONNECTIONS - LATE) {
-    open();
-    if (clients.length % 20 === 0) await until(allDialed, 'the first are connected', 60);
-  }
+  while (clients.length < CONNECTIONS - LATE) open();
+  await until(allDialed, 'the first are connected', 60);
 
   // A new connection waits only 5 s for its first link, so these begin while links can be had.
   const line = lineOf(lab);
