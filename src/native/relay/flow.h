@@ -51,7 +51,7 @@ struct Continuity {
   bool given_up = false;
   // The number of its last RESUME, and how many have succeeded.
   uint32_t attempt = 0, count = 0;
-  // Its links that died while others worked (pulse.cc), its moves back to KCP (resumption.cc), and its repeated OPENs.
+  // Its links that died while the line worked (pulse.cc), its moves back to KCP (resumption.cc), and its repeated OPENs.
   uint8_t strikes = 0, returns = 0, reopens = 0;
   // When it last began to work on a link. `suspended_at` is 0 while it does.
   int64_t joined_at = 0, suspended_at = 0;
@@ -60,6 +60,10 @@ struct Continuity {
   Link* rests_on = nullptr;
 
   bool whole() const { return replay.start() <= acknowledged; }
+  void NoteAcknowledged(uint64_t offset) {
+    if (offset > acknowledged) strikes = std::min(strikes, kStrikesWithProgress);
+    acknowledged = offset;
+  }
 };
 
 enum class Ended { kNo, kFinished, kReset };

@@ -134,8 +134,7 @@ bool Flows::OnAck(Link* link, const Ack& ack) {
     return true;
   }
   if (ack.offset < resume.acknowledged || ack.offset > flow->told) return false;
-  if (ack.offset > resume.acknowledged) resume.strikes = std::min(resume.strikes, Continuity::kStrikesWithProgress);
-  resume.acknowledged = ack.offset;
+  resume.NoteAcknowledged(ack.offset);
   resume.replay.DropBefore(std::min(ack.offset, flow->bytes_in));
   return true;
 }
@@ -210,7 +209,8 @@ bool Flows::Rewind(Flow* flow, uint64_t offset) {
     GiveUp(flow, "its data exceeded the memory for resuming");
     return false;
   }
-  flow->told = resume.acknowledged = offset;
+  flow->told = offset;
+  resume.NoteAcknowledged(offset);
   resume.replay.DropBefore(std::min(offset, flow->bytes_in));
   return true;
 }

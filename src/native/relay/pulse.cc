@@ -135,7 +135,9 @@ void Pulse::Judge(Link* link, int64_t rtt_us) {
   }
   Continuity& resume = flow->resume;
   if (now - link->unanswered_at < (kAloneUs << std::min(resume.strikes, Continuity::kStrikesWithProgress)) + 2 * rtt_us) return;
-  if (!outage && ++resume.strikes > kMostStrikes) resume.given_up = true;
+  // An entry at rest is silent for seconds. But its RESUME has shown that the line worked when this link fell silent.
+  const bool stillborn = resume.count > 0 && link->unanswered_at - resume.joined_at < kEveryUs + 2 * rtt_us;
+  if ((!outage || stillborn) && ++resume.strikes > kMostStrikes) resume.given_up = true;
   if (link->dialer && presence.doubted.Due(now, kDoubtEveryUs)) Report(link, false);
   links_.Close(link, "the peer does not acknowledge what is sent");
 }
