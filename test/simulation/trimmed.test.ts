@@ -14,9 +14,16 @@ function* cases(change: (between: Between, line: { rtt: number }) => object) {
   for (let seed = 1; seed <= 60; seed += 1) {
     const chance = seededRandom(seed).fraction;
     const between: Between = (least, most) => least * (most / least) ** chance();
-    const line = { megabits: between(10, 300), rtt: between(20, 300), before: 0, after: 0, longer: 0 };
-    const { megabits, rtt, before, after, longer } = { ...line, ...change(between, line) };
-    const input = [seed, megabits, rtt, before, after, longer].join(' ');
+    const line = {
+      megabits: between(10, 300),
+      rtt: between(20, 300),
+      before: 0,
+      after: 0,
+      longer: 0,
+      policed: 1,
+    };
+    const { megabits, rtt, before, after, longer, policed } = { ...line, ...change(between, line) };
+    const input = [seed, megabits, rtt, before, after, longer, policed].join(' ');
     yield { input, after, ...JSON.parse(execFileSync(program, { input, encoding: 'utf8' })) };
   }
 }
@@ -31,6 +38,12 @@ t.test('a path that becomes a little longer does not starve the links', async (t
     longer: between(1, 2.5) * Math.max(16, rtt / 8),
   })))
     t.ok(use > 0.7, input, { use });
+});
+
+t.test("a policer's loss does not pass for the line's own when its rate falls", async (t) => {
+  const policed = (between: Between) => ({ megabits: between(30, 900), policed: between(0.1, 0.9) });
+  for (const { input, use, refused } of cases(policed))
+    t.ok(use > 0.8 && refused < 0.12, input, { use, refused });
 });
 
 t.test('the first round trip of a transfer does not erase the known loss', async (t) => {

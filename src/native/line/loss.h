@@ -8,6 +8,26 @@
 
 namespace arctic::line {
 
+struct Count {
+  double packets = 0, lost = 0;
+
+  void Add(const Count& other) {
+    packets += other.packets;
+    lost += other.lost;
+  }
+  // Lets old packets fade.
+  void Limit(double most_packets, double most_lost) {
+    const double over = std::max({1.0, packets / most_packets, lost / most_lost});
+    packets /= over;
+    lost /= over;
+  }
+  double share() const { return packets > 0 ? lost / packets : 0; }
+};
+
+inline Count CountOf(const Feedback& feedback) {
+  return {static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))};
+}
+
 class Loss {
  public:
   enum class Load {
@@ -30,7 +50,7 @@ class Loss {
   // True if the loss is so far above the line's own that chance does not explain it (Page's CUSUM test). Without `learns`, loss
   // under an unknown load does not count as the line's own. `lump`: the sender may report so many packets before their losses.
   bool Note(const Feedback& feedback, Load load, bool learns, double lump) {
-    const Count seen{static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))};
+    const Count seen = CountOf(feedback);
     CheckForLess(seen, lump);
     const bool innocent = load == Load::kLight || load == Load::kReduced || load == Load::kYielded;
     learns = learns && !innocent && load != Load::kHeavy;
@@ -57,11 +77,15 @@ class Loss {
   }
   // For the figure of all loss. Note is not called for packets that left before the last alarm was answered.
   void Tally(const Feedback& feedback) {
-    all_.Add({static_cast<double>(feedback.packets), static_cast<double>(std::min(feedback.lost, feedback.packets))});
+    all_.Add(CountOf(feedback));
     all_.Limit(kRecent, kRecent);
   }
-  // The recent loss has gone on at a far lower rate, so it is the line's own.
-  void Adopt() { own_ = all_; }
+  // This loss has gone on at a far lower rate, so it is the line's own.
+  void Adopt(const Count& innocent) {
+    if (innocent.packets == 0) return;
+    own_ = innocent;
+    own_.Limit(kRecent, kRecent);
+  }
 
   bool suspects() const { return evidence_ > 0; }
   double alarming() const { return alarming_.share(); }
@@ -71,21 +95,6 @@ class Loss {
   double caused() const { return std::max(all_.share() - own(), 0.0); }
 
  private:
-  struct Count {
-    double packets = 0, lost = 0;
-
-    void Add(const Count& other) {
-      packets += other.packets;
-      lost += other.lost;
-    }
-    // Lets old packets fade.
-    void Limit(double most_packets, double most_lost) {
-      const double over = std::max({1.0, packets / most_packets, lost / most_lost});
-      packets /= over;
-      lost /= over;
-    }
-    double share() const { return packets > 0 ? lost / packets : 0; }
-  };
   // Chance gets there in one of e^10 tries.
   static constexpr double kAlarm = 10;
   static constexpr double kMostOwn = 0.35, kRecent = 2000;

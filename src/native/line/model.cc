@@ -58,7 +58,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   if (longer > 0) delay_.Lengthen(longer);
   trim_.Note(now_us, feedback, delay_.queue() > 2 * Target());
   if (trim_.GivesUp(now_us) && trims_ && !QueueStands()) {
-    loss_.Adopt();
+    loss_.Adopt(trim_.innocent());
     ceiling_ = {};
   }
 }

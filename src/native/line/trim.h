@@ -3,8 +3,9 @@
 #pragma once
 
 #include <algorithm>
+#include <utility>
 
-#include "feedback.h"
+#include "loss.h"
 
 namespace arctic::line {
 
@@ -13,9 +14,11 @@ class Trim {
   // `crowded`: the queue is far above its target.
   void Note(int64_t now_us, const Feedback& feedback, bool crowded) {
     bytes_ += feedback.delivered;
+    counted_.Add(CountOf(feedback));
     if (const int64_t passed = now_us - counted_since_; !feedback.backlogged || passed >= kCountUs) {
       if (feedback.backlogged) NoteRate(now_us, static_cast<double>(bytes_) / static_cast<double>(passed));
       bytes_ = 0;
+      counted_ = {};
       counted_since_ = now_us;
     }
     if (!crowded || !feedback.backlogged || now_us < released_until_) calm_at_ = now_us;
@@ -31,6 +34,8 @@ class Trim {
     released_until_ = std::max(released_until_, now_us + 4 * kCountUs);
     return true;
   }
+  // The packets of that time which left well under a rate that the line had carried since. A policer loses none of them.
+  const Count& innocent() const { return innocent_; }
   // The best rate of the last five to ten seconds under load; 0 before the first.
   double peak() const { return std::max(best_, before_); }
   // The same of about the last minute under load.
@@ -52,6 +57,11 @@ class Trim {
     record_ = std::max(record_ * 0.99, rate);
     top_ = std::max(top_, rate);
     slower_us_ = rate < 0.9 * top_ ? slower_us_ + kCountUs : 0;
+    // The first slow count may have begun on the faster line.
+    plateau_ = slower_us_ > kCountUs ? std::max(plateau_, rate) : 0;
+    if (plateau_ == 0) innocent_ = {};
+    // Losses are reported late, so they may belong to the count before.
+    if (std::max(rate, std::exchange(last_rate_, rate)) < 0.9 * plateau_) innocent_.Add(counted_);
   }
 
   uint64_t bytes_ = 0;
@@ -60,6 +70,9 @@ class Trim {
   // The best rate since the senders were last released by GivesUp, and their time under load since they were near it.
   double top_ = 0;
   int64_t slower_us_ = 0;
+  // The best rate of that time, and the rate of the last count.
+  double plateau_ = 0, last_rate_ = 0;
+  Count counted_, innocent_;
 };
 
 }  // namespace arctic::line

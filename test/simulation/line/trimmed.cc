@@ -1,9 +1,10 @@
 // The model of a line under a sender like a TCP link: it fills the line unless it is capped, and reports each loss a round trip
 // after the arrivals around it. Each line of the input is a case, and gets one line of JSON:
 //
-//   SEED MBIT RTT_MS LOSS_BEFORE LOSS_AFTER LONGER_MS
+//   SEED MBIT RTT_MS LOSS_BEFORE LOSS_AFTER LONGER_MS POLICED
 //
-// The line changes after 10 s. The sender rests from 60 to 62 s, and then starts at full speed.
+// The line changes after 10 s. From then on a policer passes only the share POLICED of its rate, unless that is 1.
+// The sender rests from 60 to 62 s, and then starts at full speed.
 #include <stdio.h>
 
 #include <deque>
@@ -20,7 +21,7 @@ constexpr int64_t kStepUs = 20'000, kSecond = 1'000'000;
 
 struct Case {
   uint64_t seed = 0;
-  double megabits = 0, rtt_ms = 0, loss_before = 0, loss_after = 0, longer_ms = 0;
+  double megabits = 0, rtt_ms = 0, loss_before = 0, loss_after = 0, longer_ms = 0, policed = 1;
 };
 
 void Run(const Case& given) {
@@ -28,7 +29,7 @@ void Run(const Case& given) {
   arctic::line::Model model;
   const double line = given.megabits / 8 * kStepUs / kPacket;
   std::deque<uint64_t> unreported(static_cast<size_t>(given.rtt_ms * 1000 / kStepUs) + 1);
-  double queued = 0, arrived = 0, least_own = 1;
+  double queued = 0, arrived = 0, refused = 0, least_own = 1;
   for (int64_t now = kStepUs; now < 64 * kSecond; now += kStepUs) {
     if (now >= 60 * kSecond && now < 62 * kSecond) {
       std::fill(unreported.begin(), unreported.end(), 0);
@@ -42,7 +43,9 @@ void Run(const Case& given) {
     queued += std::min(own_pace, allowance.binding ? allowance.rate * kStepUs / kPacket : own_pace);
     const auto passed = static_cast<uint64_t>(std::min(queued, line) + 0.5);
     queued -= static_cast<double>(passed);
-    const uint64_t lost = std::binomial_distribution<uint64_t>(passed, changed ? given.loss_after : given.loss_before)(random);
+    const uint64_t admitted = changed ? std::min(passed, static_cast<uint64_t>(given.policed * line + 0.5)) : passed;
+    const double loss = changed ? given.loss_after : given.loss_before;
+    const uint64_t lost = passed - admitted + std::binomial_distribution<uint64_t>(admitted, loss)(random);
     unreported.push_back(lost);
 
     arctic::line::Feedback feedback;
@@ -55,16 +58,22 @@ void Run(const Case& given) {
     feedback.lag_us = kStepUs;
     feedback.backlogged = feedback.self_regulated = true;
     model.Report(now, feedback);
-    if (now >= 40 * kSecond && now < 60 * kSecond) arrived += static_cast<double>(passed);
+    if (now >= 40 * kSecond && now < 60 * kSecond) {
+      arrived += static_cast<double>(admitted);
+      refused += static_cast<double>(passed - admitted);
+    }
     if (now >= 62 * kSecond) least_own = std::min(least_own, model.Show(now).own_loss_ppm / 1e6);
   }
-  printf("{\"use\":%.3f,\"ownLoss\":%.4f}\n", arrived / (line * 20 * kSecond / kStepUs), least_own);
+  const double room = given.policed * line * 20 * kSecond / kStepUs;
+  printf("{\"use\":%.3f,\"refused\":%.3f,\"ownLoss\":%.4f}\n", arrived / room, refused / room, least_own);
 }
 
 }  // namespace
 
 int main() {
-  for (Case one; std::cin >> one.seed >> one.megabits >> one.rtt_ms >> one.loss_before >> one.loss_after >> one.longer_ms;) {
+  Case one;
+  while (std::cin >> one.seed >> one.megabits >> one.rtt_ms >> one.loss_before >> one.loss_after >> one.longer_ms >>
+         one.policed) {
     Run(one);
   }
 }
