@@ -7,6 +7,7 @@ const QUICK_END_TO_END = ['e2e/flows', 'e2e/gateway', 'e2e/main-job', 'e2e/rejec
 /** In the other rooms a test is quick unless it is listed here. These take more than about ten seconds on two busy cores. */
 const SLOW = [
   'kernel/engines/bounds',
+  'kernel/engines/burst',
   'kernel/engines/callbacks',
   'kernel/engines/killed',
   'kernel/engines/native-relay',

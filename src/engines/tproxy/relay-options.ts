@@ -6,7 +6,7 @@ interface PoolOptions {
   readonly warm: number;
   /** Links to one peer, leased and idle. Default as many as flows. */
   readonly most: number;
-  /** Milliseconds a flow waits for a link. */
+  /** Milliseconds without a new link after which a waiting flow is reset. */
   readonly waitTimeout: number;
   /** Milliseconds after which an idle link beyond `warm` is closed. */
   readonly idleTimeout: number;

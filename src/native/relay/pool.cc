@@ -51,17 +51,22 @@ void Pool::Lease(Peer* peer, Flow* flow) {
     flow->patient = flow->suspended() && !flow->readable && flow->resume.suspended_at - flow->moved_at >= kPatientUs;
     const auto ahead = [flow](const Flow* other) { return flow->patient || !other->patient; };
     stock.waiting.insert(std::partition_point(stock.waiting.begin(), stock.waiting.end(), ahead), flow);
-    if (!flow->suspended()) {
-      thread_.After(&flow->timer, Micros(thread_.limits().wait_timeout), [this, flow] {
-        thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
-        flows_.Reset(flow, ECONNRESET);
-      });
-    }
+    if (!flow->suspended()) Await(flow, thread_.now());
     Publish(stock);
   } else {
     Serve(stock, flow);
   }
   Refill(stock);
+}
+
+// Only so many links are dialed at once, so a burst on a long path queues for seconds. Each new link shortens the queue.
+void Pool::Await(Flow* flow, int64_t since) {
+  const int64_t left = since + Micros(thread_.limits().wait_timeout) - thread_.now();
+  thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
+    if (const int64_t dialed_at = StockOf(flow->waits_for).ledger->dialed_at; dialed_at > since) return Await(flow, dialed_at);
+    thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
+    flows_.Reset(flow, ECONNRESET);
+  });
 }
 
 void Pool::Withdraw(Flow* flow) {

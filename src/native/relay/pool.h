@@ -15,7 +15,7 @@ class Pool {
   Pool(Thread& thread, Links& links, Flows& flows, Training& training, Mail& mail, ByPeer<PoolLedger>& ledgers)
       : thread_(thread), links_(links), flows_(flows), training_(training), mail_(mail), ledgers_(ledgers) {}
 
-  // Attaches the flow to a link, now or later. Resets a new flow if none comes in time.
+  // Attaches the flow to a link, now or later. Resets a new flow once no link has come for `wait_timeout`.
   void Lease(Peer* peer, Flow* flow);
   // The flow stops waiting.
   void Withdraw(Flow* flow);
@@ -66,6 +66,7 @@ class Pool {
 
   Stock& StockOf(Peer* peer);
   void Publish(Stock& stock);
+  void Await(Flow* flow, int64_t since);
   void Offer(Stock& stock, Link* link);
   void Serve(Stock& stock, Flow* flow);
   void Refill(Stock& stock);

@@ -1,4 +1,8 @@
 /** Faults of the line between the lab's entry and exit. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { Test } from 'tap';
+import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { ENTRY_LINK, EXIT_LINK, type Lab } from './lab.ts';
 
 export type Line = ReturnType<typeof lineOf>;
@@ -41,4 +45,22 @@ export function lineOf(lab: Lab) {
       await (side === 'exit' ? lab.moveExit(addresses.exit) : lab.moveEntry(addresses.entry));
     },
   };
+}
+
+/** Restarts both engines over an emulated line, with that delay in each direction. */
+export async function lengthen(t: Test, lab: Lab, mbit: number, delayMs: number): Promise<void> {
+  const { entry, exit } = lab.spaces;
+  const line = [entry.path, 'long0', exit.path, 'long0', mbit, delayMs, 0, 0, 40, 1, 1];
+  const emulator = spawn(await compileTool('linkemulator'), line.map(String));
+  t.teardown(() => emulator.kill());
+  await once(emulator.stderr, 'data');
+  for (const [space, own, other] of [
+    [entry, ENTRY_LINK, EXIT_LINK],
+    [exit, EXIT_LINK, ENTRY_LINK],
+  ] as const) {
+    await space.exec('ip', 'link', 'set', 'long0', 'up');
+    await space.exec('ip', 'address', 'add', own, 'peer', other, 'dev', 'long0');
+  }
+  await lab.restart('exit', {});
+  await lab.restart('entry', {});
 }

@@ -1,15 +1,14 @@
 /** The relay's tests with several threads, under ThreadSanitizer. */
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
-import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { createBuilder } from '../../fuzz/relay/build.ts';
 import { resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
 import { runCompliance } from './compliance.ts';
 import { pour } from './compliance-stalls.ts';
 import { SERVER, startLab } from './lab.ts';
+import { lengthen } from './line.ts';
 import { runStorm } from './resume-storm.ts';
 import { runThreads } from './threads.ts';
 
@@ -40,20 +39,8 @@ async function runLongPath(t: Test): Promise<void> {
   const [mbit, flows, trainingBytes] = [100, 8, 512 * 1_024];
   const lab = await startLab();
   t.teardown(() => lab.stop());
-  const { entry, exit } = lab.spaces;
-  const line = [entry.path, 'long0', exit.path, 'long0', mbit, 10, 0, 0, 40, 1, 1];
-  const emulator = spawn(await compileTool('linkemulator'), line.map(String));
-  t.teardown(() => emulator.kill());
-  await once(emulator.stderr, 'data');
-  for (const [space, own, other] of [
-    [entry, '10.71.2.1', '10.71.2.2'],
-    [exit, '10.71.2.2', '10.71.2.1'],
-  ] as const) {
-    await space.exec('ip', 'link', 'set', 'long0', 'up');
-    await space.exec('ip', 'address', 'add', own, 'peer', other, 'dev', 'long0');
-  }
-  await lab.restart('exit', {});
-  await lab.restart('entry', {});
+  const { entry } = lab.spaces;
+  await lengthen(t, lab, mbit, 10);
   const ofLinks = async (pattern: RegExp) =>
     [
       ...(await entry.exec('ss', '-Htni', 'state', 'established', 'dport', '=', ':61000')).matchAll(pattern),

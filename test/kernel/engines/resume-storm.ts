@@ -109,16 +109,23 @@ export async function runStorm(
     });
   }
   const clients: Promise<{ sent: number; received: number } | string>[] = [];
+  const undialed: string[] = [];
   function open(): void {
-    const index = clients.length;
+    const [index, at] = [clients.length, Date.now()];
     const socket = lab.dial(index % 3 === 0 ? SERVER.v6 : SERVER.v4, portOf(index));
+    socket.once('error', ({ message }) => {
+      if (servers[index]?.length === 0) undialed.push(`${index}: ${message} after ${Date.now() - at} ms`);
+    });
     clients.push(converse(socket, storm, index, 'client', 'server').catch(told));
   }
-  const allDialed = () => clients.every((_, index) => servers[index]?.length);
+  function allDialed(): boolean {
+    if (undialed.length > 0) throw new Error(`clients failed before the dial: ${undialed.join(', ')}`);
+    return clients.every((_, index) => servers[index]?.length);
+  }
   while (clients.length < CONNECTIONS - LATE) open();
   await until(allDialed, 'the first are connected', 60);
 
-  // A new connection waits only 5 s for its first link, so these begin while links can be had.
+  // A new connection is reset after 5 s without a new link, so these begin while links can be had.
   const line = lineOf(lab);
   const mend = await line.cut(12);
   for (; clients.length < CONNECTIONS; await sleep(random(40))) open();
