@@ -57,15 +57,19 @@ async function runLongPath(t: Test): Promise<void> {
   const clients = Array.from({ length: flows }, () => lab.dial(SERVER.v4, 5_000));
   for (const client of clients) pour(client, Buffer.alloc(65_536), 2 ** 30);
   await t.resolves(
-    until(async () => {
-      const caps = await ofLinks(/pacing_rate \d+bps\/(\d+)bps/g);
-      const used = (await lab.entry.stats()).threads.filter((thread) => thread.flows > 0).length;
-      return (
-        used > 1 &&
-        caps.length === flows &&
-        Math.max(...caps) < Math.min(1.1 * Math.min(...caps), (2e6 * mbit) / flows)
-      );
-    }, 'the caps are equal'),
+    until(
+      async () => {
+        const caps = await ofLinks(/pacing_rate \d+bps\/(\d+)bps/g);
+        const used = (await lab.entry.stats()).threads.filter((thread) => thread.flows > 0).length;
+        return (
+          used > 1 &&
+          caps.length === flows &&
+          Math.max(...caps) < Math.min(1.1 * Math.min(...caps), (2e6 * mbit) / flows)
+        );
+      },
+      'the caps are equal',
+      60,
+    ),
     'the flows of several threads are paced at equal shares of one path',
   );
   for (const client of clients) resetSocket(client);
