@@ -12,9 +12,11 @@ const NAMES = Object.values(SERVERS)
 const AGENTS = ['entry', 'exit'] as const;
 /** Notes the packets of these connections that leave unencrypted, whether the line is up or not. */
 const NOTE = 'add @seen { tcp sport . tcp dport . tcp flags counter }';
+/** A NAT may give one of these ports to a link between the agents, so the answers of their listeners do not count. */
 const WATCH = `table inet watch { set seen { typeof tcp sport . tcp dport . tcp flags; flags dynamic; size 1000; };
   chain out { type filter hook postrouting priority 500;
-  oifname wan0 tcp dport 7100-7103 ${NOTE}; oifname wan0 tcp sport 7100-7103 ${NOTE}; }; }`;
+  oifname wan0 tcp sport != { 8080, 61000 } tcp dport 7100-7103 ${NOTE};
+  oifname wan0 tcp sport 7100-7103 ${NOTE}; }; }`;
 
 export const CONNECTIONS = NAMES.length;
 
