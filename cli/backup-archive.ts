@@ -6,6 +6,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -49,6 +50,9 @@ async function sha256Of(path: string): Promise<string> {
   return hash.digest('hex');
 }
 
+/** Opened at once: a failed pipeline does not wait for its file, which could then appear after the clean-up. */
+const createPrivate = (path: string) => createWriteStream(path, { fd: openSync(path, 'wx', 0o600) });
+
 /** Writes through a private temporary file, so that FILE is whole or not there. */
 export async function writeArchive(
   file: string,
@@ -62,7 +66,7 @@ export async function writeArchive(
       await pipeline(
         writeTar(entries),
         gzip.on('drain', () => onBytes?.(gzip.bytesWritten)),
-        createWriteStream(temporary, { mode: 0o600, flags: 'wx' }),
+        createPrivate(temporary),
       );
       renameSync(temporary, file);
     });
@@ -182,7 +186,7 @@ export async function openBackup(file: string, into: string): Promise<Manifest> 
       const path = join(into, name);
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
       if (name === MANIFEST && size > MAX_MANIFEST_BYTES) return refuse(file, 'its manifest is too large');
-      await pipeline(content, createWriteStream(path, { mode: 0o600, flags: 'wx' }));
+      await pipeline(content, createPrivate(path));
       if (name === MANIFEST) manifest = parseManifest(file, readFileSync(path, 'utf8'));
     }
   } catch (error) {
