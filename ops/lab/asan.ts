@@ -38,8 +38,8 @@ const FLAGS = [
   '-fno-omit-frame-pointer',
   '-fvisibility=hidden',
 ];
-/** Tests that take a minute take two or three. */
-const LIMIT_S = 1_200;
+/** Of one file. With ARCTIC_LONG, 200 crashes take a quarter of an hour on a busy machine. */
+const LIMIT_S = 3_600;
 const SHOWN = 6_000;
 
 /** The add-ons and their sources, as binding.gyp has them. */
@@ -143,7 +143,11 @@ try {
       encoding: 'utf8',
       maxBuffer: 1 << 28,
       timeout: LIMIT_S * 1_000,
-      env: { ...process.env, TAP_TIMEOUT: '900', PATH: `${dirname(node)}:${process.env['PATH'] ?? ''}` },
+      env: {
+        ...process.env,
+        TAP_TIMEOUT: String(LIMIT_S - 60),
+        PATH: `${dirname(node)}:${process.env['PATH'] ?? ''}`,
+      },
     });
     const report = takeReports(reports);
     const clean = status === 0 && report === '';

@@ -281,7 +281,8 @@ async function main(): Promise<void> {
   };
   try {
     const everything = wanted.length === 0 && kernel === undefined;
-    if (everything) await (slow ? buildOthers(environment) : runChecks());
+    if (everything && !slow) await runChecks();
+    if (everything && (slow || long)) await buildOthers(environment);
     let files = testFiles();
     if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1') {
       const possible = files.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));

@@ -10,7 +10,9 @@ import { manyRoutes, writeThreadOf } from './large-write.ts';
 /** Each costs a start of the agent. */
 const KILLS = Number(process.env['ARCTIC_KILLS'] ?? (process.env['ARCTIC_LONG'] === '1' ? 200 : 8));
 
-t.test(`${KILLS} times kill -9 during writes loses nothing acknowledged`, { timeout: 600_000 }, async (t) => {
+const timeout = Math.max(600_000, KILLS * 15_000);
+
+t.test(`${KILLS} times kill -9 during writes loses nothing acknowledged`, { timeout }, async (t) => {
   const lab = await createLab();
   t.teardown(() => lab.destroy());
   const issuer = createIssuer(join(lab.directory, 'issuer'));

@@ -9,11 +9,10 @@ import { GROUPS } from '../../cli/table.ts';
 import { EXIT } from '../../events/errors.ts';
 import { arcticCommand } from '../../ops/lab/agent.ts';
 
-t.setTimeout(600_000);
-
 const directory = mkdtempSync(join(tmpdir(), 'arctic-input-'));
 t.teardown(() => rmSync(directory, { recursive: true, force: true }));
 const runs = process.env['ARCTIC_LONG'] === '1' ? 300 : 12;
+t.setTimeout(Math.max(600_000, runs * 10_000));
 
 interface Outcome {
   readonly code: number | null;
