@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { operatorEnvironment } from '../../ops/lab/agent.ts';
 import { callerOf, createCluster, eventually } from './cluster.ts';
 import { operator } from './operator.ts';
 import { serve } from './watched-line.ts';
@@ -12,7 +13,7 @@ t.test('the saved guard', { timeout: 200_000 }, async (t) => {
   t.teardown(() => lab.destroy());
   const call = callerOf(member(0));
   let { agent } = member(0);
-  const env = { DATA_DIR: agent.dataDir, CONFIG_DIR: agent.configDir };
+  const env = { ...operatorEnvironment(agent.host), DATA_DIR: agent.dataDir, CONFIG_DIR: agent.configDir };
   const arctic = (...argv: string[]) => lab.cli('entry', argv, { env, check: false });
   const run = operator(cluster, 0);
   const file = join(agent.configDir, 'guard.json');

@@ -225,7 +225,8 @@ async function held(lab: Lab): Promise<readonly [entry: Held, exit: Held]> {
       const services = Object.values((await host.stats()).services);
       return services.every(({ entry, exit }) => entry.active + exit.active === 0);
     }, 'no flow is left');
-    await sleep(6_000);
+    // Spare memory is released after a whole round of the watchdog without use, so within two rounds of 5 s.
+    await sleep(12_000);
     // As many at either end; only the entry, which dials them, says how many.
     const carriers = Object.values((await lab.entry.stats()).carriers);
     const links = carriers.reduce((sum, { idle, leased }) => sum + idle + leased, 0);
