@@ -47,8 +47,8 @@ export function lineOf(lab: Lab) {
   };
 }
 
-/** Restarts both engines over an emulated line, with that delay in each direction. */
-export async function lengthen(t: Test, lab: Lab, mbit: number, delayMs: number): Promise<void> {
+/** Routes the engines over an emulated line, `long0`, with that delay in each direction. */
+export async function emulate(t: Test, lab: Lab, mbit: number, delayMs: number): Promise<void> {
   const { entry, exit } = lab.spaces;
   const line = [entry.path, 'long0', exit.path, 'long0', mbit, delayMs, 0, 0, 40, 1, 1];
   const emulator = spawn(await compileTool('linkemulator'), line.map(String));
@@ -61,6 +61,11 @@ export async function lengthen(t: Test, lab: Lab, mbit: number, delayMs: number)
     await space.exec('ip', 'link', 'set', 'long0', 'up');
     await space.exec('ip', 'address', 'add', own, 'peer', other, 'dev', 'long0');
   }
+}
+
+/** The same, with all links dialed anew over it. */
+export async function lengthen(t: Test, lab: Lab, mbit: number, delayMs: number): Promise<void> {
+  await emulate(t, lab, mbit, delayMs);
   await lab.restart('exit', {});
   await lab.restart('entry', {});
 }

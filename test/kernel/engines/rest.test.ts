@@ -1,12 +1,10 @@
 /** Idle links cost little. The witness is the kernel's counter of the entry's interface. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { readAll, until } from '../../unit/engines/tproxy/stream-ends.ts';
-import { ENTRY_LINK, EXIT_LINK, type Lab, SERVER, startLab } from './lab.ts';
+import { type Lab, SERVER, startLab } from './lab.ts';
+import { emulate } from './line.ts';
 import { whenQuiet, whenWarm } from './quiet.ts';
 
 t.jobs = 2;
@@ -41,18 +39,7 @@ t.test('a new session trains its links only after a bulk flow', async (t) => {
   const TRAINED = 100_000;
   const lab = await startLab();
   t.teardown(() => lab.stop());
-  const { entry, exit } = lab.spaces;
-  const line = [entry.path, 'long0', exit.path, 'long0', 100, 5, 0, 0, 40, 1, 1];
-  const emulator = spawn(await compileTool('linkemulator'), line.map(String));
-  t.teardown(() => emulator.kill());
-  await once(emulator.stderr, 'data');
-  for (const [space, own, other] of [
-    [entry, ENTRY_LINK, EXIT_LINK],
-    [exit, EXIT_LINK, ENTRY_LINK],
-  ] as const) {
-    await space.exec('ip', 'link', 'set', 'long0', 'up');
-    await space.exec('ip', 'address', 'add', own, 'peer', other, 'dev', 'long0');
-  }
+  await emulate(t, lab, 100, 5);
   const bytes = (): number => countOn(lab, 'long0').bytes;
 
   /** Bytes from the step until the pool is warm and the line is quiet. */
