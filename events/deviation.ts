@@ -1,0 +1,50 @@
+/** Traffic of a service that did not go through Arctic from end to end, as one host has counted it. */
+
+/**
+ * - `unencrypted`: packets left this host in the clear, although the service should have carried them.
+ * - `dropped`: this host dropped captured connections before the TCP engine, or packets on their way into or out of a tunnel.
+ * - `failed`: the TCP engine could not open carried connections, or had to reset them.
+ * - `lingering`: connections that began directly, before their route or during a bypass, still send in the clear.
+ * - `far_side`: the far site began connections directly. They arrive unencrypted, and their answers return the same way.
+ * - `bypassed`: packets left in the clear while the service was bypassed, as `on_failure: direct` allows.
+ */
+export const OUTCOMES = ['unencrypted', 'dropped', 'failed', 'lingering', 'far_side', 'bypassed'] as const;
+export type Outcome = (typeof OUTCOMES)[number];
+
+export type Side = 'entry' | 'exit';
+
+/** One packet or connection of a deviation, in the direction in which it travelled. */
+export interface SampleFlow {
+  /** `tcp`, `udp`, `icmp`, or the protocol's number. */
+  readonly protocol: string;
+  readonly source: string;
+  readonly destination: string;
+  /** The destination's. Null for a protocol without ports. */
+  readonly port: number | null;
+}
+
+export interface OutcomeCount {
+  readonly service_id: string;
+  readonly side: Side;
+  readonly outcome: Outcome;
+  /** Connections for `failed`, otherwise packets. */
+  readonly count: number;
+}
+
+/** A run of one outcome. It ends when its count has not grown for a while. */
+export interface Deviation extends OutcomeCount {
+  /** Milliseconds since the epoch. The first packet came after `since`, and the newest one before `last`. */
+  readonly since: number;
+  readonly last: number;
+  readonly sample: SampleFlow | null;
+  /** The suspected cause: another program's rule, or the error of a dial. Null if none was found. */
+  readonly suspect: string | null;
+}
+
+/** A source of counts. The kernel's rules count all outcomes but `failed`, which the TCP engine counts. */
+export interface OutcomeSource {
+  /** The runs that last now. */
+  deviations(): readonly Deviation[];
+  /** Since the agent's start. These counts never fall. */
+  totals(): readonly OutcomeCount[];
+}
