@@ -2,7 +2,7 @@
 import t from 'tap';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
 import type { Machine } from './machine.ts';
-import { packLastRelease, variantOf } from './releases.ts';
+import { packRelease, variantOf } from './releases.ts';
 import { agentPid, agentVersion, createSite } from './site.ts';
 
 const RELEASED = { deb: '/mnt/arctic_1.5.0_amd64.deb', tarball: '/mnt/arctic-1.5.0-linux-x64.tar.gz' };
@@ -50,7 +50,7 @@ t.test('the boot guard', { timeout: 1_800_000 }, async (t) => {
     const dial = "import socket; socket.create_connection(('10.91.3.2', 7000), 5)";
     return (await lab.exec('client', ['python3', '-c', dial], { check: false })).code === 0;
   };
-  await packLastRelease(shared);
+  await packRelease('1.5.0', shared);
   await entry.sh(`dpkg -i ${RELEASED.deb}`);
   await exit.sh(`tar -C /opt -xzf ${RELEASED.tarball}
     /opt/arctic-*/bin/arctic agent install --no-start --set DATA_DIR=/srv/data --set 'CONFIG_DIR=/srv/a b'`);

@@ -1,10 +1,10 @@
-/** The package's scripts after an interruption and under policy-rc.d, over those of 1.5.0 and over their own. */
+/** The package's scripts after an interruption and under policy-rc.d, over those of the releases and over their own. */
 import t from 'tap';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
-import { packLastRelease, variantOf } from './releases.ts';
+import { packRelease, variantOf } from './releases.ts';
 import { agentPid, agentVersion, createSite } from './site.ts';
 
-const RELEASED = '/mnt/arctic_1.5.0_amd64.deb';
+const released = (version: string) => `/mnt/arctic_${version}_amd64.deb`;
 const FORBID = "printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d";
 
 /** Kills dpkg and its scripts as soon as a file with this ending appears. */
@@ -14,9 +14,9 @@ const interrupt = (file: string, ending: string) => `systemd-run -q --collect --
 
 t.test('upgrades that do not run their course', { timeout: 1_800_000 }, async (t) => {
   const { entry, exit, shared, tree, deb, carries, setUp } = await createSite(t, {}, hostBinaries());
-  await packLastRelease(shared);
+  for (const release of ['1.5.0', '1.6.0'] as const) await packRelease(release, shared);
   const current = deb(tree);
-  for (const machine of [entry, exit]) await machine.sh(`dpkg -i ${RELEASED}`);
+  for (const machine of [entry, exit]) await machine.sh(`dpkg -i ${released('1.6.0')}`);
   await exit.sh(
     `mkdir -p '/srv/a "b"/postgres'; arctic agent install --no-start --set 'DATA_DIR=/srv/a "b"'`,
   );
@@ -24,7 +24,8 @@ t.test('upgrades that do not run their course', { timeout: 1_800_000 }, async (t
 
   for (const [file, version, ending] of [
     [current, tree.version, 'dpkg-new'],
-    [RELEASED, '1.5.0', 'dpkg-new'],
+    [released('1.6.0'), '1.6.0', 'dpkg-new'],
+    [released('1.5.0'), '1.5.0', 'dpkg-new'],
     [current, tree.version, 'hidden'],
   ] as const) {
     await entry.sh(interrupt(file, ending));

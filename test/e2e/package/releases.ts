@@ -1,7 +1,7 @@
 /** Other releases for upgrade tests: this one under another version, sound or with a fault. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { releaseCommand } from '../../../ops/lab/release.ts';
+import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { filesOf, run } from '../../../ops/package/steps.ts';
 import type { Tree } from '../../../ops/package/tree.ts';
 
@@ -39,15 +39,15 @@ const PACK = `
   const { packDeb, packTarball } = await import('./ops/package/archives.ts');
   const { assembleTree } = await import('./ops/package/tree.ts');
   const output = process.argv[1];
-  const tree = assembleTree(output + '/released', {
+  const tree = assembleTree(output + '/released-' + process.pid, {
     architecture: 'x64', runtime: [process.execPath], components: [],
     sqlite: 'node_modules/better-sqlite3/build/Release', addons: 'src/native/build/Release',
   });
   for (const pack of [packDeb, packTarball]) pack(tree, output, 'fast');`;
 
-/** Writes the .deb and the tarball of 1.5.0, packed by its own scripts around this host's Node. */
-export async function packLastRelease(output: string): Promise<void> {
-  const [main = ''] = await releaseCommand('1.5.0');
+/** Writes the .deb and the tarball of a release, packed by its own scripts around this host's Node. */
+export async function packRelease(version: Release, output: string): Promise<void> {
+  const [main = ''] = await releaseCommand(version);
   run([process.execPath, '--import=tsx', '--input-type=module', '-e', PACK, output], {
     cwd: join(main, '../../..'),
   });

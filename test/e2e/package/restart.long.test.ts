@@ -7,7 +7,7 @@ import type { LabProcess } from '../../../ops/lab/lab.ts';
 import { installPackages } from '../../../ops/lab/packages.ts';
 import { eventually } from '../cluster.ts';
 import type { Machine } from './machine.ts';
-import { packLastRelease, variantOf } from './releases.ts';
+import { packRelease, variantOf } from './releases.ts';
 import { APT, agentVersion, createSite } from './site.ts';
 
 const PACKAGES = {
@@ -32,7 +32,8 @@ t.test('connections through upgrades', { timeout: 1_800_000 }, async (t) => {
   const machines = [entry, exit];
   const current = deb(tree);
   const next = deb(variantOf(tree, '100.0.0', 'sound'));
-  await Promise.all(machines.map((machine) => machine.sh(`${APT} ${current}`)));
+  await packRelease('1.6.0', shared);
+  await Promise.all(machines.map((machine) => machine.sh(`${APT} /mnt/arctic_1.6.0_amd64.deb`)));
   t.ok(await setUp());
   t.ok(await carries());
 
@@ -114,6 +115,8 @@ while data := os.read(0, 10000):
   );
 
   const steps: readonly (readonly [Machine, string])[] = [
+    [entry, `${APT} ${current}`],
+    [exit, `arctic agent upgrade ${current}`],
     [entry, `${APT} ${next}`],
     [exit, `arctic agent upgrade ${next}`],
     [entry, 'systemctl daemon-reexec; systemctl restart arctic'],
@@ -161,7 +164,7 @@ while data := os.read(0, 10000):
     sed -Ei 's/("version": *)"[^"]*"/\\1"1.5.0"/' package.json; systemctl restart arctic; cp /tmp/package.json .`);
   await isReset(beforeEdit, 'an older version in place, under the same unit');
 
-  await packLastRelease(shared);
+  await packRelease('1.5.0', shared);
   const released = `/mnt/${readdirSync(shared).find((name) => /_1\.5\.0.*\.deb$/.test(name))}`;
   for (const machine of machines) {
     await carries();

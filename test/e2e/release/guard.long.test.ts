@@ -1,11 +1,11 @@
 /** The guard outlives its agent, so each version has to take over the other's. */
 import t from 'tap';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
 import { callerOf, eventually } from '../cluster.ts';
 import { serve } from '../watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
-for (const release of RELEASES)
+for (const release of RELEASES_BEFORE_1_6)
   t.test(`${release}: the guard follows a downgrade and an upgrade`, { timeout: 900_000 }, async (t) => {
     const { lab, entry, exit, restart } = await createMixedCluster(t, release, 'exit');
     const call = callerOf(entry);

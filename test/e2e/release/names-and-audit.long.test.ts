@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { RELEASES } from '../../../ops/lab/release.ts';
+import { RELEASES, RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
 import { callerOf, eventually, obtainToken } from '../cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
@@ -52,7 +52,7 @@ for (const release of RELEASES)
     );
   });
 
-for (const release of RELEASES)
+for (const release of RELEASES_BEFORE_1_6)
   t.test(`${release}: its files outlive an upgrade, and a downgrade grants an auditor nothing`, async (t) => {
     const { lab, released, current, programs, agree, restart } = await createMixedCluster(t, release, 'exit');
     const [old, call] = [callerOf(released), callerOf(current)];
