@@ -198,6 +198,18 @@ export function widerNetworks(text: string): readonly Cidr[] {
   });
 }
 
+/** The fewest networks that make up a canonical network without some of its parts. */
+export function withoutNetworks(network: string, parts: readonly string[]): readonly string[] {
+  const parsed = parse(network);
+  if ('fault' in parsed) return [network];
+  const { bytes, length } = parsed;
+  const inside = parts.filter((part) => networkHex(addressHex(part), length) === addressHex(network));
+  if (inside.length === 0) return [network];
+  if (inside.includes(network)) return [];
+  const upper = bytes.map((byte, at) => byte | (maskByte(at, length + 1) ^ maskByte(at, length)));
+  return [bytes, upper].flatMap((half) => withoutNetworks(`${format(half)}/${length + 1}`, inside));
+}
+
 const maskByte = (at: number, length: number): number =>
   (0xff << (8 - Math.min(8, Math.max(0, length - at * 8)))) & 0xff;
 const masked = (bytes: readonly number[], length: number): readonly number[] =>

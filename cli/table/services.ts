@@ -44,7 +44,7 @@ export const SERVICES: Group = {
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        'Lists the services. FLAGS: I own interface, T fully transparent, Q bandwidth limit. STATUS comes ' +
+        'Lists the services. FLAGS: F fallback exits, I own interface, T fully transparent, Q bandwidth limit. STATUS comes ' +
         "from the service's entry: applied, pending or failed; while the target is unreachable, direct (not " +
         "encrypted) or refused; unknown if the entry does not answer. 'services get' gives the reason. A narrow terminal shows names without ids; " +
         'every command accepts names.',
@@ -122,6 +122,40 @@ export const SERVICES: Group = {
       ],
       json: { api: 'Service' },
       load: async () => (await import('../commands/services.ts')).update,
+    },
+    {
+      name: 'services reverse',
+      summary: 'Make the service for the other direction.',
+      description:
+        'A service carries the traffic that its clients begin. Its reverse carries the traffic that the far site ' +
+        'begins, such as a call or active FTP. It gets the same transport, limit, transparency and on_failure, and ' +
+        'each route with source and destination swapped and without ports. Run the command again after adding ' +
+        'routes: it adds only the missing ones.',
+      args: [SERVICE],
+      flags: [
+        {
+          name: 'client-cidr',
+          type: 'networks',
+          value: 'CIDR',
+          summary:
+            "The clients' networks (default: the source of each route, else the entry's inner networks).",
+        },
+        {
+          name: 'name',
+          type: 'text',
+          value: 'NAME',
+          summary: 'Name of the reverse (default: SERVICE-reverse, or B-A for a service A-B).',
+        },
+      ],
+      examples: [
+        { line: 'arctic services reverse voice', says: 'also carry the calls that the far site begins' },
+        {
+          line: 'arctic services reverse voice --client-cidr 10.1.0.0/16,fd01::/48',
+          says: 'for clients behind a router',
+        },
+      ],
+      json: { api: 'ReversedService' },
+      load: async () => (await import('../commands/reverse.ts')).reverse,
     },
     {
       name: 'services top',

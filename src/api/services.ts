@@ -4,22 +4,30 @@ import { Type } from 'typebox';
 import type { ServiceId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { addsRoute } from '../../events/outline.ts';
 import { routeWithoutAdded, withoutAdded } from '../../events/service-settings.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import type { FlowEffect } from '../commands/flows.ts';
+import { decideReverseService } from '../commands/reverse.ts';
 import {
   decideCreateService,
   decideDeleteService,
   decideUpdateService,
   requireService,
 } from '../commands/services.ts';
-import { type ApiContext, type App, commandOf, etag } from './context.ts';
+import { type ApiContext, type App, commandOf, emptyBody, etag } from './context.ts';
 import { lazyList } from './http/json.ts';
 import { partsTag } from './http/preconditions.ts';
 import { pathPrefix } from './http/proxy.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { routeResource, serviceResource } from './resources.ts';
-import { CreateServiceBody, FlowEffectQuery, ServiceParams, UpdateServiceBody } from './schemas/services.ts';
+import {
+  CreateServiceBody,
+  FlowEffectQuery,
+  ReverseServiceBody,
+  ServiceParams,
+  UpdateServiceBody,
+} from './schemas/services.ts';
 
 const ShowQuery = Type.Object({
   routes: Type.Optional(
@@ -126,6 +134,24 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
       return reply
         .header('etag', etag(service.version, routesTag(service.id)))
         .send(serviceResource(context, service));
+    },
+  );
+
+  app.post(
+    '/v1/services/:id/reverse',
+    { schema: { params: ServiceParams, body: ReverseServiceBody }, preValidation: emptyBody },
+    async (request) => {
+      const { events, result } = await executor.executeInSlices(commandOf(request), (now, at) =>
+        decideReverseService(now, request.params.id as ServiceId, request.body, context.networks(), at),
+      );
+      // From the events, so that a request that is sent again gets the same answer.
+      const routes = events.filter(addsRoute);
+      const id = result ?? (routes[0]?.data.service_id as ServiceId);
+      return {
+        service: serviceResource(context, requireService(views, id)),
+        created: events.some(({ type }) => type === 'service.created'),
+        routes_added: routes.length,
+      };
     },
   );
 

@@ -1,5 +1,6 @@
 /** The place of this host in its site: its networks, and its ways to far networks. For doctor and setup. */
 import { MARK } from '../../projections/desired/contract.ts';
+import { isInternalInterface } from '../../projections/desired/site-networks.ts';
 import type { Site, Way } from '../health/facts.ts';
 import type { Kernel, Link, Route } from '../kernel/contract.ts';
 import type { LoopProbe } from '../kernel/loop-probe.ts';
@@ -40,10 +41,8 @@ function isPartOf(network: string, { family, destination }: Route): boolean {
   return family === outer.family && networkOf(`${first}/${outer.prefixLength}`) === networkOf(network);
 }
 
-/** Its neighbours are containers and virtual machines of this host, or peers of Arctic. */
 const isInternal = ({ name, alias }: Link): boolean =>
-  /^(lo$|arctun|docker|br-[0-9a-f]{12}$|virbr|lx[cd]br|cni|podman|flannel)/.test(name) ||
-  alias?.startsWith('arctic:') === true;
+  isInternalInterface(name) || alias?.startsWith('arctic:') === true;
 
 export async function surveySite(options: SiteOptions, { kernel, comesBack }: SiteDeps): Promise<Site> {
   const { rt } = kernel;

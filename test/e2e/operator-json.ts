@@ -119,6 +119,7 @@ const COMPOSE: readonly JsonRun[] = [
   { command: 'compose apply', argv: compose('other.yaml', '--dry-run') },
   { command: 'compose apply', argv: compose('other.yaml', '--yes') },
   { command: 'compose rollback', argv: put('--yes') },
+  { command: 'services reverse', argv: put('web', '--client-cidr', '10.91.1.0/24') },
   { command: 'routes delete', argv: put('1', '--service', 'web', '--yes') },
   { command: 'services delete', argv: put('web', '--yes') },
 ];

@@ -16,7 +16,7 @@ import { Activity, Found, History, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
-import { Service } from './services.ts';
+import { ReversedService, Service } from './services.ts';
 import {
   TimelineDifference,
   TimelineEvents,
@@ -251,6 +251,13 @@ export const OPERATIONS = {
     summary: 'Delete a service and its routes',
     scope: 'services.write',
     answers: { 204: Type.Null() },
+  },
+  'POST /v1/services/:id/reverse': {
+    id: 'reverseService',
+    lane: 'change',
+    summary: 'Make the service for the other direction, or add the routes that it lacks',
+    scope: 'services.write',
+    answers: { 200: ReversedService },
   },
   'POST /v1/services/:id/test': {
     id: 'testLine',

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { schemaOf, settingSchemas } from '../../../events/catalogue/service.ts';
 import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../../events/service-settings.ts';
 import { CidrText, Nullable, strict, Time, Version } from './fields.ts';
@@ -104,3 +104,26 @@ export const FlowEffectQuery = Type.Object(
   strict,
 );
 export const UpdateServiceBody = Type.Object(serviceSettings, { ...strict, minProperties: 1 });
+export const ReverseServiceBody = Type.Object(
+  {
+    name: Type.Optional(NameField),
+    client_cidrs: Type.Optional(
+      Type.Array(CidrText, {
+        minItems: 1,
+        maxItems: 64,
+        description:
+          "The clients' networks. Default: the source of each route, or else the entry's inner networks. " +
+          'Only the entry knows those, so send that request there, or with `X-Arctic-Peer`.',
+      }),
+    ),
+  },
+  strict,
+);
+export const ReversedService = Type.Object(
+  {
+    service: Service,
+    created: Type.Boolean({ description: 'False: the service existed.' }),
+    routes_added: Count,
+  },
+  strict,
+);
