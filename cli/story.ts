@@ -56,9 +56,9 @@ export const programText = (by: Repair['by']): string =>
   printable(`${by?.program ?? 'an unknown program'}${by?.pid == null ? '' : ` (pid ${by.pid})`}`);
 
 /** `ip rule 92 removed by an unknown program (3 times)`. */
-export function repairText({ item, desired, observed, by, times }: Repair): string {
+export function repairText({ item, desired, observed, by, times, clock_ahead }: Repair): string {
   const change = observed === null ? 'removed' : desired === null ? 'added' : `changed to ${observed}`;
-  return `${item} ${change}${times === 1 ? '' : ` ${times} times, last`} by ${programText(by)}`;
+  return `${item} ${change}${times === 1 ? '' : ` ${times} times, last`} by ${programText(by)}${clock_ahead ? ' (dated by a clock that was ahead)' : ''}`;
 }
 
 /** The way that new connections of a service take, as its source peer reports it. */

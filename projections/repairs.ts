@@ -9,7 +9,7 @@ import {
   unpackSummary,
   withoutRepeats,
 } from '../events/flapping.ts';
-import { isoTime } from '../events/hlc.ts';
+import { isoTime, MAX_SKEW_MS } from '../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Work } from '../events/slices.ts';
 import { type Culprit, PASSES } from './drift-history.ts';
@@ -24,6 +24,8 @@ export interface Repair {
   readonly observed: string | null;
   readonly found_at: string;
   readonly repaired_at: string;
+  /** The host's clock was set back later, to before these times. */
+  readonly clock_ahead?: true;
   readonly by: Culprit | null;
   readonly times: number;
 }
@@ -40,6 +42,7 @@ function* findingsAfter(log: DampedLog, after: Position): Generator<readonly Any
 export function* recentRepairs(
   log: DampedLog & Pick<LogReader, 'head'>,
   { after = 0 as Position }: ReadFilter,
+  nowMs: number,
 ): Work<{ readonly repaired: readonly Repair[]; readonly repaired_count: number }> {
   const now = surroundings(log, { position: log.head, ms: Number.POSITIVE_INFINITY });
   const lastPass = new Map<string, number>();
@@ -64,7 +67,13 @@ export function* recentRepairs(
   }
   const newestFirst = [...items.values()].sort((a, b) => b.event.position - a.event.position);
   const repaired: Repair[] = [];
+  /** The lowest reading of the wall clock after position `read`. */
+  let [lowestMs, read] = [nowMs, log.head as number];
   for (const { event, difference, times } of newestFirst.slice(0, MOST_REPAIRS)) {
+    for (; read > event.position; read--) {
+      lowestMs = Math.min(lowestMs, log.recordedAt(read as Position) ?? lowestMs);
+      if (read % 256 === 0) yield;
+    }
     const { reconciler, pid, program } = event.data;
     const pass = surroundings(log, event).next({ entity: event.entity, types: PASSES });
     repaired.push({
@@ -72,6 +81,7 @@ export function* recentRepairs(
       ...difference,
       found_at: isoTime(happenedAt(log, event)),
       repaired_at: isoTime(happenedAt(log, pass ?? event)),
+      ...(happenedAt(log, event) - lowestMs > MAX_SKEW_MS && { clock_ahead: true }),
       by: program === null ? null : { pid, program },
       times,
     });

@@ -34,7 +34,10 @@ export function driftEndpoints(app: App, context: LogContext, reconcilers?: ApiC
     });
     async function repairsBefore(now: number) {
       const { since, range } = recentIn(request.query.since, log, now);
-      return { repaired_since: since, ...(await inSlices(recentRepairs(log, range), signal)) };
+      return {
+        repaired_since: since,
+        ...(await inSlices(recentRepairs(log, range, context.clock.now()), signal)),
+      };
     }
     if (at !== undefined) {
       const moment = momentIn(at, 'at', clock.now());

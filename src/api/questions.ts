@@ -86,7 +86,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     return {
       since,
       ...(await inSlices(recentChanges(untilNow), clientGone(reply))),
-      ...(await inSlices(recentRepairs(log, untilNow), clientGone(reply))),
+      ...(await inSlices(recentRepairs(log, untilNow, context.clock.now()), clientGone(reply))),
     };
   });
 

@@ -21,6 +21,9 @@ export const RepairedFields = {
         ...DifferenceFields,
         found_at: Time,
         repaired_at: Time,
+        clock_ahead: Type.Optional(
+          Type.Literal(true, { description: "The host's clock was later set back to before these times." }),
+        ),
         by: Culprit,
         times: Type.Integer({ minimum: 1 }),
       },

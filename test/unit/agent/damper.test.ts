@@ -219,7 +219,7 @@ t.test(
     }
     t.ok(log.head < 90, `${log.head} events`);
     const time = isoTime(clock.now() - 9_000);
-    t.match(atOnce(recentRepairs(log, { after: 0 as Position })).repaired[0], {
+    t.match(atOnce(recentRepairs(log, { after: 0 as Position }, clock.now())).repaired[0], {
       times: 60,
       by: { pid: 60 },
       repaired_at: time,
