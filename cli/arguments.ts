@@ -1,7 +1,7 @@
 import { didYouMean } from '../events/suggest.ts';
 import type { Command, Flag, Group } from './command.ts';
 import { usageFailure } from './failure.ts';
-import { GLOBAL_FLAGS, HELP_FLAG } from './global-flags.ts';
+import { applies, GLOBAL_FLAGS, HELP_FLAG } from './global-flags.ts';
 
 /** What a command line turned out to be. */
 export type Parsed =
@@ -36,6 +36,12 @@ export function flagsOf(command: Command | undefined): readonly Flag[] {
   const own = command?.flags ?? [];
   return [...own, ...GLOBAL_FLAGS.filter((flag) => !own.some((mine) => mine.name === flag.name)), HELP_FLAG];
 }
+
+/** The flags that help and completion offer. */
+export const offeredFlags = (command: Command | undefined): readonly Flag[] =>
+  flagsOf(command).filter(
+    (flag) => command === undefined || !GLOBAL_FLAGS.includes(flag) || applies(flag, command),
+  );
 
 interface FlagMatch {
   readonly flag: Flag;
@@ -251,6 +257,13 @@ export function parseArguments(argv: readonly string[], groups: readonly Group[]
   if (args.length > 0 && (command.args ?? []).length === 0 && group.commands.length > 1)
     if (command.name === group.name) unknownCommand([...command.name.split(' '), ...args], groups);
   checkArguments(command, args);
+  const refused = command.refuses?.find((name) => tokens.some(({ flag }) => flag === name));
+  if (refused !== undefined) {
+    const hint = command.refuses?.includes('url')
+      ? `See 'arctic ${command.name} --help'.`
+      : 'Name the agent with --url.';
+    throw usageFailure(`'arctic ${command.name}' takes no --${refused}. ${hint}`);
+  }
   for (const flag of command.flags ?? [])
     if (flag.required && !tokens.some((token) => token.flag === flag.name))
       throw usageFailure(

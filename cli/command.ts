@@ -26,6 +26,14 @@ export interface Command {
   readonly args?: readonly Argument[];
   readonly flags?: readonly Flag[];
   readonly examples: readonly Example[];
+  /**
+   * Absent: the command asks an agent, which `--url` and `--peer` choose.
+   * `this host`: it refuses these flags if they name another host, and ignores ARCTIC_URL and the default peer.
+   * `files`: it concerns no host, so these flags have no effect.
+   */
+  readonly actsOn?: 'this host' | 'files';
+  /** Global flags that it refuses. */
+  readonly refuses?: readonly string[];
   /** Never reads the configuration: it works, and starts fast, whatever state that file is in. */
   readonly standalone?: boolean;
   /** What it prints with `--json`. */

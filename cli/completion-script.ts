@@ -1,4 +1,4 @@
-import { flagsOf, namesOf } from './arguments.ts';
+import { flagsOf, namesOf, offeredFlags } from './arguments.ts';
 import type { Command, Completes, Flag, Group } from './command.ts';
 
 export type Shell = 'bash' | 'zsh' | 'fish';
@@ -125,7 +125,7 @@ function shellBody(groups: readonly Group[]): string {
     lines.push(`    ${spelling}) ${set(offerOf(flag.choices, flag.completes))}; return ;;`);
   lines.push('  esac', '  case "$command" in');
   for (const node of nodes) {
-    const flags = flagsOf(node.command).map(longFlag).join(' ');
+    const flags = offeredFlags(node.command).map(longFlag).join(' ');
     lines.push(
       `    ${quote(node.path)})`,
       `      if [[ "$partial" == -* ]]; then offer=${quote(flags)}; return; fi`,
@@ -251,7 +251,7 @@ function fishScript(groups: readonly Group[]): string {
       else if (offer.words.length > 0 || offer.names !== undefined || offer.files !== undefined)
         lines.push(`complete -c arctic ${at(node.path)} ${values(offer)}`);
     });
-    for (const flag of flagsOf(node.command)) {
+    for (const flag of offeredFlags(node.command)) {
       if (flag.type !== 'boolean') {
         valueFlags.add(`--${flag.name}`);
         if (flag.short !== undefined) valueFlags.add(`-${flag.short}`);

@@ -1,6 +1,6 @@
-import type { Flag } from './command.ts';
+import type { Command, Flag } from './command.ts';
 
-/** Flags every command takes (SPEC section 6). */
+/** Every command parses these flags (SPEC section 6). */
 export const GLOBAL_FLAGS: readonly Flag[] = [
   { name: 'url', type: 'text', value: 'URL', summary: 'Agent to ask, e.g. http://10.0.0.1:8080.' },
   {
@@ -51,6 +51,14 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
   },
   { name: 'color', negated: true, type: 'boolean', summary: 'No colours.' },
 ];
+
+const FOR_AN_AGENT = ['url', 'peer', 'token', 'timeout', 'trace', 'recovery-token', 'recovery-token-file'];
+
+/** Whether a global flag has an effect on a command. Help and completion offer only these. */
+export const applies = ({ name }: Flag, command: Command): boolean =>
+  !command.refuses?.includes(name) &&
+  !(command.actsOn !== undefined && FOR_AN_AGENT.includes(name)) &&
+  !(command.standalone === true && name === 'config');
 
 /** Flags that mean help wherever they stand. */
 export const HELP_FLAG: Flag = {

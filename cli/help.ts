@@ -1,4 +1,4 @@
-import { flagsOf } from './arguments.ts';
+import { offeredFlags } from './arguments.ts';
 import type { Argument, Command, Flag, Group } from './command.ts';
 import { GLOBAL_FLAGS } from './global-flags.ts';
 import { fold } from './output.ts';
@@ -36,12 +36,15 @@ export function usageLine(command: Command): string {
   return parts.join(' ');
 }
 
+export const descriptionOf = ({ description, summary, actsOn }: Command): string =>
+  `${description ?? summary}${actsOn === 'this host' ? ' It acts only on the host where it runs.' : ''}`;
+
 /** Help for one command: what it does, how it is typed, its flags, and lines to copy. */
 export function commandHelp(command: Command, style: Style, width: number): string {
   const own = command.flags ?? [];
-  const others = flagsOf(command).filter((flag) => !own.includes(flag));
+  const others = offeredFlags(command).filter((flag) => !own.includes(flag));
   const sections = [
-    fold(command.description ?? command.summary, width),
+    fold(descriptionOf(command), width),
     `${style.bold('Usage')}\n${fold(usageLine(command), width, '  ')}`,
   ];
   if (command.aliases !== undefined && command.aliases.length > 0)

@@ -1,7 +1,7 @@
 import { EXIT } from '../events/errors.ts';
 import type { Flag, Group } from './command.ts';
 import { GLOBAL_FLAGS } from './global-flags.ts';
-import { flagText, flagUsage, usageLine } from './help.ts';
+import { descriptionOf, flagText, flagUsage, usageLine } from './help.ts';
 
 export const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   success: 'Success.',
@@ -43,7 +43,7 @@ export function manPage(groups: readonly Group[], version: string, date: string)
     group.commands.map((command) =>
       [
         `.SS ${roff(usageLine(command))}`,
-        roff(command.description ?? command.summary),
+        roff(descriptionOf(command)),
         ...(command.args ?? []).map((arg) => term(arg.name, arg.summary)),
         ...flagTerms(command.flags ?? []),
         '.PP',

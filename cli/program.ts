@@ -103,12 +103,18 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
       clock: systemClock,
       version,
       standalone: command.standalone === true,
+      local: command.actsOn !== undefined,
       database: values['db'] === undefined ? undefined : input.text('db'),
       completionScript: async (shell) =>
         (await import('./completion-script.ts')).completionScript(shell, GROUPS),
       manPage: async () => (await import('./man-page.ts')).manPage(GROUPS, version, readBuild().date),
     });
     try {
+      const [named] = ['url', 'peer'].filter((flag) => input.text(flag) !== undefined);
+      if (named !== undefined && command.actsOn === 'this host')
+        await (await import('./named-host.ts')).requireThisHost(command.name, context, input);
+      if (named !== undefined && command.actsOn === 'files')
+        terminal.note(`Note: 'arctic ${command.name}' asks no agent, so --${named} has no effect.`);
       return await body(context, input);
     } catch (error) {
       throw error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;

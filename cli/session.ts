@@ -25,6 +25,8 @@ interface Surroundings {
   readonly version: string;
   /** The command works without the configuration. */
   readonly standalone: boolean;
+  /** No flag, variable or default peer leads the command to another host's agent. */
+  readonly local: boolean;
   /** The value of `--db`. */
   readonly database: string | undefined;
   readonly completionScript: Context['completionScript'];
@@ -90,7 +92,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
     env['TERM'] !== 'dumb' &&
     input.toggle('color') !== false;
 
-  const givenUrl = input.text('url') ?? (env['ARCTIC_URL'] || undefined);
+  const givenUrl = around.local ? undefined : (input.text('url') ?? (env['ARCTIC_URL'] || undefined));
   const urlName = input.text('url') === undefined ? 'ARCTIC_URL' : '--url';
   const url = givenUrl === undefined ? undefined : normaliseUrl(givenUrl, urlName);
   const timeoutFlag = input.text('timeout');
@@ -189,6 +191,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
     return client;
   };
   const connectShared = async (reach: Reach): Promise<Client> => {
+    if (around.local) return connect(await agentHere());
     if (around.database !== undefined) return openDatabase(around.database);
     const peer = input.text('peer');
     if (peer === undefined) return connect(url, { reach });

@@ -258,10 +258,12 @@ export const uninstall: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
   const purge = input.flag('purge');
+  const { thisHostText } = await import('../named-host.ts');
+  const place = root === '' ? await thisHostText(context) : root;
   await context.confirm(
     purge
-      ? 'Remove the agent from this host, with its event log, keys and settings?'
-      : 'Remove the agent from this host? (Event log, keys and settings stay.)',
+      ? `Remove the agent from ${place}, with its event log, keys and settings?`
+      : `Remove the agent from ${place}? (Event log, keys and settings stay.)`,
   );
   // Without a unit there may still be things to remove: those that an earlier uninstallation kept.
   const stopped = await withSystemd(

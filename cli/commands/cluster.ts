@@ -3,6 +3,7 @@ import type { ClusterStatus, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { ago } from '../duration.ts';
 import { show, showTime, textOf } from '../fields.ts';
+import { askedHostText } from '../named-host.ts';
 import { type Column, fold } from '../output.ts';
 import { reachedColumn } from '../reached.ts';
 import { printable } from '../terminal.ts';
@@ -112,7 +113,7 @@ export const unlock: Run = async (context) => {
 export const init: Run = async (context, input) => {
   const force = input.flag('force');
   const client = await context.client();
-  if (force) await context.confirm('Initialise the cluster record again?');
+  if (force) await context.confirm(`Initialise the cluster record again on ${await askedHostText(client)}?`);
   const answer = await client.post('/v1/cluster/init', { body: { force } });
   await context.output.either(answer, () =>
     answer.initialised === false
@@ -125,8 +126,8 @@ export const init: Run = async (context, input) => {
 export const resume: Run = async (context) => {
   const client = await context.hostClient();
   await context.confirm(
-    `Accept changes on ${client.endpoint().base} without a member? If a member with newer events of this host returns, ` +
-      'this host must be bootstrapped again and loses its changes since the backup.',
+    `Accept changes on ${await askedHostText(client)} without a member? If a member with newer events of that host returns, ` +
+      'the host must be bootstrapped again and loses its changes since the backup.',
   );
   const answer = await client.post('/v1/cluster/resume', { body: {} });
   await context.output.either(answer, () =>

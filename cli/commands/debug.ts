@@ -33,8 +33,8 @@ async function watch(context: Context, client: Client, ms: number): Promise<void
   context.terminal.status('');
 }
 
-async function clientHere(context: Context): Promise<Client> {
-  if (context.url !== undefined) return context.client();
+async function clientOf(context: Context, forwarded: boolean): Promise<Client> {
+  if (forwarded || context.url !== undefined) return context.client();
   return context.clientFor(urlHere(readAgentSettings(context.env).settings));
 }
 
@@ -48,16 +48,17 @@ export const bundle: Run = async (context, input) => {
     throw usageFailure(`--for must be a time of up to an hour such as 5m, not '${duration}'.`);
 
   const read = readAgentSettings(context.env);
-  const local = context.url === undefined || isThisHost(context.url);
-  const client = await clientHere(context);
+  const forwarded = input.text('peer') !== undefined;
+  const local = !forwarded && (context.url === undefined || isThisHost(context.url));
+  const client = await clientOf(context, forwarded);
   if (ms !== undefined) await watch(context, client, ms);
 
   const pieces: Piece[] = [];
   const gaps: string[] = [];
   if (local) pieces.push(...(await hostPieces(context, read)));
-  pieces.push(...(await agentPieces(context, client)));
+  pieces.push(...(await agentPieces(client)));
   try {
-    const report = await examine(context, { full: false, forwarded: false });
+    const report = await examine(context, { full: false, forwarded });
     pieces.push({ name: 'doctor.txt', text: renderReport(report, createStyle(false), 100) });
     pieces.push({ name: 'doctor.json', text: `${JSON.stringify(reportResource(report), null, 2)}\n` });
   } catch (error) {

@@ -161,9 +161,6 @@ function withLogin(config: Config, login: ConfigCluster, base: string): Config {
 }
 
 export const login: Run = async (context, input) => {
-  for (const flag of ['url', 'peer', 'token', 'recovery-token', 'recovery-token-file'])
-    if (input.text(flag) !== undefined)
-      throw usageFailure(`'arctic login' takes no --${flag}. See 'arctic login --help'.`);
   if (
     input.text('credentials-file') !== undefined &&
     (input.text('client-id') ?? input.text('secret-file')) !== undefined

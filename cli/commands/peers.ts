@@ -10,6 +10,7 @@ import { show, showTime, textOf, yesNo } from '../fields.ts';
 import { idColumn } from '../id-column.ts';
 import { rememberPeers } from '../known-peers.ts';
 import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
+import { askedHostText } from '../named-host.ts';
 import type { Column } from '../output.ts';
 import { lineText, withServices } from '../peer-line.ts';
 import { reachedColumn, reachedText } from '../reached.ts';
@@ -32,6 +33,7 @@ const columns = (rows: readonly Peer[], now: number): readonly Column<Peer>[] =>
     title: 'LAST SEEN',
     value: (row) => (row.is_local ? 'local' : ago(textOf(row, 'last_seen_at'), now)),
   },
+  { title: 'VERSION', value: (row) => show(row, 'agent_version') },
 ];
 
 function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [string, string])[] {
@@ -56,7 +58,8 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ['Last Seen', row.is_local ? 'local' : showTime(row, 'last_seen_at')],
     ...(row.certificate ? [['Certificate', show(row, 'certificate')] as const] : []),
     ['Created', showTime(row, 'created_at')],
-    ['Version', show(row, 'version')],
+    ['Version', show(row, 'agent_version')],
+    ['Revision', show(row, 'version')],
   ];
 }
 
@@ -172,7 +175,7 @@ export const removeSelf: Run = async (context) => {
   const identity = await client.get('/v1/cluster/identity');
   const id = show(identity, 'peer_id');
   await context.confirm(
-    `Take ${id} (${client.endpoint().base}) out of cluster ${show(identity, 'cluster_id')}?`,
+    `Take ${await askedHostText(client)} out of cluster ${show(identity, 'cluster_id')}?`,
   );
   await client.delete('/v1/peers/self');
   await context.output.either({ left: id }, () => `Peer ${id} left the cluster.\n`);

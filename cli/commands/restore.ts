@@ -7,6 +7,7 @@ import { openBackup, putInPlace } from '../backup-archive.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, toFailure } from '../failure.ts';
+import { thisHostText } from '../named-host.ts';
 import { percent, withProgress } from '../progress.ts';
 import { untilTrue } from '../setup/background.ts';
 import { answers } from '../setup/carry-out.ts';
@@ -79,7 +80,7 @@ export const restore: Run = async (context, input) => {
         ? ' The backup belongs to another peer, which must not run anywhere else.'
         : '';
     await context.confirm(
-      `Replace the event log of this host by the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,
+      `Replace the event log of ${await thisHostText(context)} by the backup of ${manifest.created_at} (${origin}, ${head} events)?${foreign}`,
     );
     const aside = join(
       dataDir,

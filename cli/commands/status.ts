@@ -63,10 +63,11 @@ const grouped = <T extends { readonly name: string }>(
   all: readonly T[],
   states: readonly string[],
   stateOf: (one: T) => string,
+  most = 6,
 ): readonly string[] =>
   states.flatMap((state) => {
     const names = all.filter((one) => stateOf(one) === state).map(({ name }) => name);
-    const shown = `${names.slice(0, 6).join(', ')}${names.length > 6 ? ` and ${names.length - 6} more` : ''}`;
+    const shown = `${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`;
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
 
@@ -148,6 +149,20 @@ function hostSection(hosts: Hosts): Section {
   return {
     title: 'Members',
     entries: grouped(hosts, ['no answer', 'with problems', 'well'], stateOf),
+    more: 'peers list',
+  };
+}
+
+/** A silent member has the version that it last announced. */
+function versionSection({ peers }: Cluster, hosts: Hosts): Section {
+  const versionOf = ({ peer_id, answer }: Hosts[number]): string =>
+    answer?.cluster.version ?? peers.find(({ id }) => id === peer_id)?.agent_version ?? 'unknown';
+  const oldestFirst = [...new Set(hosts.map(versionOf))].sort(
+    new Intl.Collator('en', { numeric: true }).compare,
+  );
+  return {
+    title: 'Versions',
+    entries: grouped(hosts, oldestFirst, versionOf, Number.POSITIVE_INFINITY),
     more: 'peers list',
   };
 }
@@ -257,7 +272,7 @@ export const status: Run = async (context, input) => {
       `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`,
       [
         problemSection(hosts),
-        all ? hostSection(hosts) : peerSection(cluster),
+        ...(all ? [hostSection(hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),
         services instanceof Refusal
           ? refused('Services', services)
           : serviceSection(services, cluster, hosts),

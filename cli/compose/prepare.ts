@@ -5,7 +5,7 @@ import { readLicenseFile } from '../commands/bootstrap.ts';
 import type { Context } from '../context.ts';
 import { parseTimeout } from '../duration.ts';
 import { createExchange } from '../exchange.ts';
-import { configurationFailure, connectionFailure, Failure, usageFailure } from '../failure.ts';
+import { configurationFailure, connectionFailure, Failure } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { withAuthors } from './authors.ts';
@@ -52,13 +52,6 @@ export function openContacts(context: Context, input: Input) {
   return { contacts: createContacts(exchange, context.version), close: () => exchange.close() };
 }
 
-export const refuseForwarding = (input: Input): void => {
-  if (input.text('peer') !== undefined)
-    throw usageFailure(
-      '--peer cannot be used with compose, which acts on the whole cluster; name the agent to ask with --url.',
-    );
-};
-
 /** Whether the command line or the environment brings its own proof of who asks. */
 const hasAuthority = (context: Context, input: Input): boolean =>
   ['token', 'recovery-token', 'recovery-token-file'].some((name) => input.text(name) !== undefined) ||
@@ -79,7 +72,6 @@ export async function prepare(
   input: Input,
   licenseFile?: string | undefined,
 ): Promise<Prepared> {
-  refuseForwarding(input);
   const { path, spec } = await loadSpec(context, input);
   const credentials = credentialsOf(context, input);
   const { contacts, close } = openContacts(context, input);

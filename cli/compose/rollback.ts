@@ -6,7 +6,7 @@ import type { Replayed } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, Failure } from '../failure.ts';
+import { connectionFailure, Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import type { Input } from '../input.ts';
 import { explainOlderAgent, noteLate, readEffective } from '../late-note.ts';
@@ -23,7 +23,7 @@ import { reportPlan, reportRun } from './outcome.ts';
 import type { PastState } from './past.ts';
 import { type Group, newestGroup, readNewestRun, staysInForce, wantedPast } from './past.ts';
 import { type Plan, planChanges } from './plan.ts';
-import { credentialsOf, openContacts, refuseForwarding } from './prepare.ts';
+import { credentialsOf, openContacts } from './prepare.ts';
 import { readCluster, readOutline } from './run.ts';
 import { showWarnings } from './warnings.ts';
 
@@ -108,9 +108,12 @@ function joinLate(parts: readonly LateChanges[]): LateChanges | undefined {
 
 export const rollback: Run = async (context, input) => {
   const given = input.text('to');
-  if (given === undefined) refuseForwarding(input);
   const effective = readEffective(input);
   const peer = input.text('peer');
+  if (peer !== undefined && given === undefined)
+    throw usageFailure(
+      '--peer only names the log that --to refers to. Add --to, or name the agent with --url.',
+    );
   const to = given === undefined ? undefined : readMoment(context, given, 'to');
   const client = await pinned(context, input);
   const moment = await target(context, client, to);

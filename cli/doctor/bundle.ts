@@ -1,11 +1,11 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import type { AgentSettings } from '../agent-settings.ts';
 import { cachePath } from '../cache.ts';
 import type { Client } from '../client.ts';
 import type { Context } from '../context.ts';
-import { createExchange } from '../exchange.ts';
 import { toFailure } from '../failure.ts';
 import { backgroundLog } from '../setup/background.ts';
 import { runProgram } from '../setup/systemd.ts';
@@ -98,7 +98,7 @@ async function journal(dataDir: string): Promise<string> {
 }
 
 /** What the agent says, each report by itself: what cannot be had leaves the reason. */
-export async function agentPieces(context: Context, client: Client): Promise<readonly Piece[]> {
+export async function agentPieces(client: Client): Promise<readonly Piece[]> {
   const ask = async (path: string): Promise<unknown> => {
     try {
       return (await client.call('GET', path, { accept: [503] })).body;
@@ -117,7 +117,7 @@ export async function agentPieces(context: Context, client: Client): Promise<rea
   pieces.push({ name: 'services.json', text: json(listed) });
   pieces.push({ name: 'routes.json', text: json(Object.fromEntries(routes)) });
   pieces.push({ name: 'events.json', text: json(await newestEvents(client)) });
-  pieces.push({ name: 'metrics.txt', text: await metrics(context, client) });
+  pieces.push({ name: 'metrics.txt', text: await metrics(client) });
   return pieces;
 }
 
@@ -132,18 +132,11 @@ async function newestEvents(client: Client): Promise<unknown> {
   }
 }
 
-async function metrics(context: Context, client: Client): Promise<string> {
-  const exchange = createExchange(
-    { timeoutMs: 10_000, debug: false, trace: false, trust: context.trust },
-    { terminal: context.terminal, clock: context.clock },
-  );
+async function metrics(client: Client): Promise<string> {
   try {
-    const base = client.endpoint().base;
-    return (await exchange.send({ method: 'GET', base, path: '/metrics', headers: {} })).text;
+    return await text(await client.open('/metrics', { open: true }));
   } catch (error) {
-    return `${error instanceof Error ? error.message : String(error)}\n`;
-  } finally {
-    await exchange.close();
+    return `${toFailure(error).message}\n`;
   }
 }
 

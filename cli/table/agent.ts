@@ -15,6 +15,7 @@ export const AGENT: Group = {
   commands: [
     {
       name: 'agent',
+      actsOn: 'this host',
       summary: 'Run the agent in the foreground, as the systemd unit does.',
       description:
         'Runs the agent in the foreground until SIGTERM or SIGINT. Its settings are environment variables: ' +
@@ -59,6 +60,7 @@ export const AGENT: Group = {
     },
     {
       name: 'agent install',
+      actsOn: 'this host',
       summary: 'Install the systemd unit and start the agent.',
       description:
         'Writes the unit, the directories, the settings file arctic.env, the manual page and the command in /usr/local/bin, then enables and ' +
@@ -85,6 +87,7 @@ export const AGENT: Group = {
     },
     {
       name: 'agent upgrade',
+      actsOn: 'this host',
       summary: 'Upgrade the agent to a release file, or to this installation.',
       description:
         "The new program first loads its binaries and reads this host's settings and event log. Only then does it replace " +
@@ -116,6 +119,7 @@ export const AGENT: Group = {
     },
     {
       name: 'agent uninstall',
+      actsOn: 'this host',
       summary: 'Stop the agent and remove its unit and kernel state.',
       flags: [
         ROOT,
@@ -145,6 +149,7 @@ export const BOOTSTRAP: Group = {
   commands: [
     {
       name: 'bootstrap',
+      refuses: ['peer'],
       summary: 'Make a fresh agent the first peer of a cluster.',
       description:
         'Gives a fresh agent its license and creates a cluster with it as the only peer. The client credentials that the ' +

@@ -50,6 +50,7 @@ export const COMPOSE: Group = {
   commands: [
     {
       name: 'compose init',
+      actsOn: 'files',
       summary: 'Write a cluster.yaml to start from.',
       description: 'Writes a compose file with an example of every key. An existing file is kept.',
       args: [FILE],
@@ -85,6 +86,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose fmt',
+      actsOn: 'files',
       summary: 'Reformat a compose file.',
       description:
         'Reformats a compose file with two spaces of indentation and no folded lines. Comments, blank lines ' +
@@ -104,6 +106,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose validate',
+      actsOn: 'files',
       summary: 'Check a compose file without asking any agent.',
       description:
         'Checks a compose file: its shape, unique names, references, CIDRs. Every fault is shown with file, line and column; exit code 3 when there is one.',
@@ -122,6 +125,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose diff',
+      refuses: ['peer'],
       aliases: ['compose plan'],
       summary: 'Show what apply would change.',
       description:
@@ -137,6 +141,7 @@ export const COMPOSE: Group = {
     },
     {
       name: 'compose apply',
+      refuses: ['peer'],
       aliases: ['compose up'],
       summary: 'Make the cluster match a compose file.',
       description:

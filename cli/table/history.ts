@@ -360,6 +360,7 @@ export const AUDIT: Group = {
     },
     {
       name: 'audit verify',
+      actsOn: 'files',
       summary: 'Check an export or a series, without an agent; names every bad line.',
       description:
         'Exit code 1 when a line is missing, added, moved, altered or forged. Without --root-key the key in the file is ' +

@@ -41,6 +41,7 @@ export const LICENSE: Group = {
     },
     {
       name: 'license root create',
+      actsOn: 'files',
       summary: 'Make a license root: the key pair that signs licenses.',
       description:
         'Makes a license root, so that an organisation issues its own licenses. root.key signs them and stays secret; ' +
@@ -64,6 +65,7 @@ export const LICENSE: Group = {
     },
     {
       name: 'license issue',
+      actsOn: 'files',
       summary: 'Issue a license; it is printed on stdout.',
       flags: [
         {

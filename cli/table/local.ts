@@ -63,6 +63,7 @@ export const CONFIG: Group = {
   commands: [
     {
       name: 'config view',
+      actsOn: 'files',
       summary: 'Show the configuration, secrets masked.',
       examples: [{ line: 'arctic config view', says: 'clusters, peers and preferences' }],
       json: { schema: async () => (await import('../json/host.ts')).CONFIG },
@@ -70,6 +71,7 @@ export const CONFIG: Group = {
     },
     {
       name: 'config use',
+      actsOn: 'files',
       summary: 'Make a cluster the current one.',
       args: [CLUSTER],
       examples: [{ line: 'arctic config use production', says: 'commands go there from now on' }],
@@ -78,6 +80,7 @@ export const CONFIG: Group = {
     },
     {
       name: 'config rename',
+      actsOn: 'files',
       summary: 'Give a cluster another name here.',
       args: [CLUSTER, { name: 'NAME', required: true, summary: 'New name.' }],
       examples: [
@@ -91,6 +94,7 @@ export const CONFIG: Group = {
     },
     {
       name: 'config delete-peer',
+      actsOn: 'this host',
       summary: 'Forget a peer here; the cluster keeps it.',
       args: [
         {
@@ -115,6 +119,7 @@ export const COMPLETION: Group = {
   commands: [
     {
       name: 'completion',
+      actsOn: 'files',
       summary: 'Print the completion script for a shell.',
       args: [
         {
@@ -145,6 +150,7 @@ export const VERSION: Group = {
   commands: [
     {
       name: 'version',
+      actsOn: 'this host',
       summary: 'Print the version.',
       examples: [{ line: 'arctic version', says: 'version, Node.js and platform' }],
       standalone: true,

@@ -6,6 +6,7 @@ export const LOG: Group = {
   commands: [
     {
       name: 'log verify',
+      actsOn: 'this host',
       summary: 'Check that the event log is whole and was not altered.',
       description:
         "Reads the agent's database on this host, or another with --db. The agent may be running or stopped. " +

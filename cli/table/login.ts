@@ -6,6 +6,7 @@ export const LOGIN: Group = {
   commands: [
     {
       name: 'login',
+      refuses: ['url', 'peer', 'token', 'recovery-token', 'recovery-token-file'],
       summary: 'Check a credential with an agent, and save it here.',
       description:
         "Needs no root and no agent on this machine. 'arctic credentials create' on a member prints the whole command. " +
@@ -58,6 +59,7 @@ export const LOGOUT: Group = {
   commands: [
     {
       name: 'logout',
+      actsOn: 'this host',
       summary: 'Forget a cluster and its credential on this machine.',
       description:
         'Deletes the secret, its token and the pins, and the backups of the configuration that hold the credential. The ' +

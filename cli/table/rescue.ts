@@ -6,6 +6,7 @@ export const BACKUP: Group = {
   commands: [
     {
       name: 'backup',
+      actsOn: 'this host',
       summary: 'Copy the event log and key of this host into a file.',
       description:
         'Writes a consistent copy of the event log, the signing key, the trust roots and the settings into ' +
@@ -24,6 +25,7 @@ export const RESTORE: Group = {
   commands: [
     {
       name: 'restore',
+      actsOn: 'this host',
       summary: 'Replace the event log of this host with a backup.',
       description:
         'Verifies the whole backup, then moves the existing files aside. A running systemd unit is stopped ' +

@@ -6,6 +6,7 @@ export const SETUP: Group = {
   commands: [
     {
       name: 'setup',
+      actsOn: 'this host',
       summary: 'Set up this host as a peer, step by step.',
       description:
         'Checks the host, asks whether it is the first or joins, and shows a summary in which each default can be ' +

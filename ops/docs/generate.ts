@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Group } from '../../cli/command.ts';
 import { GLOBAL_FLAGS } from '../../cli/global-flags.ts';
-import { flagText, flagUsage, usageLine } from '../../cli/help.ts';
+import { descriptionOf, flagText, flagUsage, usageLine } from '../../cli/help.ts';
 import { ENVIRONMENT, EXIT_MEANINGS } from '../../cli/man-page.ts';
 import { GROUPS } from '../../cli/table.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
@@ -57,7 +57,7 @@ function describeGroup(group: Group): string {
     const flags = command.flags ?? [];
     return [
       `### ${code(usageLine(command))}`,
-      command.description ?? command.summary,
+      descriptionOf(command),
       ...(flags.length === 0
         ? []
         : [
@@ -81,7 +81,7 @@ function commandLine(): string {
   return page(
     '# Command line',
     'Data goes to stdout; progress, questions and errors go to stderr. `-o table|json|yaml`, `--json` for short. Destructive commands ask; without a terminal they need `--yes`.',
-    'The CLI asks the default peer of the current cluster, or the next member when that peer is down. Data of one host (log positions, drift, connections, health) comes only from the default peer; `--peer` or `--url` names another.',
+    'The CLI asks the default peer of the current cluster, or the next member when that peer is down. Data of one host (log positions, drift, connections, health) comes only from the default peer; `--peer` or `--url` names another. A command that acts only on its own host refuses a flag that names another, and ignores `ARCTIC_URL`.',
     '## Global flags',
     table(
       ['Flag', 'Meaning'],

@@ -43,6 +43,7 @@ export function peerResource(context: ApiContext, peer: PeerView) {
     last_seen_at: isLocal ? isoTime(context.clock.now()) : observed.last_seen_at,
     created_at: peer.created_at,
     version: peer.version,
+    agent_version: isLocal ? context.options.version : (peer.agent_version ?? null),
     certificate: isLocal
       ? ownFingerprint(context)
       : peer.membership === 'member'
@@ -88,7 +89,6 @@ export function peerStatus(context: ApiContext, peer: PeerView) {
   return {
     ...resource,
     membership: peer.membership,
-    agent_version: resource.is_local ? context.options.version : (peer.agent_version ?? null),
     lag: resource.is_local ? 0 : observed.lag,
     log_head: resource.is_local ? log.head : observed.log_head,
     projection_digest: resource.is_local ? projections.digest() : observed.projection_digest,

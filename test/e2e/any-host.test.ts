@@ -1,5 +1,6 @@
 /** Paris answers for sydney and london, which carry the traffic. */
 import t from 'tap';
+import { readVersion } from '../../src/version.ts';
 import { eventually, obtainToken } from './cluster.ts';
 import { createSite } from './witness/site.ts';
 
@@ -51,6 +52,16 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
     stdout:
       /no answer from london: [\s\S]*web: sydney -> london, 1 route, direct and NOT encrypted[\s\S]*on sydney: ip rule 92/,
   });
+  const version = readVersion();
+  t.match(
+    (await paris('status --all')).stdout,
+    new RegExp(`^Versions:\\n +${version}: (\\w+, ){2}\\w+$`, 'm'),
+  );
+  t.match((await paris('peers list')).stdout, new RegExp(` london .* ${version}$`, 'm'));
+  t.match(
+    (await paris('peers get london')).stdout,
+    new RegExp(`^Version: +${version}\\nRevision: +\\d+$`, 'm'),
+  );
   const recovery = `--recovery-token-file ${agents.paris.configDir}/recovery.token`;
   t.match(await paris(`services list ${recovery}`), {
     code: 0,

@@ -115,7 +115,7 @@ async function columns(t: Test, world: World): Promise<void> {
   await world.reset('third');
 
   const peers = (await entry('peers', 'list')).stdout;
-  t.equal(columnsOf(peers), 'ID|NAME|ADDRESS|STATE|LAST SEEN');
+  t.equal(columnsOf(peers), 'ID|NAME|ADDRESS|STATE|LAST SEEN|VERSION');
   t.match(peers, /^peer_\w{26} +entry +10\.91\.20\.1:8080 +active +local$/m);
   t.match(peers, /^peer_\w{26} +exit +10\.91\.21\.1:8080 +active +(now|\d+s ago)$/m);
 

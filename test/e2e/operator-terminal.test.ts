@@ -118,7 +118,7 @@ t.test('a table fits 80 columns, grows with the terminal, and is whole in a pipe
   const lines = narrow.screen().split('\n');
   t.ok(lines.every((line) => line.length <= COLUMNS));
   t.equal(lines.length, 2, 'nothing wraps');
-  t.match(lines[1], /^a-host-\S*… +a-host-\S*… +active +local$/, 'names have the room of ids');
+  t.match(lines[1], /^a-host-\S*… +a-host-\S*… +active +local +\S+$/, 'names have the room of ids');
   t.match(narrow.raw(), COLOUR, 'on a terminal there are colours');
   const wide = at.person(['peers', 'list'], { COLUMNS: '260', NO_COLOR: '1' });
   await wide.leaves();

@@ -25,7 +25,6 @@ const PeerStatus = Type.Object(
   {
     ...Peer.properties,
     membership: Type.String(),
-    agent_version: Nullable(Type.String()),
     lag: Type.Integer({
       minimum: 0,
       description: 'Events that the peer lacked at its last report.',

@@ -67,6 +67,9 @@ export const Peer = Type.Object(
     last_seen_at: Nullable(Time),
     created_at: Time,
     version: Version,
+    agent_version: Nullable(Type.String(), {
+      description: 'The software version that its agent last announced.',
+    }),
     certificate: Nullable(Type.String(), {
       description:
         "SHA-256 fingerprint of its API's certificate. Null: it has none, is no member, or has not been heard yet.",

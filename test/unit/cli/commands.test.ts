@@ -88,8 +88,8 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
   writeConfig(home, [api.url]);
 
   const listed = await home.run(['peers', 'list']);
-  t.match(listed.stdout, /^ID +NAME +ADDRESS +STATE +LAST SEEN\n/);
-  t.match(listed.stdout, /active +local\n/);
+  t.match(listed.stdout, /^ID +NAME +ADDRESS +STATE +LAST SEEN +VERSION\n/);
+  t.match(listed.stdout, /active +local +v1.7.0\n/);
   const config = readFileSync(home.configPath, 'utf8');
   t.match(config, /# kept comment/, 'a rewritten configuration keeps its comments');
   t.match(config, /paris/, 'the peers of the cluster are learnt from the list');

@@ -24,6 +24,7 @@ export const peer = (id: string, name: string, local: boolean) => ({
   last_seen_at: local ? null : new Date().toISOString(),
   created_at: '2026-01-01T00:00:00.000Z',
   version: 1,
+  agent_version: 'v1.7.0',
 });
 export const peers = [peer(LOCAL, 'london', true), peer(OTHER, 'paris', false)];
 export const applied = { state: 'applied', reason: null };
