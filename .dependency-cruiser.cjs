@@ -18,6 +18,7 @@ const ROOMS = {
   'src/native': ['src/installation.ts'],
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
+  'src/outcomes': ['events', 'src/engines'],
   'src/host': [
     'events',
     'projections',

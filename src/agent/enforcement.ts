@@ -14,6 +14,8 @@ import { createTunnelWatch } from '../desired-state/tunnel-watch.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
 import { createNetworkWatch } from '../host/networks.ts';
+import { createFailedOutcomes } from '../outcomes/failed.ts';
+import { merged } from '../outcomes/runs.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
@@ -120,7 +122,10 @@ export function wireEnforcement(
     flowReset.stop();
   });
 
+  const failed = createFailedOutcomes({ clock, engine });
+
   return {
+    outcomes: merged([failed]),
     reconcilers,
     failover,
     isRecorded: (): boolean => backlog.isEmpty() && core.damper.isSaved(),
@@ -144,6 +149,7 @@ export function wireEnforcement(
         await reconcilers.cleanup('shutdown');
       });
       await handover.takeOver(engine, reconcilers);
+      await undo.start('failed connections', failed);
     },
   };
 }

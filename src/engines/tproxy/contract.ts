@@ -86,8 +86,6 @@ export interface DialTimeouts {
   /** Of the last one. */
   readonly destination: string;
   readonly agoMs: number;
-  /** Since the engine started. */
-  readonly everConnected: boolean;
   readonly transparent: boolean;
 }
 
@@ -101,6 +99,18 @@ export interface Loop {
 
 /** Dials that found no route to destinations that should have one, with no answer from any destination since. */
 export type LostDials = Pick<DialTimeouts, 'count' | 'destination' | 'agoMs'>;
+
+/** Carried connections of a service that could not be opened, or were reset. */
+export interface Failures {
+  readonly serviceId: string;
+  readonly side: 'entry' | 'exit';
+  readonly count: number;
+  readonly firstAgoMs: number;
+  readonly lastAgoMs: number;
+  /** Of the last one. */
+  readonly flow: { readonly source: string; readonly destination: string; readonly port: number };
+  readonly reason: string;
+}
 
 /** Keys of pairs, from the handshake. Secrets stay in memory. */
 export interface CarrierKeys {
@@ -173,6 +183,8 @@ export interface FlowDetail {
   readonly resumed: number;
   /** Flows that were reset in place of that: the wait was over, the far side had lost them, or their data was not retained. */
   readonly notResumed: number;
+  /** Flows that were reset for lack of a link, whether they could have resumed or not. */
+  readonly broken: number;
 }
 
 /** One flow as it is now. */
@@ -299,6 +311,8 @@ export interface TproxyEngine {
   /** What is configured now, for comparison by the reconciler. */
   configured(): TproxyConfig;
   stats(): TproxyStats;
+  /** The failures since the last call. Call it every second: some count only once they have lasted. */
+  takeFailures(): readonly Failures[];
   /** The largest flows of a service, or of all, 1,000 at most; empty when the relay does not answer within 2 s. */
   flows(serviceId?: string): Promise<readonly FlowView[]>;
   /** Over what flows that enter here travel now; undefined for a service that does not. */

@@ -31,6 +31,7 @@ import type {
   TproxyEngine,
   TproxyStats,
 } from './contract.ts';
+import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
   type ChosenService,
@@ -81,7 +82,7 @@ const EMPTY: TproxyConfig = { entries: [], exits: [], peers: [] };
 /** Milliseconds between looks at what is left while stopping. */
 const DRAIN_POLL = 20;
 /** The empty last line of the relay's events, and the notices that are no fault. */
-const UNLOGGED = ['', 'client', 'found'];
+const UNLOGGED = ['', 'client', 'found', 'broken'];
 
 const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen])[] =>
   Object.entries(carriers).flatMap(([peerId, { path }]) =>
@@ -141,7 +142,8 @@ export function createTproxyEngine(
       command(encodeSetPath(peerId, kind));
     },
   });
-  const notices = createServiceNotices(clock);
+  const failures = createFailures({ clock, services: () => counters().services });
+  const notices = createServiceNotices(clock, failures.lostDials);
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
   const known = new Map<string, boolean>();
 
@@ -197,6 +199,7 @@ export function createTproxyEngine(
     for (const line of relay.relayEvents(slot).split('\n')) {
       const [kind = '', subject = '', ...rest] = line.split('\t');
       notices.take(kind, subject, rest);
+      failures.note(kind, subject, rest);
       if (kind === 'session') handOver(subject);
       else if (kind === 'want') handOverCurrent(subject);
       else if (kind === 'flows') views.ready(Number(subject));
@@ -407,6 +410,7 @@ export function createTproxyEngine(
       }
       return { ...stats, services };
     },
+    takeFailures: failures.take,
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
     openTestFlow(serviceId) {
       const service = entries.get(serviceId);

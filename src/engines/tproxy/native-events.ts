@@ -8,7 +8,7 @@ export type LogEvent = (kind: string, subject: string, rest: readonly string[]) 
 
 /** Kinds are those `Events::Emit` is called with in src/native/relay. */
 export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogEvent {
-  return (kind, subject, [first = '', second = '', third = '']) => {
+  return (kind, subject, [first = '', second = '', third = '', fourth = '']) => {
     switch (kind) {
       case 'stray':
         warnSeldom(
@@ -38,12 +38,13 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
           'the exit timed out dialing a destination',
         );
         return;
-      case 'no-route':
-        warnSeldom(
-          `no-route ${subject}`,
-          { service: subject, destination: first },
-          'the exit found no route to a destination',
-        );
+      case 'dial-failed':
+        if (errnoName(Number(fourth)) !== 'ETIMEDOUT')
+          warnSeldom(
+            `no-route ${subject}`,
+            { service: subject, destination: `${second} port ${third}` },
+            'the exit found no route to a destination',
+          );
         return;
       case 'budget':
         warnSeldom(

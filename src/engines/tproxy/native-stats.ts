@@ -67,6 +67,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
             suspended: number(15 + OPEN_BOUNDS.length),
             resumed: number(16 + OPEN_BOUNDS.length),
             notResumed: number(17 + OPEN_BOUNDS.length),
+            broken: number(18 + OPEN_BOUNDS.length),
           },
         };
         break;

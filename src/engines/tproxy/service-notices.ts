@@ -1,6 +1,10 @@
 /** Remembers the relay's latest notice of each kind about a service, and adds the notices to that service's counters. */
 import type { Clock } from '../../../events/clock.ts';
 import type { TproxyStats } from './contract.ts';
+import type { createFailures } from './failures.ts';
+
+/** More timeouts of a service that has never connected are a scan, unless its destinations are tried again. */
+const FIRST_TRIES = 3;
 
 type ServiceStats = TproxyStats['services'][string];
 type Dated<Fields> = Fields & { readonly at: number };
@@ -11,8 +15,6 @@ interface Notices {
   /** The last dial that timed out. */
   timeout?: Dated<{ destination: string }>;
   loop?: Dated<{ kind: string; destination: string }>;
-  /** Set while the service's dials find no route. */
-  lostDials?: Dated<{ count: number; destination: string }> | undefined;
   /** The first other host that connected through the service. */
   firstClient?: string;
 }
@@ -23,7 +25,10 @@ export interface ServiceNotices {
   addTo(stats: ServiceStats, service: { serviceId: string; fullyTransparent: boolean }): ServiceStats;
 }
 
-export function createServiceNotices(clock: Clock): ServiceNotices {
+export function createServiceNotices(
+  clock: Clock,
+  lostDialsOf: ReturnType<typeof createFailures>['lostDials'],
+): ServiceNotices {
   const services = new Map<string, Notices>();
   const note = (serviceId: string, notice: Notices): void =>
     void services.set(serviceId, { ...services.get(serviceId), ...notice });
@@ -37,25 +42,23 @@ export function createServiceNotices(clock: Clock): ServiceNotices {
       else if (kind === 'exit-full') note(subject, { full: { limit: 'the exit', at } });
       else if (kind === 'timeout') note(subject, { timeout: { destination: first, at } });
       else if (kind === 'looped') note(first, { loop: { kind: third, destination: second, at } });
-      else if (kind === 'found') note(subject, { lostDials: undefined });
-      else if (kind === 'no-route')
-        note(subject, { lostDials: { count: Number(second), destination: first, at } });
     },
     addTo(stats, { serviceId, fullyTransparent }) {
-      const { full, timeout, loop, lostDials, firstClient } = services.get(serviceId) ?? {};
+      const { full, timeout, loop, firstClient } = services.get(serviceId) ?? {};
       const { unanswered = 0, openMs = 0 } = stats.entry.detail ?? stats.exit.detail ?? {};
+      const lost = lostDialsOf(serviceId);
+      const isFirstTry = openMs === 0 && unanswered > 0 && (fullyTransparent || unanswered <= FIRST_TRIES);
       const timeouts = timeout &&
-        unanswered > 0 && {
+        (lost?.timedOut === true || isFirstTry) && {
           count: unanswered,
           ...aged(timeout),
-          everConnected: openMs > 0,
           transparent: fullyTransparent,
         };
       return {
         ...stats,
         ...(timeouts && { timeouts }),
         ...(loop && { loop: aged(loop) }),
-        ...(lostDials && { lostDials: aged(lostDials) }),
+        ...(lost?.timedOut === false && { lostDials: lost }),
         ...(firstClient && { firstClient }),
         ...(full && { full: aged(full) }),
       };

@@ -4,8 +4,6 @@ import type { Facts, ServiceFacts } from '../facts.ts';
 
 /** A failure is reported for this long: it will happen again under the same traffic. */
 const NOTICE_MS = 10 * 60_000;
-/** Timeouts in a row before a service that has worked is reported: one filtered port is no fault. */
-const TIMEOUTS = 3;
 
 const ago = (ms: number): string => `${Math.round(ms / 1_000)} s ago`;
 
@@ -51,9 +49,7 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     symptoms: ['Traffic is not being routed'],
     dependsOn: [],
     detect: ofConnections(({ id, name, timeouts }) =>
-      timeouts === undefined ||
-      timeouts.agoMs > NOTICE_MS ||
-      (timeouts.everConnected && timeouts.count < TIMEOUTS)
+      timeouts === undefined || timeouts.agoMs > NOTICE_MS
         ? undefined
         : {
             text: `every recent dial of service ${name} timed out at its exit (${timeouts.count} in a row); the last was to ${timeouts.destination}, ${ago(timeouts.agoMs)}.`,

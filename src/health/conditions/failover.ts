@@ -2,8 +2,6 @@ import type { Condition } from '../contract.ts';
 
 /** A failure is reported for this long: it will happen again under the same traffic. */
 const NOTICE_MS = 10 * 60_000;
-/** Failed dials in a row before they are reported: a server may restart. */
-const FAILURES = 3;
 
 /** Faults of exits that no switch to another exit shows. Only the agent has these facts. */
 export const FAILOVER_CONDITIONS: readonly Condition[] = [
@@ -37,7 +35,7 @@ export const FAILOVER_CONDITIONS: readonly Condition[] = [
     detect: ({ services }) =>
       services?.every(({ full }) => full !== undefined)
         ? services.flatMap(({ id, name, lostDials: lost }) =>
-            lost === undefined || lost.count < FAILURES || lost.agoMs > NOTICE_MS
+            lost === undefined || lost.agoMs > NOTICE_MS
               ? []
               : {
                   subject: name,

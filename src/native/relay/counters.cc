@@ -80,7 +80,9 @@ std::string Counters::Stats(int64_t now_us) const {
       Field(&text, *value);
     }
     for (const auto& value : counters->opened) Field(&text, value);
-    for (const auto* value : {&counters->unanswered, &counters->suspended, &counters->resumed, &counters->not_resumed}) Field(&text, *value);
+    for (const auto* value : {&counters->unanswered, &counters->suspended, &counters->resumed, &counters->not_resumed, &counters->broken}) {
+      Field(&text, *value);
+    }
     text += '\n';
   }
   for (const auto& [id, counters] : peers_) {

@@ -24,11 +24,14 @@ struct ServiceCounters {
       limiter_waits{0}, limiter_wait_us{0}, open_us{0};
   // Dials that timed out since a destination last answered.
   std::atomic<uint64_t> unanswered{0};
-  // Hashes of destinations that should be reachable, and the dials to them that found no route since a destination last answered.
+  // Hashes of destinations that should be reachable, and the dials to them that failed since a destination last answered.
   std::atomic<uint32_t> expected[128]{};
   std::atomic<uint64_t> lost{0};
   // Flows without a link now, flows that have got another, and flows that were reset instead.
   std::atomic<uint64_t> suspended{0}, resumed{0}, not_resumed{0};
+  // Flows that were reset for lack of a link, and the time of the last event about one.
+  std::atomic<uint64_t> broken{0};
+  std::atomic<int64_t> told_broken{0};
   // Another host has connected through the service.
   std::atomic<bool> has_client{false};
   std::atomic<uint64_t> opened[kOpenBuckets]{};

@@ -145,6 +145,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     link->peer->roster->Remove(Side::kExit, open.id);
     capacity_.EndFlow(*state, Side::kExit);
     state->counters->failed += 1;
+    flows_.NoteFailed(*state, open, -fd, 0);
     Refuse(link, -fd);
     return true;
   }

@@ -251,6 +251,7 @@ bool Flows::OnResumeRefused(Flow* flow, int error) {
 
 // A flow without a socket has only waited for its last acknowledgement.
 void Flows::NoteNotResumed(Flow* flow, const char* reason) {
+  NoteBroken(flow, reason);
   if (flow->fd < 0) return;
   flow->service->counters->not_resumed += 1;
   thread_.Emit("not-resumed\t" + flow->resume.peer->id + '\t' + reason);

@@ -11,6 +11,8 @@ namespace {
 constexpr size_t kLeastSegment = 536;
 // What a fresh connection takes at once, whether the server reads or not: the first send buffer (tcp_wmem).
 constexpr uint64_t kTakenAtOnce = 16 * 1024;
+// One crash resets thousands of flows, and their events would displace others.
+constexpr int64_t kTellBrokenUs = 100 * 1000;
 
 // FNV-1a.
 uint32_t HashOfDestination(const Open& open) {
@@ -25,6 +27,15 @@ std::atomic<uint32_t>& PlaceOf(ServiceCounters& counters, uint32_t hash) {
 
 std::string DestinationText(const Open& open) {
   return AddressText(open.destination) + " port " + std::to_string(open.destination_port);
+}
+
+std::string EndsText(const Open& open) {
+  return AddressText(open.source) + '\t' + AddressText(open.destination) + '\t' + std::to_string(open.destination_port);
+}
+
+// A route of type prohibit gives EACCES, and a blackhole EINVAL.
+bool IsFaultOfPath(int error) {
+  return error == EHOSTUNREACH || error == ENETUNREACH || error == EACCES || error == EPERM || error == EINVAL || error == EADDRNOTAVAIL;
 }
 
 }  // namespace
@@ -92,27 +103,36 @@ void Flows::NoteOpened(Flow* flow) {
   if (counters.lost != 0 && counters.lost.exchange(0) != 0) thread_.Emit("found\t" + flow->service->config->id);
 }
 
-// The flow ends before its destination has accepted it.
-void Flows::NoteFailed(Flow* flow, int error) {
-  const Service& service = *flow->service->config;
-  ServiceCounters& counters = *flow->service->counters;
+void Flows::NoteFailed(const ServiceState& service, const Open& open, int error, int64_t waited_us) {
+  const std::string& id = service.config->id;
+  ServiceCounters& counters = *service.counters;
   if (error == ECONNREFUSED) {
     counters.unanswered = 0;
-    if (counters.lost.exchange(0) != 0) thread_.Emit("found\t" + service.id);
-  }
-  // A scan meets absent hosts too, so only a destination that has worked counts. Until one has, one that is tried again counts.
-  if (error == EHOSTUNREACH || error == ENETUNREACH) {
-    const uint32_t hash = HashOfDestination(flow->open);
-    if (PlaceOf(counters, hash) == hash) {
-      thread_.Emit("no-route\t" + service.id + '\t' + DestinationText(flow->open) + '\t' + std::to_string(++counters.lost));
-    } else if (counters.open_us == 0) {
-      PlaceOf(counters, hash) = hash;
-    }
+    if (counters.lost.exchange(0) != 0) thread_.Emit("found\t" + id);
   }
   // An exit gives the same error at once for a port that its own firewall drops.
-  if (error == ETIMEDOUT && thread_.now() - flow->begun_at >= Micros(thread_.limits().connect_timeout) / 2) {
+  const bool timed_out = error == ETIMEDOUT && waited_us >= Micros(thread_.limits().connect_timeout) / 2;
+  if (timed_out) {
     counters.unanswered += 1;
-    thread_.Emit("timeout\t" + service.id + '\t' + DestinationText(flow->open));
+    thread_.Emit("timeout\t" + id + '\t' + DestinationText(open));
+  }
+  if (!timed_out && !IsFaultOfPath(error)) return;
+  // A scan meets absent hosts too, so only a destination that has worked counts. Until one has, one that is tried again counts.
+  const uint32_t hash = HashOfDestination(open);
+  if (PlaceOf(counters, hash) == hash) {
+    thread_.Emit("dial-failed\t" + id + '\t' + EndsText(open) + '\t' + std::to_string(error) + '\t' + std::to_string(++counters.lost) +
+                 '\t' + std::to_string(waited_us));
+  } else if (counters.open_us == 0) {
+    PlaceOf(counters, hash) = hash;
+  }
+}
+
+void Flows::NoteBroken(Flow* flow, const char* reason) {
+  if ((flow->fd < 0 && !flow->held) || flow->open.IsLineTest()) return;
+  ServiceCounters& counters = *flow->service->counters;
+  counters.broken += 1;
+  if (int64_t told = counters.told_broken; thread_.now() - told >= kTellBrokenUs && counters.told_broken.compare_exchange_strong(told, thread_.now())) {
+    thread_.Emit("broken\t" + flow->service->config->id + '\t' + EndsText(flow->open) + '\t' + reason);
   }
 }
 
@@ -362,7 +382,7 @@ void Flows::Review() {
 
 void Flows::CloseLocal(Flow* flow, int error) {
   if (flow->fd < 0 && !flow->held) return;
-  if (!flow->connected) NoteFailed(flow, error);
+  if (!flow->connected) NoteFailed(*flow->service, flow->open, error, thread_.now() - flow->begun_at);
   flow->owner->OnClosing(flow, error);
   if (flow->held) {
     flow->held = false;

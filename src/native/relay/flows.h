@@ -24,6 +24,10 @@ class Flows {
   // Exit: resets the flow unless its dial succeeds in time.
   void AwaitConnection(Flow* flow);
   void NoteOpened(Flow* flow);
+  // The destination has not accepted a connection. An exit that cannot even dial has no flow.
+  void NoteFailed(const ServiceState& service, const Open& open, int error, int64_t waited_us);
+  // The flow is about to be reset for lack of a link.
+  void NoteBroken(Flow* flow, const char* reason);
 
   void OnEvents(Flow* flow, uint32_t events);
   bool OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t length);
@@ -67,7 +71,6 @@ class Flows {
   void SendFinish(Flow* flow);
   void SendReset(Link* link, int error);
   void Write(Flow* flow, const uint8_t* bytes, size_t length);
-  void NoteFailed(Flow* flow, int error);
   // With FIN if `error` is 0, else with RST. A client whose SYN still waits gets the error itself.
   void CloseLocal(Flow* flow, int error);
   void ReleaseWhenDone(Flow* flow);

@@ -204,6 +204,7 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
     const char* how = lost || (over_kcp && !had_tail) ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
     if (lost || !quit_) thread_.Emit(std::string(how) + '\t' + (link->peer == nullptr ? "" : link->peer->id) + '\t' + reason);
   }
+  if (lost && reason != nullptr && !quit_ && !flow->resume.given_up) flows_.NoteBroken(flow, reason);
   if (lost) flows_.Reset(flow, ECONNRESET);
 }
 

@@ -65,6 +65,7 @@ void Pool::Await(Flow* flow, int64_t since) {
   thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
     if (const int64_t dialed_at = StockOf(flow->waits_for).ledger->dialed_at; dialed_at > since) return Await(flow, dialed_at);
     thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
+    flows_.NoteBroken(flow, "no link came in time");
     flows_.Reset(flow, ECONNRESET);
   });
 }

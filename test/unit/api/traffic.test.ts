@@ -109,6 +109,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
                 suspended: 1,
                 resumed: 5,
                 notResumed: 4,
+                broken: 4,
                 limiterWaits: 0,
                 limiterWaitMs: 0,
                 opened: [0, 2, 0, 1],

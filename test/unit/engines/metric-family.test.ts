@@ -22,6 +22,7 @@ const detail: FlowDetail = {
   suspended: 0,
   resumed: 0,
   notResumed: 0,
+  broken: 0,
   limiterWaits: 2,
   limiterWaitMs: 1_500,
   opened: OPEN_BOUNDS.map((_, bucket) => (bucket < 2 ? bucket + 1 : 0)).concat(4),

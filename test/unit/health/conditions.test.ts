@@ -317,7 +317,6 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
       count: 3,
       destination: '10.0.0.9 port 80',
       agoMs: 5_000,
-      everConnected: true,
       transparent: true,
     },
   }),

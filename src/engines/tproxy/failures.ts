@@ -1,0 +1,150 @@
+/**
+ * Decides which failed connections are a fault of the service. A closed port, a scan and one dead host among working ones are
+ * the network's own answers. The relay reports only dials to destinations that have worked, and says when one answers again.
+ */
+import type { Clock } from '../../../events/clock.ts';
+import { errnoName } from '../../native/addon.ts';
+import type { Failures, LostDials, TproxyStats } from './contract.ts';
+
+/** Dials in a row, and the time without an answer, before they count: a browser opens six connections to a dead host at once. */
+const LEAST_DIALS = 3;
+const LEAST_MS = 2_000;
+/** Failures that lie further apart are separate. */
+const FORGET_MS = 600_000;
+/** The relay's count of resets grows for 100 ms after its last event. */
+const SETTLE_MS = 500;
+
+const REASONS: Readonly<Record<string, string>> = {
+  ETIMEDOUT: "the exit's dials time out",
+  EHOSTUNREACH: 'the exit has no route to the destination',
+  ENETUNREACH: "the exit has no route to the destination's network",
+  EADDRNOTAVAIL: 'the exit has no free port or source address',
+};
+
+type Flow = Failures['flow'];
+
+/** Dials that failed with no answer from any destination since. Times are monotonic. */
+interface Streak {
+  count: number;
+  /** Of these, the number already handed out. Above 0 the streak is a fault. */
+  taken: number;
+  first: number;
+  readonly noticed: number;
+  last: number;
+  flow: Flow;
+  error: string;
+  hasSeveralHosts: boolean;
+  /** Bytes from the service's destinations at the previous look. */
+  received?: number;
+}
+
+export interface FailureDeps {
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly services: () => TproxyStats['services'];
+}
+
+export function createFailures({ clock, services }: FailureDeps) {
+  const streaks = new Map<string, Streak>();
+  const resets = new Map<string, { first: number; last: number; flow: Flow; reason: string }>();
+  const resetsTaken = new Map<string, number>();
+
+  function countersOf(serviceId: string) {
+    const { entry, exit } = services()[serviceId] ?? {};
+    if (entry?.detail) return { side: 'entry', received: entry.bytesOut, ...entry.detail } as const;
+    return exit?.detail && ({ side: 'exit', received: exit.bytesIn, ...exit.detail } as const);
+  }
+
+  function noteDial(serviceId: string, flow: Flow, [errno, inRow, waitedUs]: readonly string[]): void {
+    const now = clock.monotonic();
+    const first = now - Number(waitedUs) / 1_000;
+    const error = errnoName(Number(errno));
+    const streak = streaks.get(serviceId);
+    if (streak === undefined || inRow === '1') {
+      streaks.set(serviceId, {
+        count: 1,
+        taken: 0,
+        first,
+        noticed: now,
+        last: now,
+        flow,
+        error,
+        hasSeveralHosts: false,
+      });
+      return;
+    }
+    if (streak.taken === streak.count) streak.first = first;
+    streak.hasSeveralHosts ||= streak.flow.destination !== flow.destination;
+    Object.assign(streak, { count: streak.count + 1, last: now, flow, error });
+  }
+
+  function* failedDials(now: number): Generator<Failures> {
+    for (const [serviceId, streak] of streaks) {
+      if (now - streak.last > FORGET_MS) streaks.delete(serviceId);
+      const counters = streak.taken < streak.count ? countersOf(serviceId) : undefined;
+      if (counters === undefined) continue;
+      if (streak.taken === 0) {
+        streak.received ??= counters.received;
+        // Other connections still get data, so the exit reaches the network.
+        if (!streak.hasSeveralHosts && counters.received > streak.received) streaks.delete(serviceId);
+        if (!streaks.has(serviceId) || streak.count < LEAST_DIALS || now - streak.noticed < LEAST_MS)
+          continue;
+      }
+      const { count, taken, first, last, flow, error } = streak;
+      streak.taken = count;
+      const reason = REASONS[error] ?? `a route or rule of the exit forbids the dial (${error})`;
+      const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
+      yield { serviceId, side: counters.side, count: count - taken, ...ages, flow, reason };
+    }
+  }
+
+  function* resetFlows(now: number): Generator<Failures> {
+    for (const [serviceId, { first, last, flow, reason }] of resets) {
+      if (now - last >= SETTLE_MS) resets.delete(serviceId);
+      const counters = countersOf(serviceId);
+      if (counters === undefined) continue;
+      const taken = resetsTaken.get(serviceId) ?? 0;
+      // The relay counts anew when a service returns to this host.
+      const count = counters.broken < taken ? counters.broken : counters.broken - taken;
+      resetsTaken.set(serviceId, counters.broken);
+      const ages = { firstAgoMs: now - first, lastAgoMs: now - last };
+      if (count > 0)
+        yield { serviceId, side: counters.side, count, ...ages, flow, reason: `reset: ${reason}` };
+    }
+  }
+
+  return {
+    /** Takes an event of the relay, and ignores the kinds that are not about a failure. */
+    note(
+      kind: string,
+      serviceId: string,
+      [source = '', destination = '', port, ...rest]: readonly string[],
+    ): void {
+      const flow = { source, destination, port: Number(port) };
+      if (kind === 'found') streaks.delete(serviceId);
+      else if (kind === 'dial-failed') noteDial(serviceId, flow, rest);
+      else if (kind === 'broken') {
+        const last = clock.monotonic();
+        resets.set(serviceId, {
+          first: resets.get(serviceId)?.first ?? last,
+          last,
+          flow,
+          reason: rest[0] ?? '',
+        });
+      }
+    },
+
+    take(): readonly Failures[] {
+      const now = clock.monotonic();
+      return [...failedDials(now), ...resetFlows(now)];
+    },
+
+    /** The dials of a service that are a fault and have had no answer since. */
+    lostDials(serviceId: string): (LostDials & { readonly timedOut: boolean }) | undefined {
+      const streak = streaks.get(serviceId);
+      if (streak === undefined || streak.taken === 0) return undefined;
+      const { count, flow, last, error } = streak;
+      const destination = `${flow.destination} port ${flow.port}`;
+      return { count, destination, agoMs: clock.monotonic() - last, timedOut: error === 'ETIMEDOUT' };
+    },
+  };
+}
