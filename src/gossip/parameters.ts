@@ -185,6 +185,9 @@ export const beyondPatience = (heartbeat: number): number => 4 * heartbeat;
 /** How long the exact place of a fork is looked for before the number that was found is given, ms. */
 export const forkSearch = (heartbeat: number): number => 3 * heartbeat;
 
+/** A member that has found a fork reports it within its search and one heartbeat. Twice that lets the report arrive, ms. */
+export const forkReport = (heartbeat: number): number => 2 * (forkSearch(heartbeat) + heartbeat);
+
 /** At a start, appends wait at most this long for the first word of a member (own-history rule), ms. */
 export const SETTLE_LIMIT = 15_000;
 /** Limit of a test of the data planes' ports, ms: beyond what one port is given (src/engines/reach/port-probes.ts). */

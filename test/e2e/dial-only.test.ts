@@ -67,6 +67,21 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
     t.notMatch(diff.stdout + diff.stderr, /peers delete/);
   });
 
+  await t.test("such a site's outage is not blamed on its key", async (t) => {
+    await lab.exec('west', [
+      'nft',
+      'add table inet cut; add chain inet cut out { type filter hook output priority 0; }; add rule inet cut out oif != lo drop',
+    ]);
+    await within('east gives up on west', async () => {
+      const { state, reason } = await seen(east, west);
+      return state === 'unreachable' && /signature|address/.test(reason);
+    });
+    const doctor = (await operator(cluster, 1)('doctor')).stdout.replace(/\s+/g, ' ');
+    t.match(doctor, /west .* is unreachable: .*same private address/);
+    t.notMatch(doctor, /signature|is gone|bootstrap it/);
+    await lab.exec('west', ['nft', 'delete table inet cut']);
+  });
+
   await t.test('a later endpoint is used when another agent answers at the first', async (t) => {
     await lab.exec('west', ['nft', 'delete table inet line']);
     await lab.exec('west', [

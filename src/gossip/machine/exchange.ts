@@ -119,6 +119,18 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     if (seen.size > 0 || link.beyond.size > 0) link.beyond = seen;
   };
 
+  /**
+   * A peer that finds a fork cuts its tip and sends no event beyond it, so this host may never get the evidence. The peer then
+   * shows fewer events of this host than it holds.
+   */
+  const noteDispute = (link: Link, theirs: Tip | undefined): void => {
+    const isCut = (theirs?.seq ?? 0) < link.heldOfOurs;
+    link.disputesSince =
+      isCut || (theirs !== undefined && history.contradicts(identity.peerId, theirs))
+        ? (link.disputesSince ?? deps.machine.clock.monotonic())
+        : undefined;
+  };
+
   const raise = (link: Link, origin: PeerId, seq: number, hash: string): void => {
     link.known.raise(origin, { seq, hash });
   };
@@ -333,6 +345,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       noteState(link, reply.state);
       if (reply.state.digest === history.digest()) {
         link.known.agree(history.tips());
+        noteDispute(link, history.tip(identity.peerId));
         return done('same', result);
       }
       if (reply.added !== undefined) {
@@ -349,6 +362,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       const theirs = tipsOf(reply.vector);
       link.known.reset(history.tips(), theirs);
       noteBeyond(link, theirs);
+      noteDispute(link, theirs.get(identity.peerId));
       pull(link, () => {
         if (lagOf(history.tips(), link.known) === 0) return done('differs', result);
         supply(link, history.vector(), () => done('differs', result));

@@ -25,6 +25,8 @@ export type Applied =
 export interface History {
   tips(): TipTable;
   tip(origin: PeerId): Tip | undefined;
+  /** This host holds another event under the number of that tip. */
+  contradicts(origin: PeerId, theirs: Tip): boolean;
   vector(): Vector;
   /** SHA-256 (hex) over the vector. Two hosts with equal digests hold the same events. */
   digest(): string;
@@ -161,6 +163,12 @@ export function createHistory(
     const limit = limitOf(origin);
     return head.seq <= limit ? head : tipAt(origin, limit);
   };
+  const contradicts: History['contradicts'] = (origin, { seq, hash }) => {
+    const ours = tipOf(origin);
+    if (ours === undefined || seq > ours.seq || hash === '') return false;
+    const mine = seq === ours.seq ? ours : tipAt(origin, seq);
+    return mine !== undefined && mine.hash !== hash;
+  };
   const held = (origin: PeerId): number => tipOf(origin)?.seq ?? 0;
 
   /**
@@ -223,6 +231,7 @@ export function createHistory(
   return {
     tips: current,
     tip: tipOf,
+    contradicts,
     vector: () =>
       origins.flatMap((origin) => {
         const tip = tipOf(origin);
@@ -241,18 +250,16 @@ export function createHistory(
           wanted.push([origin, nextQuestion(search)]);
           continue;
         }
-        const ours = tipOf(origin);
-        const have = ours?.seq ?? 0;
+        const have = held(origin);
         const limit = granted.has(origin) ? forks.endOf(origin) - 1 : limitOf(origin);
         if (Math.min(tip.seq, limit) > have) {
           // Our own lost events come first: until they are back this host must not write.
           if (origin === deps.identity.peerId) wanted.unshift([origin, have]);
           else wanted.push([origin, have]);
-        } else if (ours !== undefined && tip.seq <= have) {
-          const mine = tip.seq === have ? ours : tipAt(origin, tip.seq);
+        } else if (contradicts(origin, tip)) {
           const fork = `${origin}:${tip.seq}:${tip.hash}`;
           // Same number, other hash: get their version, which is the evidence.
-          if (mine !== undefined && tip.hash !== '' && mine.hash !== tip.hash && !examined.has(fork)) {
+          if (!examined.has(fork)) {
             examined.add(fork);
             const begun: Search = { peer: from, common: 0, differs: tip.seq, asked: 0 };
             searches.set(origin, begun);

@@ -65,6 +65,10 @@ export interface Link {
   attempted: boolean;
   /** Both logs were compared in this run, and what this host lacked was fetched. */
   compared: boolean;
+  /** How many of this host's events the peer held at the last handshake, whether they stand or not. */
+  heldOfOurs: number;
+  /** Monotonic time since which the peer's tips show a fork of this host's own history. */
+  disputesSince: number | undefined;
   pinging: boolean;
   nextPingAt: number;
   /** The last ping of this host was answered. */
@@ -143,6 +147,8 @@ export const createLink = (peer: PeerId): Link => ({
   nextTryAt: 0,
   attempted: false,
   compared: false,
+  heldOfOurs: 0,
+  disputesSince: undefined,
   pinging: false,
   nextPingAt: 0,
   dialable: false,

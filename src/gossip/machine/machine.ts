@@ -10,6 +10,7 @@ import type { Request } from '../messages.ts';
 import {
   beyondPatience,
   contactLifetime,
+  forkReport,
   forkSearch,
   HANDSHAKE_TIMEOUT,
   PUSH_ALL_LIMIT,
@@ -218,6 +219,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     exchange,
     forks,
     record,
+    disputeLimit: forkReport(heartbeat),
     isBehindItself: () => heldUntil(identity.peerId) !== null,
   });
   const { holdReason } = ownHistory;

@@ -86,6 +86,8 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
   stateOf(link: Link): Pick<PeerObservation, 'state' | 'reason'>;
 }
 
+const SAME_PRIVATE_ADDRESS = 'this host is behind NAT and has the same private address';
+
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;
 
@@ -131,6 +133,14 @@ export function createMembership(
   const isIndirect = (link: Link): boolean =>
     clock.monotonic() < link.vouchedUntil && deps.hearsay.mayBeIndirect(link);
 
+  /** Two sites behind NAT can have the same private address. This host then dials itself, and the peer's key is not at fault. */
+  const reasonOf = (link: Link): string | null =>
+    link.reason === FAILURES.invalidSignature.text &&
+    viewOf(link)?.address === views.peers.get(identity.peerId)?.address &&
+    [...links.values()].some(({ holds }) => holds)
+      ? SAME_PRIVATE_ADDRESS
+      : link.reason;
+
   const setFound = (link: Link): void => {
     link.lost = false;
     record([{ type: 'peer.reachable', entity: link.peer, data: { peer_id: link.peer } }]);
@@ -150,7 +160,7 @@ export function createMembership(
     link.lost = true;
     // A new service needs a session with the peer.
     if (link.isVouched) link.nextTryAt = 0;
-    const reason = link.reason ?? 'it does not answer';
+    const reason = reasonOf(link) ?? 'it does not answer';
     const address = viewOf(link)?.address ?? null;
     record([
       ...(failure === undefined
@@ -159,7 +169,7 @@ export function createMembership(
             {
               type: 'handshake.failed',
               entity: link.peer,
-              data: { peer_id: link.peer, address, reason: failure.text },
+              data: { peer_id: link.peer, address, reason },
             } satisfies AnyNewEvent,
           ]),
       { type: 'peer.unreachable', entity: link.peer, data: { peer_id: link.peer, reason } },
@@ -270,6 +280,7 @@ export function createMembership(
     // The view's own text, where there is one: a thousand links need no thousand copies.
     link.provenKey = viewOf(link)?.public_key ?? party.public_key;
     link.certificate = credentials.certificate;
+    link.heldOfOurs = credentials.holds;
     link.renew = false;
     if (initiator) dropStale(link);
     link.tries = 0;
@@ -414,7 +425,7 @@ export function createMembership(
     hurry,
     reportSkew,
     stateOf(link) {
-      const { state, reason } = link;
+      const [{ state }, reason] = [link, reasonOf(link)];
       if (state === 'active' || state === 'suspect') return { state: 'active', reason };
       if (link.lost) return { state, reason };
       return isIndirect(link) ? { state: 'active', reason: null } : { state: 'pending', reason };

@@ -13,6 +13,8 @@ export interface OwnHistoryDeps {
   readonly exchange: Pick<Exchange, 'forgotten'>;
   readonly forks: Pick<Forks, 'endOf'>;
   readonly record: (events: readonly AnyNewEvent[]) => void;
+  /** How long a peer's tips alone keep this host from writing, ms. They prove no fork. */
+  readonly disputeLimit: number;
   /** Peers hold events of this host that are dated in the future of its clock, and wait for it. */
   readonly isBehindItself: () => boolean;
 }
@@ -132,6 +134,10 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     if (forgotten > 0)
       return `this host lost ${forgotten} of its own events (restored from an older backup?) and is fetching them from its peers${slowClock()}`;
     if (phase === 'stopped') return undefined;
+    const since = clock.monotonic() - deps.disputeLimit;
+    const disputing = [...links.values()].find(({ disputesSince = since }) => disputesSince > since);
+    if (disputing !== undefined)
+      return `peer ${views.peers.get(disputing.peer)?.name ?? disputing.peer} seems to hold another history of this host, and this host waits for its report`;
     const starting = phase === 'new' && knownAtStart.size > 0;
     if (!starting && (phase === 'new' || clock.monotonic() - startedAt > SETTLE_LIMIT)) return undefined;
     // Peers that joined since then have met this host as it is now.

@@ -43,6 +43,32 @@ t.test(
   },
 );
 
+t.test('a host with a forked past accepts no change from a peer that has found the fork first', async (t) => {
+  for (let seed = 1; seed <= 6; seed += 1) {
+    const { world, nodes, a, b } = cluster(3, seed);
+    const c = nodes[2] as Node;
+    const [backup, marked] = [b.log.head, b.marked];
+    world.groups = (node) => Number(node === c);
+    for (let i = 0; i <= seed % 3; i += 1) b.write(`original-${i}`);
+    world.time.advance(1_000);
+    world.groups = (node) => Number(node === a);
+    b.restore(backup);
+    b.marked = marked;
+    b.start();
+    t.ok(world.until(allowed(b), 60_000), 'the peer that it reaches knows no better');
+    for (let i = 0; i <= seed % 2; i += 1) b.write(`other-${i}`);
+    world.time.advance(1_000);
+    b.kill();
+
+    world.groups = undefined;
+    world.time.advance(600_000, () => forks(a, c) > 0);
+    (forks(a) > 0 ? c : a).kill();
+    b.start();
+    world.time.advance(60_000, allowed(b));
+    t.match(b.running.holdReason(), /signed two histories/, `seed ${seed}`);
+  }
+});
+
 t.test('without a mark (the whole directory was restored) the peers are asked first', async (t) => {
   const { world, a, b } = cluster(2);
   const backup = b.log.head;
