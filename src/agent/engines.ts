@@ -5,8 +5,8 @@ import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
 import { createTproxyEngine } from '../engines/tproxy/engine.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
-import { threadsFor } from '../engines/tproxy/relay-options.ts';
-import { usableCpus } from '../host/cpus.ts';
+import { budgetsFor, threadsFor } from '../engines/tproxy/relay-options.ts';
+import { usableCpus, usableMemory } from '../host/cgroup-limits.ts';
 import { createOwnServices } from '../host/firewall/own-services.ts';
 import type { Core } from './core.ts';
 import type { Handover } from './handover.ts';
@@ -24,6 +24,7 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering, hand
     {
       carrierPort: settings.tproxyPort,
       threads: settings.relayThreads ?? threadsFor(usableCpus()),
+      ...budgetsFor(usableMemory()),
       mostFlows: settings.tproxyConnections,
       ...(settings.tproxyServiceConnections === undefined
         ? {}

@@ -4,7 +4,8 @@
  */
 import type { Kernel } from '../kernel/contract.ts';
 import { holdTable } from '../kernel/nft/held-table.ts';
-import type { NativeAddon } from '../native/addon.ts';
+import { type NativeAddon, systemCall } from '../native/addon.ts';
+import { readHostInt32 } from '../native/byte-order.ts';
 import { GAP_TABLE } from '../reconcilers/firewall/gap.ts';
 import { TABLE } from '../reconcilers/firewall/ruleset.ts';
 import { UNDER_WAY_MS } from '../reconcilers/firewall/swap.ts';
@@ -19,6 +20,25 @@ export interface GapKeeperDeps {
   readonly addon: NativeAddon;
   readonly kernel: Pick<Kernel, 'nft' | 'features'>;
   readonly pause: (ms: number) => Promise<void>;
+}
+
+/**
+ * Moves a descriptor into the queue of a new Unix socket, whose closing then closes it. SELinux lets systemd hold a Unix socket, but no
+ * netfilter socket.
+ */
+function enclose(addon: NativeAddon, fd: number): number {
+  const ends = Buffer.alloc(8);
+  try {
+    systemCall('socketpair', addon.socketPair(ends));
+    const [sender, holder] = [readHostInt32(ends, 0), readHostInt32(ends, 4)];
+    const sent = addon.sendDescriptor(sender, Buffer.alloc(1), 0, fd);
+    addon.close(sender);
+    if (sent < 0) addon.close(holder);
+    systemCall('sendmsg', sent);
+    return holder;
+  } finally {
+    addon.close(fd);
+  }
 }
 
 export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, pause }: GapKeeperDeps) {
@@ -36,7 +56,7 @@ export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, paus
     async open(): Promise<void> {
       if ((await has(GAP_TABLE)) || !(await has(TABLE))) return;
       if (options.firewallOwner && (await kernel.features()).nftOwner)
-        owner = await holdTable(addon, GAP_TABLE);
+        owner = enclose(addon, await holdTable(addon, GAP_TABLE));
       else await kernel.nft.replaceTable(GAP_TABLE);
       await pause(UNDER_WAY_MS);
     },

@@ -97,8 +97,15 @@ type CompleteRelayOptions = Required<RelayOptions> & {
   readonly link: LinkOptions;
 };
 
+/** The shares of this much memory that the relay may fill, bytes. */
+export const budgetsFor = (memory: number): Required<Pick<RelayOptions, 'unread' | 'resumeBudget'>> => ({
+  unread: Math.floor(memory / 32),
+  resumeBudget: Math.min(Math.floor(memory / 16), 2 ** 30),
+});
+
 export function completeOptions(options: RelayOptions): CompleteRelayOptions {
   const mostFlows = options.mostFlows ?? 8_192;
+  const budgets = budgetsFor(totalmem());
   const most = Math.ceil(mostFlows * 0.75);
   return {
     listenPort: options.listenPort ?? options.carrierPort ^ 1,
@@ -111,11 +118,11 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
     mostFlows,
     mostServiceFlows: options.mostServiceFlows ?? most,
     mostPeerFlows: options.mostPeerFlows ?? most,
-    unread: Math.min(options.unread ?? Math.floor(totalmem() / 32), 2 ** 32 - 1),
+    unread: Math.min(options.unread ?? budgets.unread, 2 ** 32 - 1),
     flowIdleTimeout: options.flowIdleTimeout ?? 0,
     keepalive: options.keepalive ?? 90_000,
     resumeTimeout: options.resumeTimeout ?? 300_000,
-    resumeBudget: options.resumeBudget ?? Math.min(Math.floor(totalmem() / 16), 2 ** 30),
+    resumeBudget: options.resumeBudget ?? budgets.resumeBudget,
     mostHandshakes: options.mostHandshakes ?? 512,
     mostSourceHandshakes: options.mostSourceHandshakes ?? 256,
     renewalGrace: options.renewalGrace ?? 5_000,

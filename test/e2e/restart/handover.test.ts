@@ -32,6 +32,9 @@ t.test('restarts keep connections, and a stop resets them', { timeout: 300_000 }
   t.equal(linesOf(site.servers, /^accepted/).length, connections, 'no connection was dialed twice');
 
   await site.agentOf('exit').stop();
+  // SELinux lets systemd hold no netfilter socket.
+  t.notMatch((await lab.exec('exit', ['ss', '-Hap', '-f', 'netlink'])).stdout, 'python');
+  t.ok((await site.tables('exit')).includes('arctic_gap'));
   await lab.dropDescriptorStore('exit');
   await site.allAreReset(t, 'after a stop of the exit');
   await eventually('the gap table goes', async () => (await site.tables('exit')).join() === 'arctic_guard');
