@@ -4,7 +4,7 @@ import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
 import { repairAdvice } from '../../src/installation.ts';
-import { readAgentSettings, urlHere } from '../agent-settings.ts';
+import { type AgentSettings, readAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -22,12 +22,22 @@ import { placementFacts } from '../doctor/placement-facts.ts';
 import { type Report, renderReport, report } from '../doctor/report.ts';
 import { servedCertificate } from '../doctor/served-certificate.ts';
 import { toFailure } from '../failure.ts';
+import { unitIsActive } from '../setup/install.ts';
+import { systemdRuns } from '../setup/systemd.ts';
 import { currentCluster } from '../target.ts';
 import { isThisHost } from '../this-host.ts';
 import { inspect, installationFault } from './agent.ts';
 
+const isRoot = (): boolean => process.getuid?.() === 0;
+
 /** Where nothing else is known. */
 const DEFAULT_PORTS: PeerPorts = { carrier: 61_000, tunnel: 51_840 };
+
+/** A file that the settings name, such as the key of the certificate, may be closed to this user too. */
+function visibleSettings({ env }: Context): AgentSettings {
+  const read = readAgentSettings(env);
+  return { ...read, hidden: read.hidden || (!isRoot() && /EACCES|permission denied/.test(read.fault ?? '')) };
+}
 
 /** The kernel and what of the agent's files can be seen; says what could not be looked at. */
 async function hostSide(
@@ -35,7 +45,9 @@ async function hostSide(
   full: boolean,
   gaps: string[],
 ): Promise<{ facts: Partial<Facts>; ports: PeerPorts }> {
-  const read = readAgentSettings(context.env);
+  const read = visibleSettings(context);
+  if (read.hidden)
+    gaps.push(`settings, ports, trust roots and API: this user cannot read the settings in ${read.file}`);
   for (const warning of read.warnings) context.terminal.note(warning);
   const { settings } = read;
   const ports: PeerPorts =
@@ -53,8 +65,13 @@ async function hostSide(
   }
   const database = loads ? await databaseFacts(read, full) : undefined;
   if (!loads) gaps.push('kernel and database: the binaries of this installation do not load');
-  else if (database === undefined) gaps.push(`database: ${read.dataDir} cannot be read by this user`);
-  const host = { ...hostFacts(read.dataDir), clockSynchronised: await clockSynchronised() };
+  else if (database === undefined) gaps.push('database: this user cannot read it');
+  const host = {
+    ...hostFacts(read.dataDir),
+    ...(read.hidden && { freeBytes: undefined }),
+    clockSynchronised: await clockSynchronised(),
+  };
+  const trust = trustFacts(read);
   return {
     ports,
     facts: {
@@ -62,10 +79,10 @@ async function hostSide(
       ...(read.hidden ? {} : { settings: { fault: read.fault, file: read.file } }),
       program: { fault, repair: repairAdvice() },
       install: installFacts(read),
-      trust: trustFacts(read),
+      ...(trust && { trust }),
       ...(kernel === undefined ? {} : { kernel }),
       ...(database === undefined ? {} : { database }),
-      ...(settings === undefined
+      ...(settings === undefined || read.hidden
         ? {}
         : {
             api: {
@@ -122,7 +139,15 @@ export async function examine(
   const peerPorts = side?.ports ?? DEFAULT_PORTS;
   const { client, url } = await connect(context, !elsewhere);
   const agent = await askReadiness(client, url);
-  const ports = side && portFacts(readAgentSettings(context.env), agent.silence === undefined);
+  const answers = agent.silence === undefined;
+  const read = side && visibleSettings(context);
+  // Without its settings, the agent's address is a guess. systemd may still know that the agent is down.
+  if (!answers && read?.hidden && context.url === undefined && (!systemdRuns() || (await unitIsActive()))) {
+    gaps.push(`agent: it does not answer this user at ${url}, and its settings may name another address`);
+    return report({ now: context.clock.now(), ...side?.facts }, [], gaps);
+  }
+  // Only root sees whose a socket is.
+  const ports = read && (answers || isRoot()) ? portFacts(read, answers) : undefined;
 
   let facts: Facts = {
     now: context.clock.now(),

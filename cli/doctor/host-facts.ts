@@ -4,8 +4,9 @@ import { ArcticError } from '../../events/errors.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
 import type { AgentSettings } from '../agent-settings.ts';
-import { runProgram, systemdRuns } from '../setup/systemd.ts';
-import { agentProgram, programOfUnit, unitIsEnabled, unitPath } from '../setup/unit.ts';
+import { errorCode } from '../failure.ts';
+import { outputOf, runProgram, systemdRuns } from '../setup/systemd.ts';
+import { agentProgram, GUARD_UNIT_NAME, programOfUnit, unitIsEnabled, unitPath } from '../setup/unit.ts';
 import { holderOf, type Listener, readListeners } from './sockets.ts';
 
 /**
@@ -23,11 +24,11 @@ export async function clockSynchronised(): Promise<boolean | undefined> {
 
 /** Who holds the agent's ports. An agent that answers holds its own, even where this user may not see whose they are. */
 export function portFacts(
-  { settings }: AgentSettings,
+  { settings, hidden }: AgentSettings,
   agentAnswers: boolean,
   listeners: readonly Listener[] = readListeners(),
 ): Facts['ports'] {
-  if (settings === undefined) return undefined;
+  if (settings === undefined || hidden) return undefined;
   const wanted = [
     { port: settings.apiPort, protocol: 'tcp', setting: 'API_PORT', use: 'the API' },
     { port: settings.tproxyPort, protocol: 'tcp', setting: 'TPROXY_PORT', use: 'carriers' },
@@ -53,8 +54,20 @@ export function portFacts(
   });
 }
 
-export function trustFacts({ configDir }: AgentSettings): NonNullable<Facts['trust']> {
+/** Whether this user may not read a directory. One that does not exist is no secret. */
+function isClosed(directory: string): boolean {
+  try {
+    readdirSync(directory);
+    return false;
+  } catch (error) {
+    return errorCode(error) === 'EACCES';
+  }
+}
+
+/** Undefined when this user may not look. */
+export function trustFacts({ configDir, hidden }: AgentSettings): Facts['trust'] {
   const directory = join(configDir, 'trust-roots');
+  if (hidden || isClosed(directory)) return undefined;
   try {
     return { directory, roots: loadTrustRoots(directory).length, fault: undefined };
   } catch (error) {
@@ -72,14 +85,13 @@ const modeOf = (path: string): number | undefined => {
 };
 
 /** The log and its key. Undefined when this user may not look. `full` verifies every event, else the newest thousand. */
-export async function databaseFacts({ dataDir }: AgentSettings, full: boolean): Promise<Facts['database']> {
+export async function databaseFacts(
+  { dataDir, hidden }: AgentSettings,
+  full: boolean,
+): Promise<Facts['database']> {
   const path = join(dataDir, 'arctic.db');
   const keyPath = join(dataDir, 'peer.key');
-  try {
-    if (existsSync(dataDir)) readdirSync(dataDir);
-  } catch {
-    return undefined;
-  }
+  if (hidden || isClosed(dataDir)) return undefined;
   const keyMode = modeOf(keyPath);
   const key = keyMode === undefined ? 'missing' : (keyMode & 0o077) === 0 ? 'present' : 'exposed';
   const common = { path, keyPath, key } as const;
@@ -138,7 +150,16 @@ export function holdsOurTables(path: string): boolean {
   }
 }
 
-export function installFacts({ dataDir, configDir }: AgentSettings): NonNullable<Facts['install']> {
+/** systemd's result and the exit status, if the boot guard's unit has failed. */
+function guardFailure(): string | undefined {
+  const shown = outputOf('systemctl', 'show', '-p', 'ActiveState,Result,ExecMainStatus', GUARD_UNIT_NAME);
+  const property = (name: string) => new RegExp(`^${name}=(.*)$`, 'm').exec(shown)?.[1];
+  return property('ActiveState') === 'failed'
+    ? `${property('Result')}, status ${property('ExecMainStatus')}`
+    : undefined;
+}
+
+export function installFacts({ dataDir, configDir, hidden }: AgentSettings): NonNullable<Facts['install']> {
   const systemd = existsSync('/run/systemd/system');
   const program = programOfUnit();
   const exposed = [
@@ -159,6 +180,7 @@ export function installFacts({ dataDir, configDir }: AgentSettings): NonNullable
         .map((name) => ({ path: join(directory, name), what })),
     ),
     savedTables: RULES_FILES.filter(holdsOurTables),
-    exposed,
+    exposed: hidden || isClosed(dataDir) ? undefined : exposed,
+    guardFailure: systemd ? guardFailure() : undefined,
   };
 }

@@ -386,8 +386,10 @@ export interface InstallFacts {
   readonly program: string;
   /** Files of rules that this host loads when it starts, with tables of the agent's in them. */
   readonly savedTables: readonly string[];
-  /** Private files that others can read. */
-  readonly exposed: readonly { readonly path: string; readonly mode: string }[];
+  /** Private files that others can read. Undefined if this user cannot look. */
+  readonly exposed: readonly { readonly path: string; readonly mode: string }[] | undefined;
+  /** How the last run of the boot guard's unit failed. */
+  readonly guardFailure?: string | undefined;
 }
 
 export interface GuardFacts {

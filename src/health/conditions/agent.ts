@@ -48,15 +48,16 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     summary: 'The agent does not answer.',
     symptoms: ['Agent not responding', 'Connection refused'],
     dependsOn: ['settings-invalid', 'port-taken', 'kernel-no-tproxy', 'database-damaged', 'peer-key-missing'],
-    detect: ({ agent }) =>
+    detect: ({ agent, ports }) =>
       agent &&
       (agent.silence === undefined
         ? []
         : [
             {
               text: `no agent answers at ${agent.url}: ${agent.silence}.`,
-              remedy:
-                "Start it with 'systemctl start arctic'; 'journalctl -u arctic -n 50' says why it stopped. A new host: 'arctic setup'.",
+              remedy: ports?.some(({ setting, holder }) => setting === 'API_PORT' && holder === 'arctic')
+                ? "The agent runs and holds its port. Correct the findings about the host first; then read 'journalctl -u arctic -n 50'."
+                : "Start it with 'systemctl start arctic'; 'journalctl -u arctic -n 50' says why it stopped. A new host: 'arctic setup'.",
             },
           ]),
   },
@@ -232,7 +233,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     symptoms: [],
     dependsOn: [],
     detect: ({ install }) =>
-      install?.exposed.map(({ path, mode }) => ({
+      install?.exposed?.map(({ path, mode }) => ({
         subject: path,
         text: `${path} has mode ${mode}, so others on this host can read it.`,
         remedy: `'chmod 600 ${path}'; if somebody has read it, replace the secret in it.`,
@@ -335,6 +336,25 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
                 agent,
                 "Point the unit here with 'arctic agent upgrade', or remove the unused installation.",
               ),
+            },
+          ]),
+  },
+  {
+    code: 'guard-unit-failed',
+    severity: 'warning',
+    area: 'installation',
+    summary: 'The unit of the boot guard has failed.',
+    symptoms: [],
+    dependsOn: [],
+    detect: ({ install }) =>
+      install &&
+      (install.guardFailure === undefined
+        ? []
+        : [
+            {
+              text: `arctic-guard.service failed (${install.guardFailure}). Between a boot and the start of the agent, services with on_failure reject send directly and unencrypted.`,
+              remedy:
+                "Read 'journalctl -b -u arctic-guard', remove the cause, and run 'systemctl restart arctic-guard'.",
             },
           ]),
   },

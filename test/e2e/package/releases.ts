@@ -2,7 +2,8 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
-import { filesOf, run } from '../../../ops/package/steps.ts';
+import type { Binaries } from '../../../ops/package/binaries.ts';
+import { filesOf, ROOT, run } from '../../../ops/package/steps.ts';
 import type { Tree } from '../../../ops/package/tree.ts';
 
 export const SQLITE_BINARY = 'node_modules/better-sqlite3/build/Release/better_sqlite3.node';
@@ -34,6 +35,15 @@ export function variantOf(tree: Tree, version: string, kind: keyof typeof VARIAN
   VARIANTS[kind](directory);
   return { ...tree, directory, version };
 }
+
+/** The Node that runs the tests, with the binaries of this clone. They need no compiling. */
+export const cloneBinaries = (): Binaries => ({
+  architecture: 'x64',
+  runtime: [process.execPath],
+  components: [],
+  sqlite: join(ROOT, 'node_modules/better-sqlite3/build/Release'),
+  addons: join(ROOT, 'src/native/build/Release'),
+});
 
 const PACK = `
   const { packDeb, packTarball } = await import('./ops/package/archives.ts');

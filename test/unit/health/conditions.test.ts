@@ -241,6 +241,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'unit-missing': install({ unit: undefined }),
   'unit-of-other-program': install({ program: '/home/me/arctic' }),
   'installation-broken': { program: { ...WELL.program, fault: 'arctic_relay.node is missing' } },
+  'guard-unit-failed': install({ guardFailure: 'exit-code, status 226' }),
   'tables-saved': install({ savedTables: ['/etc/nftables.conf'] }),
   'old-install': install({ remnants: [{ path: '/etc/nftables.d/arctic.nft', what: 'a rules file' }] }),
   'trust-roots-missing': { trust: { ...WELL.trust, roots: 0 } },
@@ -520,4 +521,17 @@ t.test('readyz: one check a part, not ok while a condition holds it back', async
     readiness({ ...bare, agent: { ...WELL.agent, bootstrapped: false } }).map(({ ok }) => ok),
     [true, false, false, true],
   );
+});
+
+t.test('a silent agent that holds its port is not told to start', async (t) => {
+  const remedyWith = (holder: 'arctic' | 'nobody') =>
+    evaluate({
+      now: WELL.now,
+      agent: { url: 'http://localhost:8080', silence: 'connection timeout' },
+      ports: [
+        { port: 8080, protocol: 'tcp', setting: 'API_PORT', use: 'the API', holder, program: undefined },
+      ],
+    }).findings[0]?.remedy;
+  t.match(remedyWith('nobody'), 'systemctl start');
+  t.match(remedyWith('arctic'), /^The agent runs/);
 });
