@@ -54,7 +54,7 @@ t.test('the boot guard', { timeout: 1_800_000 }, async (t) => {
   await entry.sh(`dpkg -i ${RELEASED.deb}`);
   await exit.sh(`tar -C /opt -xzf ${RELEASED.tarball}
     /opt/arctic-*/bin/arctic agent install --no-start --set DATA_DIR=/srv/data --set 'CONFIG_DIR=/srv/a b'`);
-  await setUp();
+  await setUp({ plain: true });
   const [{ id }] = JSON.parse(await entry.sh('arctic services list --json'));
   await entry.sh(`arctic services update ${id} --on-failure reject`);
   await sh(NETWORK);

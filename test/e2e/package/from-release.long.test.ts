@@ -24,7 +24,7 @@ t.test('host by host from the release', { timeout: 1_800_000 }, async (t) => {
   });
   for (const machine of [entry, exit])
     await machine.sh('ln -s /opt/arctic/dist/cli/main.js /usr/local/bin/arctic');
-  t.ok(await setUp());
+  t.ok(await setUp({ plain: true }));
   const failing = variantOf(tree, '100.0.2', 'failing');
 
   const refused = await entry.attempt(`${APT} ${deb(failing)}`);

@@ -51,13 +51,19 @@ export async function createMachine(
   name: string,
   release: DebianRelease,
   mounts: Readonly<Record<string, string>>,
+  packages: readonly string[] = [],
 ): Promise<Machine> {
   const host = lab.host(name);
   for (const part of ['upper', 'work', 'root']) mkdirSync(join(host.directory, part), { recursive: true });
   const routes = (await lab.exec(name, ['ip', 'route', 'show', 'scope', 'global'])).stdout.trim().split('\n');
   for (const device of host.interfaces) await lab.exec(name, ['ip', 'address', 'flush', device.name]);
   const argv = [
-    ...[host.namespace, debianRoot(release, PACKAGES), debianRoot(12, PACKAGES), host.directory],
+    ...[
+      host.namespace,
+      debianRoot(release, [...packages, ...PACKAGES]),
+      debianRoot(12, PACKAGES),
+      host.directory,
+    ],
     ...Object.entries(mounts).map(([to, from]) => `--bind${to === '/mnt' ? '' : '-ro'}=${from}:${to}`),
   ];
   let supervisor: LabProcess | undefined;

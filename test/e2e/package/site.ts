@@ -1,4 +1,4 @@
-/** Two booted machines between a client and a server: Debian 12 as the entry, Debian 13 as the exit. */
+/** Two booted machines between a client and a server: Debian 12 as the entry, Debian 13 as the exit. Each has its own uplink subnet. */
 import { mkdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Test } from 'tap';
@@ -15,14 +15,19 @@ export const agentPid = (machine: Machine) => machine.sh('systemctl show -p Main
 
 /** The version of the running agent, without its `v`. */
 export const agentVersion = async (machine: Machine): Promise<string> =>
-  JSON.parse(await machine.sh('curl -sf http://127.0.0.1:8080/v1/cluster/identity')).version.slice(1);
+  JSON.parse(
+    await machine.sh(
+      'path=127.0.0.1:8080/v1/cluster/identity; curl -sfk https://$path || curl -sf http://$path',
+    ),
+  ).version.slice(1);
 
 export async function createSite(
   t: Test,
   mounts: Readonly<Record<string, string>> = {},
   binaries = releaseBinaries('x64'),
+  packages: readonly string[] = [],
 ) {
-  const lab = await createLab();
+  const lab = await createLab({ sites: true });
   const machines: Machine[] = [];
   t.teardown(async () => {
     await Promise.all(machines.map((machine) => machine.powerOff()));
@@ -30,8 +35,8 @@ export async function createSite(
   });
   const shared = join(lab.directory, 'shared');
   mkdirSync(shared);
-  const entry = await createMachine(lab, 'entry', 12, { '/mnt': shared, ...mounts });
-  const exit = await createMachine(lab, 'exit', 13, { '/mnt': shared, ...mounts });
+  const entry = await createMachine(lab, 'entry', 12, { '/mnt': shared, ...mounts }, packages);
+  const exit = await createMachine(lab, 'exit', 13, { '/mnt': shared, ...mounts }, packages);
   machines.push(entry, exit);
   await Promise.all(machines.map((machine) => machine.boot()));
   const echo = await serveSourceEcho(lab);
@@ -46,15 +51,19 @@ export async function createSite(
     deb: (tree: Tree) => `/mnt/${basename(packDeb(tree, shared, 'fast'))}`,
     tarball: (tree: Tree) => `/mnt/${basename(packTarball(tree, shared, 'fast'))}`,
     carries: async () => (await echo('tcp')) && echo('udp'),
-    /** Runs `arctic setup` on both. True if it proved a connection. */
-    async setUp(): Promise<boolean> {
-      const setup =
-        'arctic setup --yes --json --customer acme --license-root /mnt/root --parent-interface wan0';
-      await exit.sh(`${setup} --name exit --first`);
+    /**
+     * Runs `arctic setup` on both, with the defaults of the wizard: HTTPS, a closed cluster and the transport `auto`. `plain` is for
+     * releases before 1.6, which lack some of them. True if it proved a connection.
+     */
+    async setUp({ plain = false } = {}): Promise<boolean> {
+      const license = '--customer acme --license-root /mnt/root';
+      const setup = `arctic setup --yes --json --parent-interface wan0 ${plain ? license : '--tls-self-signed'}`;
+      await exit.sh(`${setup} --name exit --first ${plain ? '' : `${license} --closed`}`);
+      const member = plain
+        ? `${lab.host('exit').address.ipv4}:8080`
+        : `${JSON.parse(await exit.sh('arctic peers invite --json')).token} --transport auto`;
       const service = `--dest-cidr ${SERVER_NETWORK.ipv4} --prove ${lab.host('server').address.ipv4}:7000`;
-      const answer = await entry.sh(
-        `${setup} --name entry --join ${lab.host('exit').address.ipv4}:8080 ${service}`,
-      );
+      const answer = await entry.sh(`${setup} --name entry --join ${member} ${service}`);
       return JSON.parse(answer).proof.proved;
     },
   };
