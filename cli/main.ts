@@ -24,7 +24,7 @@ const ordinal = (version: string): number =>
   version.split('.').reduce((sum, part) => sum * 1_000 + Number.parseInt(part, 10), 0);
 
 async function start(): Promise<number> {
-  const oldest = manifest.engines.node.replace('>=', '');
+  const oldest = manifest.engines.node.replace(/^\^| .*/g, '');
   if (ordinal(process.versions.node) < ordinal(oldest))
     return refuse(
       `Arctic needs Node.js ${oldest} or newer, but ${process.execPath} is ${process.version}: install a newer one, or ` +

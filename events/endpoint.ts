@@ -1,4 +1,4 @@
-/** What an API speaks: TLS with API_TLS_CERT, else plain HTTP. One port never speaks both. */
+/** What an API speaks: TLS with API_TLS_CERT, else plain HTTP. A port with TLS answers only public probes in plain. */
 export type Scheme = 'http' | 'https';
 
 /** Of a peer, by the first of its endpoints. */

@@ -1,4 +1,4 @@
-/** The machine code of a package: the official Node, and the add-ons compiled for it on the oldest supported Debian. */
+/** The machine code of a package: Node from the npm registry, and the add-ons compiled for it on the oldest supported Debian. */
 import { createHash } from 'node:crypto';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -50,7 +50,7 @@ const FLAGS = '-O2 -fstack-protector-strong -idirafter /include';
 
 export const compilerRoot = (): string => debianRoot(11, ['g++', 'g++-aarch64-linux-gnu', 'make', 'python3']);
 
-function officialNode(architecture: Architecture): string {
+function packagedNode(architecture: Architecture): string {
   const { integrity } = ARCHITECTURES[architecture];
   const name = `node-linux-${architecture}`;
   return cached(name, integrity, (cwd) => {
@@ -93,8 +93,8 @@ function compile(name: string, project: string, architecture: Architecture): str
   return compiled(`${name}-${architecture}`, project, [integrity, script], (directory) => {
     runInRoot(compilerRoot(), script, {
       '/build': directory,
-      '/node': officialNode('x64'),
-      '/target': officialNode(architecture),
+      '/node': packagedNode('x64'),
+      '/target': packagedNode(architecture),
       '/node_modules': join(ROOT, 'node_modules'),
       '/include': join(ROOT, 'ops/package/include'),
     });
@@ -112,7 +112,7 @@ function stripped(directory: string, architecture: Architecture, files = '*.node
 /** For tests: the package's Node, with add-ons from this host's compiler. Unoptimised, SQLite compiles a minute sooner. */
 export function hostBinaries(): Binaries {
   const architecture = process.arch === 'arm64' ? 'arm64' : 'x64';
-  const node = officialNode(architecture);
+  const node = packagedNode(architecture);
   // Without a package.json of their own, SQLite's build scripts would count as ES modules, like ours.
   const script = `cd project
     echo {} >package.json
@@ -136,7 +136,7 @@ export function hostBinaries(): Binaries {
 
 export function releaseBinaries(architecture: Architecture): Binaries {
   const root = compilerRoot();
-  const node = officialNode(architecture);
+  const node = packagedNode(architecture);
   const [, gcc = ''] = runInRoot(root, 'dpkg-query --show libatomic1').trim().split('\t');
   return {
     architecture,

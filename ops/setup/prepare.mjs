@@ -37,7 +37,10 @@ const ADDONS = ['arctic_native.node', 'arctic_relay.node'].map((name) =>
 const DIST = join(ROOT, 'dist');
 const BUNDLER = join(ROOT, 'ops', 'setup', 'bundle.mjs');
 const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-const OLDEST_NODE = engines.node.replace('>=', '').split('.').map(Number);
+const OLDEST_NODE = engines.node
+  .replace(/^\^| .*/g, '')
+  .split('.')
+  .map(Number);
 // Together they stay below a minute.
 const NETWORK_TIMEOUT_MS = 20_000;
 const OFFLINE_TIMEOUT_MS = 35_000;
