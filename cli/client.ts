@@ -71,6 +71,8 @@ export interface Client {
   readonly endpoint: () => Endpoint;
   /** The cluster of the configuration the requests speak for. */
   readonly cluster: () => ConfigCluster | undefined;
+  /** Of the last token that this client has fetched. */
+  readonly scopes: () => readonly string[];
   close(): Promise<void>;
 }
 
@@ -162,6 +164,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   if (first === undefined) throw new TypeError('a target has at least one endpoint');
   let answered: Endpoint = first;
   let tokenFetchedAt = Number.NEGATIVE_INFINITY;
+  let scopes: readonly string[] = [];
   let toldInstead = false;
   let recoveryToken = authority.kind === 'recovery' ? authority.token : '';
 
@@ -277,6 +280,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw connectionFailure(`${answered.base} gave no access token. Check the address.`);
     const seconds = typeof parsed['expires_in'] === 'number' ? parsed['expires_in'] : 0;
     tokenFetchedAt = clock.now();
+    scopes = String(parsed['scope'] ?? '').split(' ');
     cache.keepToken(of.client_id, parsed['access_token'], clock.now() + seconds * 1_000 - EARLY_MS);
     return parsed['access_token'];
   };
@@ -443,6 +447,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     },
     endpoint: () => answered,
     cluster: () => cluster,
+    scopes: () => scopes,
     close: () => exchange.close(),
   };
 }

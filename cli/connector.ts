@@ -7,6 +7,7 @@ import {
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { trustedAuthorities } from './authorities.ts';
 import { lookupAnyFamily } from './lookup.ts';
 import { Distrust, type Trust } from './trust.ts';
 
@@ -52,6 +53,8 @@ export function openConnector(connectTimeoutMs: number, trust: Trust): Connector
       headers: { 'user-agent': 'arctic-cli', ...headers, ...length },
       lookup: lookupAnyFamily,
       agent: isSecure ? secure : plain,
+      // The agent of this host needs no authority.
+      ...(isSecure && new URL(base).hostname !== 'localhost' && { secureContext: trustedAuthorities() }),
       ...(signal === undefined ? {} : { signal }),
     };
     return (isSecure ? requestHttps : requestHttp)(base + path, options);

@@ -30,9 +30,9 @@ function readNumber(flag: Flag, raw: string): number {
 }
 
 function checkChoice(flag: Flag, value: string): string {
-  if (flag.choices !== undefined && !flag.choices.includes(value))
-    throw usageFailure(`--${flag.name} must be one of ${flag.choices.join(', ')}, not '${value}'.`);
-  return value;
+  if (flag.choices === undefined || flag.choices.includes(value)) return value;
+  if (flag.choices.includes(value.toLowerCase())) return value.toLowerCase();
+  throw usageFailure(`--${flag.name} must be one of ${flag.choices.join(', ')}, not '${value}'.`);
 }
 
 /** An empty value names no network. A gap between commas is refused: an unset variable there would lose one. */

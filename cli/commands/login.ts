@@ -17,6 +17,18 @@ import { clusterOfIdentity, isExposed, normaliseUrl } from '../target.ts';
 import { printable } from '../terminal.ts';
 import { faultText, parseFingerprint } from '../trust.ts';
 
+/** By scope, a command that the credential may run. */
+const FIRST_COMMANDS = [
+  ['admin', 'status'],
+  ['peers.read', 'status'],
+  ['services.read', 'services list'],
+  ['audit.read', 'audit export --file audit.jsonl'],
+  ['credentials.read', 'credentials list'],
+] as const;
+
+const firstCommand = (scopes: readonly string[]): string =>
+  FIRST_COMMANDS.find(([scope]) => scopes.includes(scope))?.[1] ?? 'license status';
+
 const cancelled = () => new Failure(EXIT.general, 'cancelled; no secret was sent, and nothing was saved.');
 
 /** The fingerprint to pin, if the certificate needs one. @throws Failure unless the user accepts the connection */
@@ -212,6 +224,6 @@ export const login: Run = async (context, input) => {
   );
   if (saved !== undefined && saved.client_id !== client_id)
     context.terminal.note(`It replaces the credential ${saved.client_id}, which stays valid.`);
-  context.terminal.note(`Saved in ${context.configPath}.\nNext: arctic status`);
+  context.terminal.note(`Saved in ${context.configPath}.\nNext: arctic ${firstCommand(client.scopes())}`);
   return EXIT.success;
 };

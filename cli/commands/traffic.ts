@@ -1,12 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
 import { utcText } from '../../events/moment.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
+import { askMembers, type Member } from '../members.ts';
 import type { Column } from '../output.ts';
 import { peerNames, serviceId } from '../resolve.ts';
 import { printable } from '../terminal.ts';
@@ -234,10 +236,36 @@ const FLOWS: readonly Column<Flow>[] = [
   },
 ];
 
+/** The entry of a service, if the asked host is none of its ends. */
+async function farEntry(client: Client, path: `/v1/services/${string}`): Promise<Member | undefined> {
+  const [service, { peer_id: asked }] = await Promise.all([
+    client.get(path),
+    client.get('/v1/cluster/identity'),
+  ]);
+  const { source_peer_id: peer_id } = service;
+  if ([peer_id, ...namedExits(service)].includes(asked)) return undefined;
+  return { peer_id, name: (await peerNames(client)).get(peer_id) ?? peer_id, is_local: false };
+}
+
 export const flows: Run = async (context, input) => {
   const client = await context.hostClient();
   const id = await serviceId(input.arg(0), client);
-  const answer = await client.get(`/v1/services/${encodeURIComponent(id)}/flows`);
-  await context.output.table(answer.flows, FLOWS, 'No connections.');
+  const path = `/v1/services/${encodeURIComponent(id)}` as const;
+  const flowsAt = async (host: Client) => (await host.get(`${path}/flows`)).flows;
+  let rows = await flowsAt(client);
+  const entry = rows.length === 0 ? await farEntry(client, path) : undefined;
+  if (entry !== undefined) {
+    const [reply] = input.text('peer') === undefined ? await askMembers(client, [entry], flowsAt) : [];
+    rows = reply?.answer ?? [];
+    const outcome =
+      reply === undefined
+        ? `Ask its entry with --peer ${entry.name}`
+        : reply.error === null
+          ? `These are the connections at its entry ${entry.name}`
+          : `Its entry ${entry.name} gave no answer: ${reply.error}`;
+    context.terminal.note(printable(`Note: the asked host does not carry this service. ${outcome}.`));
+    if (reply?.answer == null && context.output.format === 'table') return EXIT.success;
+  }
+  await context.output.table(rows, FLOWS, 'No connections.');
   return EXIT.success;
 };

@@ -137,7 +137,7 @@ export class Reader {
     if (found === undefined) return undefined;
     const { at } = found;
     const digits = typeof found.value === 'string' && /^[+-]?\d+(\.\d+)?$/.test(found.value);
-    const value = digits && found.filled ? Number(found.value) : found.value;
+    const value = digits ? Number(found.value) : found.value;
     const fits =
       typeof value === 'number' &&
       Number.isFinite(value) &&
@@ -146,10 +146,7 @@ export class Reader {
       (!bounds.whole || Number.isInteger(value));
     if (fits) return { value, at };
     const kind = bounds.whole ? 'a whole number' : 'a number';
-    return this.refuse(
-      at,
-      `${what}.${key} must be ${kind} from ${bounds.min} to ${bounds.max}${digits && !found.filled ? UNQUOTE : ''}`,
-    );
+    return this.refuse(at, `${what}.${key} must be ${kind} from ${bounds.min} to ${bounds.max}`);
   }
 
   boolean(from: Mapping, key: string, what: string): Placed<boolean> | undefined {
@@ -170,7 +167,7 @@ export class Reader {
   ): Placed<C> | undefined {
     const found = this.#scalar(from, key, what);
     if (found === undefined) return undefined;
-    const chosen = choices.find((one) => one === found.value);
+    const chosen = choices.find((one) => one === String(found.value).toLowerCase());
     if (chosen !== undefined) return { value: chosen, at: found.at };
     const hint = didYouMean(String(found.value), choices);
     return this.refuse(

@@ -2,6 +2,7 @@ import { type TSchema, Type } from 'typebox';
 import { AddressField, NameField, PortField } from '../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../events/catalogue/route.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
+import { PROTOCOLS } from '../../events/route-choice.ts';
 import type { Setting } from '../../events/service-settings.ts';
 import { MOST_PRIORITY } from './document.ts';
 import { nestFields, SERVICE_FIELDS } from './spec.ts';
@@ -11,6 +12,8 @@ const strict = { additionalProperties: false } as const;
 const variable = Type.String({ pattern: '\\$\\{[^}]+\\}' });
 const orVariable = <S extends TSchema>(schema: S, description: string) =>
   Type.Union([schema, variable], { description });
+const portNumber = (description: string) =>
+  Type.Union([PortField, Type.String({ pattern: '^[0-9]+$' }), variable], { description });
 const name = (description: string) => Type.String({ ...NameField, maxLength: 200, description });
 const cidr = (description: string, examples: readonly string[]) =>
   Type.Union([Type.String({ minLength: 1 }), Type.Null()], { description, examples: [...examples] });
@@ -26,7 +29,12 @@ const Route = Type.Object(
     priority: orVariable(Type.Integer({ minimum: 0, maximum: MOST_PRIORITY }), 'Higher wins among equals.'),
     source_cidr: Type.Optional(cidr('Traffic from this network.', ['10.1.0.0/16', '2001:db8:1::/48'])),
     dest_cidr: Type.Optional(cidr('Traffic to this network.', ['192.168.100.0/24', '2001:db8:2::/48'])),
-    protocol: Type.Optional(orVariable(ProtocolField, 'Only this protocol.')),
+    protocol: Type.Optional(
+      orVariable(
+        Type.Union([ProtocolField, Type.Enum(PROTOCOLS.map((one) => one.toUpperCase()))]),
+        'Only this protocol.',
+      ),
+    ),
     ports: Type.Optional(
       Type.Union([Port, Type.Array(Port, { minItems: 1 })], {
         description: 'Only these destination ports of TCP and UDP.',
@@ -87,10 +95,10 @@ const Peer = Type.Object(
       examples: ['10.0.0.1:8080'],
     }),
     tproxy_port: Type.Optional(
-      orVariable(PortField, 'The port that leads to its TPROXY_PORT. Default: as its agent announces.'),
+      portNumber('The port that leads to its TPROXY_PORT. Default: as its agent announces.'),
     ),
     tunnel_port: Type.Optional(
-      orVariable(PortField, 'The port that leads to its TUNNEL_PORT. Default: as its agent announces.'),
+      portNumber('The port that leads to its TUNNEL_PORT. Default: as its agent announces.'),
     ),
     api_access: Type.Optional(
       orVariable(

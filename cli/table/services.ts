@@ -188,7 +188,7 @@ export const SERVICES: Group = {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        'Lists up to 1,000 connections of a service on the queried agent, largest first. OPEN is the time ' +
+        'Lists up to 1,000 connections of a service on the queried agent, largest first. An agent that does not carry the service asks its entry. OPEN is the time ' +
         "taken to connect to the destination. RTT and LOSS describe the connection's link in this agent's " +
         'sending direction; over KCP all connections to a peer share one link. STATE gives the time that a ' +
         'connection has waited since it lost its link, or says that it has resumed. RETAINED is the data kept ' +

@@ -203,6 +203,24 @@ t.test('services top compares two looks, and ends after one where nobody watches
   t.equal((await home.run(['services', 'top', '--interval', '99'])).code, 2);
 });
 
+t.test('services flows on a host that does not carry the service asks its entry', async (t) => {
+  const third = 'peer_01JD0000000000000000000002';
+  const end = { address: '10.1.0.5', port: 40_000 };
+  const [home, api] = await scene(t, {
+    'GET /v1/cluster/identity': { body: { peer_id: third } },
+    'GET /v1/peers': { body: { peers } },
+    [`GET /v1/services/${SERVICE}`]: { body: service },
+    [`GET /v1/services/${SERVICE}/flows`]: ({ headers }) => ({
+      body: {
+        flows: headers['x-arctic-peer'] === LOCAL ? [{ client: end, destination: end, state: 'open' }] : [],
+      },
+    }),
+  });
+  const line = ['services', 'flows', SERVICE, '--token', 'x', '--url', api.url];
+  t.match(await home.run(line), { code: 0, stdout: '10.1.0.5:40000', stderr: 'at its entry london' });
+  t.match(await home.run([...line, '--peer', third]), { code: 0, stdout: /^$/, stderr: '--peer london' });
+});
+
 t.test('services flows lists the connections of a service', async (t) => {
   const flow = {
     side: 'exit',

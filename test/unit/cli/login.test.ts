@@ -53,6 +53,18 @@ t.test('no secret is sent before the certificate is accepted', async (t) => {
   t.ok(untouched());
 });
 
+t.test('the next step is one that the credential may take', async (t) => {
+  const { home, api, login } = await laptop(t, 'http');
+  for (const [scope, next] of [
+    ['admin', 'status'],
+    ['audit.read', 'audit export'],
+    ['services.read services.write', 'services list'],
+  ]) {
+    api.replies['POST /v1/oauth/token'] = { body: { access_token: 'token', expires_in: 3600, scope } };
+    t.match(await home.run(login, { stdin: SECRET }), { code: 0, stderr: `Next: arctic ${next}` });
+  }
+});
+
 t.test('a fingerprint demands TLS', async (t) => {
   const { home, login, untouched } = await laptop(t, 'http');
   t.match(await home.run([...login, '--fingerprint', SERVED], { stdin: SECRET }), {
@@ -141,7 +153,7 @@ t.test('a changed certificate gets no request, until a new login', async (t) => 
 
 t.test('a certificate that the system trusts needs no question and no pin', async (t) => {
   const { home, login, config } = await laptop(t);
-  const system = { NODE_OPTIONS: '--use-openssl-ca', SSL_CERT_FILE: certificate('test') };
+  const system = { SSL_CERT_FILE: certificate('test') };
   t.match(await home.spawn(login, { stdin: SECRET, env: system }), { code: 0 });
   t.notMatch(config(), SERVED);
   t.match(await home.spawn(login, { stdin: SECRET, env: { NODE_EXTRA_CA_CERTS: certificate('test') } }), {

@@ -20,6 +20,18 @@ t.setTimeout(180_000);
 const fixture = (name: string): string =>
   readFileSync(new URL(`../../../fixtures/compose/${name}`, import.meta.url), 'utf8');
 
+t.test('a protocol in capitals and a quoted port are read as meant', async (t) => {
+  const file = (port: string, protocol: string) => `version: v1
+peers:
+  - { name: a, address: '10.0.0.1:8080', tproxy_port: ${port} }
+  - { name: b, address: '10.0.0.2:8080' }
+services:
+  - { name: web, source_peer: a, target_peer: b, routes: [{ priority: 1, dest_cidr: 10.1.0.0/16, protocol: ${protocol} }] }
+`;
+  t.strictSame(readSpec('a.yaml', file('"443"', 'TCP'), {}), readSpec('a.yaml', file('443', 'tcp'), {}));
+  t.ok(Compile(ClusterFile).Check(parse(file('"443"', 'TCP'))), 'also by an editor');
+});
+
 const faultOf = (text: string, variables = {}): InvalidFile | undefined => {
   try {
     readSpec('cluster.yaml', text, variables);
