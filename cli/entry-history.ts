@@ -1,4 +1,4 @@
-/** Completes a history with the answers of its entries: only an entry knows its periods, and when a route was in force there. */
+/** Completes a history with the answers of its entries and exits: each knows only its own periods, and when a route was in force there. */
 import type { Static } from 'typebox';
 import { EXIT } from '../events/errors.ts';
 import { isPosition } from '../events/moment.ts';
@@ -20,6 +20,8 @@ type Query = Range & { readonly of: string; readonly limit: number | undefined }
 const LIMIT = 200;
 const TOO_OLD = 'its agent is older than 1.6 and lists no periods';
 
+const COUNTS_NOTHING = 'its agent is older than 1.7 and counts no traffic';
+
 const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
   all.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).slice(-limit);
 
@@ -34,17 +36,24 @@ export async function withEntries(
       context.terminal.note(
         "Note: this agent is older than 1.6 and lists no periods. Ask the service's entry with --peer.",
       );
-    return { ...own, periods: [], period_count: 0, entries: [] };
+    return { ...own, periods: [], period_count: 0, entries: [], exits: [] };
   }
   const hasPosition = [query.since, query.until].some((bound) => bound !== undefined && isPosition(bound));
-  const replies = await askMembers(client, own.entries, async (far, { is_local }) => {
+  // An agent before 1.7 names no exits.
+  const pureExits = (own.exits ?? []).filter(
+    ({ peer_id }) => !own.entries.some((one) => one.peer_id === peer_id),
+  );
+  const all = await askMembers(client, [...own.entries, ...pureExits], async (far, { is_local }) => {
     if (is_local) return own;
     if (hasPosition) throw new Failure(EXIT.usage, 'a position belongs to one log; give a time');
     const { status, body } = await far.call('GET', '/v1/history', { query: { ...query }, accept: [404] });
     if (status === 404) throw new Failure(EXIT.general, TOO_OLD);
     return body;
   });
+  const [replies, exitReplies] = [all.slice(0, own.entries.length), all.slice(own.entries.length)];
   const known = new Set(own.events.map(({ id }) => id));
+  const news = (answer: History | null) =>
+    (own.network === null ? (answer?.events ?? []) : []).filter(({ id }) => !known.has(id));
   const far = replies.flatMap(({ is_local, name, answer }) =>
     is_local || answer?.periods === undefined ? [] : { name, answer },
   );
@@ -52,11 +61,22 @@ export async function withEntries(
     ...member,
     error: answer !== null && answer.periods === undefined ? TOO_OLD : error,
     late: answer?.late ?? null,
-    events: (own.network === null ? (answer?.events ?? []) : []).filter(({ id }) => !known.has(id)),
+    events: news(answer),
+  }));
+  const exits = exitReplies.map(({ answer, error, ...member }) => ({
+    ...member,
+    error: error === TOO_OLD || (answer !== null && answer.exits === undefined) ? COUNTS_NOTHING : error,
+    events: news(answer).filter(
+      ({ id }) => !entries.some(({ events }) => events.some((one) => one.id === id)),
+    ),
   }));
   noteSilent(context, entries, 'the fate of the traffic that entered at');
 
   const answers = [own, ...far.map(({ answer }) => answer)];
+  const sides = [
+    ...answers,
+    ...exitReplies.flatMap(({ is_local, answer }) => (is_local ? [] : (answer ?? []))),
+  ];
   const access = [
     ...own.access.filter(({ source_peer }) => !far.some(({ name }) => name === source_peer)),
     ...far.flatMap(({ name, answer }) => answer.access.filter(({ source_peer }) => source_peer === name)),
@@ -67,12 +87,13 @@ export async function withEntries(
     access: far.length === 0 ? own.access : newest(access, ({ opened }) => opened.time, query.limit),
     access_count: access.length + cutOff,
     periods: newest(
-      answers.flatMap(({ periods = [] }) => periods),
+      sides.flatMap(({ periods = [] }) => periods),
       ({ from }) => from,
       query.limit,
     ),
-    period_count: answers.reduce((sum, { period_count = 0 }) => sum + period_count, 0),
+    period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, 0),
     entries,
+    exits,
   };
 }
 
@@ -82,18 +103,18 @@ export function accessSources({ host, late, entries }: JoinedHistory) {
   return far.length > 0 && far.length === entries.length ? far : [{ name: host, late }, ...far];
 }
 
-/** The events of the asked host and of the entries. */
+/** The events of the asked host, the entries and the exits. */
 export const allEvents = (
-  { events, entries }: JoinedHistory,
+  { events, entries, exits }: JoinedHistory,
   limit: number | undefined,
-): History['events'] =>
-  entries.some((one) => one.events.length > 0)
-    ? newest([...events, ...entries.flatMap((one) => one.events)], ({ time }) => time, limit)
-    : events;
+): History['events'] => {
+  const far = [...entries, ...exits].flatMap((one) => one.events);
+  return far.length > 0 ? newest([...events, ...far], ({ time }) => time, limit) : events;
+};
 
 /** The lines of the section on periods; none for a thing without an entry. */
 export function periodLines(
-  { periods, entries, network }: JoinedHistory,
+  { periods, entries, exits, network }: JoinedHistory,
   { output, clock }: Context,
 ): readonly string[] {
   if (entries.length === 0) return [];
@@ -105,5 +126,7 @@ export function periodLines(
   const answered = entries.filter(({ error }) => error === null).map(({ name }) => name);
   if (periods.length === 0 && answered.length > 0) lines.push(`None at ${answered.join(', ')}.`);
   for (const { name, error } of entries) if (error !== null) lines.push(`Unknown at ${name}: ${error}.`);
+  for (const { name, error } of exits)
+    if (error !== null) lines.push(`The side of the exit ${name} is unknown: ${error}.`);
   return ['', output.style.bold('Periods not carried'), ...lines.map((line) => entry(line, output.columns))];
 }

@@ -31,8 +31,8 @@ export function joinEntries<Row extends BriefService>(
       const error = reply ? (reply.error ?? 'it has not received the service yet') : 'it is not a member';
       return { ...row, entry: { name, is_local, error, state: null } };
     }
-    const { on_failure, status, carried_by, tunnel, unreachable } = there;
-    const state = { on_failure, status, carried_by, tunnel, unreachable };
+    const { on_failure, status, carried_by, tunnel, unreachable, deviations } = there;
+    const state = { on_failure, status, carried_by, tunnel, unreachable, ...(deviations && { deviations }) };
     return { ...row, entry: { name, is_local, error: null, state } };
   });
 }

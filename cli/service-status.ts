@@ -1,3 +1,4 @@
+import { isDrift } from '../events/deviation-text.ts';
 import type { BriefService } from './answers.ts';
 import type { Style } from './style.ts';
 
@@ -25,16 +26,20 @@ export function overallStatus(status: readonly ReconcilerStatus[]): string {
   return ['failed', 'pending', 'applied'].find((state) => states.includes(state)) ?? states[0] ?? '-';
 }
 
-/** The agent's answer in one word. `direct` and `refused`: no exit is reachable. `tcp-only`: no tunnel is. */
+/** The agent's answer in one word. `direct` and `refused`: no exit is reachable. `tcp-only`: no tunnel is. Drift of the traffic gives its outcome. */
 export function statusWord(service: BriefService): string {
   const status = overallStatus(readStatus(service.status));
   if (status === 'failed') return status;
   if (service.unreachable) return service.on_failure === 'reject' ? 'refused' : 'direct';
+  const drift = service.deviations?.find(isDrift);
+  if (drift) return drift.outcome === 'failed' ? 'failing' : drift.outcome;
   if (service.tunnel?.unreachable) return 'tcp-only';
   return service.carried_by?.skipped || service.tunnel?.skipped ? 'fallback' : status;
 }
 
 export const paintStatus = (state: string, style: Style): string => {
   if (state === 'applied') return style.green(state);
-  return state === 'failed' || state === 'refused' ? style.red(state) : style.yellow(state);
+  return ['failed', 'refused', 'unencrypted', 'dropped'].includes(state)
+    ? style.red(state)
+    : style.yellow(state);
 };

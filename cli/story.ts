@@ -1,5 +1,6 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
 
+import { amountText, HEADLINES, isDrift } from '../events/deviation-text.ts';
 import { type LateChanges, lateLines } from '../events/late-text.ts';
 import { utcText } from '../events/moment.ts';
 import { lengthText } from '../events/period.ts';
@@ -38,7 +39,7 @@ export const lateSection = (
   late ? [entry(title, columns, ''), ...lateLines(late).map((line) => entry(line, columns))] : [];
 
 /** `2026-03-01 12:00:07 UTC for 36 s`. */
-export const periodSpan = ({ from, until }: Period, now: number): string =>
+export const periodSpan = ({ from, until }: Pick<Period, 'from' | 'until'>, now: number): string =>
   until === null
     ? `${utcText(from)} and ongoing, ${lengthText(now - Date.parse(from))}`
     : `${utcText(from)} for ${lengthText(Date.parse(until) - Date.parse(from))}`;
@@ -68,10 +69,15 @@ export function carriageText(service: BriefService): string {
   const outage = ({ since, reason }: NonNullable<typeof unreachable>) =>
     `${fate} since ${utcText(since)}: ${reason}`;
   if (unreachable) return outage(unreachable);
+  const { deviations = [] } = service;
+  const counted = deviations
+    .map((one) => `${HEADLINES[one.outcome]} since ${utcText(one.since)} (${amountText(one)})`)
+    .join('; ');
+  if (deviations.some(isDrift)) return counted;
   const tunnel = service.tunnel?.unreachable;
   const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
   if (stuck !== undefined && !(tunnel && stuck.reconciler === 'iptun'))
     return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}${service.on_failure === 'reject' ? '; on_failure is reject' : ''}`;
   const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
-  return `encrypted over ${carriage?.transport ?? service.transport_type}${carriage?.skipped ? ' to a fallback exit' : ''}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
+  return `${counted && `${counted}; new connections of its clients are `}encrypted over ${carriage?.transport ?? service.transport_type}${carriage?.skipped ? ' to a fallback exit' : ''}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
 }

@@ -5,6 +5,7 @@ import {
   ClusterLockAcquired,
   ClusterLockReleased,
 } from './catalogue/cluster.ts';
+import { ConditionBegan, ConditionEnded } from './catalogue/condition.ts';
 import {
   Credential,
   CredentialIssued,
@@ -285,6 +286,20 @@ export const CATALOGUE = {
   'reconcile.failed': row('local', 1, ReconcileFailed, 'A reconciler could not apply the desired state.'),
   'drift.found': row('local', 1, DriftFound, 'The kernel or an engine differed from the desired state.'),
   'drift.repaired': row('local', 1, DriftRepaired, 'A difference was repaired.'),
+  'condition.began': row(
+    'local',
+    1,
+    ConditionBegan,
+    'A health condition began. It lasts at most until the agent ends.',
+  ),
+  'condition.ended': row('local', 1, ConditionEnded, 'A health condition ended.'),
+  'drift.traffic_began': row(
+    'local',
+    1,
+    ConditionBegan,
+    'Traffic of a service began to leave unencrypted, to be dropped or to fail.',
+  ),
+  'drift.traffic_ended': row('local', 1, ConditionEnded, 'Traffic of a service goes as intended again.'),
   'flapping.started': row(
     'local',
     1,

@@ -1,5 +1,6 @@
 import type { EventData, EventType } from './catalogue.ts';
 import { CATALOGUE, isKnownType } from './catalogue.ts';
+import { HEADLINES, measureText } from './deviation-text.ts';
 import type { Actor, AnyEvent } from './envelope.ts';
 import { figuresText } from './line-test.ts';
 import { choiceSuffix, choiceText } from './route-choice.ts';
@@ -63,6 +64,23 @@ export const dampedSentences = (
     const text = describe({ type, entity, data, version: 1 } as AnyEvent, nameOf);
     return `at ${times.join(', ')} ${text}${andMore(entities)}`;
   });
+
+const began: Sentence<'condition.began' | 'drift.traffic_began'> = (
+  { traffic, severity, text, since },
+  entity,
+  name,
+) =>
+  traffic === undefined
+    ? `${severity} since ${since}: ${text}`
+    : `service ${name(entity)}: ${HEADLINES[traffic.outcome]} since ${since} (${measureText(traffic)})`;
+
+const ended: Sentence<'condition.ended' | 'drift.traffic_ended'> = (
+  { traffic, code, subject, until, times },
+  entity,
+  name,
+) =>
+  `${traffic ? `service ${name(entity)}: ${code}` : `${code}${subject === null ? '' : ` of ${subject}`}`} ended at ${until}` +
+  `${times === 1 ? '' : `, after ${times} times`}${traffic ? ` (${measureText(traffic)})` : ''}`;
 
 const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'cluster.created': (d) => `cluster ${d.name ?? d.cluster_id} created for ${d.customer_id}`,
@@ -168,6 +186,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   },
   'drift.repaired': (d) =>
     `${d.reconciler} repaired ${count(d.total, 'difference')} (digest ${short(d.digest)})`,
+  'condition.began': began,
+  'condition.ended': ended,
+  'drift.traffic_began': began,
+  'drift.traffic_ended': ended,
   'flapping.started': (d, _, name) => `flapping of ${some(d.entities, name)}: further events are summarised`,
   'flapping.summarised': (d, _, name) =>
     `while flapping: ${dampedSentences(d, name).join('; ') || 'events of another scope'}`,

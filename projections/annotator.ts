@@ -10,6 +10,7 @@ import { contestedFields } from './explain.ts';
 import { Fold } from './fold.ts';
 import { type PeriodLog, periodsOf } from './periods.ts';
 import { type Contested, createRemarks, type RemarkedLog, type ToldOutcome } from './remarks.ts';
+import { endsEver } from './service-ends.ts';
 
 /** @param contested in the state at the end of the log */
 export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contested): Annotator {
@@ -38,6 +39,10 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
         text === null ? undefined : momentOf(text, 0),
       );
       return (yield* periodsOf(log, { since, until })).periods;
+    },
+    *otherEnds() {
+      const { entries, exits } = yield* endsEver(log);
+      return [...new Set([...entries, ...exits])].filter((id) => id !== log.origin);
     },
   };
 }

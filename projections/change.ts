@@ -54,6 +54,8 @@ const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
 /** The fold of version 1.5.0. It has today's fields, but did not know the types that add these things. */
 const FOLD_OF_1_5 = 168_654_803;
 const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
+/** The fold of version 1.6.0. Only types that change nothing were added since. */
+const FOLD_OF_1_6 = 19_873_633;
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -95,13 +97,14 @@ export function createChanges(): Changes {
     },
     follow(version) {
       followed = version - (this.version - FOLD_VERSION);
-      return [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_VERSION].includes(followed);
+      return [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6, FOLD_VERSION].includes(followed);
     },
     nameOf: namesIn(fold),
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
     take(written) {
       if (written.stream !== 'config') return NOTHING;
-      if (followed !== FOLD_VERSION && ADDED_SINCE_1_5.includes(written.type)) return NOTHING;
+      if ([FOLD_OF_1_4, FOLD_OF_1_5].includes(followed) && ADDED_SINCE_1_5.includes(written.type))
+        return NOTHING;
       // That a peer forked counts whoever says it.
       const counts =
         written.type === 'peer.forked' ||

@@ -14,6 +14,7 @@ import type { LogReader, ReadFilter } from '../events/log/contract.ts';
 import type { Moment } from '../events/moment.ts';
 import { type FieldChange, tellEvent } from '../events/narration.ts';
 import { ADDS_ROUTE } from '../events/outline.ts';
+import type { Period as Lapsed } from '../events/period.ts';
 import { type Choice, choiceOf, destinationOf, isExcepted } from '../events/route-choice.ts';
 import { forEachOf, mapping, sorting, type Work } from '../events/slices.ts';
 import { endOf, inForceFrom, joinedAt, lateAround, lateIn, startOf, timesOf } from '../events/two-times.ts';
@@ -26,6 +27,7 @@ import { contestedFields } from './explain.ts';
 import { Fold } from './fold.ts';
 import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
+import { crashesAsExit } from './service-ends.ts';
 import type { RouteView, ServiceView, Views } from './views.ts';
 
 export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'forks'>;
@@ -65,6 +67,8 @@ export interface Life {
   readonly access_count: number;
   /** Ids of the services that led to the network at any time. */
   readonly leading: readonly string[];
+  /** For a network: the periods in which this host had no route to it, after it had had one. */
+  readonly unrouted: readonly Lapsed[];
   readonly late: LateChanges | null;
 }
 
@@ -139,6 +143,7 @@ interface Entry {
 /** A period of access. Its ends are dated by when they took effect. */
 interface Period {
   readonly path: RoutePath;
+  readonly service: ServiceView;
   readonly opened: Entry;
   closed?: Entry;
 }
@@ -183,8 +188,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     if (before?.path === JSON.stringify(now)) return;
     if (before !== undefined) before.period.closed = cause;
     open.delete(key);
-    if (now === undefined) return;
-    const period = { path: now, opened: cause };
+    if (now === undefined || service === undefined) return;
+    const period = { path: now, service, opened: cause };
     open.set(key, { path: JSON.stringify(now), period });
     periods.push(period);
   };
@@ -217,16 +222,21 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
         for (const event of page) if (!ROUTINE.has(event.type)) keep({ event, ms: happenedAt(log, event) });
         yield;
       }
+  for (const { kind, id } of typeof of === 'string' ? [] : of)
+    if (kind === 'service')
+      for (const event of yield* crashesAsExit(log, id)) keep({ event, ms: happenedAt(log, event) });
   const { inStory } = createRemarks(log, nameOf);
   const tell = ({ event, change }: Entry): LifeEvent => ({
     ...lifeEvent(log, event, nameOf, change),
     ...inStory(event, contestedFields(fold, event)),
   });
+  const isAsked = ({ opened, closed }: Period): boolean =>
+    !isAfter(opened, until) && !(closed && hasEnded(closed, since));
   const asked: Period[] = [];
   yield* forEachOf(periods, (period) => {
-    if (!isAfter(period.opened, until) && !(period.closed && hasEnded(period.closed, since)))
-      asked.push(period);
+    if (isAsked(period)) asked.push(period);
   });
+  const entering = periods.filter(({ service }) => service.source_peer_id === log.origin);
   const ends = new Set<string>(
     [...routesOf.keys()].flatMap((id) => endsOf(fold.services.get(id as ServiceId))),
   );
@@ -243,8 +253,42 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       closed: closed ? tell(closed) : null,
     })),
     access_count: asked.length,
+    unrouted: gapsBetween(entering)
+      .filter(isAsked)
+      .map(({ service, opened, closed }) => ({
+        service_id: service.id,
+        traffic: 'direct',
+        protocols: 'all',
+        cause: 'no_route',
+        detail: tell(opened).text,
+        on_failure: service.on_failure,
+        from: isoTime(opened.ms),
+        until: closed ? isoTime(closed.ms) : null,
+      })),
     late: (yield* tellLate(log, late, nameOf, concerns)) ?? null,
   };
+}
+
+/**
+ * The times between periods of access, each with the service of the period before it. A service that has lost a peer still has its
+ * routes, and has a period of its own for that.
+ */
+function gapsBetween(periods: readonly Period[]): readonly Period[] {
+  const gaps: Period[] = [];
+  let latest: Period | undefined;
+  const gapUntil = (closed: Entry | undefined): void => {
+    const opened = latest?.closed;
+    if (!latest || !opened || MEMBERSHIP.includes(opened.event.type) || (closed && closed.ms <= opened.ms))
+      return;
+    gaps.push({ path: latest.path, service: latest.service, opened, ...(closed && { closed }) });
+  };
+  const endOfAccess = ({ closed }: Period): number => closed?.ms ?? Number.POSITIVE_INFINITY;
+  for (const period of periods) {
+    gapUntil(period.opened);
+    if (latest === undefined || endOfAccess(period) >= endOfAccess(latest)) latest = period;
+  }
+  gapUntil(undefined);
+  return gaps;
 }
 
 /** The entry and the exits of a service. */

@@ -1,4 +1,4 @@
-/** The periods in which a host did not carry the services that enter there. Reads only the few events that bear on them. */
+/** The periods in which a host did not carry the services that enter there, or counted traffic on another way. Reads only the few events that bear on them. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Position } from '../events/brand.ts';
 import type { AnyEvent } from '../events/envelope.ts';
@@ -10,19 +10,21 @@ import {
   withoutRepeats,
 } from '../events/flapping.ts';
 import { BOUNDARIES, type Gap, gapBetween, lastBoundary, type RunLog } from '../events/gaps.ts';
+import { groupBy } from '../events/group-by.ts';
 import { isoTime } from '../events/hlc.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import type { Moment } from '../events/moment.ts';
-import type { Lapse, Period } from '../events/period.ts';
+import { countedLapse, gravest, type Lapse, type Period } from '../events/period.ts';
 import { sorting, type Work } from '../events/slices.ts';
 import { timesOf } from '../events/two-times.ts';
 import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
+import { eachEpisode, type Point, pointOf } from './episodes.ts';
 
 export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'forks' | 'positionAt'>;
 
 export interface PeriodQuestion {
-  /** Ids; by default every service that has entered at this host. */
+  /** Ids; by default every service. */
   readonly services?: readonly string[] | undefined;
   readonly since?: Moment | undefined;
   readonly until?: Moment | undefined;
@@ -57,23 +59,11 @@ const FAILED = 'reconcile.failed';
 const FIREWALL = 'reconciler:firewall';
 const RECONCILERS = [FIREWALL, 'reconciler:tproxy', 'reconciler:iptun', 'reconciler:network'];
 
-/** A place in the log, with its time. */
-interface Point {
-  readonly position: Position;
-  readonly ms: number;
-}
-
 /** An event, or the beginning of a gap. */
 type Step = AnyEvent | (Point & { readonly gap: Gap });
 
 /** Steps in order of position. A page may be empty. */
 type Pages = Iterable<readonly Step[]>;
-
-function pointOf(log: PeriodLog, moment: Moment, edge: 'first' | 'last'): Point {
-  if (!('position' in moment)) return { position: log.positionAt(moment[edge]), ms: moment[edge] };
-  const position = Math.min(moment.position, log.head) as Position;
-  return { position, ms: log.recordedAt(position) ?? 0 };
-}
 
 /** The boundaries after a position, each behind the gap that it ends. */
 function* runs(log: PeriodLog, after: Position): Pages {
@@ -158,6 +148,8 @@ function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, sco
   return { entering, exits };
 }
 
+const oldestFirst = (a: Period, b: Period) => (a.from < b.from ? -1 : Number(a.from > b.from));
+
 /** `followsToEnd`: reads past the range until its periods have ended. Otherwise those have no `until`. */
 function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean): Work<Periods> {
   const { services, limit = Number.POSITIVE_INFINITY } = question;
@@ -199,7 +191,6 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
   const open = new Map<string, { readonly lapse: Lapse; readonly from: number }>();
   let periods: Period[] = [];
   let count = 0;
-  const oldestFirst = (a: Period, b: Period) => (a.from < b.from ? -1 : Number(a.from > b.from));
   function close(service_id: string, end: number | undefined): void {
     const { lapse, from = 0 } = open.get(service_id) ?? {};
     open.delete(service_id);
@@ -244,8 +235,44 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
   return { periods: (yield* sorting(periods, oldestFirst)).slice(-limit), period_count: count };
 }
 
-export const periodsOf = (log: PeriodLog, question: PeriodQuestion): Work<Periods> =>
-  fold(log, question, true);
+/** The periods of counted traffic. They may overlap each other, and those of the fold. */
+function* countedPeriods(log: PeriodLog, question: PeriodQuestion): Work<Periods> {
+  const { services, since, until, limit = Number.POSITIVE_INFINITY } = question;
+  if (services?.length === 0) return NONE;
+  const scope = services?.length === 1 ? { entity: services[0] as string } : {};
+  const wanted = services && new Set(services);
+  let periods: Period[] = [];
+  let count = 0;
+  yield* eachEpisode(log, { ...scope, since, until }, ({ entity, traffic, times, ...episode }) => {
+    if (traffic === undefined || wanted?.has(entity) === false) return;
+    const { on_failure, ...counted } = traffic;
+    const more = episode.until === null ? 'at least ' : times > 1 ? `${times} times, in all ` : '';
+    const period = {
+      service_id: entity,
+      ...countedLapse(counted, on_failure, more),
+      from: episode.since,
+      until: episode.until,
+    };
+    if (question.counts?.(period) === false) return;
+    count += 1;
+    if (periods.push(period) >= 2 * limit) periods = periods.sort(oldestFirst).slice(-limit);
+  });
+  return { periods, period_count: count };
+}
+
+/** `more`: periods that the caller has found in the range. */
+export function* periodsOf(
+  log: PeriodLog,
+  question: PeriodQuestion,
+  more: readonly Period[] = [],
+): Work<Periods> {
+  const [folded, counted] = [yield* fold(log, question, true), yield* countedPeriods(log, question)];
+  const all = yield* sorting([...folded.periods, ...counted.periods, ...more], oldestFirst);
+  return {
+    periods: all.slice(-(question.limit ?? all.length)),
+    period_count: folded.period_count + counted.period_count + more.length,
+  };
+}
 
 /** The range of the last millisecond of a moment. */
 export function instant(moment: Moment): Pick<PeriodQuestion, 'since' | 'until'> {
@@ -253,12 +280,16 @@ export function instant(moment: Moment): Pick<PeriodQuestion, 'since' | 'until'>
   return { since: at, until: at };
 }
 
-/** By service: the period that lasted at the end of a moment. It has no `until`. A carried service has none. */
+/** By service: the gravest period at the end of a moment. A carried service has none. */
 export function* lapsesAt(
   log: PeriodLog,
   services: readonly string[],
   moment: Moment,
 ): Work<ReadonlyMap<string, Period>> {
-  const { periods } = yield* fold(log, { services, ...instant(moment) }, false);
-  return new Map(periods.filter(({ until }) => until === null).map((one) => [one.service_id, one]));
+  const question = { services, ...instant(moment) };
+  const lasting = (yield* fold(log, question, false)).periods.filter(({ until }) => until === null);
+  const all = [...lasting, ...(yield* countedPeriods(log, question)).periods];
+  return new Map(
+    [...groupBy(all, ({ service_id }) => service_id)].map(([id, own]) => [id, gravest(own) as Period]),
+  );
 }

@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Static } from 'typebox';
+import { amountText, flowText, HEADLINES } from '../../events/deviation-text.ts';
 import { EXIT } from '../../events/errors.ts';
 import { isPosition, utcText } from '../../events/moment.ts';
+import { lengthText } from '../../events/period.ts';
 import type { DriftOfAll } from '../../src/api/schemas/members.ts';
 import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client.ts';
@@ -62,6 +64,8 @@ function lastEventText(event: Difference['last_event']): string | undefined {
 const sideText = <R extends object>(row: R, side: keyof R): string =>
   row[side] === null ? 'nothing' : said(row, side);
 
+const differenceCount = (count: number): string => `${count} difference${count === 1 ? '' : 's'}`;
+
 function describe(answer: Drift, { style }: Context['output']): string {
   const lines: string[] = [];
   for (const row of answer.reconcilers) {
@@ -71,7 +75,7 @@ function describe(answer: Drift, { style }: Context['output']): string {
       lines.push(`${name}: ${style.green('no difference')}`);
       continue;
     }
-    const count = `${differences.length} difference${differences.length === 1 ? '' : 's'}`;
+    const count = differenceCount(differences.length);
     const { since } = row;
     lines.push(`${name}: ${style.red(count)}`, `  ${sinceText(since)}`);
     for (const one of differences) {
@@ -88,6 +92,47 @@ function describe(answer: Drift, { style }: Context['output']): string {
     }
   }
   return `${lines.length === 0 ? 'No reconciler reports.' : lines.join('\n')}\n`;
+}
+
+function trafficLines(
+  one: ItemOf<Drift['traffic']>,
+  isLive: boolean,
+  { style, columns }: Context['output'],
+): readonly string[] {
+  const { service, outcome, since, until, sample, suspect } = one;
+  const span = until === null ? '' : `, for ${lengthText(Date.parse(until) - Date.parse(since))}`;
+  return [
+    style.red(entry(`service ${service}: ${HEADLINES[outcome]}`, columns)),
+    ...[
+      `since:    ${utcText(since)}${span}`,
+      `size:     ${until === null && !isLive ? 'at least ' : ''}${amountText(one)}`,
+      ...(sample === null ? [] : [`sample:   ${flowText(sample)}`]),
+      outcome === 'failed' ? `reason:   ${suspect}` : `suspect:  ${suspect ?? 'no rule was found'}`,
+    ].map((line) => entry(line, columns, '    ')),
+  ];
+}
+
+/** An agent before 1.7 counts no traffic. */
+function describeTraffic(answer: Drift | DriftThen, output: Context['output']): string {
+  const { traffic } = answer;
+  if (traffic === undefined || ('at' in answer && traffic.length === 0)) return '';
+  const { red, green } = output.style;
+  const state = traffic.length === 0 ? green('no difference') : red(differenceCount(traffic.length));
+  return `${[`traffic: ${state}`, ...traffic.flatMap((one) => trafficLines(one, !('at' in answer), output))].join('\n')}\n`;
+}
+
+function describeEndedTraffic(answer: Drift | DriftThen, output: Context['output']): string {
+  const { ended_traffic: ended = [], ended_traffic_count: all = 0, repaired_since: since } = answer;
+  if (all === 0 || since === undefined) return '';
+  return [
+    '',
+    output.style.yellow(`Ended since ${utcText(since)}:`),
+    ...ended.flatMap((one) => trafficLines(one, false, output)),
+    ...(all > ended.length
+      ? [`  ... and ${all - ended.length} more: arctic events list --type drift.traffic_ended`]
+      : []),
+    '',
+  ].join('\n');
 }
 
 function describeRepairs(answer: Drift | DriftThen, { style, columns }: Context['output']): string {
@@ -146,13 +191,13 @@ interface Question {
 }
 
 const describeHost = (name: string, answer: Drift | DriftThen, { output }: Context): string =>
-  `${output.style.bold(entry(`Host ${name}`, output.columns, ''))}\n${'at' in answer ? describeThen(answer, output) : describe(answer, output)}${describeRepairs(answer, output)}`;
+  `${output.style.bold(entry(`Host ${name}`, output.columns, ''))}\n${'at' in answer ? describeThen(answer, output) : describe(answer, output)}${describeTraffic(answer, output)}${describeRepairs(answer, output)}${describeEndedTraffic(answer, output)}`;
 
 /** A member without differences and repairs takes one line. */
 function describeMember({ name, answer, error }: Reply<Drift | DriftThen>, context: Context): string {
   const line = (text: string) => `${entry(`Host ${name}: ${text}`, context.output.columns, '')}\n`;
   if (answer === null) return context.output.style.yellow(line(`unknown: ${error}`));
-  if (answer.drift || (answer.repaired_count ?? 0) > 0)
+  if (answer.drift || answer.repaired_count || answer.ended_traffic_count)
     return describeHost(name, answer, context).replace(/\n+(?=.)/g, '\n  ');
   return line('at' in answer ? 'matched' : 'no difference');
 }

@@ -1,5 +1,6 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { isPosition, utcText } from '../../events/moment.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
@@ -13,8 +14,10 @@ import { remarksText } from '../event-line.ts';
 import { Refusal, usageFailure } from '../failure.ts';
 import { readBound } from '../filters.ts';
 import { askMembers, membersAmong, type Reply } from '../members.ts';
+import { readMoment } from '../moment.ts';
 import { statusWord } from '../service-status.ts';
 import { carriageText, entry, repairText } from '../story.ts';
+import { statusAt } from './status-at.ts';
 import { sizeText } from './traffic.ts';
 
 type Cluster = Answer<'GET /v1/cluster/status'>;
@@ -87,15 +90,21 @@ function serviceSection(services: readonly BriefService[], { peers }: Cluster, h
       : { ...member, answer: services, error: null };
   });
   const asked = new Set(hosts.map(({ peer_id }) => peer_id));
+  const counted = groupBy(
+    replies.flatMap(({ answer }) => answer?.filter(({ deviations }) => deviations) ?? []),
+    ({ id }) => id,
+  );
   const entries = joinEntries(services, replies)
-    .map((one) => {
+    .map((own) => {
+      const deviations = (counted.get(own.id) ?? []).flatMap((there) => there.deviations ?? []);
+      const one = { ...own, deviations };
       const source = name(one.source_peer_id);
       const { state } = one.entry;
       const isAsked = asked.has(one.source_peer_id);
-      const isWell = (isAsked ? checkedWord(one) : statusWord(one)) === 'applied';
+      const isWell = deviations.length === 0 && (isAsked ? checkedWord(one) : statusWord(one)) === 'applied';
       const way =
         state || statusWord(one) !== 'applied'
-          ? carriageText(state && statusWord(one) !== 'failed' ? { ...one, ...state } : one)
+          ? carriageText(state && statusWord(one) !== 'failed' ? { ...one, ...state, deviations } : one)
           : isAsked
             ? `state unknown: no answer from ${source}`
             : `state: ask --peer ${source}, or --all`;
@@ -252,6 +261,13 @@ const asJson = ({ cluster, services, activity }: Report): Immutable<Static<typeo
 export const status: Run = async (context, input) => {
   const since = readBound(context, input, 'since');
   const all = input.flag('all');
+  const at = input.text('at');
+  if (input.text('db') !== undefined && (at === undefined || all))
+    throw usageFailure(
+      all ? '--db reads a file; leave out --all.' : '--db reads the past; give a time with --at.',
+    );
+  if (at !== undefined && since !== undefined) throw usageFailure('give either --at or --since, not both.');
+  if (at !== undefined) return statusAt(context, readMoment(context, at, 'at'), all);
   if (all && isPosition(since ?? ''))
     throw usageFailure('a position belongs to the log of one host; with --all give a time.');
   const client = await context.hostClient();

@@ -12,13 +12,26 @@ export const STATUS: Group = {
         'The first command of an incident: problems, peers, services, the changes of the last hour with their authors, ' +
         "and repaired drift. At a terminal the answer fits one screen; a pipe gets more. 'arctic doctor' adds checks " +
         `of the host and the remedies. ${TIMES}`,
-      flags: [ALL_MEMBERS, RECENT],
+      flags: [
+        ALL_MEMBERS,
+        RECENT,
+        {
+          name: 'at',
+          type: 'text',
+          value: 'WHEN',
+          summary: 'Show the problems that the host recorded for this position or time.',
+        },
+        DB,
+      ],
       examples: [
         { line: 'arctic status', says: 'this host' },
         { line: 'arctic status --all', says: 'the whole cluster' },
         { line: 'arctic status --peer london --since yesterday', says: 'another host, further back' },
+        { line: 'arctic status --all --at 08:30', says: 'the problems of this morning' },
       ],
-      json: { anyOf: [{ api: 'Status' }, { api: 'StatusOfAll' }] },
+      json: {
+        anyOf: [{ api: 'Status' }, { api: 'StatusOfAll' }, { api: 'Problems' }, { api: 'StatusThen' }],
+      },
       load: async () => (await import('../commands/status.ts')).status,
     },
   ],
@@ -78,8 +91,8 @@ export const HISTORY: Group = {
       summary: 'Tell who changed a service, route, peer, credential or network, and when.',
       description:
         'Tells the changes of one thing in sentences, also after its deletion. For a network it first lists who could ' +
-        'reach it through Arctic, and who allowed that. For a service or network it asks the entries, and lists each ' +
-        `period in which traffic went unencrypted, was refused or was not observed. ${TIMES}`,
+        'reach it through Arctic, and who allowed that. For a service or network it asks the entries and exits, and lists each ' +
+        `period in which traffic went unencrypted, failed, was refused or was not observed. ${TIMES}`,
       args: [
         {
           name: 'THING',

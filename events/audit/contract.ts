@@ -14,6 +14,8 @@ export interface Annotator {
   /** One remark for each conflict that a write lost. Called right after the `ChangeReader` has taken the event. */
   conflictsOf(event: EventBody, position: Position, nameOf: NameOf): readonly string[];
   periodsIn(range: Pick<AuditFilter, 'since' | 'until'>): Work<readonly Period[]>;
+  /** The ids of the other hosts that have been an entry or an exit. Their periods are in their own logs. */
+  otherEnds(): Work<readonly string[]>;
 }
 
 export interface AuditOptions extends ExtentOptions {

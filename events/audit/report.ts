@@ -4,6 +4,7 @@ import type { NameOf } from '../describe.ts';
 import { utcText } from '../moment.ts';
 import { narrate } from '../narration.ts';
 import { lapseText, lengthText, type Period } from '../period.ts';
+import type { Work } from '../slices.ts';
 import type { AuditOptions, AuditSource } from './contract.ts';
 import { createExtent, unheardText } from './extent.ts';
 import { type ChangeReader, type EventBody, filterWords } from './format.ts';
@@ -82,16 +83,26 @@ export function* exportReport(
   };
   const hasPeriods = filter.types === null && filter.actor === null;
   if (hasPeriods) {
-    const search = annotator.periodsIn(filter);
-    let step = search.next();
-    for (; step.done !== true; step = search.next()) yield '';
-    for (const period of step.value) yield annotation({ ...periodRow(period, nameOf), Host });
+    for (const period of yield* silently(annotator.periodsIn(filter)))
+      yield annotation({ ...periodRow(period, nameOf), Host });
+    for (const id of yield* silently(annotator.otherEnds())) {
+      const other = nameOf(id) ?? id;
+      const Event = `this report lacks the periods of traffic that ${other} recorded as an entry or exit; its own report has them`;
+      yield annotation({ Time, Host, Event, Type: 'report.lacking' });
+    }
   }
   for (const member of statement.unheard)
     yield annotation({ Time, Host, Event: unheardText(member), Type: 'report.unheard' });
-  const Event = `end of the report: the log up to position ${head}, ${filterWords(filter).join(', ') || 'not filtered'}${hasPeriods ? `; the periods of traffic are those of the services that enter at ${Host}` : ''}`;
+  const Event = `end of the report: the log up to position ${head}, ${filterWords(filter).join(', ') || 'not filtered'}${hasPeriods ? `; the periods of traffic are those that ${Host} recorded` : ''}`;
   for (const row of summaryRows(statement, { Time, Host, Event }, annotations, options.seal))
     yield spreadsheetRow(cellsOf(row));
+}
+
+/** Yields an empty piece at each pause of the work. */
+function* silently<Result>(work: Work<Result>): Generator<string, Result, void> {
+  let step = work.next();
+  for (; step.done !== true; step = work.next()) yield '';
+  return step.value;
 }
 
 function periodRow(period: Period, nameOf: NameOf): Partial<Row> {

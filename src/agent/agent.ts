@@ -7,6 +7,7 @@ import { prepareDirectories, requireNetAdmin } from '../host/requirements.ts';
 import { loadFault } from '../installation.ts';
 import type { Settings } from '../settings.ts';
 import { wireApi } from './api.ts';
+import { createConditionWatch } from './condition-watch.ts';
 import { openCore } from './core.ts';
 import { wireDecisions } from './decisions.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
@@ -72,7 +73,15 @@ async function assemble(
     ...core,
     isRecorded: enforcement.isRecorded,
   });
+  const conditions = createConditionWatch({
+    ...core,
+    host: identity.peerId,
+    facts: api.facts,
+    record: enforcement.record,
+    recordAtOnce: core.record,
+  });
   const recordStop = (reason: string): void => {
+    conditions.stop();
     damper.stop();
     run.stop(reason);
   };
@@ -85,6 +94,7 @@ async function assemble(
     await peering.start(engines.engine);
     await undo.start('announcement', decisions.announcement);
     await undo.start('failover', enforcement.failover);
+    conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {
     recordStop(`the start failed: ${error instanceof Error ? error.message : String(error)}`);

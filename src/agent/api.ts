@@ -27,7 +27,7 @@ export function wireApi(
   core: Core,
   { gossip, advertise, announceCertificate, sockets }: Peering,
   { engine, tunnel }: Engines,
-  { reconcilers, serviceState, failover, networks, coveringRoutes, hub, guardFacts }: Enforcement,
+  { reconcilers, serviceState, failover, networks, coveringRoutes, hub, guardFacts, outcomes }: Enforcement,
   { executor }: Decisions,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
@@ -100,6 +100,7 @@ export function wireApi(
       coveringRoutes,
       hub,
       guardFacts,
+      outcomes,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),

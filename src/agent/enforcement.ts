@@ -128,6 +128,7 @@ export function wireEnforcement(
     outcomes: merged([failed]),
     reconcilers,
     failover,
+    record,
     isRecorded: (): boolean => backlog.isEmpty() && core.damper.isSaved(),
     guardFacts: guard.facts,
     serviceState: (service: ServiceView) =>

@@ -13,6 +13,7 @@ import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type { AgentFacts, Facts, LicenseFacts, UntrustedLicenseFacts } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
+import { deviationFacts } from './deviations.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 
 const RECONCILERS = ['network', 'firewall', 'tproxy', 'iptun'] as const;
@@ -86,6 +87,10 @@ export function factsOf(context: ApiContext): Facts {
         event.type === 'checkpoint.inconsistent' && { size: event.data.size, event: event.id },
       ]),
   );
+  const deviations = deviationFacts(context);
+  const bypassed = new Map(
+    deviations.flatMap((one) => (one.outcome === 'bypassed' ? [[one.service_id, one.count]] : [])),
+  );
   const lock = liveLock(views, clock.now());
   const own = views.peers.get(identity.peerId);
   const hold = context.peerSide.holdReason();
@@ -99,6 +104,7 @@ export function factsOf(context: ApiContext): Facts {
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
     ignoredRoutes: ignoredRoutes(views),
+    deviations,
     retained: traffic.retained,
     clones: context.peerSide.clones(),
     admission: {
@@ -179,6 +185,7 @@ export function factsOf(context: ApiContext): Facts {
         ...(unreachable === undefined
           ? {}
           : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
+        bypassed: bypassed.get(service.id),
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
         loop: traffic.services[service.id]?.loop,

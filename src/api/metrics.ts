@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram } from 'prom-client';
+import type { ServiceId } from '../../events/brand.ts';
 import { inSlices, nextSlice } from '../../events/slices.ts';
 import { nameOfService } from '../../projections/names.ts';
 import { isMember } from '../commands/peers.ts';
@@ -89,7 +90,10 @@ export function metricEndpoints(app: App, context: ApiContext): void {
       const { findings, judged } = evaluate(factsOf(context));
       for (const { code, severity } of CONDITIONS) {
         if (judged.has(code))
-          this.set({ code, severity }, findings.filter((one) => one.code === code).length);
+          this.set(
+            { code, severity },
+            findings.filter((one) => one.code === code && one.severity === severity).length,
+          );
       }
     },
   });
@@ -105,6 +109,18 @@ export function metricEndpoints(app: App, context: ApiContext): void {
           const by = now[direction].limited_by;
           this.set({ service, name: nameOfService(views, service), direction, by }, 1);
         }
+    },
+  });
+  new Counter({
+    name: 'arctic_traffic_outcome_total',
+    help: 'Packets that went another way than through Arctic, by outcome; connections for `failed`.',
+    labelNames: ['service', 'name', 'side', 'outcome'],
+    registers,
+    collect() {
+      this.reset();
+      for (const { service_id: service, side, outcome, count } of context.outcomes.totals())
+        if (views.services.get(service as ServiceId))
+          this.inc({ service, name: nameOfService(views, service), side, outcome }, count);
     },
   });
   const answers = new Counter({

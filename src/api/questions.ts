@@ -1,20 +1,23 @@
 import { isIP } from 'node:net';
 import { Type } from 'typebox';
-import type { Cidr } from '../../events/brand.ts';
+import type { Cidr, PeerId } from '../../events/brand.ts';
 import { ProtocolField } from '../../events/catalogue/route.ts';
 import { checkNetwork, familyOf } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { momentText } from '../../events/moment.ts';
+import { gravest } from '../../events/period.ts';
 import { inSlices } from '../../events/slices.ts';
 import { createRecentChanges } from '../../projections/activity.ts';
 import { historyPeriods, namedPeriod } from '../../projections/history-periods.ts';
 import { lifeOf } from '../../projections/life.ts';
 import { lookUpRoute } from '../../projections/lookup.ts';
 import { instant, periodsOf } from '../../projections/periods.ts';
+import { problemsAt } from '../../projections/problems.ts';
 import type { Contested } from '../../projections/remarks.ts';
 import { recentRepairs } from '../../projections/repairs.ts';
 import { routingAt, routingOf } from '../../projections/routing.ts';
 import type { Views } from '../../projections/views.ts';
+import { isMember } from '../commands/peers.ts';
 import { chainOf } from './chain.ts';
 import type { ApiContext, App, LogContext } from './context.ts';
 import { clientGone } from './http/client-gone.ts';
@@ -64,6 +67,7 @@ const WhichQuery = Type.Object(
   },
   strict,
 );
+const ProblemsQuery = Type.Object({ at: Moment }, strict);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
 /** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
@@ -90,21 +94,33 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     };
   });
 
+  app.get('/v1/problems', { schema: { querystring: ProblemsQuery } }, async ({ query }, reply) => {
+    await log.indexed();
+    const given = momentIn(query.at, 'at', clock.now());
+    const at = 'position' in given ? given : { ...given, last: Math.min(given.last, clock.now()) };
+    return { host: host(), ...(await inSlices(problemsAt(log, nameOf, at), clientGone(reply))) };
+  });
+
   app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }, reply) => {
     await log.indexed();
     const range = { since: moment(query.since, 'since'), until: moment(query.until, 'until') };
     const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
     const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
     const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
-    const { leading, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
+    const { leading, unrouted, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
     const services = [...leading, ...found.matches.flatMap(({ kind, id }) => (kind === 'service' ? id : []))];
-    const periods = historyPeriods(log, nameOf, { ...question, services }, network ? life.access : undefined);
+    const routes = network ? { access: life.access, unrouted } : undefined;
+    const periods = await inSlices(
+      historyPeriods(log, nameOf, { ...question, services }, routes),
+      clientGone(reply),
+    );
     return {
       ...found,
       host: host(),
       network,
       ...life,
-      ...(await inSlices(periods, clientGone(reply))),
+      ...periods,
+      exits: periods.exits.filter(({ peer_id }) => isMember(views.peers.get(peer_id as PeerId))),
     };
   });
 
@@ -127,7 +143,8 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     const then = at ? await routingAt(source, at, lookUpIn) : { past: null, late: null };
     const services = then.past?.route ? [then.past.route.service_id] : [];
     const period =
-      at && (await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods[0];
+      at &&
+      gravest((await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods);
     const { head } = log;
     const found = await lookUpIn(views);
     const chain = agent

@@ -12,6 +12,7 @@ import { interfaceNameOf } from '../commands/services.ts';
 import type { Path } from '../desired-state/contract.ts';
 import type { Finding } from '../health/contract.ts';
 import type { ApiContext } from './context.ts';
+import { deviationResource, deviationsByService } from './deviations.ts';
 import { lazyList } from './http/json.ts';
 import type { TunnelSide } from './ports.ts';
 
@@ -97,14 +98,16 @@ export function peerStatus(context: ApiContext, peer: PeerView) {
   };
 }
 
-/** `tunnels`: read once where many services are shown. */
+/** `tunnels` and `deviations`: read once where many services are shown. */
 export function serviceResource(
   context: ApiContext,
   service: ServiceView,
   tunnels: TunnelsNow = context.tunnels.stats().peers,
   routes = context.views.routes.ofService(service.id),
+  deviations = deviationsByService(context),
 ) {
   const { status, paths } = context.serviceState(service);
+  const counted = deviations.get(service.id);
   const hasInterface = service.requires_interface;
   const isUp =
     hasInterface && service.source_peer_id === context.identity.peerId && status.network.state === 'applied';
@@ -135,6 +138,7 @@ export function serviceResource(
     tunnel: tunnelTo(context, service, paths?.tunnel, tunnels),
     unreachable: paths?.tcp.fault ?? null,
     status,
+    ...(counted && { deviations: counted.map(deviationResource) }),
   };
 }
 

@@ -12,17 +12,20 @@ import type { WriteQueue } from '../../events/log/contract.ts';
 import { nextSlice } from '../../events/slices.ts';
 import { createDirectory } from '../../projections/directory.ts';
 import { isMember } from '../commands/peers.ts';
+import type { Facts } from '../health/facts.ts';
 import { createTokens } from '../identity/tokens.ts';
 import { auditEndpoints } from './audit.ts';
 import { bootstrapEndpoints } from './bootstrap.ts';
 import { changeEndpoints } from './changes.ts';
 import { clusterEndpoints } from './cluster.ts';
+import { factsOf } from './conditions.ts';
 import { limitConnections } from './connections.ts';
 import { consoleEndpoints } from './console.ts';
 import { consoleLinkEndpoints } from './console-links.ts';
 import type { ApiContext, App } from './context.ts';
 import { createCredentialUse } from './credential-use.ts';
 import { credentialEndpoints } from './credentials.ts';
+import { deviationFacts } from './deviations.ts';
 import { driftEndpoints } from './drift.ts';
 import { answerError, errorBody } from './error-answers.ts';
 import { createEventRows } from './event-rows.ts';
@@ -72,6 +75,8 @@ const CONNECTIONS_CHECK_MS = 2_000;
 export interface Api {
   /** Fastify's own object, for `inject` and for more plugins before `start`. */
   readonly app: App;
+  /** For the table of conditions: all that the agent knows, or only its counts of traffic. */
+  readonly facts: { all(): Facts; traffic(): Facts };
   /** Listens; gives where. Refuses with UNAVAILABLE, naming the port and its setting, when it cannot. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
   /** Ends event streams, lets requests under way finish, and closes. */
@@ -172,7 +177,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     clusterEndpoints(routes, context);
     eventEndpoints(routes, context, rows, streams);
     replayEndpoints(routes, context);
-    driftEndpoints(routes, context, deps.reconcilers);
+    driftEndpoints(routes, context, context);
     trafficEndpoints(routes, context);
     auditEndpoints(routes, context);
     timelineEndpoints(routes, context, sampler);
@@ -185,6 +190,10 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
 
   return {
     app,
+    facts: {
+      all: () => factsOf(context),
+      traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),
+    },
     async start() {
       try {
         // A kernel without IPv6 has no dual-stack socket; the default address must still start there.

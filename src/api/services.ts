@@ -16,6 +16,7 @@ import {
   requireService,
 } from '../commands/services.ts';
 import { type ApiContext, type App, commandOf, emptyBody, etag } from './context.ts';
+import { deviationsByService } from './deviations.ts';
 import { lazyList } from './http/json.ts';
 import { partsTag } from './http/preconditions.ts';
 import { pathPrefix } from './http/proxy.ts';
@@ -51,10 +52,12 @@ function presenter(
   { headers, query }: Pick<FastifyRequest, 'headers'> & { readonly query: Type.Static<typeof ShowQuery> },
 ): (service: ServiceView) => object {
   const tunnels = context.tunnels.stats().peers;
+  const isOldest = headers['user-agent']?.startsWith('arctic-cli/v1.4.');
+  const deviations = isOldest ? new Map() : deviationsByService(context);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
-    const resource = serviceResource(context, service, tunnels, routes);
-    if (!headers['user-agent']?.startsWith('arctic-cli/v1.4.')) return resource;
+    const resource = serviceResource(context, service, tunnels, routes, deviations);
+    if (!isOldest) return resource;
     // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
     return {
       ...withoutAdded({ ...resource, routes: [] }),

@@ -17,13 +17,27 @@ export const Differences = ({ items }: { readonly items: LogEvent['differences']
   </ul>
 );
 
-export const EventTable = ({ events }: { readonly events: readonly LogEvent[] }) => (
+/** `host`: the member whose log holds the events, if it is not the one in view. */
+export const EventTable = ({
+  events,
+  host,
+}: {
+  readonly events: readonly LogEvent[];
+  readonly host?: string;
+}) => (
   <div class="events">
     <Table columns={['Time', 'Kind', 'Event', 'By']}>
       {events.map((event) => (
         <tr key={event.position}>
           <td>
-            <Link to={{ page: 'map', at: String(event.position), search: undefined }}>
+            <Link
+              to={{
+                page: 'map',
+                at: String(event.position),
+                search: undefined,
+                ...(host && { host, from: undefined }),
+              }}
+            >
               {utcText(event.time)}
             </Link>
           </td>
@@ -52,7 +66,9 @@ export const EventTable = ({ events }: { readonly events: readonly LogEvent[] })
 export function EventList({
   title,
   only,
+  none = 'No event matches.',
 }: {
+  readonly none?: string;
   readonly title: string;
   readonly only?: { readonly kind: string; readonly search: string };
 }) {
@@ -123,8 +139,7 @@ export function EventList({
         )}
       </div>
       <Problem error={error ?? exported.error} />
-      {data &&
-        (data.events.length > 0 ? <EventTable events={data.events} /> : <Empty>No event matches.</Empty>)}
+      {data && (data.events.length > 0 ? <EventTable events={data.events} /> : <Empty>{none}</Empty>)}
       <p class="heading">
         {place.cursor && <Link to={{}}>Newest events</Link>}
         {data?.next_cursor && <Link to={{ cursor: data.next_cursor }}>Older events</Link>}

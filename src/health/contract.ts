@@ -1,4 +1,4 @@
-import type { Facts } from './facts.ts';
+import type { DeviationFacts, Facts } from './facts.ts';
 
 /** `critical`: something does not work. `warning`: it will not, or not safely. `info`: worth knowing when looking for a cause. */
 export type Severity = 'critical' | 'warning' | 'info';
@@ -31,6 +31,10 @@ export interface Instance {
   readonly text: string;
   /** What to do, with the command where there is one. */
   readonly remedy: string;
+  /** In place of the condition's. */
+  readonly severity?: Severity;
+  /** The counts that it rests on. */
+  readonly deviation?: DeviationFacts;
 }
 
 /** One row of the table of health conditions. */

@@ -1,3 +1,4 @@
+import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/endpoint.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
@@ -35,6 +36,8 @@ export interface Facts {
   readonly reconcilers?: readonly ReconcilerFacts[];
   readonly drift?: readonly DriftFacts[];
   readonly services?: readonly ServiceFacts[];
+  /** Only the agent can tell. */
+  readonly deviations?: readonly DeviationFacts[];
   readonly retained?: TproxyStats['retained'];
   readonly database?: DatabaseFacts;
   readonly api?: ApiFacts;
@@ -327,6 +330,8 @@ export interface ServiceFacts {
   }[];
   /** What of its target does not answer, when no new connection from here can be carried; and what becomes of them. */
   readonly unreachable?: { readonly reason: string; readonly onFailure: 'direct' | 'reject' };
+  /** Packets that have left directly in the present bypass. Only the agent can tell. */
+  readonly bypassed?: number | undefined;
   /**
    * The last connection that a limit of this host turned away: how many of what were open, and how long ago that is; null: none
    * was. Only the agent can tell.
@@ -343,6 +348,11 @@ export interface ServiceFacts {
     readonly port: number;
     readonly onFailure: 'direct' | 'reject';
   } | null;
+}
+
+export interface DeviationFacts extends Deviation {
+  readonly name: string;
+  readonly onFailure: 'direct' | 'reject';
 }
 
 export interface DatabaseFacts {

@@ -11,6 +11,7 @@ import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
 import { REPLICATION_CONDITIONS } from './conditions/replication.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
+import { TRAFFIC_CONDITIONS } from './conditions/traffic.ts';
 import type { Condition } from './contract.ts';
 
 /** Every health condition there is: what doctor, readyz, the metrics and the cluster status know. */
@@ -24,6 +25,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...REPLICATION_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,
+  ...TRAFFIC_CONDITIONS,
   ...SERVICE_CONDITIONS,
   ...GUARD_CONDITIONS,
   ...CONNECTION_CONDITIONS,

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { Counted } from '../../../events/catalogue/condition.ts';
 import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { EventEnvelope } from '../../../events/schema-check.ts';
 import { EventSummary } from './events.ts';
@@ -33,12 +34,30 @@ export const RepairedFields = {
   ),
   repaired_count: Type.Integer({ minimum: 0 }),
 };
+const TrafficDrift = Type.Object(
+  {
+    service_id: ServiceIdField,
+    service: Type.String(),
+    ...Counted.properties,
+    since: Time,
+    until: Nullable(Time, { description: 'Null while it lasts.' }),
+  },
+  { ...strict, description: 'Traffic that left unencrypted, was dropped or failed.' },
+);
+const EndedTraffic = {
+  ended_traffic: Type.Array(TrafficDrift, {
+    description: 'Ended since `repaired_since`, newest first; at most 50.',
+  }),
+  ended_traffic_count: Type.Integer({ minimum: 0 }),
+};
 export const Drift = Type.Object(
   {
     host: Host,
     drift: Type.Boolean(),
     repaired_since: Time,
     ...RepairedFields,
+    traffic: Type.Array(TrafficDrift),
+    ...EndedTraffic,
     reconcilers: Type.Array(
       Type.Object(
         {
@@ -114,7 +133,8 @@ export const DriftThen = Type.Object(
     position: Type.Integer({ minimum: 0, description: 'The newest event of this log by then.' }),
     drift: Type.Boolean(),
     // Only `arctic drift --db` gives these, for the end of the file.
-    ...Type.Partial(Type.Object({ repaired_since: Time, ...RepairedFields })).properties,
+    ...Type.Partial(Type.Object({ repaired_since: Time, ...RepairedFields, ...EndedTraffic })).properties,
+    traffic: Type.Array(TrafficDrift),
     reconcilers: Type.Array(
       Type.Object(
         {

@@ -4,7 +4,7 @@ import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { Nullable, strict } from './fields.ts';
 import { PeerWithLine } from './peers.ts';
-import { History, Status } from './questions.ts';
+import { History, Problems, Status } from './questions.ts';
 import { Service } from './services.ts';
 import { Pace } from './traffic.ts';
 
@@ -18,7 +18,11 @@ const AtEntry = Type.Object(
   {
     ...member,
     state: Nullable(
-      Type.Pick(Service, ['on_failure', 'status', 'carried_by', 'tunnel', 'unreachable'], strict),
+      Type.Pick(
+        Service,
+        ['on_failure', 'status', 'carried_by', 'tunnel', 'unreachable', 'deviations'],
+        strict,
+      ),
     ),
   },
   {
@@ -63,6 +67,20 @@ export const ClusterHistory = Type.Object(
         strict,
       ),
     ),
+    exits: Type.Array(
+      Type.Object(
+        { peer_id: PeerIdField, ...member, events: Type.Array(History.properties.events.items) },
+        strict,
+      ),
+    ),
+  },
+  strict,
+);
+
+export const StatusThen = Type.Object(
+  {
+    complete: Type.Boolean({ description: 'Every asked member answered.' }),
+    members: Type.Array(Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(Problems) }, strict)),
   },
   strict,
 );

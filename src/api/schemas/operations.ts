@@ -12,7 +12,7 @@ import { LineTest } from './line-test.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { MergePreview, Peer, PeerWithLine, RemovedPeer } from './peers.ts';
-import { Activity, Found, History, Which } from './questions.ts';
+import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
@@ -476,6 +476,13 @@ export const OPERATIONS = {
     summary: 'Find the route for an address',
     scope: 'admin',
     answers: { 200: Which },
+  },
+  'GET /v1/problems': {
+    id: 'getProblems',
+    lane: 'past',
+    summary: 'List the problems of a past moment',
+    scope: 'admin',
+    answers: { 200: Problems },
   },
   'GET /v1/history': {
     id: 'getHistory',

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { Counted } from '../../../events/catalogue/condition.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { CAUSES, type Cause } from '../../../events/period.ts';
 import { Nullable, strict, Time } from './fields.ts';
@@ -8,28 +9,36 @@ export const Period = Type.Object(
     service_id: ServiceIdField,
     service: Type.String(),
     entry: Type.String({ description: 'Name of the peer that recorded it.' }),
-    traffic: Type.Enum(['direct', 'refused', 'unknown'], { description: 'Direct traffic is not encrypted.' }),
+    traffic: Type.Enum(['direct', 'refused', 'failed', 'unknown'], {
+      description: 'Direct traffic is not encrypted.',
+    }),
     protocols: Type.Enum(['all', 'non_tcp']),
     cause: Type.Enum(Object.keys(CAUSES) as Cause[]),
     detail: Nullable(Type.String()),
     on_failure: Type.Enum(['direct', 'reject']),
+    counted: Type.Optional(
+      Type.With(Counted, {
+        description:
+          'The traffic that the host counted. The size of a lasting period is that of its beginning.',
+      }),
+    ),
     from: Time,
     until: Nullable(Time, { description: 'Null while it lasts.' }),
   },
-  { ...strict, description: 'A period in which the entry of a service did not carry its traffic.' },
+  { ...strict, description: 'A period in which traffic of a service was not carried.' },
 );
+
+const End = Type.Object({ peer_id: PeerIdField, name: Type.String(), is_local: Type.Boolean() }, strict);
 
 export const HistoryPeriods = Type.Object(
   {
     periods: Type.Array(Period, {
       description:
-        'Of the service, or of the services that led to the network; oldest first. A host knows only those that enter there.',
+        'Of the service, or of the services that led to the network; oldest first. A host knows only its own side.',
     }),
     period_count: Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' }),
-    entries: Type.Array(
-      Type.Object({ peer_id: PeerIdField, name: Type.String(), is_local: Type.Boolean() }, strict),
-      { description: 'The peers at which those services have entered.' },
-    ),
+    entries: Type.Array(End, { description: 'The peers at which those services have entered.' }),
+    exits: Type.Array(End, { description: 'The members that have been exits of those services.' }),
   },
   strict,
 );

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { ConditionEnded } from '../../../events/catalogue/condition.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ClusterStatus } from './cluster.ts';
@@ -191,6 +192,27 @@ export const Activity = Type.Object(
       description: 'False: the period has too many events, and `change_count` is a lower bound.',
     }),
     ...RepairedFields,
+  },
+  strict,
+);
+
+export const Problems = Type.Object(
+  {
+    host: Type.String({ description: 'Name of the peer that answers.' }),
+    at: Time,
+    unrecorded: Nullable(Type.String({ description: 'Why the log has no conditions for that moment.' })),
+    conditions: Type.Array(
+      Type.Object(
+        {
+          ...Type.Pick(ConditionEnded, ['code', 'severity', 'subject', 'text', 'times']).properties,
+          since: Time,
+          until: Nullable(Time, { description: 'Null while it lasts.' }),
+        },
+        strict,
+      ),
+      { description: 'Those that held at that moment, the worst first. The text is the last one recorded.' },
+    ),
+    periods: Type.Array(Period, { description: 'Of the services that were not carried then.' }),
   },
   strict,
 );

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { Counted } from '../../../events/catalogue/condition.ts';
 import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { schemaOf, settingSchemas } from '../../../events/catalogue/service.ts';
 import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../../events/service-settings.ts';
@@ -81,6 +82,12 @@ export const Service = Type.Object(
     status: Type.Object(
       { network: ReconcileState, firewall: ReconcileState, tproxy: ReconcileState, iptun: ReconcileState },
       strict,
+    ),
+    deviations: Type.Optional(
+      Type.Array(Type.Object({ ...Counted.properties, since: Time }, strict), {
+        description:
+          'Traffic that the asked host now counts on another way, the gravest first. Absent if there is none.',
+      }),
     ),
   },
   strict,

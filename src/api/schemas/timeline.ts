@@ -141,7 +141,7 @@ export const TimelineObservations = Type.Object(
           id: Type.String(),
           state: Type.Enum(['up', 'degraded', 'down', 'unknown']),
           traffic: Type.Optional(
-            Type.Enum(['direct', 'refused', 'unknown'], {
+            Type.Enum(['direct', 'refused', 'failed', 'unknown'], {
               description: 'Of a service that is not carried; of its non-TCP traffic if it is degraded.',
             }),
           ),
@@ -152,7 +152,7 @@ export const TimelineObservations = Type.Object(
       ),
       {
         description:
-          'Of peers, and of the services that enter at this host. No peers are listed for a time without an agent.',
+          'Of peers, of the services that enter at this host, and of those that deviate at this exit. No peers are listed for a time without an agent.',
       },
     ),
   },

@@ -61,7 +61,7 @@ const sentenceOf = (log: LogReader, reader: Reader, event: AnyEvent): string =>
     : tellEvent(redacted(reader, event), reader.nameOf);
 
 /** The events of a host's own agent and kernel can affect all of its traffic. */
-const OF_THE_HOST = /^(agent|drift|reconcile|log)\./;
+const OF_THE_HOST = /^(agent|drift|reconcile|log)\.(?!traffic_)/;
 
 function isAbout(ids: readonly string[], event: AnyEvent): boolean {
   if (OF_THE_HOST.test(event.type) || ids.includes(event.entity)) return true;

@@ -1,15 +1,16 @@
 /** Whether this host reaches its peers and the exits of its services: now, or as its log recorded it. */
 import type { Static } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
+import type { Position, ServiceId } from '../../../events/brand.ts';
 import { describeEvent } from '../../../events/describe.ts';
 import { type DampedFilter, surroundings } from '../../../events/flapping.ts';
 import { gapAt } from '../../../events/gaps.ts';
-import { FATES, type Lapse, lapseText } from '../../../events/period.ts';
+import { countedLapse, FATES, gravest, isPartial, type Lapse, lapseText } from '../../../events/period.ts';
 import type { Work } from '../../../events/slices.ts';
 import { lapsesAt } from '../../../projections/periods.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext } from '../context.ts';
+import { deviationsByService, measureOf } from '../deviations.ts';
 import type { TimelineObservations } from '../schemas/timeline.ts';
 import type { Reader } from './reader.ts';
 
@@ -23,7 +24,12 @@ const judged = (id: string, down?: string, degraded?: string): Observation => ({
 
 const lapsed = (id: string, lapse: Lapse): Observation => ({
   id,
-  state: lapse.protocols === 'non_tcp' ? 'degraded' : lapse.traffic === 'unknown' ? 'unknown' : 'down',
+  state:
+    lapse.protocols === 'non_tcp' || isPartial(lapse)
+      ? 'degraded'
+      : lapse.traffic === 'unknown'
+        ? 'unknown'
+        : 'down',
   traffic: lapse.traffic,
   reason: lapseText(lapse),
 });
@@ -44,6 +50,7 @@ export function observedNow(context: ApiContext): readonly Observation[] {
         ? judged(id, undefined, reason ?? 'no contact yet')
         : judged(id, reason ?? state);
     });
+  const deviations = deviationsByService(context);
   const services = entering(context, views).map((service) => {
     const { status, paths } = context.serviceState(service);
     const failed = Object.values(status).find(({ state }) => state === 'failed');
@@ -52,25 +59,27 @@ export function observedNow(context: ApiContext): readonly Observation[] {
     if (paths === undefined)
       return { ...judged(id, `${FATES[traffic]}: ${status.firewall.reason}`), traffic } as const;
     const { tcp, tunnel } = paths;
+    const lapses = (deviations.get(id) ?? []).map((one) => countedLapse(measureOf(one), on_failure));
     if (tcp.fault)
-      return lapsed(id, {
-        traffic,
-        on_failure,
-        protocols: 'all',
-        cause: 'exit_down',
-        detail: tcp.fault.reason,
-      });
+      lapses.push({ traffic, on_failure, protocols: 'all', cause: 'exit_down', detail: tcp.fault.reason });
     if (tunnel.fault && failed === undefined)
-      return lapsed(id, {
+      lapses.push({
         traffic,
         on_failure,
         protocols: 'non_tcp',
         cause: 'tunnel_blocked',
         detail: tunnel.fault.reason,
       });
+    const lapse = gravest(lapses);
+    if (lapse !== undefined) return lapsed(id, lapse);
     return judged(id, undefined, failed?.reason ?? tcp.skipped[0]?.reason);
   });
-  return [...peers, ...services];
+  const exiting = [...deviations].flatMap(([id, counted]) =>
+    counted[0] && views.services.get(id as ServiceId)?.source_peer_id !== identity.peerId
+      ? lapsed(id, countedLapse(measureOf(counted[0]), counted[0].onFailure))
+      : [],
+  );
+  return [...peers, ...services, ...exiting];
 }
 
 export function* observedThen(
@@ -100,7 +109,7 @@ export function* observedThen(
   const isExact = log.recordedAt(moment.position) === moment.ms;
   const lapses = yield* lapsesAt(
     log,
-    services,
+    then.services.list().map(({ id }) => id),
     isExact ? { position: moment.position } : { first: moment.ms, last: moment.ms },
   );
   for (const id of services) {
@@ -117,5 +126,8 @@ export function* observedThen(
     );
     yield;
   }
+  for (const [id, lapse] of lapses)
+    if (lapse.counted && then.services.get(id as ServiceId)?.source_peer_id !== log.origin)
+      found.push(lapsed(id, lapse));
   return found;
 }

@@ -8,7 +8,7 @@ import type { TimelineEvent } from '../schemas/timeline.ts';
 
 /** By the noun of an event type, the prefix of an id, or the name of a view. All others need `admin`. */
 const NOUNS: readonly (readonly [Scope, readonly string[]])[] = [
-  ['peers.read', ['peer', 'peers', 'handshake', 'clock', 'agent', 'flapping']],
+  ['peers.read', ['peer', 'peers', 'handshake', 'clock', 'agent', 'flapping', 'condition']],
   [
     'services.read',
     ['service', 'services', 'svc', 'route', 'routes', 'rte', 'tunnel', 'reconcile', 'drift', 'flapping'],
@@ -20,7 +20,9 @@ export type Kind = Static<typeof TimelineEvent>['kind'];
 export const KINDS: readonly Kind[] = ['change', 'drift', 'repair', 'fault', 'other'];
 
 export function kindOf(type: string): Kind {
-  if (type === 'drift.found') return 'drift';
+  if (type === 'drift.found' || type === 'drift.traffic_began') return 'drift';
+  if (type === 'condition.began') return 'fault';
+  if (type === 'condition.ended' || type === 'drift.traffic_ended') return 'repair';
   if (type === 'flapping.started' || type === 'flapping.summarised') return 'fault';
   if (/\.(repaired|reachable|resumed|tunnel_up)$/.test(type)) return 'repair';
   if (

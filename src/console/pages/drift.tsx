@@ -1,19 +1,39 @@
+import type { Answer } from '../../../cli/answers.ts';
+import { HEADLINES, measureText } from '../../../events/deviation-text.ts';
 import { utcText } from '../../../events/moment.ts';
-import type { LogEvent } from '../answers.ts';
+import type { LogEvent, Network } from '../answers.ts';
 import type { Api } from '../api.ts';
-import { Differences, EventList } from '../event-list.tsx';
-import { counted } from '../format.ts';
-import { Badge, NeedsScope, Pending, Problem } from '../parts.tsx';
+import { Differences, EventList, EventTable } from '../event-list.tsx';
+import { counted, siteName } from '../format.ts';
+import { askEach } from '../members.ts';
+import { Badge, Link, NeedsScope, Pending, Problem } from '../parts.tsx';
 import type { Place } from '../place.ts';
 import { useLoad, useSession } from '../session.ts';
 
 const MOST_DIFFERENCES = 20;
+const MOST_FAR_EVENTS = 10;
+const ONLY = { kind: 'drift,repair', search: 'drift.' };
 
 interface Verdict {
   readonly reconciler: string;
   readonly state: string;
   readonly text: string;
   readonly differences: LogEvent['differences'];
+}
+
+/** An agent before 1.7 counts no traffic. */
+function trafficVerdict({ traffic }: Answer<'GET /v1/drift'>, isPast: boolean): readonly Verdict[] {
+  if (traffic === undefined || (isPast && traffic.length === 0)) return [];
+  const lines = traffic
+    .slice(0, MOST_DIFFERENCES)
+    .map(
+      (one) =>
+        `Service ${one.service}: ${HEADLINES[one.outcome]} since ${utcText(one.since)} (${measureText(one)}).`,
+    );
+  const text = lines.join(' ') || 'No traffic is counted on another way.';
+  return [
+    { reconciler: 'traffic', state: traffic.length === 0 ? 'matched' : 'drifted', text, differences: [] },
+  ];
 }
 
 /** Only `admin` may have the kernel read. Other readers get the result of each reconciler's last pass. */
@@ -31,20 +51,62 @@ async function verdicts(api: Api, { at, host }: Place): Promise<readonly Verdict
     }));
   }
   const drift = await api.get('/v1/drift', { at }, { host });
-  if ('at' in drift) return drift.reconcilers;
-  return drift.reconcilers.map(({ reconciler, differences, since }) => {
+  if ('at' in drift) return [...drift.reconcilers, ...trafficVerdict(drift, true)];
+  const kernel = drift.reconcilers.map(({ reconciler, differences, since }) => {
     if (differences.length === 0)
       return { reconciler, state: 'matched', text: 'No difference from the log.', differences };
     const began = since ? ` since ${utcText(since.time)}` : '';
     const text = `${counted(differences.length, 'difference')}${began}, by ${since?.by?.program ?? 'an unknown program'}. ${since?.reason ?? ''}`;
     return { reconciler, state: 'drifted', text, differences };
   });
+  return [...kernel, ...trafficVerdict(drift, false)];
 }
 
-export function DriftPage() {
+/** Drift is recorded only on its own host, so every other member is asked. */
+function OtherMembers({ network }: { readonly network: Network }) {
+  const { api, place, pulse } = useSession();
+  const others = network.sites.map(({ id }) => id).filter((id) => id !== pulse.peerId);
+  const { from, at, search = '' } = place;
+  const { data } = useLoad([others, from, at, search], at ?? pulse.tick, async () => {
+    // Positions belong to one log, so the others are asked by time.
+    const since = from && (await api.get('/v1/timeline/state', { at: from }, { host: place.host })).time;
+    const range = { since, until: at && network.time, order: 'desc', limit: MOST_FAR_EVENTS };
+    const query = { ...ONLY, ...range, search: `${ONLY.search} ${search}`.trim() };
+    return askEach(others, (how) => api.get('/v1/timeline/events', query, how));
+  });
+  if (data === undefined) return null;
+  const names = (ids: readonly string[]) => ids.map((id) => siteName(network, id)).join(', ');
+  const silent = others.filter((id) => data.get(id) === undefined);
+  const calm = others.filter((id) => data.get(id)?.events.length === 0);
+  return (
+    <>
+      {others.map((host) => {
+        const { events = [], next_cursor } = data.get(host) ?? {};
+        return (
+          events.length > 0 && (
+            <section key={host} class="card">
+              <div class="heading">
+                <h2 class="grow">Drift and repairs on {names([host])}</h2>
+                <Link to={{ host, at: at && network.time, from: undefined }}>
+                  {next_cursor ? 'Show all' : 'Show that host'}
+                </Link>
+              </div>
+              <EventTable events={events} host={host} />
+            </section>
+          )
+        );
+      })}
+      {calm.length > 0 && <p class="muted">No such event on {names(calm)}.</p>}
+      {silent.length > 0 && <p class="muted">No answer from {names(silent)}.</p>}
+    </>
+  );
+}
+
+export function DriftPage({ network }: { readonly network: Network }) {
   const { api, place, pulse } = useSession();
   const { data, error } = useLoad([place.at, place.host], place.at ?? pulse.head, () => verdicts(api, place));
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;
+  const here = network.sites.find(({ id }) => id === pulse.peerId)?.name ?? 'this host';
   return (
     <div class="stack">
       {data === undefined ? <Pending error={error} /> : <Problem error={error} />}
@@ -60,7 +122,8 @@ export function DriftPage() {
           </li>
         ))}
       </ul>
-      <EventList title="Drift and repairs" only={{ kind: 'drift,repair', search: 'drift.' }} />
+      <EventList title={`Drift and repairs on ${here}`} only={ONLY} none={`No such event on ${here}.`} />
+      <OtherMembers network={network} />
     </div>
   );
 }

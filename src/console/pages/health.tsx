@@ -55,7 +55,43 @@ function Findings({ alike }: { readonly alike: Answer<'GET /v1/cluster/status'>[
 
 const megabytes = (bytes: number): string => `${rounded(bytes / 1e6)} MB`;
 
+/** The conditions that the host recorded for the moment of the timeline. */
+function PastConditions({ at }: { readonly at: string }) {
+  const { data, error } = useAnswer('/v1/problems', { at });
+  if (data === undefined) return <Pending error={error} />;
+  const { unrecorded, conditions } = data;
+  return (
+    <div class="stack">
+      <div class="heading">
+        <h2>{unrecorded === null ? counted(conditions.length, 'condition') : `Unknown: ${unrecorded}`}</h2>
+        <Badge tone="past">{utcText(data.at)}</Badge>
+      </div>
+      <ul class="stack">
+        {conditions.map(({ code, subject, severity, text, since, until }) => (
+          <li key={`${code} ${text}`} class="card finding">
+            <div class="heading">
+              <Badge tone={severity} />
+              <h3>{code}</h3>
+              <span class="muted grow">{subject}</span>
+            </div>
+            <p>{text}</p>
+            <p class="muted">
+              From {utcText(since)}
+              {until && ` until ${utcText(until)}`}
+            </p>
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
 export function HealthPage() {
+  const { api, place } = useSession();
+  return place.at && api.may('admin') ? <PastConditions at={place.at} /> : <PresentHealth />;
+}
+
+function PresentHealth() {
   const { api, place } = useSession();
   const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
     measured: true,
@@ -74,7 +110,7 @@ export function HealthPage() {
         <span class="muted">
           Arctic {data.version} · license {data.license_state}
         </span>
-        {place.at && <Badge tone="past">This page always shows the present</Badge>}
+        {place.at && <Badge tone="past">Without the scope admin, this page shows the present</Badge>}
       </div>
       <ul class="stack">
         {[...groupBy(data.conditions, ({ code }) => code)].map(([code, alike]) => (

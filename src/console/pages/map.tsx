@@ -1,41 +1,32 @@
 import { utcText } from '../../../events/moment.ts';
-import type { Network, Observation, Observations } from '../answers.ts';
+import type { Network, Observations } from '../answers.ts';
 import { counted } from '../format.ts';
+import { askEach } from '../members.ts';
 import { NetworkMap } from '../network-map.tsx';
 import { Badge, Empty, NeedsScope } from '../parts.tsx';
 import { ServiceList } from '../service-list.tsx';
+import { rankOf } from '../service-states.ts';
 import { useAnswer, useLoad, useSession } from '../session.ts';
 
-/** Silent peers must not take all of the browser's connections. */
-const ASKED_AT_ONCE = 2;
-const PEER_MS = 3_000;
-
-/** Only the entry of a service knows its state, so every entry is asked. */
+/** Each end of a service knows only its own side, so every end is asked. */
 function useObservations(network: Network): Observations {
   const { api, place, pulse } = useSession();
   const own =
     useAnswer('/v1/timeline/observations', { at: place.at }, { measured: !place.at }).data?.observations ??
     [];
-  const entries = [...new Set(network.services.map((one) => one.source_peer_id))].filter(
-    (id) => id !== pulse.peerId && (place.at || own.find((one) => one.id === id)?.state !== 'down'),
-  );
+  const ends = [
+    ...new Set(network.services.flatMap((one) => [one.source_peer_id, one.target_peer_id])),
+  ].filter((id) => id !== pulse.peerId && (place.at || own.find((one) => one.id === id)?.state !== 'down'));
   const at = place.at && network.time;
-  const far = useLoad([entries, at], at ?? `${pulse.head} ${pulse.tick}`, async () => {
-    const found: Observation[] = [];
-    const waiting = entries.values();
-    const askNext = async () => {
-      for (const host of waiting) {
-        // The services of a peer that cannot answer are shown as unknown.
-        const answer = await api
-          .get('/v1/timeline/observations', { at }, { host, timeoutMs: PEER_MS })
-          .catch(() => undefined);
-        found.push(...(answer?.observations.filter(({ id }) => id.startsWith('svc_')) ?? []));
-      }
-    };
-    await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askNext));
-    return found;
+  const far = useLoad([ends, at], at ?? `${pulse.head} ${pulse.tick}`, async () => {
+    // The services of a peer that cannot answer are shown as unknown.
+    const answers = await askEach(ends, (how) => api.get('/v1/timeline/observations', { at }, how));
+    return [...answers.values()].flatMap(
+      (answer) => answer?.observations.filter(({ id }) => id.startsWith('svc_')) ?? [],
+    );
   });
-  return new Map([...(far.data ?? []), ...own].map((one) => [one.id, one]));
+  const worstLast = [...(far.data ?? []), ...own].sort((a, b) => rankOf(b.state) - rankOf(a.state));
+  return new Map(worstLast.map((one) => [one.id, one]));
 }
 
 export function MapPage({ network }: { readonly network: Network }) {

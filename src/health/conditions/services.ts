@@ -91,11 +91,11 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     summary: 'The target of a service is unreachable; its new connections go directly, not encrypted.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed', 'High latency'],
     dependsOn: [],
-    detect: ofServices(({ id, name, unreachable }) =>
+    detect: ofServices(({ id, name, unreachable, bypassed }) =>
       unreachable?.onFailure !== 'direct'
         ? undefined
         : {
-            text: `service ${name} is bypassed: its new connections go directly, not encrypted: ${unreachable.reason}.`,
+            text: `service ${name} is bypassed: its new connections go directly, not encrypted: ${unreachable.reason}.${bypassed ? ` Packets so far: ${bypassed}.` : ''}`,
             remedy:
               'The service resumes when the exit answers. To refuse the connections instead: ' +
               `'arctic services update ${id} --on-failure reject'.`,

@@ -40,9 +40,18 @@ function agrees(said: Said, seen: Fate, ms: number, disturbances: readonly Distu
   );
 }
 
+type Lapse = { protocols: string; traffic: Said | 'failed'; cause?: string };
+
+/** The witness opens new connections. It sees neither the reset of an open one, nor an older one that stays direct. */
+const concernsNew = (period: Lapse | null | undefined): period is Lapse & { traffic: Said } =>
+  period?.protocols === 'all' &&
+  period.traffic !== 'failed' &&
+  period.cause !== 'lingering' &&
+  period.cause !== 'far_side';
+
 /** An answer of 1.5.0 has no periods. */
-const fateIn = (hasRoute: boolean, period: { protocols: string; traffic: Said } | null | undefined): Said =>
-  !hasRoute ? 'direct' : period?.protocols === 'all' ? period.traffic : 'carried';
+const fateIn = (hasRoute: boolean, period: Lapse | null | undefined): Said =>
+  !hasRoute ? 'direct' : concernsNew(period) ? period.traffic : 'carried';
 
 /** The entry's answers, asked through a host. */
 async function askEntry({ memberOf }: Scene, host: Host, service: Service, at: string) {
@@ -112,7 +121,12 @@ async function compare(scene: Scene, began: number) {
       const { access, periods = [] }: Answer<'GET /v1/history'> = JSON.parse(stdout);
       for (const service of services) {
         const isOwn = ({ service_id }: { service_id: string }) => service_id === service.id;
-        judge(`history on ${host}`, service, ms, fateIn(access.some(isOwn), periods.find(isOwn)));
+        judge(
+          `history on ${host}`,
+          service,
+          ms,
+          fateIn(access.some(isOwn), periods.filter(isOwn).find(concernsNew)),
+        );
       }
     };
     await Promise.all(HOSTS.map(ask));

@@ -6,6 +6,7 @@ import type { Test } from 'tap';
 import { Compile } from 'typebox/compile';
 import { Agent, request } from 'undici';
 import type { PeerId } from '../../../events/brand.ts';
+import type { OutcomeSource } from '../../../events/deviation.ts';
 import type { Actor } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { LINE_FIGURES } from '../../../fixtures/histories/samples.ts';
@@ -104,6 +105,9 @@ export function createHarness(
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
     readonly tunnels?: TunnelSide;
+    readonly outcomes?: OutcomeSource;
+    /** Without it the tunnel is pending, and the firewall has a difference. */
+    readonly isInPlace?: true;
     /** Until when a fight holds the firewall's repair back. */
     readonly repairAt?: string;
     /** Of every service that enters here. */
@@ -196,12 +200,12 @@ export function createHarness(
       network: applied,
       firewall: applied,
       tproxy: applied,
-      iptun: { state: 'pending', reason: 'waiting for a handshake' },
+      iptun: listen.isInPlace ? applied : { state: 'pending', reason: 'waiting for a handshake' },
     }),
     drift: async () => [
       {
         reconciler: 'firewall',
-        differences: [{ item: 'rule 1', desired: 'present', observed: null }],
+        differences: listen.isInPlace ? [] : [{ item: 'rule 1', desired: 'present', observed: null }],
         repair_at: listen.repairAt ?? null,
       },
     ],
@@ -268,6 +272,7 @@ export function createHarness(
       },
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
       traffic,
+      outcomes: listen.outcomes ?? { deviations: () => [], totals: () => [] },
       lineTester: { begin: async () => ({ measure: async () => LINE_FIGURES }), stop() {} },
       tunnels: listen.tunnels ?? { stats: () => ({ port: 51_840, peers: [] }) },
       setLogLevel: (_level, ms) => clock.now() + ms,

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { parseArguments } from '../../../cli/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
+import type { Outcome } from '../../../events/deviation.ts';
 import { FAILURES, transportFailure } from '../../../src/gossip/failures.ts';
 import { evaluate, readiness } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
@@ -86,6 +87,7 @@ const WELL = {
   ignoredRoutes: [],
   guard: { kept: false, unsaved: undefined, full: false },
   retained: { bytes: 0, budget: 64e6, overflows: 0 },
+  deviations: [],
   clones: { original: undefined, clone: undefined },
   peers: [
     {
@@ -186,7 +188,29 @@ const placed = (way: object, hasClient = true): Partial<Facts> => ({
 });
 
 /** For each condition a change of the facts that brings it out. */
+const counted = (outcome: Outcome): Partial<Facts> => ({
+  deviations: [
+    {
+      service_id: 'svc_1',
+      name: 'web',
+      onFailure: 'reject',
+      side: 'entry',
+      outcome,
+      count: 3,
+      since: NOW,
+      last: NOW,
+      sample: null,
+      suspect: null,
+    },
+  ],
+});
+
 const ILL: Readonly<Record<string, Partial<Facts>>> = {
+  'traffic-unencrypted': counted('unencrypted'),
+  'traffic-dropped': counted('dropped'),
+  'traffic-failed': counted('failed'),
+  'traffic-lingering': counted('lingering'),
+  'traffic-far-side': counted('far_side'),
   'peer-routing-loop': {
     placement: { ...WELL.placement, peers: [{ name: PEER.name, way: { ...WAY, loops: true } }] },
   },

@@ -1,0 +1,145 @@
+/**
+ * Records the beginning and the end of each warning, each critical condition and each deviation of traffic. A condition that
+ * keeps returning has its end delayed, and its returns join one episode, so the log grows at a bounded rate.
+ */
+import { MOST_CHARACTERS } from '../../events/catalogue/condition.ts';
+import type { EventData } from '../../events/catalogue.ts';
+import type { Clock } from '../../events/clock.ts';
+import { isDrift } from '../../events/deviation-text.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { isoTime } from '../../events/hlc.ts';
+import type { Finding } from '../health/contract.ts';
+
+/** An ordinary start or change passes through conditions that end sooner. Counted traffic is recorded at once. */
+const CONFIRM_MS = 5_000;
+/** For each condition and subject: so many episodes at once, and then one in each interval. An episode is two events. */
+const BURST = 20;
+const INTERVAL_MS = 600_000;
+/** One lost exit is a finding for each of its services. Further subjects of a condition share one episode. */
+const MOST_SUBJECTS = 10;
+const OTHERS = 'further subjects';
+
+interface Episode {
+  finding: Finding;
+  readonly since: number;
+  /** Monotonic. */
+  readonly seenAt: number;
+  isRecorded: boolean;
+  /** Set while the condition is absent and its end waits. */
+  until: number | undefined;
+  times: number;
+  /** Of the earlier runs of a deviation. */
+  earlierCount: number;
+}
+
+const keyOf = ({ code, subject, deviation }: Finding): string =>
+  `${code} ${deviation ? `${deviation.service_id} ${deviation.side}` : subject}`;
+
+const cut = (text: string | null | undefined): string | null =>
+  text?.slice(0, MOST_CHARACTERS).replace(/[\ud800-\udbff]$/, '') ?? null;
+
+function dataOf({ finding, since, earlierCount }: Episode): EventData['condition.began'] {
+  const { code, severity, subject, text, deviation } = finding;
+  const data = { code, severity, subject: cut(subject), text: cut(text) ?? '', since: isoTime(since) };
+  if (deviation === undefined) return data;
+  const { side, outcome, count, sample, suspect, onFailure: on_failure } = deviation;
+  return {
+    ...data,
+    traffic: { side, outcome, count: earlierCount + count, sample, suspect: cut(suspect), on_failure },
+  };
+}
+
+/** Pure: each call gives the events to append. */
+export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | 'monotonic'>) {
+  const episodes = new Map<string, Episode>();
+  /** By key: the monotonic time at which the whole burst is available again. */
+  const spentUntil = new Map<string, number>();
+
+  const subjectOf = ({ finding: { deviation } }: Episode) =>
+    ({
+      prefix: deviation && isDrift(deviation) ? 'drift.traffic_' : 'condition.',
+      entity: deviation?.service_id ?? host,
+    }) as const;
+
+  function began(episode: Episode): AnyNewEvent {
+    const { prefix, entity } = subjectOf(episode);
+    return { type: `${prefix}began`, entity, data: dataOf(episode) };
+  }
+
+  function ended(episode: Episode, until: number): AnyNewEvent {
+    const { prefix, entity } = subjectOf(episode);
+    return {
+      type: `${prefix}ended`,
+      entity,
+      data: { ...dataOf(episode), until: isoTime(until), times: episode.times },
+    };
+  }
+
+  function mayEnd(key: string, now: number): boolean {
+    const spent = Math.max(now, spentUntil.get(key) ?? 0);
+    if (spent - now > (BURST - 1) * INTERVAL_MS) return false;
+    spentUntil.set(key, spent + INTERVAL_MS);
+    return true;
+  }
+
+  function worthRecording(findings: readonly Finding[]): readonly Finding[] {
+    const problems = findings.filter(({ severity, deviation }) => severity !== 'info' || deviation);
+    return [...groupBy(problems, ({ code }) => code).values()].flatMap((alike) => {
+      const [first] = alike;
+      if (first === undefined || first.deviation || alike.length <= MOST_SUBJECTS) return alike;
+      const isKnown = (one: Finding): number => Number(episodes.has(keyOf(one)));
+      const named = alike.toSorted((a, b) => isKnown(b) - isKnown(a)).slice(0, MOST_SUBJECTS);
+      const text = `${alike.length - MOST_SUBJECTS} more of the kind ${first.code}.`;
+      return [...named, { ...first, subject: OTHERS, text }];
+    });
+  }
+
+  return {
+    /** Takes all findings that hold now. */
+    review(findings: readonly Finding[]): readonly AnyNewEvent[] {
+      const now = clock.monotonic();
+      const present = new Map(worthRecording(findings).map((one) => [keyOf(one), one]));
+      const events: AnyNewEvent[] = [];
+      for (const [key, spent] of spentUntil) if (spent <= now) spentUntil.delete(key);
+      for (const [key, episode] of episodes) {
+        const { deviation } = episode.finding;
+        const lasts = present.has(key) && present.get(key)?.deviation?.since === deviation?.since;
+        if (!lasts) episode.until ??= deviation?.last ?? clock.now();
+        if (episode.until === undefined || (episode.isRecorded && !mayEnd(key, now))) continue;
+        if (episode.isRecorded) events.push(ended(episode, episode.until));
+        episodes.delete(key);
+      }
+      for (const [key, finding] of present) {
+        const since = finding.deviation?.since ?? clock.now();
+        const episode = episodes.get(key) ?? {
+          finding,
+          since,
+          seenAt: now,
+          isRecorded: false,
+          until: undefined,
+          times: 1,
+          earlierCount: 0,
+        };
+        episodes.set(key, episode);
+        if (episode.until !== undefined) {
+          episode.until = undefined;
+          episode.times += 1;
+          episode.earlierCount += episode.finding.deviation?.count ?? 0;
+        }
+        episode.finding = finding;
+        if (episode.isRecorded || (!finding.deviation && now - episode.seenAt < CONFIRM_MS)) continue;
+        episode.isRecorded = true;
+        events.push(began(episode));
+      }
+      return events;
+    },
+
+    /** The end of a run ends every condition, so only delayed ends and the sizes of deviations are left to record. */
+    finish: (): readonly AnyNewEvent[] =>
+      [...episodes.values()].flatMap((episode) => {
+        const until = episode.until ?? episode.finding.deviation?.last;
+        return episode.isRecorded && until !== undefined ? [ended(episode, until)] : [];
+      }),
+  };
+}

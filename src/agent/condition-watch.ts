@@ -1,0 +1,73 @@
+/** Evaluates the table of conditions while the agent runs, for the record. */
+import type { Clock } from '../../events/clock.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { recurring } from '../engines/recurring.ts';
+import type { Finding } from '../health/contract.ts';
+import { evaluate } from '../health/evaluate.ts';
+import type { Facts } from '../health/facts.ts';
+import { createConditionRecord } from './condition-record.ts';
+
+/** Deviations are looked at so often. Their facts cost nothing while there are none. */
+const LOOK_MS = 1_000;
+/** The pause between two evaluations of the whole table: 200 times the cost of the last one, within these limits. */
+const PAUSE = { factor: 200, leastMs: 1_500, mostMs: 15_000 };
+
+export interface ConditionWatchDeps {
+  readonly clock: Clock;
+  readonly host: string;
+  readonly facts: { all(): Facts; traffic(): Facts };
+  /** Must not throw. */
+  readonly record: (events: readonly AnyNewEvent[]) => void;
+  /** Appends in the same tick, before the agent's stop. */
+  readonly recordAtOnce: (events: readonly AnyNewEvent[]) => void;
+  readonly logger: { warn(fields: object, text: string): void };
+}
+
+export function createConditionWatch({
+  clock,
+  host,
+  facts,
+  record,
+  recordAtOnce,
+  logger,
+}: ConditionWatchDeps) {
+  const history = createConditionRecord(host, clock);
+  let standing: readonly Finding[] = [];
+  let due = 0;
+
+  function attempt(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      logger.warn({ err: error }, 'could not record the health conditions');
+    }
+  }
+
+  function evaluateAll(): void {
+    const begun = clock.monotonic();
+    due = begun + PAUSE.mostMs;
+    const all = facts.all();
+    standing = all.agent?.bootstrapped ? evaluate(all).findings.filter(({ deviation }) => !deviation) : [];
+    const pause = (clock.monotonic() - begun) * PAUSE.factor;
+    due = begun + Math.min(PAUSE.mostMs, Math.max(PAUSE.leastMs, pause));
+  }
+
+  function review(write: typeof record, more = (): readonly AnyNewEvent[] => []): void {
+    const events = [...history.review([...evaluate(facts.traffic()).findings, ...standing]), ...more()];
+    if (events.length > 0) write(events);
+  }
+
+  const looks = recurring(clock, LOOK_MS, () => {
+    if (clock.monotonic() >= due) attempt(evaluateAll);
+    attempt(() => review(record));
+  });
+
+  return {
+    start: looks.start,
+    /** Never throws. */
+    stop(): void {
+      looks.stop();
+      attempt(() => review(recordAtOnce, history.finish));
+    },
+  };
+}

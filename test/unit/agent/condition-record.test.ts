@@ -1,0 +1,119 @@
+import t from 'tap';
+import { createConditionRecord } from '../../../src/agent/condition-record.ts';
+import type { Finding } from '../../../src/health/contract.ts';
+import { evaluate } from '../../../src/health/evaluate.ts';
+
+const warning = (subject: string, severity: Finding['severity'] = 'warning'): Finding => ({
+  code: 'any-condition',
+  severity,
+  area: 'peers',
+  symptoms: [],
+  subject,
+  text: `${subject} is ill.`,
+  remedy: 'Wait.',
+});
+const leak = (since: number, last: number, count: number) =>
+  evaluate({
+    now: last,
+    deviations: [
+      {
+        service_id: 'svc_1',
+        name: 'web',
+        onFailure: 'direct',
+        side: 'entry',
+        outcome: 'unencrypted',
+        count,
+        since,
+        last,
+        sample: null,
+        suspect: null,
+      },
+    ],
+  }).findings;
+
+function scene() {
+  let now = 0;
+  const record = createConditionRecord('peer_1', { now: () => now, monotonic: () => now });
+  /** One review a second. */
+  const pass = (seconds: number, findings: (ms: number) => readonly Finding[]) =>
+    Array.from({ length: seconds }, () => {
+      now += 1_000;
+      return record.review(findings(now));
+    }).flat();
+  return { pass, finish: record.finish };
+}
+const second = (n: number) => new Date(n * 1_000).toISOString();
+
+t.test(
+  'a passing condition and a note leave no event; a lasting one is dated from its first sight',
+  async (t) => {
+    const { pass, finish } = scene();
+    t.same([...pass(4, () => [warning('a')]), ...pass(60, () => [warning('a', 'info')])], []);
+    t.match(
+      pass(600, () => [warning('a')]),
+      { length: 1, 0: { type: 'condition.began', entity: 'peer_1', data: { since: second(65) } } },
+    );
+    t.same(finish(), [], 'the stop of the agent ends it');
+    t.match(
+      pass(9, () => []),
+      {
+        length: 1,
+        0: { type: 'condition.ended', data: { since: second(65), until: second(665), times: 1 } },
+      },
+    );
+  },
+);
+
+t.test('a deviation is recorded at once, from its first packet to its last', async (t) => {
+  const { pass, finish } = scene();
+  t.match(
+    pass(1, () => leak(200, 900, 2)),
+    [{ type: 'drift.traffic_began', entity: 'svc_1', data: { since: second(0.2) } }],
+  );
+  t.same(
+    pass(12, () => leak(200, 3_000, 40)),
+    [],
+  );
+  t.match(
+    pass(1, () => leak(13_500, 14_000, 1)),
+    [
+      { type: 'drift.traffic_ended', data: { until: second(3), traffic: { count: 40 } } },
+      { type: 'drift.traffic_began', data: { since: second(13.5) } },
+    ],
+  );
+  t.match(finish(), [{ type: 'drift.traffic_ended', data: { until: second(14), traffic: { count: 1 } } }]);
+});
+
+t.test('a day of flapping costs 40 events and two in ten minutes, and loses no packet', async (t) => {
+  const { pass } = scene();
+  const CYCLE_MS = 12_000;
+  const flapping = (ms: number) => {
+    const since = ms - (ms % CYCLE_MS);
+    return ms - since >= 1_000 && ms - since <= 10_000 ? leak(since, since + 1_000, 3) : [];
+  };
+  const events = [...pass(86_400, flapping), ...pass(600, () => [])];
+  t.ok(events.length <= 40 + 2 * 145, `${events.length} events`);
+  const ends = events.flatMap((event) => (event.type === 'drift.traffic_ended' ? [event.data] : []));
+  t.equal(ends.length * 2, events.length);
+  t.equal(
+    ends.reduce((sum, { times }) => sum + times, 0),
+    7_200,
+  );
+  t.equal(
+    ends.reduce((sum, { traffic }) => sum + (traffic?.count ?? 0), 0),
+    3 * 7_200,
+  );
+  t.equal(ends.at(-1)?.until, second(86_400 - 11), 'a delayed end has its real time');
+});
+
+t.test('thousands of subjects of one condition are eleven events', async (t) => {
+  const { pass } = scene();
+  const all = Array.from({ length: 2_000 }, (_, n) => warning(`service-${n}`));
+  const events = pass(10, () => all);
+  t.equal(events.length, 11);
+  t.match(events.at(-1)?.data, { text: /^1990 more/ });
+  t.same(
+    pass(10, () => all.toReversed()),
+    [],
+  );
+});
