@@ -5,7 +5,16 @@ import type { ExecResult, Lab, LabProcess } from '../../../ops/lab/lab.ts';
 import { type DebianRelease, debianRoot } from '../../../ops/package/debian-root.ts';
 import { eventually } from '../cluster.ts';
 
-const PACKAGES = ['systemd-sysv', 'systemd-container', 'dbus', 'iproute2', 'nftables', 'curl', 'socat'];
+const PACKAGES = [
+  'systemd-sysv',
+  'systemd-container',
+  'dbus',
+  'iproute2',
+  'nftables',
+  'curl',
+  'socat',
+  'openssl',
+];
 const ENVIRONMENT = [
   'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   'HOME=/root',
