@@ -47,7 +47,10 @@ t.test('a rolling upgrade', { timeout: 1_800_000 }, async (t) => {
 
   deb(variantOf(tree, '100.0.0', 'failing'));
   const pid = await agentPid(entry);
-  t.match(await upgrade('100.0.0'), { code: 1, stdout: /did not become ready.*Stopped at london/s });
+  t.match(await upgrade('100.0.0'), { code: 1, stdout: 'Stopped at london' });
+  const log = () => exit.sh('cat /root/upgrade.log');
+  await eventually('the upgrade is undone', async () => (await log()).includes('the upgrade to'), 120_000);
+  t.match(await log(), /did not become ready.*The previous agent is running/s);
   t.same(
     [await versions(), await agentPid(entry)],
     [['1.6.0', '1.6.0'], pid],
