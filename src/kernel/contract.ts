@@ -33,8 +33,13 @@ export interface NftChain {
   readonly rules: readonly NftRule[];
 }
 
-/** `nft` data type names of set keys and map values; several key parts make a concatenation. */
-export type NftDataType = 'ipv4_addr' | 'ipv6_addr' | 'mark' | 'ifname' | 'inet_service' | 'inet_proto';
+/** `nft` data type names of set keys and map values; several key parts make a concatenation. A flow is a value: two addresses and a port. */
+export type NftDataType =
+  | `${IpFamily}_${'addr' | 'flow'}`
+  | 'mark'
+  | 'ifname'
+  | 'inet_service'
+  | 'inet_proto';
 
 /** What reading may meet besides: a verdict map, or another type by its number. Writing refuses these. */
 export type NftSeenType = NftDataType | 'verdict' | `type ${number}`;
@@ -60,7 +65,16 @@ export interface NftSet {
   readonly flags?: number;
   /** Rules fill this set, and each element expires after this long. Its elements are state, not configuration. */
   readonly timeoutMs?: number;
+  /** The most keys that rules can add, if not 65,535. Only ever written. */
+  readonly size?: number;
   readonly elements: readonly NftElement[];
+}
+
+/** An element of a map in which rules count packets. */
+export interface NftTally extends NftElement {
+  readonly packets: number;
+  /** Since its last packet. */
+  readonly idleMs: number;
 }
 
 export interface NftTable {
@@ -144,6 +158,8 @@ export interface Nft {
   ): Promise<NftComparison>;
   /** The elements that rules have put into a set with `timeoutMs`; none if the kernel has no such set. */
   timedKeys(table: Pick<NftTable, 'family' | 'name'>, set: NftSet): Promise<readonly NftElement[]>;
+  /** The same with their counters. A reading may miss an element. */
+  tallies(table: Pick<NftTable, 'family' | 'name'>, set: NftSet): Promise<readonly NftTally[]>;
   /** Whether the table is there and ours alone by the owner flag: then nobody else can have changed it. */
   ownsTable(family: NftTable['family'], name: string): Promise<boolean>;
   /** Whether nobody but this process has committed anything since that generation. */
@@ -237,6 +253,8 @@ export interface PolicyRule {
   readonly source: string | undefined;
   readonly destination: string | undefined;
   readonly iif: string | undefined;
+  /** `ip rule add not ...` */
+  readonly inverted?: true;
   readonly protocol: number;
 }
 

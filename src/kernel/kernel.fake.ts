@@ -204,6 +204,9 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
       timedKeys: async ({ family, name }, set) =>
         tables.get(key(family, name))?.table.sets.find((one) => one.name === set.name)?.elements ?? [],
 
+      // No packet passes this kernel.
+      tallies: async () => [],
+
       compareTable: async (family, name, expected) => {
         const table = tables.get(key(family, name))?.table;
         list(name);

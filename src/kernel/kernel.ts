@@ -79,6 +79,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     readTable: async (family, name, options) => running().nft.readTable(family, name, options),
     compareTable: async (family, name, expected) => running().nft.compareTable(family, name, expected),
     timedKeys: async (table, set) => running().nft.timedKeys(table, set),
+    tallies: async (table, set) => running().nft.tallies(table, set),
     ownsTable: async (family, name) => running().nft.ownsTable(family, name),
     replaceTable: async (table, lock) => running().nft.replaceTable(table, lock),
     changeTable: async (table, changes, lock) => running().nft.changeTable(table, changes, lock),

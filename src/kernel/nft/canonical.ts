@@ -38,7 +38,8 @@ export function canonicalExpression({ name, data }: NftExpression): NftExpressio
   for (const [key, value] of Object.entries(data ?? {}).sort(([a], [b]) => order(a, b))) {
     if (value === undefined || key === UNKNOWN || STATE[name]?.includes(key) === true) continue;
     if (value === 0 && ZERO_IS_ABSENT[name]?.includes(key) === true) continue;
-    kept[key] = REGISTERS.has(key) ? canonicalRegister(value) : withoutUnknown(value);
+    if (key === 'expression') kept[key] = canonicalExpression(value as NftExpression);
+    else kept[key] = REGISTERS.has(key) ? canonicalRegister(value) : withoutUnknown(value);
   }
   return { name, data: kept };
 }
@@ -110,6 +111,7 @@ function canonicalSet(set: NftSet): NftSet {
     ...(set.dataType === undefined ? {} : { dataType: set.dataType }),
     ...(set.flags === undefined || set.flags === 0 ? {} : { flags: set.flags }),
     ...(set.timeoutMs === undefined ? {} : { timeoutMs: set.timeoutMs }),
+    ...(set.size === undefined ? {} : { size: set.size }),
     elements: canonicalElements(set.elements),
   };
 }

@@ -12,6 +12,8 @@ interface DataType {
 const TYPES: Readonly<Record<NftDataType, DataType>> = {
   ipv4_addr: { id: 7, length: 4, host: false },
   ipv6_addr: { id: 8, length: 16, host: false },
+  ipv4_flow: { id: (7 << 12) | (7 << 6) | 13, length: 12, host: false },
+  ipv6_flow: { id: (8 << 12) | (8 << 6) | 13, length: 36, host: false },
   inet_proto: { id: 12, length: 1, host: false },
   inet_service: { id: 13, length: 2, host: false },
   mark: { id: 19, length: 4, host: true },

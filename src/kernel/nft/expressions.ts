@@ -99,7 +99,7 @@ export function storeMeta(key: 'mark' | 'priority', slot = 0): NftExpression {
   return expression('meta', { key: META_KEYS[key], sreg: register(slot) });
 }
 
-const CT_KEYS = { state: 0, direction: 1, status: 2, mark: 3, labels: 13, zone: 17 } as const;
+const CT_KEYS = { state: 0, direction: 1, status: 2, mark: 3, labels: 13, zone: 17, id: 23 } as const;
 
 export function loadCt(key: keyof typeof CT_KEYS, slot = 0): NftExpression {
   return expression('ct', { dreg: register(slot), key: CT_KEYS[key] });
@@ -112,6 +112,20 @@ export function storeCtMark(slot = 0): NftExpression {
 /** `ct original zone set`, before conntrack has seen the packet. */
 export function storeOriginalZone(): NftExpression {
   return expression('ct', { key: CT_KEYS.zone, direction: 0, sreg: register(0) });
+}
+
+/** The zone in which conntrack expects the answers of this connection; 2 bytes. */
+export function loadReplyZone(slot: number): NftExpression {
+  return expression('ct', { dreg: register(slot), key: CT_KEYS.zone, direction: 1 });
+}
+
+/** `ct zone set`, before conntrack has seen the packet. */
+export function storeZone(): NftExpression {
+  return expression('ct', { key: CT_KEYS.zone, sreg: register(0) });
+}
+
+export function notrack(): NftExpression {
+  return expression('notrack', {});
 }
 
 const SOCKET_KEYS = { transparent: 0, mark: 1, wildcard: 2 } as const;
@@ -177,9 +191,9 @@ export function notInSet(set: string): NftExpression {
   return expression('lookup', { set, sreg: register(0), flags: NFT_LOOKUP_F_INV });
 }
 
-/** Puts the map's value in the place of the key, in the first register; the rule ends here when there is none. */
-export function lookupMap(map: string): NftExpression {
-  return expression('lookup', { set: map, sreg: register(0), dreg: register(0) });
+/** Loads the map's value for the key in the first register; the rule ends here when there is none. */
+export function lookupMap(map: string, slot = 0): NftExpression {
+  return expression('lookup', { set: map, sreg: register(0), dreg: register(slot) });
 }
 
 /** Adds the key in the first register to a set that has `timeoutMs`. The kernel keeps 65,535 keys at most. */
@@ -190,6 +204,21 @@ export function addToSet(set: string): NftExpression {
 /** Like `addToSet`, and a key that is there starts its time again. The rule ends here when the set is full. */
 export function renewInSet(set: string): NftExpression {
   return expression('dynset', { set, op: 1, sreg: register(0) });
+}
+
+/** Like `renewInSet`, with the value in the registers from `slot`. A key that is there keeps its value. */
+export function renewInMap(map: string, slot: number): NftExpression {
+  return expression('dynset', { set: map, op: 1, sreg: register(0), sregData: register(slot) });
+}
+
+/** Like `renewInMap`, and the element counts the packet. */
+export function countInMap(map: string, slot: number): NftExpression {
+  return { name: 'dynset', data: { ...renewInMap(map, slot).data, expression: counter() } };
+}
+
+/** Removes the key in the first register. The kernel demands a register for the value, and does not use it. */
+export function deleteFromMap(map: string, slot: number): NftExpression {
+  return expression('dynset', { set: map, op: 2, sreg: register(0), sregData: register(slot) });
 }
 
 // Deciding.
@@ -319,7 +348,7 @@ export function matchCtState(...states: readonly (keyof typeof CT_STATE_BITS)[])
   return [loadCt('state'), maskRegister(hostWord(bits)), compare('!=', hostWord(0))];
 }
 
-const CT_STATUS_BITS = { confirmed: 1 << 3, dnat: 1 << 5 } as const;
+const CT_STATUS_BITS = { answered: 1 << 1, confirmed: 1 << 3, dnat: 1 << 5 } as const;
 
 /** `ct status`: `confirmed` from the second packet of a connection on; `dnat`: it goes elsewhere than it was sent to. */
 export function matchCtStatus(
@@ -338,10 +367,13 @@ export function matchCtStatus(
 const labelBytes = (bit: number): string =>
   [0, 1, 2, 3].map((word) => hostWord(word === bit >> 5 ? 2 ** (bit & 31) : 0)).join('');
 
-/** `ct label 7` */
-export function matchCtLabel(bit: number): NftExpression[] {
-  return [loadCt('labels'), maskRegister(labelBytes(bit)), compare('!=', '00'.repeat(16))];
+/** `ct label 7`, or its absence. */
+export function matchCtLabel(bit: number, isSet = true): NftExpression[] {
+  return [loadCt('labels'), maskRegister(labelBytes(bit)), compare(isSet ? '!=' : '==', '00'.repeat(16))];
 }
+
+export const usesCtLabels = ({ name, data }: NftExpression): boolean =>
+  name === 'ct' && data?.['key'] === CT_KEYS.labels;
 
 /** `ct label set 7`; the other labels stay. */
 export function setCtLabel(bit: number): NftExpression[] {

@@ -32,7 +32,7 @@ import {
   tableExists,
 } from './snapshot.ts';
 import { addChanges } from './steps.ts';
-import { readTimedKeys } from './timed-keys.ts';
+import { readTallies, readTimedKeys } from './timed-keys.ts';
 import { messageType, type TableFamily, Transaction } from './transaction.ts';
 
 /** Commits without a generation of the caller's are repeated when another program was faster. */
@@ -170,6 +170,7 @@ export function openNft({ addon, netnsPath, silence }: NftOptions): NftService {
     readTable: (family, name, options) => readSnapshot({ socket, alone }, family, name, options?.elements),
     compareTable: (family, name, expected) => compareSnapshot({ socket, alone }, family, name, expected),
     timedKeys: (table, set) => alone(() => readTimedKeys(socket, table, set)),
+    tallies: (table, set) => alone(() => readTallies(socket, table, set)),
     ownsTable: (family, name) => ownsTable(socket, family, name),
     generation: () => readGeneration(socket),
     isOursSince: (generation) =>

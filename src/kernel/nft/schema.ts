@@ -86,10 +86,12 @@ const limitSchemas = {
   limit: { rate: [1, 'be64'], unit: [2, 'be64'], burst: [3, 'be32'], type: [4, 'be32'], flags: [5, 'be32'] },
 } as const satisfies Readonly<Record<string, Schema>>;
 
+const counterSchema = { bytes: [1, 'be64'], packets: [2, 'be64'] } as const satisfies Schema;
+
 /** An expression that keeps its state in an element of a set. */
 const statefulSchema = {
   name: [1, 'str'],
-  data: [2, 'choice', 'name', limitSchemas],
+  data: [2, 'choice', 'name', { ...limitSchemas, counter: counterSchema }],
 } as const satisfies Schema;
 
 export const limitObjectSchema = {
@@ -113,12 +115,13 @@ const expressionSchemas = {
   },
   byteorder: { sreg: [1, 'be32'], dreg: [2, 'be32'], op: [3, 'be32'], len: [4, 'be32'], size: [5, 'be32'] },
   cmp: { sreg: [1, 'be32'], op: [2, 'be32'], data: [3, 'nest', dataSchema] },
-  counter: { bytes: [1, 'be64'], packets: [2, 'be64'] },
+  counter: counterSchema,
   ct: { dreg: [1, 'be32'], key: [2, 'be32'], direction: [3, 'u8'], sreg: [4, 'be32'] },
   dynset: {
     set: [1, 'str'],
     op: [3, 'be32'],
     sreg: [4, 'be32'],
+    sregData: [5, 'be32'],
     expression: [7, 'nest', statefulSchema],
     expressions: [10, 'list', [1, 'nest', statefulSchema]],
   },
@@ -224,6 +227,7 @@ export const elementsSchema = {
         key: [1, 'nest', dataSchema],
         data: [2, 'nest', dataSchema],
         flags: [3, 'be32'],
+        expiration: [5, 'be64'],
         expression: [7, 'nest', statefulSchema],
         keyEnd: [10, 'nest', dataSchema],
         expressions: [11, 'list', [1, 'nest', statefulSchema]],

@@ -143,6 +143,7 @@ export class Transaction {
       name: set.name,
       flags: (data === undefined ? 0 : NFT_SET_MAP) | (set.timeoutMs === undefined ? 0 : NFT_SET_DYNAMIC),
       timeout: set.timeoutMs === undefined ? undefined : BigInt(set.timeoutMs),
+      description: set.size === undefined ? undefined : { size: set.size },
       keyType: key.type,
       keyLength: key.length,
       dataType: data?.id,

@@ -81,6 +81,8 @@ export function readAnyRoute(
   };
 }
 
+const FIB_RULE_INVERT = 2;
+
 export function readRule(
   value: Of<typeof ruleSchema>,
   { bytes, start }: ReceivedMessage,
@@ -99,6 +101,7 @@ export function readRule(
     source: prefix(value.source, bytes.readUInt8(start + 2)),
     destination: prefix(value.destination, bytes.readUInt8(start + 1)),
     iif: value.iif,
+    ...((readHost32(bytes, start + 8) & FIB_RULE_INVERT) !== 0 && { inverted: true }),
     protocol: value.protocol ?? 0,
   };
 }
