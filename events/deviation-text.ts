@@ -12,6 +12,7 @@ export const HEADLINES: Readonly<Record<Outcome, string>> = {
   dropped: 'traffic is dropped',
   failed: 'connections fail',
   lingering: 'older direct connections are NOT encrypted',
+  exempt: 'connections that the agent leaves alone are NOT encrypted',
   far_side: 'connections from the far site are NOT encrypted',
   bypassed: 'bypassed traffic is NOT encrypted',
 };

@@ -5,10 +5,19 @@
  * - `dropped`: this host dropped captured connections before the TCP engine, or packets on their way into or out of a tunnel.
  * - `failed`: the TCP engine could not open carried connections, or had to reset them.
  * - `lingering`: connections that began directly, before their route or during a bypass, still send in the clear.
+ * - `exempt`: the agent leaves these connections alone. The host redirects them or does not track them, or they are signed.
  * - `far_side`: the far site began connections directly. They arrive unencrypted, and their answers return the same way.
  * - `bypassed`: packets left in the clear while the service was bypassed, as `on_failure: direct` allows.
  */
-export const OUTCOMES = ['unencrypted', 'dropped', 'failed', 'lingering', 'far_side', 'bypassed'] as const;
+export const OUTCOMES = [
+  'unencrypted',
+  'dropped',
+  'failed',
+  'lingering',
+  'exempt',
+  'far_side',
+  'bypassed',
+] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
 export type Side = 'entry' | 'exit';

@@ -22,6 +22,7 @@ export const CAUSES = {
   dropped: 'the host dropped packets',
   failed: 'connections did not open, or were reset',
   lingering: 'older direct connections continued',
+  exempt: 'the agent left connections alone',
   far_side: 'the far site began connections',
   bypassed: 'the service was bypassed',
 } as const;

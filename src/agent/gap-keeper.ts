@@ -6,7 +6,7 @@ import type { Kernel } from '../kernel/contract.ts';
 import { holdTable } from '../kernel/nft/held-table.ts';
 import { type NativeAddon, systemCall } from '../native/addon.ts';
 import { readHostInt32 } from '../native/byte-order.ts';
-import { GAP_TABLE } from '../reconcilers/firewall/gap.ts';
+import { compileGap, GAP_TABLE } from '../reconcilers/firewall/gap.ts';
 import { TABLE } from '../reconcilers/firewall/ruleset.ts';
 import { UNDER_WAY_MS } from '../reconcilers/firewall/swap.ts';
 
@@ -55,9 +55,10 @@ export function createGapKeeper(options: GapKeeperOptions, { addon, kernel, paus
     /** Afterwards the main table may go. A host without that table has no connection that needs this one. */
     async open(): Promise<void> {
       if ((await has(GAP_TABLE)) || !(await has(TABLE))) return;
-      if (options.firewallOwner && (await kernel.features()).nftOwner)
-        owner = enclose(addon, await holdTable(addon, GAP_TABLE));
-      else await kernel.nft.replaceTable(GAP_TABLE);
+      const { nftOwner, ctLabels } = await kernel.features();
+      const table = compileGap(ctLabels);
+      if (options.firewallOwner && nftOwner) owner = enclose(addon, await holdTable(addon, table));
+      else await kernel.nft.replaceTable(table);
       await pause(UNDER_WAY_MS);
     },
 

@@ -2,7 +2,7 @@ import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
-import type { IpFamily, Kernel } from '../kernel/contract.ts';
+import type { IpFamily, Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
 import { elementNames } from './firewall/element-names.ts';
@@ -89,7 +89,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const sweeps = createSweeps();
   const configOf = createTunnelConfig(deps.endpointOf);
   let owned: boolean | undefined;
-  let hasZones: boolean | undefined;
+  let features: KernelFeatures | undefined;
   let mss: ObservedClamps | undefined;
   let maps: RouteMaps | undefined;
   let compiled:
@@ -124,9 +124,16 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   function compile(desired: DesiredTunnels): Ruleset {
     const { services, classes } = desired.firewall;
     const { values, names } = marksOf(desired.iptun, services);
-    const key = JSON.stringify([owned, hasZones, mss?.clamps, shapeOf(classes)]);
+    const key = JSON.stringify([
+      owned,
+      features?.ctZones,
+      features?.ctLabels,
+      desired.tproxy.exits.length > 0,
+      mss?.clamps,
+      shapeOf(classes),
+    ]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, hasZones);
+      const frame = compileTunnelRuleset(desired, owned ?? false, mss?.clamps, features);
       compiled = { key, values, frames: frame ? [canonicalFrame(frame)] : [] };
     }
     maps = routeMaps(classes, values, maps);
@@ -162,7 +169,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     if (scope === 'full') await sweeps.repeatFailed();
     const desired = deps.desired();
     owned ??= deps.firewallOwner === true && (await kernel.features()).nftOwner;
-    hasZones ??= (await kernel.features()).ctZones;
+    features ??= await kernel.features();
     const { known, enabled: families } = await readIpFamilies(kernel);
     // Not at each notice: some programs change a large ruleset every second.
     if (desired.iptun.peers.length === 0) mss = undefined;

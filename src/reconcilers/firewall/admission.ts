@@ -19,6 +19,7 @@ import {
   loadPayload,
   lookupSet,
   maskRegister,
+  matchCtLabel,
   matchFamily,
   matchL4Protocol,
   matchMark,
@@ -29,7 +30,8 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { queueTo } from '../../kernel/nft/queue.ts';
 import { BEHIND_FILTERS, base, PRIORITY } from './hooks.ts';
-import { matchCtKind, matchLoopback, matchSyn, onlySyn, onlyTcp } from './packets.ts';
+import { LABEL } from './labels.ts';
+import { isOriginal, matchCtKind, matchLoopback, matchSyn, notClaimed, onlySyn, onlyTcp } from './packets.ts';
 import { ADDRESSES, FAMILIES } from './select.ts';
 
 /** A server that has come back is still refused for at most this long. */
@@ -37,11 +39,11 @@ const REFUSAL_MS = 10_000;
 type Family = (typeof FAMILIES)[number];
 
 /** Matches the mark of an accepted socket. The agent's other sockets have no service number. */
-const matchAccepted = (load: NftExpression): readonly NftExpression[] => [
-  load,
+export const matchAccepted = (...load: readonly NftExpression[]): readonly NftExpression[] => [
+  ...load,
   maskRegister(hostWord(MARK.ownMask)),
   compare('==', hostWord(MARK.arrived)),
-  load,
+  ...load,
   maskRegister(hostWord(MARK.numberMask)),
   compare('!=', hostWord(0)),
 ];
@@ -119,19 +121,33 @@ export function compileAdmission(
   };
 }
 
-/** The ACK that returns a SYN cookie has no socket yet. It is captured as its SYN was, so that the listener sees it. */
-export const cookieRule: NftRule = {
-  comment: 'answers to SYN cookies',
-  expressions: [
-    ...matchAccepted(loadCt('mark')),
-    ...matchLoopback('!='),
-    loadCt('direction'),
-    compare('==', '00'),
-    loadCt('mark'),
-    bitwise(hostWord(MARK.numberMask), hostWord(MARK.service)),
-    storeMeta('mark'),
-  ],
-};
+/**
+ * The ACK that returns a SYN cookie has no socket yet. It is captured as its SYN was, so that the listener sees it. So is a late
+ * packet of a connection that has ended, which would leave unencrypted.
+ */
+export const cookieRules: readonly NftRule[] = [
+  {
+    comment: 'answers to SYN cookies',
+    expressions: [
+      ...matchAccepted(loadCt('mark')),
+      ...matchLoopback('!='),
+      ...isOriginal,
+      loadCt('mark'),
+      bitwise(hostWord(MARK.numberMask), hostWord(MARK.service)),
+      storeMeta('mark'),
+    ],
+  },
+  {
+    comment: 'the same, where another program writes connection marks',
+    expressions: [
+      ...matchCtLabel(LABEL.carried),
+      ...matchCtLabel(LABEL.direct, false),
+      ...isOriginal,
+      ...notClaimed,
+      ...setMark(MARK.service),
+    ],
+  },
+];
 
 /** That ACK gives the socket its mark, so it gets the mark of its SYN back behind the host's input filters. */
 export const restoreServiceRules: readonly NftRule[] = Object.entries({
@@ -142,8 +158,11 @@ export const restoreServiceRules: readonly NftRule[] = Object.entries({
   expressions: [...captured, ...matchSyn('!='), ...noted, loadCt('mark'), storeMeta('mark')],
 }));
 
-/** A SYN may reuse the conntrack entry of a captured connection, and go directly. */
-export const forgetCaptureRule: NftRule = {
-  comment: 'a SYN is classified anew',
-  expressions: [...matchAccepted(loadCt('mark')), loadImmediate(hostWord(0)), storeCtMark()],
-};
+/** A SYN may reuse the conntrack entry of a connection that went the other way. */
+export const forgetCaptureRules: readonly NftRule[] = Object.entries({
+  captured: matchAccepted(loadCt('mark')),
+  direct: matchCtKind(MARK.passed),
+}).map(([was, noted]) => ({
+  comment: `a SYN is classified anew, after a ${was} one`,
+  expressions: [...noted, loadImmediate(hostWord(0)), storeCtMark()],
+}));

@@ -19,10 +19,10 @@ import {
   setCtLabel,
   storeCtMark,
 } from '../../kernel/nft/expressions.ts';
+import { LABEL } from './labels.ts';
 import { errorToAnswerer, isOriginal, isReply, matchCtKind, matchSyn, notAnError } from './packets.ts';
 
-/** Operators number their labels from 0. */
-const [OPENER, ANSWERER] = [126, 127];
+const { opener: OPENER, answerer: ANSWERER } = LABEL;
 
 const tcp = matchL4Protocol(IPPROTO_TCP);
 const notBypassed = [

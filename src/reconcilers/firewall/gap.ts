@@ -6,31 +6,49 @@
  */
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { NftRule, NftTable } from '../../kernel/contract.ts';
-import { verdict } from '../../kernel/nft/expressions.ts';
-import { base, PRIORITY } from './hooks.ts';
-import { matchCtKind, matchSyn, onlyTcp, taken } from './packets.ts';
+import { matchCtLabel, setCtLabel, verdict } from '../../kernel/nft/expressions.ts';
+import { forgetCaptureRules } from './admission.ts';
+import { BEHIND_FILTERS, base } from './hooks.ts';
+import { forKernel, LABEL } from './labels.ts';
+import { matchCtKind, matchLoopback, matchSyn, onlyTcp, taken } from './packets.ts';
 import { openChains, openInOutput, toOpenChains } from './ruleset.ts';
 
 /** Behind the main table's second look. */
-const BEHIND_MAIN = PRIORITY + 2;
+const BEHIND_MAIN = BEHIND_FILTERS + 2;
 
 /** With its mark and no engine, the SYN would reach a server of this host that has the same port. */
-const repeatedSyn: NftRule = {
-  comment: 'a captured SYN waits for the next agent',
-  expressions: [...matchSyn('=='), ...matchCtKind(MARK.service | MARK.sent), verdict('drop')],
-};
+const repeatedSyn: readonly NftRule[] = Object.entries({
+  mark: matchCtKind(MARK.service | MARK.sent),
+  label: matchCtLabel(LABEL.carried),
+}).map(([by, noted]) => ({
+  comment: `a captured SYN waits for the next agent, by ${by}`,
+  expressions: [...matchSyn('=='), ...noted, verdict('drop')],
+}));
 
-export const GAP_TABLE: NftTable = {
-  family: 'inet',
-  name: 'arctic_gap',
+export const GAP_TABLE = { family: 'inet', name: 'arctic_gap' } as const;
+
+export const compileGap = (hasLabels: boolean): NftTable => ({
+  ...GAP_TABLE,
   sets: [],
-  chains: [
-    { name: 'prerouting', base: base('filter', 'prerouting', BEHIND_MAIN), rules: toOpenChains },
-    ...openChains,
-    {
-      name: 'output',
-      base: base('route', 'output', BEHIND_MAIN),
-      rules: [onlyTcp, taken, repeatedSyn, ...openInOutput(true).filter((rule) => rule !== onlyTcp)],
-    },
-  ],
-};
+  chains: forKernel(
+    [
+      {
+        name: 'prerouting',
+        base: base('filter', 'prerouting', BEHIND_MAIN),
+        rules: [
+          ...toOpenChains,
+          { comment: 'loopback', expressions: [...matchLoopback('=='), verdict('accept')] },
+          ...forgetCaptureRules,
+          { comment: 'it goes directly', expressions: setCtLabel(LABEL.direct) },
+        ],
+      },
+      ...openChains([]),
+      {
+        name: 'output',
+        base: base('route', 'output', BEHIND_MAIN),
+        rules: [onlyTcp, taken, ...repeatedSyn, ...openInOutput(true).filter((rule) => rule !== onlyTcp)],
+      },
+    ],
+    hasLabels,
+  ),
+});

@@ -56,6 +56,8 @@ import {
   accept,
   arrivals,
   cameDirectly,
+  dropRestoredMark,
+  fromAgent,
   ifSigned,
   interfacesMap,
   isReply,
@@ -94,7 +96,7 @@ const UNTRACKED = 'untracked_ports';
 /** nf_conntrack_tcp_timeout_established */
 const IDLE_CONNECTION_MS = 5 * 86_400_000;
 /** Behind the capture chains and their second look. */
-const BEHIND_CAPTURE = BEHIND_FILTERS + 2;
+const BEHIND_CAPTURE = BEHIND_FILTERS + 4;
 /** NF_IP_PRI_RAW: before other tables change the mark or the source address. */
 const BEFORE_MANGLE = -300;
 /** One step behind NF_IP_PRI_CONNTRACK. A packet still has the mark of its socket there. */
@@ -104,9 +106,12 @@ const forbid = verdict('return');
 const drop = verdict('drop');
 const tcp = matchL4Protocol(IPPROTO_TCP);
 const fromTunnel = matchInputInterface(DEVICES);
-const fromAgent = [...matchMark(MARK.arrived, MARK.ownMask), ...sentByThisHost];
 const ownConnection = [...sentByThisHost, ...tcp, ...matchSyn('!=')];
 
+const intoTunnel: NftRule = {
+  comment: 'into a tunnel',
+  expressions: [...matchOutputInterface(DEVICES), accept],
+};
 const check: NftRule = { comment: 'may it leave unencrypted', expressions: [jumpTo('check')] };
 const refuseUnclaimed: readonly NftRule[] = [
   { comment: 'claimed by an engine', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
@@ -123,12 +128,6 @@ const refuseUnclaimed: readonly NftRule[] = [
   { comment: 'refuse TCP', expressions: [...tcp, rejectWithReset()] },
   { comment: 'refuse other protocols', expressions: [rejectAsProhibited()] },
 ];
-
-/** Conntrack holds the agent's mark for a captured connection (admission.ts), and other firewalls copy it to the client's packets. */
-const dropRestoredMark: NftRule = {
-  comment: 'a forwarded packet is not from the agent',
-  expressions: [...matchMark(MARK.arrived, MARK.ownMask), ...unmark],
-};
 
 const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
   {
@@ -248,7 +247,7 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
   {
     name: 'forward',
     base: base('filter', 'forward', BEHIND_CAPTURE),
-    rules: [dropRestoredMark, ...refuseUnclaimed],
+    rules: [intoTunnel, dropRestoredMark, ...refuseUnclaimed],
   },
   { name: 'output', base: base('filter', 'output', BEHIND_CAPTURE), rules: refuseUnclaimed },
   {
@@ -262,7 +261,7 @@ const verdictChains = (shape: Shape): readonly NftChain[] => [
             errorToDirectAnswerer([...matchOutputInterface(DEVICES), drop]),
           ]
         : []),
-      { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
+      intoTunnel,
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],

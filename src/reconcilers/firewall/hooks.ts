@@ -1,20 +1,19 @@
 import type { NftBaseChain } from '../../kernel/contract.ts';
 
-/**
- * After conntrack and raw, before destination NAT and the routing decision; and one step behind NF_IP_PRI_MANGLE, where scripts for
- * several uplinks and wg-quick give packets the mark of their connection: of two chains in one place the younger is first.
- */
+/** Behind reassembly, and before the rules with which other programs choose a conntrack zone or none (NF_IP_PRI_RAW). */
+export const BEFORE_RAW = -399;
+
+/** One step behind NF_IP_PRI_MANGLE, where other programs set marks, and before their filters, which may read ours. */
 export const PRIORITY = -149;
 
-/** One step behind NF_IP_PRI_NAT_DST. */
-export const BEHIND_NAT = -99;
+/** One step before NF_IP_PRI_NAT_SRC. */
+export const BEFORE_SOURCE_NAT = 99;
 
 /**
- * Behind whatever else looks at packets in prerouting. Destination NAT has had its turn. So have firewalls that check whether the way
- * back to a packet's sender is by the interface it came in by (`fib saddr . iif`): they let pass what comes by loopback, but since
- * Linux 6.16 not if it has been given to a socket.
+ * Behind the chains of other programs, and a little before the kernel's last priority. The agent decides here. Until then a packet
+ * has the marks that it would have without Arctic, and afterwards nobody overwrites Arctic's. Destination NAT has had its turn too.
  */
-export const BEHIND_FILTERS = 1_000;
+export const BEHIND_FILTERS = 2_147_483_600;
 
 /** NF_IP_PRI_FIRST, that of the kernel's own hook in bridges; of two in one place the younger is first. */
 export const FIRST = -(2 ** 31);

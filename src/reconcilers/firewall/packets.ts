@@ -10,6 +10,7 @@ import {
   loadImmediate,
   loadMeta,
   loadPayload,
+  loadSocket,
   lookupMap,
   lookupSet,
   maskRegister,
@@ -24,7 +25,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { matchTcpOption } from '../../kernel/nft/tcp-options.ts';
 import { deviceName } from '../iptun/desired.ts';
-import { byFamily } from './select.ts';
+import { byFamily, peek } from './select.ts';
 
 export const INTERFACES = 'interfaces';
 /** The map of the services that have an interface: by its name, what `markOf` gives what arrives there. */
@@ -122,6 +123,12 @@ export const arrivals = (then: NftExpression): NftRule => ({
 
 /** Claimed in prerouting or in output. */
 export const matchClaimed = matchMark(MARK.service, (MARK.kindMask & ~MARK.sent) >>> 0);
+export const notClaimed: readonly NftExpression[] = [
+  ...matchClaimed.slice(0, -1),
+  compare('!=', hostWord(MARK.service)),
+];
+/** On its way into a tunnel, sent by this host or not. */
+export const matchIntoTunnel = matchMark(MARK.tunnel, (MARK.kindMask & ~MARK.sent) >>> 0);
 /** `meta mark set meta mark | MARK.sent`; the mark stays in the first register. */
 export const markSent: readonly NftExpression[] = [
   loadMeta('mark'),
@@ -136,15 +143,29 @@ export const unmark: readonly NftExpression[] = [
   storeMeta('mark'),
 ];
 
+/** Before a packet is classified. */
+export const dropRestoredMark: NftRule = {
+  comment: 'another program has copied our mark from conntrack',
+  expressions: [...matchMark(MARK.service, MARK.ours), ...unmark],
+};
+
+/** Like `peekClass`, for the interface of a service. */
+export const peekInterface: readonly NftExpression[] = peek(
+  [loadMeta('iifname'), lookupMap(INTERFACES)],
+  AFTER_MARK,
+);
+
 const RESTING = 'resting';
 /** What of these marks is claimed goes directly: the peers they lead to are out of reach. */
 export const restingSet = (marks: readonly number[]): NftSet => marksSet(RESTING, marks);
-export const matchResting: readonly NftExpression[] = [loadMeta('mark'), lookupSet(RESTING)];
 /**
- * By the mark of a service or tunnel that rests. Its routes keep their place: a wider one of another service does not get what it
- * leaves.
+ * Ahead of the rule that would mark the packet, so that it keeps the mark of another program. The routes of a service or tunnel
+ * that rests keep their place: a wider one of another service does not get their traffic.
  */
-export const restingGoesDirectly: readonly NftExpression[] = [...matchResting, ...unmark, accept];
+export const ifResting = (what: string, peeked: readonly NftExpression[], then: NftExpression): NftRule => ({
+  comment: `the peer is out of reach, ${what}`,
+  expressions: [...peeked, lookupSet(RESTING), then],
+});
 
 export const taken: NftRule = { comment: 'taken by the engine', expressions: [...matchClaimed, accept] };
 
@@ -161,11 +182,23 @@ export const errorToAnswerer: readonly NftExpression[] = [
   ...isOriginal,
 ];
 
-/**
- * A mark of this kind whose number is looked up again behind other programs' filters, which may have set bits in it (Suricata sets
- * bit 0). The lookup would clear bits 14 to 19, so a packet with one of those keeps its mark.
- */
-export const mayRenumber = (kind: number): NftExpression[] => matchMark(kind, ~MARK.numberMask >>> 0);
+export const fromAgent: readonly NftExpression[] = [
+  ...matchMark(MARK.arrived, MARK.ownMask),
+  ...sentByThisHost,
+];
+
+/** Loads the mark of a socket in output. Kernels before 5.18 may crash if `socket` meets a packet without one, which `skuid` rules out. */
+export const loadSocketMark: readonly NftExpression[] = [
+  loadMeta('skuid'),
+  compare('!=', 'ffffffff'),
+  loadSocket('mark'),
+];
+/** In output, whichever mark another program has given the packet. */
+export const fromAgentSocket: readonly NftExpression[] = [
+  ...loadSocketMark,
+  maskRegister(hostWord(MARK.ownMask)),
+  compare('==', hostWord(MARK.arrived)),
+];
 
 /** For a packet that did not come out of a tunnel: its entry bypasses the tunnel now, so the answers must do the same. */
 export const cameDirectly: NftRule = {
@@ -180,18 +213,15 @@ export const cameDirectly: NftRule = {
   ],
 };
 
-const RTN = { local: 2, broadcast: 3, anycast: 4, multicast: 5 } as const;
+/** Broadcast and anycast lie between. */
+const RTN = { local: 2, multicast: 5 } as const;
 const IPPROTO_ICMPV6 = 58;
 /** Router and neighbour solicitation and advertisement, redirect (RFC 4861): 133 to 137. */
 const FIRST_NEIGHBOUR = '85';
 const LAST_NEIGHBOUR = '89';
 
-/** Accepts packets that stay on this host or its links. */
-export const staysOnLink: readonly NftRule[] = [
-  ...Object.entries(RTN).map(([name, type]) => ({
-    comment: `to a ${name} address`,
-    expressions: [loadAddressType('destination'), compare('==', hostWord(type)), accept],
-  })),
+/** Accepts the unicast packets that never leave their link. */
+export const onLinkOnly: readonly NftRule[] = [
   {
     comment: 'neighbour discovery',
     expressions: [
@@ -212,4 +242,18 @@ export const staysOnLink: readonly NftRule[] = [
       accept,
     ],
   },
+];
+
+/** Accepts packets that stay on this host or its links. */
+export const staysOnLink: readonly NftRule[] = [
+  {
+    comment: 'to this host or a group',
+    expressions: [
+      loadAddressType('destination'),
+      compare('>=', hostWord(RTN.local)),
+      compare('<=', hostWord(RTN.multicast)),
+      accept,
+    ],
+  },
+  ...onLinkOnly,
 ];

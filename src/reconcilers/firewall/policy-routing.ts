@@ -11,12 +11,15 @@ import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import type { Difference } from '../contract.ts';
 import { ANYWHERE, toRouteRequest } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
+import { skipsFor } from './foreign-mark-rules.ts';
 
 /** What delivers marked packets, whatever their destination, to this host's own stack. */
 export interface ObservedRouting {
   readonly rules: readonly PolicyRule[];
   /** For them to come before those of others. */
   readonly advance: ReadonlyMap<IpFamily, number>;
+  /** That lead our marks past the rules of others. */
+  readonly skips: readonly RuleRequest[];
   readonly routes: readonly Route[];
   readonly loopback: number;
 }
@@ -45,6 +48,7 @@ export async function observeRouting(
 ): Promise<ObservedRouting> {
   const rules: PolicyRule[] = [];
   const advance = new Map<IpFamily, number>();
+  const skips: RuleRequest[] = [];
   const routes: Route[] = [];
   // Those of an older version had no mark where they did nothing.
   const around = (rule: PolicyRule): boolean =>
@@ -52,11 +56,12 @@ export async function observeRouting(
   for (const family of families) {
     const all = await kernel.rt.rules(family);
     advance.set(family, advanceOf(all));
+    skips.push(...skipsFor(all));
     rules.push(...all.filter((rule) => rule.table === TABLE || around(rule)));
     routes.push(...(await kernel.rt.routes({ family, table: TABLE })));
   }
   const loopback = (await kernel.rt.links()).find((link) => link.name === 'lo')?.index ?? 1;
-  return { rules, advance, routes, loopback };
+  return { rules, advance, skips, routes, loopback };
 }
 
 /** Pure. `families` are those to deliver, none when this host has nothing to classify: what is ours besides goes. */
@@ -81,7 +86,10 @@ export function planRouting(families: readonly IpFamily[], observed: ObservedRou
     }
   }
   const rules = planRules(
-    families.flatMap((family) => rulesOf(family, observed.advance.get(family))),
+    [
+      ...families.flatMap((family) => rulesOf(family, observed.advance.get(family))),
+      ...observed.skips.filter(({ family }) => families.includes(family)),
+    ],
     observed.rules,
   );
   differences.push(...rules.differences);

@@ -14,45 +14,67 @@ import {
   loadSocket,
   lookupMap,
   maskRegister,
+  matchCtLabel,
   matchCtStatus,
   matchFamily,
   matchL4Protocol,
   matchLocalDestination,
   matchLocalSource,
   matchMark,
+  setCtLabel,
   setMark,
   storeCtMark,
   storeMeta,
   tproxyTo,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { compileAdmission, cookieRule, forgetCaptureRule, restoreServiceRules } from './admission.ts';
+import {
+  compileAdmission,
+  cookieRules,
+  forgetCaptureRules,
+  matchAccepted,
+  restoreServiceRules,
+} from './admission.ts';
+import { compileClearCounts } from './clear-counts.ts';
 import { compileGuard } from './guard.ts';
-import { BEHIND_FILTERS, BEHIND_NAT, base, FIRST, PRIORITY } from './hooks.ts';
+import { BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
+import { forKernel, LABEL } from './labels.ts';
 import {
   accept,
   arrivals,
+  dropRestoredMark,
+  fromAgentSocket,
   INTERFACES,
+  ifResting,
   ifSigned,
   interfacesMap,
+  isOriginal,
+  isReply,
+  loadSocketMark,
   markSent,
   matchClaimed,
   matchCtKind,
   matchKind,
   matchLoopback,
-  matchResting,
   matchSyn,
-  mayRenumber,
   newByFamily,
   notToSelf,
   onlySyn,
   onlyTcp,
-  restingGoesDirectly,
+  peekInterface,
   restingSet,
   taken,
   unmark,
 } from './packets.ts';
-import { byFamily, type ClassHead, selectChains } from './select.ts';
+import {
+  byFamily,
+  type ClassHead,
+  describeClass,
+  type Lookup,
+  peekClass,
+  selectChains,
+  type View,
+} from './select.ts';
 import type { SecondLook } from './swap.ts';
 import type { TableFrame } from './table-frame.ts';
 
@@ -62,15 +84,17 @@ import type { TableFrame } from './table-frame.ts';
  * A packet's way (marks are `projections/desired` MARK; the kind is in bits 20 to 23, the service below):
  *
  *   prerouting  a packet of an open connection of our sockets -> divert mark; a SYN that an arrival interface or a route
- *               claims -> service mark. The `ip rule` on both kinds delivers to the local stack. Behind all others `capture` gives
- *               what is claimed to the TCP engine.
+ *               claims -> service mark, and to the TCP engine. The `ip rule` on both kinds delivers to the local stack.
  *   input       service mark -> own mark: the engine's accepted socket inherits it (tcp_fwmark_accept), so that its replies
  *               are neither captured nor looked up in the local-delivery table, and still name the service. What came in by
  *               the interface of a service gets the arrived mark, for the `ip rule` that has its replies leave by it. Others'
  *               marks end here. Last of all, a captured SYN waits for its destination (admission.ts).
- *   output      a SYN of the host's own that a route claims -> service mark -> rerouted to `lo`, where `capture` meets it.
+ *   output      a SYN of the host's own that a route claims -> service mark -> rerouted to `lo`, where prerouting meets it.
  *               Its conntrack entry keeps the mark for the packets that follow. A transparent exit's own connections to servers
  *               on its host keep the divert mark there, so that the answers find the engine's socket.
+ *   postrouting counts the packets that pass unencrypted (clear-counts.ts).
+ *
+ * Each hook decides behind the chains of other programs, from sockets, routes and labels (labels.ts). A mark is only the result.
  *
  * Never captured: what is addressed to this host, whatever interface it came in on, and what this host answers (SSH and the
  * API stay reachable under a route for 0.0.0.0/0); what it sends elsewhere by destination NAT, as to the pods of a Kubernetes service;
@@ -109,30 +133,40 @@ export function compileRuleset(
   const resting = desired.services.filter((service) => service.rests === true);
   const arrivalMaps = interfaces.length === 0 ? [] : [interfacesMap(interfaces, ({ mark }) => mark)];
   const admission = compileAdmission(options.queue, options.listenPort);
+  const counts = compileClearCounts(classes, interfaces.length > 0);
+  const { labels = true } = options;
   const main: TableFrame = {
     ...TABLE,
     ...(options.owned ? { owned: true } : {}),
     sets: [
       ...arrivalMaps,
       ...admission.sets,
+      ...counts.sets,
       ...(resting.length === 0 ? [] : [restingSet(marksOf(resting))]),
     ],
-    chains: [
-      ...preroutingChains(options, interfaces.length > 0),
-      { name: 'input', base: base('filter', 'input'), rules: [INPUT_RULE] },
-      outputChain(options, desired.transparent_exit, resting.length > 0),
-      ...admission.chains,
-      ...renumberChains(interfaces.length > 0),
-      translatedChain,
-      ...selectChains(classes, notToSelf),
-      applyChain(options.listenPort, resting.length > 0),
-      ...(options.bridged === true ? [outOfBridge(options.listenPort)] : []),
-      ...(options.othersUnmarked === true ? [othersChain] : []),
-      ...secondLook,
-      ...(interfaces.length > 0 ? [arrivedChain] : []),
-    ],
+    chains: forKernel(
+      [
+        preroutingChain(options, interfaces.length > 0, resting.length > 0),
+        ...openChains([toEngine]),
+        loopedChain,
+        passedChain(labels),
+        { name: 'input', base: base('filter', 'input'), rules: [INPUT_RULE] },
+        outputChain(options, desired.transparent_exit),
+        ...agentChains,
+        ...admission.chains,
+        ...renumberChains(interfaces.length > 0),
+        ...selectChains(classes, notToSelf, resting.length > 0 ? pastResting : undefined),
+        applyChain(options.listenPort),
+        ...counts.chains,
+        ...(options.bridged === true ? [outOfBridge(options.listenPort)] : []),
+        ...(options.othersUnmarked === true ? [othersChain] : []),
+        ...secondLook,
+        ...(interfaces.length > 0 ? [arrivedChain] : []),
+      ],
+      labels,
+    ),
   };
-  const guard = compileGuard(desired, options.labels ?? true);
+  const guard = compileGuard(desired, labels);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
   const captures = desired.guard_only !== true && (desired.services.length > 0 || desired.transparent_exit);
   return [...(captures ? [main] : []), ...(guard ? [{ ...guard, ...ownership }] : [])];
@@ -149,14 +183,22 @@ const notDelivered = ({ ipv4Only = false }: RulesetOptions): readonly NftRule[] 
 
 const divert = [...setMark(MARK.divert), accept];
 const loopback: NftRule = { comment: 'loopback', expressions: [...matchLoopback('=='), accept] };
+const notOurs = [loadMeta('mark'), maskRegister(hostWord(MARK.ours)), compare('!=', hostWord(MARK.service))];
+const hasOwnMark = matchMark(MARK.arrived, MARK.ownMask);
+const carried = matchCtLabel(LABEL.carried);
+const toEngine: NftRule = { comment: 'claimed', expressions: [...matchClaimed, goTo('apply')] };
+const redirected: NftRule = {
+  comment: 'sent elsewhere by this host',
+  expressions: [...matchCtStatus({ dnat: true }), accept],
+};
+
 /** The start of prerouting. Only a SYN passes it. */
 export const toOpenChains: readonly NftRule[] = [
   onlyTcp,
   { comment: 'packets of open connections', expressions: [...matchSyn('!='), goTo('open')] },
-  loopback,
-  forgetCaptureRule,
 ];
-export const openChains: readonly NftChain[] = [
+/** `unowned` are the rules for a packet that has no socket. */
+export const openChains = (unowned: readonly NftRule[]): readonly NftChain[] => [
   {
     name: 'open',
     rules: [
@@ -164,17 +206,19 @@ export const openChains: readonly NftChain[] = [
         comment: 'transparent sockets',
         expressions: [loadSocket('transparent'), compare('==', '01'), jumpTo('ours')],
       },
-      cookieRule,
+      ...cookieRules,
+      ...unowned,
     ],
   },
   {
     name: 'ours',
     rules: [
+      // The socket is that of a connection before it from the same port, and only waits (TIME_WAIT).
       {
-        // The socket is that of a connection before it from the same port, and only waits (TIME_WAIT).
         comment: 'went directly',
-        expressions: [...matchCtKind(MARK.passed), accept],
+        expressions: [...matchCtLabel(LABEL.direct), ...matchCtLabel(LABEL.carried, false), accept],
       },
+      { comment: 'went directly after a capture', expressions: [...matchCtKind(MARK.passed), accept] },
       {
         comment: 'established flows of our sockets',
         expressions: [loadSocket('wildcard'), compare('==', '00'), ...divert],
@@ -192,27 +236,59 @@ export const openChains: readonly NftChain[] = [
   },
 ];
 
-function preroutingChains(options: RulesetOptions, hasInterfaces: boolean): readonly NftChain[] {
-  return [
+const preroutingChain = (options: RulesetOptions, hasInterfaces: boolean, hasResting: boolean): NftChain => ({
+  name: 'prerouting',
+  base: base('filter', 'prerouting', BEHIND_FILTERS),
+  rules: [
+    ...toOpenChains,
+    { comment: 'loopback', expressions: [...matchLoopback('=='), goTo('looped')] },
+    ...forgetCaptureRules,
+    dropRestoredMark,
+    ...notDelivered(options),
+    ...ifSigned(accept),
+    redirected,
+    ...(hasInterfaces && hasResting ? [ifResting('by interface', peekInterface, goTo('passed'))] : []),
+    ...(hasInterfaces ? [arrivals(goTo('apply'))] : []),
+    ...byFamily,
+    toEngine,
+  ],
+});
+
+/** A SYN of this host. Input finds its service again. */
+const loopedChain: NftChain = {
+  name: 'looped',
+  rules: [
+    toEngine,
     {
-      name: 'prerouting',
-      base: base('filter', 'prerouting'),
-      rules: [
-        ...toOpenChains,
-        ...notDelivered(options),
-        ...ifSigned(accept),
-        ...(hasInterfaces ? [arrivals(accept)] : []),
-        ...byFamily,
+      comment: 'claimed in output',
+      expressions: [...carried, ...setMark(MARK.service | MARK.sent), goTo('apply')],
+    },
+  ],
+};
+
+/** A SYN that has our mark was claimed before its service came to rest, and is under way. */
+const pastResting = (one: Lookup, view: View): readonly NftRule[] => [
+  ifResting(describeClass(one), [...notOurs, ...peekClass(one, view)], goTo('passed')),
+];
+
+/** So that the packets behind this SYN go directly too. The connection's mark stays another program's unless it was captured before. */
+const passedChain = (hasLabels: boolean): NftChain => ({
+  name: 'passed',
+  rules: [
+    { comment: 'in a label', expressions: setCtLabel(LABEL.direct) },
+    {
+      comment: 'in the mark',
+      expressions: [
+        ...(hasLabels ? carried : []),
+        loadCt('mark'),
+        compare('==', hostWord(0)),
+        loadImmediate(hostWord(MARK.passed)),
+        storeCtMark(),
       ],
     },
-    {
-      name: 'capture',
-      base: base('filter', 'prerouting', BEHIND_FILTERS),
-      rules: [{ comment: 'claimed, here or in output', expressions: [...matchClaimed, goTo('apply')] }],
-    },
-    ...openChains,
-  ];
-}
+    { comment: 'directly', expressions: [accept] },
+  ],
+});
 
 const INPUT_RULE: NftRule = {
   comment: 'the accepted socket is ours and keeps the service',
@@ -231,17 +307,11 @@ const INPUT_RULE: NftRule = {
  */
 const othersChain: NftChain = {
   name: 'others',
-  base: base('filter', 'input', BEHIND_FILTERS),
+  base: base('filter', 'input', BEHIND_FILTERS + 1),
   rules: [
     {
       comment: 'their accepted connections take over no mark',
-      expressions: [
-        ...matchL4Protocol(IPPROTO_TCP),
-        loadMeta('mark'),
-        maskRegister(hostWord(MARK.ours)),
-        compare('!=', hostWord(MARK.service)),
-        ...setMark(0),
-      ],
+      expressions: [...matchL4Protocol(IPPROTO_TCP), ...notOurs, ...setMark(0)],
     },
   ],
 };
@@ -250,47 +320,71 @@ const othersChain: NftChain = {
  * A connection that speaks as the client to a server on this very host: both ends are here, so the answers must not leave for
  * the client. They do not come in anywhere either: nothing but conntrack knows them in output.
  */
-const toThisHost: NftRule = {
-  comment: 'as a client to a server on this host',
-  expressions: [
-    ...matchKind(MARK.own),
-    ...matchSyn('=='),
-    ...matchLocalSource('!='),
-    ...matchLocalDestination(),
-    ...setMark(MARK.divert | MARK.sent),
-    storeCtMark(),
-    accept,
-  ],
-};
-const answersFromThisHost: NftRule = {
-  comment: 'answers of servers on this host to such clients',
-  expressions: [...matchCtKind(MARK.divert | MARK.sent), ...setMark(MARK.divert | MARK.sent), accept],
-};
+const dialsThisHost = [
+  ...matchSyn('=='),
+  ...fromAgentSocket,
+  ...matchLocalSource('!='),
+  ...matchLocalDestination(),
+];
+const toEngineSocket = setMark(MARK.divert | MARK.sent);
+const toThisHost: readonly NftRule[] = [
+  {
+    comment: 'the client of a server on this host',
+    expressions: [...dialsThisHost, ...setCtLabel(LABEL.opener)],
+  },
+  {
+    comment: 'as a client to a server on this host',
+    expressions: [...dialsThisHost, ...toEngineSocket, storeCtMark(), accept],
+  },
+];
+const answersFromThisHost: readonly NftRule[] = Object.entries({
+  mark: matchCtKind(MARK.divert | MARK.sent),
+  label: [...matchCtLabel(LABEL.opener), ...isReply],
+}).map(([by, noted]) => ({
+  comment: `answers of servers on this host to such clients, by ${by}`,
+  expressions: [...noted, ...toEngineSocket, accept],
+}));
 
 /** The start of output: connections of this host that are captured already. */
 export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
   onlyTcp,
-  ...(transparentExit ? [toThisHost] : []),
-  { comment: 'sockets of the agent', expressions: [...matchMark(MARK.arrived, MARK.ownMask), accept] },
-  ...(transparentExit ? [answersFromThisHost] : []),
+  {
+    // The mark of another program could send them out of an uplink.
+    comment: 'replies of the engine keep their mark',
+    expressions: [...matchAccepted(...loadSocketMark), loadSocket('mark'), storeMeta('mark'), accept],
+  },
+  ...(transparentExit ? [...toThisHost, ...answersFromThisHost] : []),
+  {
+    comment: 'replies of the engine without a full socket',
+    expressions: [...isReply, ...hasOwnMark, accept],
+  },
+  {
+    comment: 'the same, with another mark',
+    expressions: [...isReply, ...carried, ...setMark(MARK.own), accept],
+  },
   {
     comment: 'captured connections go on',
     expressions: [...matchCtKind(MARK.service | MARK.sent), loadCt('mark'), storeMeta('mark'), accept],
   },
+  {
+    comment: 'the same, where another program writes connection marks',
+    expressions: [...carried, ...setMark(MARK.service | MARK.sent), accept],
+  },
+  { comment: 'sockets of the agent', expressions: [...hasOwnMark, accept] },
+  { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
 ];
 
-const outputChain = (options: RulesetOptions, transparentExit: boolean, hasResting: boolean): NftChain => ({
+const outputChain = (options: RulesetOptions, transparentExit: boolean): NftChain => ({
   name: 'output',
-  base: base('route', 'output'),
+  base: base('route', 'output', BEHIND_FILTERS),
   rules: [
     ...openInOutput(transparentExit),
     onlySyn,
     ...notDelivered(options),
     ...ifSigned(accept),
+    redirected,
     ...newByFamily,
-    ...(hasResting
-      ? [{ comment: 'the peer is out of reach: directly', expressions: restingGoesDirectly }]
-      : []),
+    { comment: 'carried', expressions: [...matchKind(MARK.service), ...setCtLabel(LABEL.carried)] },
     {
       comment: 'claimed by a route',
       expressions: [...matchKind(MARK.service), ...markSent, storeCtMark()],
@@ -298,66 +392,34 @@ const outputChain = (options: RulesetOptions, transparentExit: boolean, hasResti
   ],
 });
 
-/** Of this host's own, that has to be known before they are led to loopback: nothing goes on from there. */
-const translatedChain: NftChain = {
-  name: 'translated',
-  base: base('route', 'output', BEHIND_NAT),
-  rules: [
-    {
-      comment: 'sent elsewhere by this host',
-      expressions: [
-        ...matchKind(MARK.service | MARK.sent),
-        ...matchCtStatus({ dnat: true }),
-        ...unmark,
-        loadImmediate(hostWord(0)),
-        storeCtMark(),
-        accept,
-      ],
-    },
-  ],
-};
+/**
+ * The mark of another program may choose the uplink for the agent's own packets. If a route covers their destination, they then
+ * get the agent's mark back, or the guard and the counts would take them for a service's. This chain does not route again.
+ */
+const agentChains: readonly NftChain[] = [
+  {
+    name: 'agent',
+    base: base('filter', 'output', BEHIND_FILTERS + 3),
+    rules: [{ comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] }],
+  },
+  {
+    name: 'covered',
+    rules: [...byFamily, { comment: 'under a route', expressions: [...matchClaimed, ...setMark(MARK.own)] }],
+  },
+];
 
-function applyChain(listenPort: number, hasResting: boolean): NftChain {
-  return {
-    name: 'apply',
-    rules: [
-      ...(hasResting
-        ? [
-            {
-              comment: 'the number of the service',
-              expressions: [...mayRenumber(MARK.service), jumpTo('renumber')],
-            },
-            {
-              comment: 'so that what follows goes directly, too',
-              expressions: [
-                ...matchLoopback('!='),
-                ...matchResting,
-                loadCt('mark'),
-                compare('==', hostWord(0)),
-                loadImmediate(hostWord(MARK.passed)),
-                storeCtMark(),
-              ],
-            },
-            {
-              // What comes by loopback was claimed in output before the service came to rest, and is under way.
-              comment: 'the peer is out of reach: directly',
-              expressions: [...matchLoopback('!='), ...restingGoesDirectly],
-            },
-          ]
-        : []),
-      {
-        comment: 'sent elsewhere by this host',
-        expressions: [...matchCtStatus({ dnat: true }), ...unmark, accept],
-      },
-      {
-        comment: 'to the TCP engine',
-        expressions: [...matchL4Protocol(IPPROTO_TCP), ...tproxyTo(listenPort), accept],
-      },
-      // Without this the mark would route the packet to a stack that has no socket for it.
-      { comment: 'no listener: let it go directly', expressions: [...unmark, accept] },
-    ],
-  };
-}
+const applyChain = (listenPort: number): NftChain => ({
+  name: 'apply',
+  rules: [
+    { comment: 'carried', expressions: setCtLabel(LABEL.carried) },
+    {
+      comment: 'to the TCP engine',
+      expressions: [...matchL4Protocol(IPPROTO_TCP), ...tproxyTo(listenPort), accept],
+    },
+    // Without this the mark would route the packet to a stack that has no socket for it.
+    { comment: 'no listener: let it go directly', expressions: [...unmark, accept] },
+  ],
+});
 
 /**
  * What comes by a bridge is seen in prerouting while it is in there. When it leaves, the kernel forgets the socket it was given
@@ -386,22 +448,18 @@ export const SECOND_LOOK: SecondLook = new Map([
     {
       repeats: 'prerouting',
       decided: [
-        taken,
+        toEngine,
         { comment: 'a flow of our sockets', expressions: [...matchKind(MARK.divert), accept] },
       ],
     },
   ],
-  ['capture_again', { repeats: 'capture', decided: [] }],
   ['input_again', { repeats: 'input', decided: [] }],
   ['output_again', { repeats: 'output', decided: [taken] }],
-  ['translated_again', { repeats: 'translated', decided: [] }],
 ]);
 const secondLook: readonly NftChain[] = [
-  { name: 'prerouting_again', base: base('filter', 'prerouting', PRIORITY + 1), rules: [] },
-  { name: 'capture_again', base: base('filter', 'prerouting', BEHIND_FILTERS + 1), rules: [] },
+  { name: 'prerouting_again', base: base('filter', 'prerouting', BEHIND_FILTERS + 1), rules: [] },
   { name: 'input_again', base: base('filter', 'input', PRIORITY + 1), rules: [] },
-  { name: 'output_again', base: base('route', 'output', PRIORITY + 1), rules: [] },
-  { name: 'translated_again', base: base('route', 'output', BEHIND_NAT + 1), rules: [] },
+  { name: 'output_again', base: base('route', 'output', BEHIND_FILTERS + 1), rules: [] },
 ];
 
 /** Behind the second look too: either may have given the packet the own mark. */
@@ -422,7 +480,7 @@ const arrivedChain: NftChain = {
   ],
 };
 
-/** The engine finds the service by the number in the mark, in which the host's input filters may have set bits. */
+/** The engine finds the service by the number in the mark, which the host's input filters may have changed. */
 const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
   {
     name: 'filtered',
@@ -432,7 +490,16 @@ const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
       ...restoreServiceRules,
       {
         comment: 'captured',
-        expressions: [...matchMark(MARK.arrived, MARK.ownMask), ...matchSyn('=='), jumpTo('renumber')],
+        expressions: [...matchSyn('=='), loadSocket('transparent'), compare('==', '01'), jumpTo('renumber')],
+      },
+      {
+        comment: 'captured by its label',
+        expressions: [
+          ...matchMark(MARK.arrived, (MARK.ownMask | MARK.numberMask) >>> 0),
+          ...carried,
+          ...isOriginal,
+          jumpTo('renumber'),
+        ],
       },
       INPUT_RULE,
       ...(hasInterfaces ? arrivedChain.rules : []),

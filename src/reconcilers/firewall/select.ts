@@ -145,7 +145,7 @@ export function loadAddress(
 }
 
 /** The length of an IP header without options, and the place of its protocol. */
-const HEADERS = { ipv4: { size: 20, protocol: 9 }, ipv6: { size: 40, protocol: 6 } } as const;
+export const HEADERS = { ipv4: { size: 20, protocol: 9 }, ipv6: { size: 40, protocol: 6 } } as const;
 const IPV6_FRAGMENT = '2c';
 
 /** The ports are not in their usual place: the packet is a later fragment, or the quoted one has options or a fragment header. */
@@ -198,14 +198,18 @@ function matchClass(one: Lookup, view: View): readonly NftExpression[] {
 /** The first register behind the longest key: two IPv6 addresses, and for a piece its protocol and port. */
 const behindKey = ({ of }: Lookup): number => (of.narrowed ? 12 : 8);
 
-/** The same for a further lookup. The value passes through the packet's mark, because `nft list` crashes on a direct lookup of it. */
-export const peekClass = (one: Lookup, view: View): readonly NftExpression[] => [
-  loadMeta('mark', behindKey(one)),
-  ...matchClass(one, view),
+/** Leaves a map's value in the first register, for a further lookup. It passes through the packet's mark, because `nft list` crashes otherwise. */
+export const peek = (find: readonly NftExpression[], spare: number): readonly NftExpression[] => [
+  loadMeta('mark', spare),
+  ...find,
   storeMeta('mark'),
   loadMeta('mark'),
-  storeMeta('mark', behindKey(one)),
+  storeMeta('mark', spare),
 ];
+
+/** Matches as the map's own rule does, and leaves the packet's mark alone. */
+export const peekClass = (one: Lookup, view: View): readonly NftExpression[] =>
+  peek(matchClass(one, view), behindKey(one));
 
 type RulesAhead = (one: Lookup, view: View) => readonly NftRule[];
 

@@ -15,6 +15,7 @@ import { explainRefusal } from './refusal.ts';
 import type { RouteMaps } from './route-maps.ts';
 import { type SecondLook, swapTable } from './swap.ts';
 import type { TableFrame } from './table-frame.ts';
+import { isTally } from './tally.ts';
 
 export interface Ruleset {
   readonly frames: readonly TableFrame[];
@@ -54,11 +55,11 @@ const inPlace = ({ frames, maps, kept }: Ruleset, generation: number): ObservedT
     ? { generation, held: frames.map((frame) => ({ frame, maps, deviations: [] })) }
     : undefined;
 
-/** The table with the elements that rules have put into its sets in the kernel, or into those of `only`. */
+/** The table with the elements that rules have put into its sets in the kernel, or into those of `only`. A copy could not count. */
 export async function withTimedKeys(nft: Nft, table: NftTable, only?: readonly string[]): Promise<NftTable> {
   const sets: NftSet[] = [];
   for (const set of table.sets) {
-    const isRead = set.timeoutMs !== undefined && (only?.includes(set.name) ?? true);
+    const isRead = set.timeoutMs !== undefined && !isTally(set) && (only?.includes(set.name) ?? true);
     sets.push(isRead ? { ...set, elements: await nft.timedKeys(table, set) } : set);
   }
   return { ...table, sets };

@@ -26,8 +26,11 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { listForeignTables } from '../../kernel/nft/foreign.ts';
 import { clampMss, clampsOf } from '../../kernel/nft/tcp-options.ts';
-import { BEHIND_NAT, base } from '../firewall/hooks.ts';
+import { base } from '../firewall/hooks.ts';
 import { accept, onlyTcp } from '../firewall/packets.ts';
+
+/** One step behind NF_IP_PRI_NAT_DST. */
+const BEHIND_NAT = -99;
 
 export type MssClamps = Readonly<Partial<Record<IpFamily, number>>>;
 

@@ -1,7 +1,8 @@
-import { MARK } from '../../../projections/desired/contract.ts';
-import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import { LOCAL_DELIVERY, MARK } from '../../../projections/desired/contract.ts';
+import type { KernelFeatures, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   bitwise,
+  compare,
   goTo,
   hostWord,
   IPPROTO_TCP,
@@ -19,49 +20,75 @@ import {
   matchL4Protocol,
   matchMark,
   matchOutputInterface,
+  setCtLabel,
   setMark,
   sourceNat,
   storeCtMark,
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { BEHIND_FILTERS, BEHIND_NAT, base, PRIORITY } from '../firewall/hooks.ts';
+import { matchAccepted } from '../firewall/admission.ts';
+import { BEFORE_RAW, BEFORE_SOURCE_NAT, BEHIND_FILTERS, base } from '../firewall/hooks.ts';
+import { forKernel, LABEL } from '../firewall/labels.ts';
 import {
   accept,
-  cameDirectly,
+  dropRestoredMark,
   errorToAnswerer,
+  fromAgentSocket,
   INTERFACES,
+  ifResting,
   interfacesMap,
-  isOriginal,
   isReply,
   markSent,
   matchCtKind,
+  matchIntoTunnel,
   matchKind,
-  mayRenumber,
+  matchLoopback,
   notAnError,
-  restingGoesDirectly,
+  pairsSet,
   restingSet,
   staysOnLink,
-  unmark,
 } from '../firewall/packets.ts';
-import { classify, classifyChains, loadAddress } from '../firewall/select.ts';
+import {
+  classify,
+  classifyChains,
+  describeClass,
+  type Lookup,
+  loadAddress,
+  peekClass,
+  type View,
+} from '../firewall/select.ts';
 import type { SecondLook } from '../firewall/swap.ts';
 import type { TableFrame } from '../firewall/table-frame.ts';
 import { DEVICES, type DesiredTunnels, deviceName, marksOfServices, restingMarks } from './desired.ts';
+import { probe, probeChains, probeSets, strikeOut } from './drop-probes.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
-import { compileTwins, keepTwinsApart, TUNNELS } from './twins.ts';
+import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
+import {
+  answerUntracked,
+  expectAnswer,
+  expectAnswerFromTunnel,
+  leaveTunnel,
+  recallTunnel,
+  rememberTunnel,
+  trackAsAsked,
+  wayBackChains,
+  wayBackSets,
+  withholdAnswers,
+} from './way-back.ts';
 
 /**
  * Compiles what is desired into `table inet arctic_iptun`. Pure.
  *
- *   prerouting   out of a tunnel: a connection remembers the tunnel in its conntrack mark, and nothing more is decided.
+ *   prerouting   out of a tunnel: a connection remembers the tunnel (way-back.ts), and nothing more is decided.
  *                An answer goes the way its connection came: into that tunnel, or directly. What a route or an arrival
  *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
  *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
  *   transit      only on a hub (transit.ts).
  *   output       the same for what this host sends itself.
  *   postrouting  what came out of a tunnel leaves as this host's own; what goes into one keeps its source.
+ *   probe        finds the packets of both engines that this host drops (drop-probes.ts).
  *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
  *   ..._again    empty but while a table takes another's place (firewall/swap.ts).
  *
@@ -69,9 +96,6 @@ import { compileTwins, keepTwinsApart, TUNNELS } from './twins.ts';
  * the own mark. An operator's mark on a packet is overwritten only where a route claims the packet.
  */
 export const TUNNEL_TABLE = { family: 'inet', name: 'arctic_iptun' } as const;
-
-/** One step before NF_IP_PRI_NAT_SRC: the first to translate a connection is the only one. */
-const NAT_SOURCE = 99;
 
 /**
  * The table without its maps of routes, or undefined when this host has no tunnel. `owned` claims the owner flag, so that a
@@ -81,7 +105,7 @@ export function compileTunnelRuleset(
   desired: DesiredTunnels,
   owned: boolean,
   clamps: MssClamps = {},
-  hasZones = true,
+  { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
 ): TableFrame | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
@@ -106,30 +130,41 @@ export function compileTunnelRuleset(
     sets.push(interfacesMap(interfaces, ({ service_id }) => marks.get(service_id) ?? 0));
   if (resting.length > 0) sets.push(restingSet(resting));
   const tunnels = desired.iptun.peers.map(({ mark }) => mark);
+  const isExit = desired.tproxy.exits.length > 0;
   const twins =
-    tunnels.length > 1 && desired.tproxy.exits.length > 0
-      ? compileTwins(tunnels, interfaces.length > 0 ? [] : classes, hasZones)
-      : undefined;
+    tunnels.length > 1 && isExit ? compileTwins(interfaces.length > 0 ? [] : classes, ctZones) : undefined;
   const isHub = twins !== undefined && desired.firewall.services.length > 0;
   if (isHub) sets.push(transitSet(tunnels));
+  const pairs = pairsSet(
+    PAIRS,
+    tunnels.map((mark) => [mark, mark]),
+  );
+  const ahead = (one: Lookup, view: View): readonly NftRule[] => [
+    ...keptRules(one, view),
+    ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), accept)] : []),
+  ];
+  const chains = [
+    ...earlyChains,
+    preroutingChain(interfaces.length > 0),
+    arrivedChain(twins !== undefined, isHub),
+    { name: 'whence', rules: rememberTunnel },
+    claimedChain,
+    ...(twins?.chains ?? []),
+    ...(isHub ? [transitChain] : []),
+    outputChain(isHub),
+    ...wayBackChains(isExit, ctZones),
+    ...probeChains,
+    ...lateChains,
+    postroutingChain,
+    ...clampChains(clamps),
+    ...secondLook,
+    ...classifyChains(classes, undefined, ahead),
+  ];
   return {
     ...TUNNEL_TABLE,
     ...(owned ? { owned: true } : {}),
-    sets: [...sets, ...(twins?.sets ?? [])],
-    chains: [
-      preroutingChain(interfaces.length > 0, resting.length > 0),
-      { name: 'arrived', rules: [...(twins ? keepTwinsApart : []), ...arrivedRules] },
-      ...(twins?.chains ?? []),
-      ...renumberChains(interfaces.length > 0),
-      onwardChain(isHub),
-      ...(isHub ? [transitChain(resting.length > 0)] : []),
-      outputChain(resting.length > 0, isHub),
-      { name: 'translated', base: base('route', 'output', BEHIND_NAT), rules: [translated] },
-      postroutingChain,
-      ...clampChains(clamps),
-      ...secondLook,
-      ...classifyChains(classes, undefined, keptRules),
-    ],
+    sets: [...sets, pairs, ...wayBackSets, ...probeSets, ...(twins?.sets ?? [])],
+    chains: forKernel(chains, ctLabels),
   };
 }
 
@@ -140,157 +175,193 @@ const notTcp: NftRule = {
 
 /** Of a connection that came out of a tunnel. */
 const cameByTunnel = matchCtKind(MARK.tunnel);
-/** Sent by this host or not. */
-const matchIntoTunnel = matchMark(MARK.tunnel, (MARK.kindMask & ~MARK.sent) >>> 0);
+const fromTunnel = matchInputInterface(DEVICES);
+const tcp = matchL4Protocol(IPPROTO_TCP);
+/** Behind the capture of TCP and its second look. */
+const BEHIND_CAPTURE = BEHIND_FILTERS + 2;
 
 const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   {
     comment: 'answers to what came out of a tunnel',
-    expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), ...sent, accept],
+    expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), ...sent, probe],
   },
   { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
+  answerUntracked,
+  { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
 ];
 
-/** Follows what looks for a route. */
-const pastResting = (hasResting: boolean): readonly NftRule[] =>
-  hasResting ? [{ comment: 'the peer is out of reach: directly', expressions: restingGoesDirectly }] : [];
-
-const byInterface: NftRule = {
-  comment: 'arrival on the interface of a service',
-  expressions: [loadMeta('iifname'), lookupMap(INTERFACES), storeMeta('mark'), accept],
+const redirected: NftRule = {
+  comment: 'sent elsewhere by this host',
+  expressions: [...matchCtStatus({ dnat: true }), accept],
 };
 
-const preroutingChain = (hasInterfaces: boolean, hasResting: boolean): NftChain => ({
+/** Before the chains of other programs. */
+const earlyChains: readonly NftChain[] = [
+  {
+    name: 'received',
+    base: base('filter', 'prerouting', BEFORE_RAW),
+    rules: [
+      notTcp,
+      { comment: 'an answer', expressions: [trackAsAsked] },
+      { comment: 'out of a tunnel', expressions: [...fromTunnel, probe] },
+    ],
+  },
+  {
+    name: 'sent',
+    base: base('filter', 'output', BEFORE_RAW),
+    rules: [
+      {
+        comment: 'replies of the TCP engine',
+        expressions: [...tcp, ...matchAccepted(loadMeta('mark')), probe],
+      },
+      notTcp,
+      { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
+      { comment: 'an answer', expressions: [trackAsAsked] },
+    ],
+  },
+  {
+    name: 'source_checks',
+    base: base('filter', 'prerouting'),
+    rules: [
+      {
+        comment: 'not back into it, by a mark that others took from conntrack',
+        expressions: [...fromTunnel, ...matchMark(MARK.service, MARK.ours), ...setMark(0)],
+      },
+      {
+        // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
+        comment: 'firewalls that check sources find the way back',
+        expressions: [
+          ...fromTunnel,
+          ...matchMark(0),
+          loadMeta('iifname'),
+          lookupMap(TUNNELS),
+          bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
+          storeMeta('mark'),
+        ],
+      },
+    ],
+  },
+];
+
+const preroutingChain = (hasInterfaces: boolean): NftChain => ({
   name: 'prerouting',
-  base: base('filter', 'prerouting'),
+  base: base('filter', 'prerouting', BEHIND_CAPTURE),
   rules: [
+    {
+      // Many firewalls drop invalid packets, and no connection misses them.
+      comment: 'on its way to the TCP engine',
+      expressions: [
+        ...matchMark(LOCAL_DELIVERY.fwmark, LOCAL_DELIVERY.fwmask),
+        ...matchCtState('new', 'established', 'related', 'untracked'),
+        probe,
+      ],
+    },
     notTcp,
-    { comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), goTo('arrived')] },
-    { comment: 'loopback', expressions: [...matchInputInterface('lo'), accept] },
-    // Before the rest: until the masquerade is undone, after this chain, an answer is addressed to this host.
+    { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
+    dropRestoredMark,
+    recallTunnel,
+    { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
     ...answers(),
-    cameDirectly,
+    ...leaveTunnel,
+    redirected,
     ...staysOnLink,
-    ...(hasInterfaces ? [byInterface] : []),
+    ...(hasInterfaces
+      ? [
+          {
+            comment: 'arrival on the interface of a service',
+            expressions: [loadMeta('iifname'), lookupMap(INTERFACES), storeMeta('mark'), goTo('claimed')],
+          },
+        ]
+      : []),
     classify,
-    ...pastResting(hasResting),
+    { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), goTo('claimed')] },
+  ],
+});
+
+const claimedChain: NftChain = {
+  name: 'claimed',
+  rules: [
+    { comment: 'its answers come by the tunnel', expressions: [...notAnError, ...setCtLabel(LABEL.carried)] },
     {
       comment: 'a connection remembers that a route led it into a tunnel',
       expressions: [
-        ...matchKind(MARK.tunnel),
         ...notAnError,
-        ...matchCtStatus({ confirmed: true, dnat: false }),
+        ...matchCtStatus({ confirmed: true }),
         loadImmediate(hostWord(MARK.entered)),
         storeCtMark(),
       ],
     },
+    { comment: 'into the tunnel', expressions: [probe] },
   ],
-});
-
-const rememberTunnel = [loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()];
-
-const arrivedRules: readonly NftRule[] = [
-  {
-    // Not only a new one: the number of a peer may change under it.
-    comment: 'a connection remembers its tunnel',
-    expressions: [...isOriginal, ...notAnError, ...rememberTunnel],
-  },
-  {
-    comment: 'so does one that a helper expected',
-    expressions: [...matchCtStatus({ confirmed: false }), ...rememberTunnel],
-  },
-  {
-    comment: 'not back into it, by a mark that others took from conntrack',
-    expressions: [...matchIntoTunnel, ...setMark(0)],
-  },
-  {
-    // As what this host sends, or the question would be answered past our rules (policy-rules.ts).
-    comment: 'firewalls that check sources find the way back',
-    expressions: [
-      ...matchMark(0),
-      loadMeta('iifname'),
-      lookupMap(TUNNELS),
-      bitwise(hostWord(~MARK.sent >>> 0), hostWord(MARK.sent)),
-      storeMeta('mark'),
-    ],
-  },
-];
-
-/** Only known once destination NAT has had its turn. What this host answers keeps the mark of its connection. */
-const translated: NftRule = {
-  comment: 'sent elsewhere by this host',
-  expressions: [...matchIntoTunnel, ...isOriginal, ...matchCtStatus({ dnat: true }), ...unmark],
 };
 
-const onwardChain = (isHub: boolean): NftChain => ({
-  name: 'onward',
-  base: base('filter', 'prerouting', BEHIND_FILTERS),
+const arrivedChain = (hasTwins: boolean, isHub: boolean): NftChain => ({
+  name: 'arrived',
   rules: [
-    {
-      // The mark was for those firewalls alone: by it the packet would be led back itself.
-      comment: 'out of a tunnel and on',
-      expressions: [
-        ...matchInputInterface(DEVICES),
-        ...matchIntoTunnel,
-        ...setMark(0),
-        ...(isHub ? [] : [accept]),
-      ],
-    },
-    ...(isHub
-      ? [{ comment: 'through this hub', expressions: [...matchInputInterface(DEVICES), goTo(TRANSIT)] }]
-      : []),
-    translated,
-    { comment: 'the number of the tunnel', expressions: [...mayRenumber(MARK.tunnel), goTo('renumber')] },
+    ...(hasTwins ? keepTwinsApart : []),
+    { comment: 'a connection remembers its tunnel', expressions: [jumpTo('whence')] },
+    ...(isHub ? [{ comment: 'through this hub', expressions: [goTo(TRANSIT)] }] : []),
   ],
 });
 
-const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
-  {
-    name: 'filtered',
-    base: base('route', 'output', BEHIND_FILTERS),
-    rules: [
-      {
-        comment: 'the number of the tunnel',
-        expressions: [...mayRenumber(MARK.tunnel | MARK.sent), jumpTo('renumber')],
-      },
-      { comment: 'sent by this host', expressions: [...matchKind(MARK.tunnel), ...markSent] },
-    ],
-  },
-  {
-    name: 'renumber',
-    rules: [
-      notTcp,
-      {
-        comment: 'answers to a tunnel',
-        expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark')],
-      },
-      { comment: 'answers', expressions: [...isReply, verdict('return')] },
-      ...(hasInterfaces ? [byInterface] : []),
-      classify,
-    ],
-  },
-];
-
-const outputChain = (hasResting: boolean, isHub: boolean): NftChain => ({
+const outputChain = (isHub: boolean): NftChain => ({
   name: 'output',
-  base: base('route', 'output'),
+  base: base('route', 'output', BEHIND_FILTERS),
   rules: [
     notTcp,
+    { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
+    { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
+    dropRestoredMark,
+    recallTunnel,
+    ...answers(markSent),
     // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
     { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
-    { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
-    ...answers(markSent),
     {
       // A wide route to the client's site may cover the server, and that site would send the quote back unencrypted.
       comment: 'errors to the server of what came out of a tunnel',
       expressions: [...errorToAnswerer, ...cameByTunnel, isHub ? goTo(TRANSIT) : accept],
     },
+    redirected,
     ...staysOnLink,
     classify,
-    ...pastResting(hasResting),
-    { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent] },
+    { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
   ],
 });
+
+/** Behind the filters of other programs. */
+const lateChains: readonly NftChain[] = [
+  {
+    name: 'delivered',
+    base: base('filter', 'input', BEHIND_FILTERS),
+    rules: [...strikeOut, notTcp, ...expectAnswer],
+  },
+  {
+    name: 'leaving',
+    base: base('filter', 'postrouting', BEFORE_SOURCE_NAT),
+    rules: [
+      {
+        comment: 'other protocols',
+        expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('answers_only')],
+      },
+      ...strikeOut,
+    ],
+  },
+  {
+    name: 'answers_only',
+    rules: [
+      ...[DEVICES, 'lo'].map((device) => ({
+        comment: `by ${device}`,
+        expressions: [...matchOutputInterface(device), verdict('return')],
+      })),
+      ...withholdAnswers,
+    ],
+  },
+  {
+    name: 'left',
+    base: base('filter', 'postrouting', BEHIND_FILTERS),
+    rules: [notTcp, ...expectAnswer, expectAnswerFromTunnel],
+  },
+];
 
 /** What the first look has sent into a tunnel. */
 const taken: NftRule = {
@@ -299,8 +370,7 @@ const taken: NftRule = {
 };
 /** What the chains behind ours pass by while a table takes another's place. */
 export const SECOND_LOOK: SecondLook = new Map([
-  ['prerouting_again', { repeats: 'prerouting', decided: [taken] }],
-  ['onward_again', { repeats: 'onward', decided: [] }],
+  ['prerouting_again', { repeats: 'prerouting', decided: [] }],
   ['output_again', { repeats: 'output', decided: [taken] }],
   // A flow whose first packet was missed would leave with its own address for ever. The kernel passes by what has been bound.
   ['postrouting_again', { repeats: 'postrouting', decided: [] }],
@@ -308,29 +378,25 @@ export const SECOND_LOOK: SecondLook = new Map([
 const secondLook: readonly NftChain[] = [
   {
     name: 'prerouting_again',
-    base: base('filter', 'prerouting', PRIORITY + 1),
-    rules: [],
-  },
-  {
-    name: 'onward_again',
-    base: base('filter', 'prerouting', BEHIND_FILTERS + 1),
+    base: base('filter', 'prerouting', BEHIND_CAPTURE + 1),
     rules: [],
   },
   {
     name: 'output_again',
-    base: base('route', 'output', PRIORITY + 1),
+    base: base('route', 'output', BEHIND_FILTERS + 1),
     rules: [],
   },
   {
     name: 'postrouting_again',
-    base: base('nat', 'postrouting', NAT_SOURCE + 1),
+    base: base('nat', 'postrouting', BEFORE_SOURCE_NAT + 1),
     rules: [],
   },
 ];
 
+/** The first to translate a connection is the only one. */
 const postroutingChain: NftChain = {
   name: 'postrouting',
-  base: base('nat', 'postrouting', NAT_SOURCE),
+  base: base('nat', 'postrouting', BEFORE_SOURCE_NAT),
   rules: [
     // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
     ...(['ipv4', 'ipv6'] as const).map((family) => ({

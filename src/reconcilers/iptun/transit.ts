@@ -22,7 +22,6 @@ import {
   markSent,
   matchCtKind,
   matchKind,
-  restingGoesDirectly,
   sentByThisHost,
   staysOnLink,
 } from '../firewall/packets.ts';
@@ -48,7 +47,7 @@ export const transitSet = (tunnels: readonly number[]): NftSet => ({
 });
 
 /** For a packet out of a tunnel, and for this host's error about the answer to one. It accepts every packet. */
-export const transitChain = (hasResting: boolean): NftChain => ({
+export const transitChain: NftChain = {
   name: TRANSIT,
   rules: [
     {
@@ -64,16 +63,13 @@ export const transitChain = (hasResting: boolean): NftChain => ({
       comment: 'the route leads back',
       expressions: [loadMeta('mark'), loadCt('mark', 1), lookupSet(SAME), ...setMark(0), accept],
     },
-    ...(hasResting
-      ? [{ comment: 'the peer is out of reach: directly', expressions: restingGoesDirectly }]
-      : []),
     {
       comment: 'sent by this host',
       expressions: [...sentByThisHost, ...matchKind(MARK.tunnel), ...markSent],
     },
     { comment: 'decided', expressions: [accept] },
   ],
-});
+};
 
 /** Ahead of a map: the destinations to which its routes take no traffic from a tunnel. */
 export const keptRules = (one: Lookup, view: View): readonly NftRule[] =>

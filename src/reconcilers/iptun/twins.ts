@@ -24,7 +24,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { base } from '../firewall/hooks.ts';
-import { accept, isOriginal, isReply, matchCtKind, notAnError, pairsSet } from '../firewall/packets.ts';
+import { accept, isOriginal, isReply, matchCtKind, notAnError } from '../firewall/packets.ts';
 import {
   ADDRESSES,
   type ClassHead,
@@ -42,7 +42,7 @@ import { DEVICES } from './desired.ts';
 /** The mark of each tunnel, by device. */
 export const TUNNELS = 'tunnels';
 /** Each mark with its own device. */
-const PAIRS = 'tunnel_pairs';
+export const PAIRS = 'tunnel_pairs';
 /** Before NF_IP_PRI_CONNTRACK_DEFRAG, which would join the fragments of twins. */
 const BEFORE_REASSEMBLY = -401;
 /** Longer than conntrack keeps a silent flow of any protocol but TCP and SCTP. */
@@ -152,17 +152,10 @@ export const keepTwinsApart: readonly NftRule[] = [
 
 /** `classes` decide the tunnel of each flow that enters here. Without zones, the later of two equal flows is dropped. */
 export const compileTwins = (
-  tunnels: readonly number[],
   classes: readonly ClassHead[],
   hasZones: boolean,
 ): Pick<NftTable, 'sets' | 'chains'> => ({
-  sets: [
-    pairsSet(
-      PAIRS,
-      tunnels.map((mark) => [mark, mark]),
-    ),
-    ...FAMILIES.flatMap(setsOf),
-  ],
+  sets: FAMILIES.flatMap(setsOf),
   chains: [
     {
       name: 'before_conntrack',

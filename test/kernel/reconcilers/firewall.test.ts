@@ -300,7 +300,9 @@ t.test('changes are told in words and applied one element at a time', async (t) 
   ]);
   await reconciler.apply(plan);
   t.strictSame(await pass(), []);
-  t.match(await pass(desiredOf(first.slice(0, 1))), ['chain sel4 rule "ipv4 destination /16"', 'map m4_d16']);
+  const withoutClass = async () =>
+    (await pass(desiredOf(first.slice(0, 1)))).filter((item) => !item.startsWith('chain count_'));
+  t.match(await withoutClass(), ['chain sel4 rule "ipv4 destination /16"', 'map m4_d16']);
   t.strictSame(await pass(), []);
   t.match(await pass(desiredOf([])), [
     ...Array.from({ length: 6 }, () => /ip rule/),
@@ -417,7 +419,9 @@ t.test('the maps are what an independent reader sees', async (t) => {
   const parsed = JSON.parse(await lab.router.exec('nft', '-j', 'list', 'table', 'inet', 'arctic')) as {
     nftables: { map?: { name: string; elem?: unknown[] } }[];
   };
-  const maps = Object.fromEntries(parsed.nftables.flatMap(({ map }) => (map ? [[map.name, map.elem]] : [])));
+  const maps = Object.fromEntries(
+    parsed.nftables.flatMap(({ map }) => (map?.elem ? [[map.name, map.elem]] : [])),
+  );
   t.strictSame(maps, {
     m4_s24_d16: [[{ concat: ['192.168.1.0', '172.16.0.0'] }, MARK.service | 5]],
     m6_d16: [['fd77::', MARK.service | 6]],

@@ -24,6 +24,7 @@ import { createProjections } from '../../../projections/runner.ts';
 import { choiceData } from '../../../src/commands/narrowed-routes.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { elementNames } from '../../../src/reconcilers/firewall/element-names.ts';
+import { BEHIND_FILTERS } from '../../../src/reconcilers/firewall/hooks.ts';
 import { type RouteMaps, routeMaps } from '../../../src/reconcilers/firewall/route-maps.ts';
 import { canonicalFrame } from '../../../src/reconcilers/firewall/table-frame.ts';
 import { createTables } from '../../../src/reconcilers/firewall/tables.ts';
@@ -46,7 +47,7 @@ const PROBE = `table inet probe {
   set marked { typeof meta length . meta mark; flags dynamic; }
   set passed { typeof meta length . meta mark; flags dynamic; }
   chain untracked { type filter hook prerouting priority -500; ip ttl ${UNTRACKED_HOPS} notrack; ip6 hoplimit ${UNTRACKED_HOPS} notrack; }
-  chain captured { type filter hook prerouting priority -120; iifname lan0 meta length >= 200 add @marked { meta length . meta mark } meta mark set 0; }
+  chain captured { type filter hook prerouting priority ${BEHIND_FILTERS + 3}; iifname lan0 meta length >= 200 add @marked { meta length . meta mark } meta mark set 0; }
   chain leaving { type filter hook postrouting priority 2000; iifname lan0 meta length >= 200 add @passed { meta length . meta mark } drop; }
 }`;
 const SEND = `
@@ -190,11 +191,15 @@ function change({ views, history, add }: Host, one: Sample<typeof anyChange>): v
 }
 
 /** By length: the mark that the capture gave, and whether the guard let the packet leave. */
-async function send({ lab }: Host, packets: readonly { readonly bytes: string; readonly length: number }[]) {
+async function send(
+  { lab }: Host,
+  packets: readonly { readonly bytes: string; readonly length: number }[],
+  mark = '0x[0-9a-f]+',
+) {
   await lab.client.exec('python3', '-Sc', SEND, ...packets.map(({ bytes, length }) => `${bytes},${length}`));
   const read = async (set: string) => {
     const pairs = (await lab.router.exec('nft', `list set inet probe ${set}`)).matchAll(
-      /(\d+) \. (0x[0-9a-f]+)/g,
+      new RegExp(`(\\d+) \\. (${mark})`, 'g'),
     );
     return new Map(Array.from(pairs, ([, length, mark]) => [Number(length), Number(mark)]));
   };
@@ -277,7 +282,15 @@ for (const seed of SEEDS)
         const packets = sample(anyPacket, PACKETS)
           .map((one, at) => prepare(host, one, 200 + round * PACKETS + at))
           .filter(({ kind, isTcp }) => kind !== 'later fragment' || !isTcp);
-        const { marked, passed } = await send(host, packets);
+        // A SYN keeps its mark only if the engine listens, and can leave only if it does not.
+        const engine = await host.lab.startEngine();
+        const { marked } = await send(host, packets);
+        await engine.close();
+        const { passed } = await send(
+          host,
+          packets.filter(({ isTcp }) => isTcp),
+          '0x00000000',
+        );
         const wrong = packets.flatMap(({ flow, kind, length, routes, isTcp }) => {
           const outcomes = routes.map(({ service_id }) => {
             const service = wanted.firewall.services.find((one) => one.service_id === service_id);

@@ -142,7 +142,9 @@ async function play(
       network: await network.plan(network.desired(), await network.observe()),
       firewall: await firewall.plan(firewall.desired(), await firewall.observe()),
     };
-    const items = [...plans.network.differences, ...plans.firewall.differences].map((one) => one.item);
+    const items = [...plans.network.differences, ...plans.firewall.differences]
+      .map((one) => one.item)
+      .filter((item) => !item.startsWith('chain count_'));
     if (step.differences) t.strictSame(items.sort(), [...step.differences].sort(), `${step.title}: plan`);
     if (step.apply === false) continue;
     await network.apply(plans.network);

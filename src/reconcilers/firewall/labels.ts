@@ -1,0 +1,25 @@
+/**
+ * Facts about a connection that other programs cannot erase. They rewrite connection marks, but no rule can clear a conntrack label.
+ * Operators number their labels from 0.
+ */
+import type { NftChain } from '../../kernel/contract.ts';
+import { usesCtLabels } from '../../kernel/nft/expressions.ts';
+
+export const LABEL = {
+  /** The opener's packets have gone directly, past a service. */
+  direct: 124,
+  /** This host has captured the opener's packets, or has led them into a tunnel. */
+  carried: 125,
+  /** This end speaks through Arctic: out of a tunnel, or through a socket of the TCP engine. */
+  opener: 126,
+  answerer: 127,
+} as const;
+
+/** A kernel without labels gets only the rules that rely on connection marks. */
+export const forKernel = (chains: readonly NftChain[], hasLabels: boolean): readonly NftChain[] =>
+  hasLabels
+    ? chains
+    : chains.map((chain) => ({
+        ...chain,
+        rules: chain.rules.filter(({ expressions }) => !expressions.some(usesCtLabels)),
+      }));

@@ -1,0 +1,122 @@
+/**
+ * Finds the carried packets that this host drops, whatever the cause. Pure.
+ *
+ * About once a second for each sender, a rule notes a packet where Arctic takes it over. Another rule strikes the note out behind
+ * the host's filters. A note that stays names a flow whose packets do not get there, and counts them. src/outcomes reads the notes.
+ *
+ * The key is the packet's source, because destination NAT lies between the two rules.
+ */
+import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import {
+  addToSet,
+  compare,
+  deleteFromMap,
+  goTo,
+  loadMeta,
+  loadPayload,
+  lookupSet,
+  matchFamily,
+  notInSet,
+  portBytes,
+  verdict,
+} from '../../kernel/nft/expressions.ts';
+import { accept } from '../firewall/packets.ts';
+import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../firewall/select.ts';
+import { loadSample, tally, tallyMap } from '../firewall/tally.ts';
+
+/** Probes in a second. It bounds the notes under a flood. */
+const MOST_PROBES = 512;
+/** The least MTU of a tunnel, less the header of IPv6. The kernel may rightly refuse a longer packet. */
+const SURE_LENGTH = 1_240;
+/** Offsets in the IP header. */
+const FIELDS = { ipv4: { length: 2, hops: 8 }, ipv6: { length: 4, hops: 7 } } as const;
+
+const keyTypes = (family: IpFamily) => [`${family}_addr`, 'inet_proto', 'inet_service'] as const;
+export const notesMap = (family: IpFamily): NftSet => tallyMap('unfinished', family, keyTypes(family));
+const probedSet = (family: IpFamily): NftSet => ({
+  name: `probed_${family}`,
+  keyTypes: keyTypes(family),
+  timeoutMs: 1_000,
+  size: MOST_PROBES,
+  elements: [],
+});
+export const probeSets: readonly NftSet[] = FAMILIES.flatMap((family) => [
+  notesMap(family),
+  probedSet(family),
+]);
+
+const behindKey = (family: IpFamily): number => ADDRESSES[family].length / 4 + 2;
+const loadKey = (family: IpFamily): readonly NftExpression[] => [
+  ...matchFamily(family),
+  loadAddress(family, 'source'),
+  loadMeta('l4proto', behindKey(family) - 2),
+  loadPayload('transport', 0, 2, behindKey(family) - 1),
+];
+const note = (family: IpFamily) => tally(notesMap(family).name, family, behindKey(family));
+
+/** Accepts the packet. */
+export const probe: NftExpression = goTo('probe');
+/** Drops the packet, and counts it. */
+export const withhold: NftExpression = goTo('withhold');
+
+/** Before source NAT. */
+export const strikeOut: readonly NftRule[] = FAMILIES.map((family) => ({
+  comment: `it has passed this host, ${family}`,
+  expressions: [
+    ...loadKey(family),
+    ...loadSample(family, behindKey(family)),
+    deleteFromMap(notesMap(family).name, behindKey(family)),
+  ],
+}));
+
+export const probeChains: readonly NftChain[] = [
+  {
+    name: 'probe',
+    rules: [
+      ...FAMILIES.flatMap((family) => [
+        {
+          comment: `may be too long, ${family}`,
+          expressions: [
+            ...matchFamily(family),
+            loadPayload('network', FIELDS[family].length, 2),
+            compare('>', portBytes(SURE_LENGTH)),
+            accept,
+          ],
+        },
+        {
+          comment: `its last hop, ${family}`,
+          expressions: [
+            ...matchFamily(family),
+            loadPayload('network', FIELDS[family].hops, 1),
+            compare('<=', '01'),
+            accept,
+          ],
+        },
+        ...ifIcmpError(family, [accept]),
+        {
+          comment: `an earlier one has not passed, ${family}`,
+          expressions: [...loadKey(family), lookupSet(notesMap(family).name), ...note(family), accept],
+        },
+        {
+          comment: `a probe, ${family}`,
+          expressions: [
+            ...loadKey(family),
+            notInSet(probedSet(family).name),
+            addToSet(probedSet(family).name),
+            ...note(family),
+          ],
+        },
+      ]),
+    ],
+  },
+  {
+    name: 'withhold',
+    rules: [
+      ...FAMILIES.map((family) => ({
+        comment: `count it, ${family}`,
+        expressions: [...loadKey(family), ...note(family)],
+      })),
+      { comment: 'would leave unencrypted', expressions: [verdict('drop')] },
+    ],
+  },
+];
