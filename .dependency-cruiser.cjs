@@ -18,7 +18,7 @@ const ROOMS = {
   'src/native': ['src/installation.ts'],
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
-  'src/outcomes': ['events', 'src/engines'],
+  'src/outcomes': ['events', 'projections', 'src/engines', 'src/kernel', 'src/native', 'src/reconcilers'],
   'src/host': [
     'events',
     'projections',

@@ -12,8 +12,10 @@ import { observed } from '../desired-state/observed.ts';
 import { serviceState } from '../desired-state/service-state.ts';
 import { createTunnelWatch } from '../desired-state/tunnel-watch.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
+import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
 import { createNetworkWatch } from '../host/networks.ts';
+import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
 import { merged } from '../outcomes/runs.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
@@ -123,9 +125,26 @@ export function wireEnforcement(
   });
 
   const failed = createFailedOutcomes({ clock, engine });
+  const counted = createCountedOutcomes({
+    clock,
+    nft: kernel.nft,
+    desired: () =>
+      desired.catchUp().then(() => ({
+        firewall: desired.part('firewall'),
+        tproxy: desired.part('tproxy'),
+        iptun: desired.part('iptun'),
+      })),
+    applied: () =>
+      reconcilers
+        .status()
+        .map(({ applied_digest }) => applied_digest)
+        .join(),
+    explain: createSuspects({ kernel, clock }),
+    logger,
+  });
 
   return {
-    outcomes: merged([failed]),
+    outcomes: merged([failed, counted]),
     reconcilers,
     failover,
     record,
@@ -151,6 +170,7 @@ export function wireEnforcement(
       });
       await handover.takeOver(engine, reconcilers);
       await undo.start('failed connections', failed);
+      if (!settings.observeOnly) await undo.start('counts of the kernel', counted);
     },
   };
 }

@@ -78,8 +78,6 @@ export interface KernelFacts {
   readonly flowReset: boolean;
   /** Tables of the old xtables (iptables-legacy) in use: `ip mangle`. */
   readonly xtables: readonly string[];
-  /** Chains of other programs that mark or redirect packets where we do. */
-  readonly foreignMarks: readonly { readonly table: string; readonly chain: string }[];
   /** Interface that service interfaces are made on; undefined when there is none. */
   readonly parentInterface: string | undefined;
   /** Rules of the host's own firewall that keep peers from the agent's ports. */

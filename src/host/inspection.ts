@@ -18,7 +18,7 @@ export interface Inspection {
 /** What the kernel can do, as the table of conditions asks for it. */
 export const kernelFactsOf = (
   features: KernelFeatures | undefined,
-  rest: Pick<KernelFacts, 'nftables' | 'parentInterface' | 'closedInputs' | 'obstacles' | 'foreignMarks'>,
+  rest: Pick<KernelFacts, 'nftables' | 'parentInterface' | 'closedInputs' | 'obstacles'>,
 ): KernelFacts => ({
   tproxy: features?.tproxy ?? false,
   macvlan: features?.macvlan ?? false,
@@ -86,7 +86,7 @@ export async function inspectHost(options: {
       kernel: kernelFactsOf(features, {
         nftables,
         parentInterface: links.find((link) => link.name === wanted)?.name,
-        ...(survey?.kernel ?? { closedInputs: [], obstacles: [], foreignMarks: [] }),
+        ...(survey?.kernel ?? { closedInputs: [], obstacles: [] }),
       }),
     };
   } finally {

@@ -28,7 +28,6 @@ export async function judgeKernel(
     parentInterface: (await kernel.rt.links()).find((link) => link.name === wanted)?.name,
     closedInputs: [],
     obstacles: [],
-    foreignMarks: [],
   });
   const { findings } = evaluate({ now: systemClock.now(), kernel: facts });
   const refused = findings.find(({ code }) => code === 'host-xtables');

@@ -270,20 +270,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       })),
   },
   {
-    code: 'host-foreign-marks',
-    severity: 'info',
-    area: 'kernel',
-    summary: 'Rules of another program mark or redirect packets where Arctic does.',
-    symptoms: ['Traffic is not being routed'],
-    dependsOn: ['host-no-privilege'],
-    detect: ({ kernel }) =>
-      kernel?.foreignMarks.map(({ table, chain }) => ({
-        subject: `${table} ${chain}`,
-        text: `the chain ${chain} of table ${table} sets marks or redirects packets before they are routed.`,
-        remedy: `Check whether it matches traffic of a service: 'nft list table ${table}'.`,
-      })),
-  },
-  {
     code: 'parent-interface-missing',
     severity: 'warning',
     area: 'kernel',

@@ -62,6 +62,16 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     })),
   },
   {
+    code: 'traffic-exempt',
+    severity: 'info',
+    summary: 'Redirected, untracked or signed connections on a route go directly and unencrypted.',
+    symptoms: ['Traffic goes past a service'],
+    ...ofOutcome('exempt', () => ({
+      remedy:
+        'The agent does not carry connections that this host redirects by NAT, sends without conntrack, or that are signed. Leave them out of the route, or change the rule.',
+    })),
+  },
+  {
     code: 'traffic-far-side',
     severity: 'warning',
     summary:

@@ -5,7 +5,6 @@ import { TABLE } from '../../reconcilers/firewall/ruleset.ts';
 import { routeOfKey } from '../../reconcilers/firewall/select.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
 import { bypassedRules } from './forward-rules.ts';
-import { foreignMarks } from './marks.ts';
 import { obstacles } from './obstacles.ts';
 import { closedInputs, ownPorts } from './ports.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
@@ -29,7 +28,7 @@ export interface SurveyOptions {
 }
 
 export interface Survey {
-  readonly kernel: Pick<KernelFacts, 'closedInputs' | 'obstacles' | 'foreignMarks'>;
+  readonly kernel: Pick<KernelFacts, 'closedInputs' | 'obstacles'>;
   readonly bypassedRules: readonly BypassedRule[];
   readonly missedTranslations: readonly BypassedRule[];
   readonly ownPorts: OwnPortFacts;
@@ -98,7 +97,6 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
     kernel: {
       closedInputs: closedInputs(host, ports, peers),
       obstacles: obstacles(host, routes),
-      foreignMarks: foreignMarks(host.tables.filter(({ legacy }) => !legacy)),
     },
     bypassedRules: bypassedRules(host, routes),
     missedTranslations: missedTranslations(host, routes),

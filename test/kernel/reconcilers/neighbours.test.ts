@@ -1,8 +1,6 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
 import { assignNumbers } from '../../../projections/desired/marks.ts';
-import { foreignMarks } from '../../../src/host/firewall/marks.ts';
-import { createKernel } from '../../../src/kernel/kernel.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces } from '../netns.ts';
@@ -301,28 +299,4 @@ t.test("what the host's own firewall refuses is found, and the rule that is name
     t.strictSame(await found(), []);
     await nft('delete table inet filter');
   }
-});
-
-t.test('chains that mark or redirect before packets are routed are named, others are not', async (t) => {
-  const [host] = await makeSpaces(t, 'host');
-  const kernel = createKernel({ netnsPath: host.path });
-  await kernel.start();
-  t.teardown(() => kernel.stop());
-  await host.exec(
-    'nft',
-    `add table ip mine
-     add chain ip mine marks { type filter hook prerouting priority mangle; }
-     add rule ip mine marks tcp dport 80 meta mark set 0x1
-     add chain ip mine redirects { type filter hook prerouting priority mangle + 5; }
-     add rule ip mine redirects tcp dport 80 tproxy to :8080
-     add chain ip mine reads { type filter hook prerouting priority mangle + 9; }
-     add rule ip mine reads meta mark 0x1 meta priority set 1:1
-     add chain ip mine late { type filter hook postrouting priority mangle; }
-     add rule ip mine late meta mark set 0x1`,
-  );
-  const { table } = await kernel.nft.readTable('ip', 'mine');
-  t.strictSame(
-    foreignMarks(table === undefined ? [] : [table]).map(({ chain }) => chain),
-    ['marks', 'redirects'],
-  );
 });

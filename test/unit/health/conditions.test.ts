@@ -45,7 +45,6 @@ const WELL = {
     ownerFlag: true,
     flowReset: true,
     xtables: [],
-    foreignMarks: [],
     closedInputs: [],
     obstacles: [],
   },
@@ -209,6 +208,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'traffic-unencrypted': counted('unencrypted'),
   'traffic-dropped': counted('dropped'),
   'traffic-failed': counted('failed'),
+  'traffic-exempt': counted('exempt'),
   'traffic-lingering': counted('lingering'),
   'traffic-far-side': counted('far_side'),
   'peer-routing-loop': {
@@ -236,7 +236,7 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'host-forward-rules-bypassed': {
     bypassedRules: [{ ...RULE, position: 1, routes: ['to 10.0.0.0/8'] }],
   },
-  'host-foreign-marks': kernel({ foreignMarks: [{ table: 'ip mangle', chain: 'PREROUTING' }] }),
+
   'parent-interface-missing': kernel({ parentInterface: undefined }),
   'host-firewall-closed': kernel({ closedInputs: [RULE] }),
   'host-firewall-undecided': { ownPorts: { ...WELL.ownPorts, undecided: [RULE] } },

@@ -1,0 +1,94 @@
+/** Looks for the rule of another program that explains a counted outcome. Finding none proves nothing. */
+import type { Outcome, SampleFlow, Side } from '../../../events/deviation.ts';
+import { MARK } from '../../../projections/desired/contract.ts';
+import type { NftExpression } from '../../kernel/contract.ts';
+import { META_KEYS } from '../../kernel/nft/expressions.ts';
+import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
+import { addressBits, word } from '../../kernel/rule-walk/bits.ts';
+import type { Walk } from '../../kernel/rule-walk/chains.ts';
+import type { Host } from '../../kernel/rule-walk/host.ts';
+import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
+import { walk } from '../../kernel/rule-walk/walk.ts';
+import { BEHIND_FILTERS, PRIORITY } from '../../reconcilers/firewall/hooks.ts';
+import { ruleName } from './names.ts';
+import { createFirewallReader, type FirewallDeps } from './reader.ts';
+import { endOf, TUNNEL, walkFromTunnel } from './traffic.ts';
+
+interface Counted {
+  readonly outcome: Outcome;
+  readonly side: Side;
+  readonly isFromClient: boolean;
+}
+
+const setsMark = ({ name, data }: NftExpression): boolean =>
+  name === 'meta' && data?.['key'] === META_KEYS.mark && data['sreg'] !== undefined;
+
+/** The first rule that sets a mark after the agent has decided. */
+function lateMark({ tables }: Host): string | undefined {
+  for (const table of tables)
+    for (const { name, base, rules } of table.chains) {
+      const isLate = base && base.priority >= BEHIND_FILTERS && ['prerouting', 'output'].includes(base.hook);
+      const at = isLate ? rules.findIndex(({ expressions }) => expressions.some(setsMark)) : -1;
+      if (at >= 0) return ruleName({ table, chain: name, position: at + 1 });
+    }
+  return undefined;
+}
+
+/** Follows the packet over the stretch on which it was lost. */
+function follow(host: Host, packet: Packet, isToFarSite: boolean, isToHost: boolean): Walk {
+  if (packet.kind === 'udp')
+    return isToFarSite
+      ? walk(host, ['forward', 'postrouting'], { ...packet, departure: TUNNEL })
+      : walkFromTunnel(
+          host,
+          ['prerouting', ...(isToHost ? (['input'] as const) : (['forward', 'postrouting'] as const))],
+          { ...packet, tracking: 'pending' },
+        );
+  const own = { mark: word(MARK.own + 1) };
+  return isToFarSite
+    ? walk(host, ['input'], { ...packet, mark: word(MARK.service + 1) }, [
+        { hook: 'input', priority: PRIORITY, to: own },
+      ])
+    : walk(host, ['output', 'postrouting'], { ...packet, ...own, arrival: undefined });
+}
+
+export function createSuspects(deps: FirewallDeps) {
+  const { rt } = deps.kernel;
+  const firewall = createFirewallReader({ elements: false }, deps);
+
+  async function earlierRoutingRule({ source }: SampleFlow): Promise<string | undefined> {
+    const rules = await rt.rules(source.includes(':') ? 'ipv6' : 'ipv4');
+    const ours = rules.findIndex(({ protocol, table }) => protocol === ARCTIC_PROTOCOL && table !== 0);
+    const first = rules
+      .slice(0, Math.max(0, ours))
+      .find(({ protocol, priority }) => protocol !== ARCTIC_PROTOCOL && priority > 0);
+    return first && `the routing rule with priority ${first.priority}, which comes before the agent's`;
+  }
+
+  async function refusal({ side, isFromClient }: Counted, sample: SampleFlow): Promise<string | undefined> {
+    const isToFarSite = (side === 'entry') === isFromClient;
+    const [back, onward] = [await rt.routeTo(sample.source), await rt.routeTo(sample.destination)];
+    if (!isToFarSite && onward === undefined) return `this host has no route to ${sample.destination}`;
+    return firewall((host) => {
+      const packet = newPacket({
+        kind: sample.protocol !== 'tcp' ? 'udp' : isFromClient ? 'syn' : 'syn-ack',
+        role: isFromClient ? 'first' : 'reply',
+        source: endOf(addressBits(sample.source)),
+        destination: endOf(addressBits(sample.destination), sample.port ?? undefined),
+        arrival: host.links.find(({ index }) => index === back?.oif),
+        departure: host.links.find(({ index }) => index === onward?.oif),
+        wayBack: isToFarSite ? 'arrival' : 'marked',
+        tracking: 'tracked',
+      });
+      const { refusals } = follow(host, packet, isToFarSite, onward?.type === 'local');
+      const found = refusals.find(({ doubt }) => !doubt) ?? refusals[0];
+      return found && ruleName(found);
+    });
+  }
+
+  return async (counted: Counted, sample: SampleFlow): Promise<string | null> =>
+    (counted.outcome === 'dropped' ? await refusal(counted, sample) : undefined) ??
+    (await firewall(lateMark)) ??
+    (await earlierRoutingRule(sample)) ??
+    null;
+}

@@ -1,0 +1,152 @@
+/** The outcomes that the kernel's rules count: all but `failed`. */
+import type { Clock } from '../../events/clock.ts';
+import type { OutcomeSource, SampleFlow } from '../../events/deviation.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { type Recurring, recurring } from '../engines/recurring.ts';
+import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
+import { textOfAddress } from '../kernel/rt/cidr.ts';
+import { clearMap } from '../reconcilers/firewall/clear-counts.ts';
+import { TABLE } from '../reconcilers/firewall/ruleset.ts';
+import { FAMILIES } from '../reconcilers/firewall/select.ts';
+import type { DesiredTunnels } from '../reconcilers/iptun/desired.ts';
+import { notesMap } from '../reconcilers/iptun/drop-probes.ts';
+import { TUNNEL_TABLE } from '../reconcilers/iptun/ruleset.ts';
+import { createClearReader } from './clear.ts';
+import { createDropReader } from './dropped.ts';
+import type { Growth } from './growth.ts';
+import { createRuns, QUIET_MS } from './runs.ts';
+
+export interface CountedDeps {
+  readonly clock: Clock;
+  readonly nft: Pick<Nft, 'tallies'>;
+  readonly desired: () => Promise<DesiredTunnels>;
+  /** A text that changes whenever a reconciler has applied a change. */
+  readonly applied: () => string;
+  /** Names the rule of another program that may be the cause. */
+  readonly explain: (growth: Growth, sample: SampleFlow) => Promise<string | null>;
+  readonly logger: { warn(fields: object, text: string): void };
+}
+
+const POLL_MS = 1_000;
+/** The tables do not change in one step, so packets may take the old way around a change. One reading later that has shown. */
+const SETTLE_MS = 2 * POLL_MS;
+/** Growth in so many readings in a row is no effect of a change. */
+const LASTING_READINGS = 5;
+/** Every host drops a stray packet now and then. */
+const LEAST_DROPS = 3;
+/** Reading the rules of other programs can take long. */
+const EXPLAIN_MS = 30_000;
+
+const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' };
+
+function sampleOf({ protocol, source, destination, port }: Growth['packet']): SampleFlow {
+  const name = PROTOCOLS[protocol] ?? String(protocol);
+  return {
+    protocol: name,
+    source: textOfAddress(source) ?? '',
+    destination: textOfAddress(destination) ?? '',
+    port: name === 'tcp' || name === 'udp' ? port : null,
+  };
+}
+
+/** One outcome of a service while it grows. `held` packets are not reported yet, and the first of them came after `since`. */
+interface Streak {
+  readonly grewAt: number;
+  readonly readings: number;
+  readonly isReported: boolean;
+  readonly held: number;
+  readonly since: number;
+  readonly explainedAt: number | undefined;
+}
+
+export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurring {
+  const { clock, nft, logger } = deps;
+  const { add, ...source } = createRuns(clock);
+  const [readClear, readDrops] = [createClearReader(), createDropReader()];
+  const streaks = new Map<string, Streak>();
+  let last: { readonly state: readonly unknown[]; readonly at: number } | undefined;
+  let changedAt = clock.monotonic();
+  let isReading = false;
+  let failure: string | undefined;
+
+  async function tallies(
+    table: Pick<NftTable, 'family' | 'name'>,
+    mapOf: (family: 'ipv4' | 'ipv6') => NftSet,
+  ) {
+    return (await Promise.all(FAMILIES.map((family) => nft.tallies(table, mapOf(family))))).flat();
+  }
+
+  async function report(key: string, growth: Growth, since: number): Promise<void> {
+    const { service_id, side, outcome, count } = growth;
+    const now = clock.monotonic();
+    const known = streaks.get(key);
+    const readings = known && now - known.grewAt < SETTLE_MS ? known.readings + 1 : 1;
+    const isFault = outcome === 'unencrypted' || outcome === 'dropped';
+    const isSettled = now - changedAt > SETTLE_MS || readings >= LASTING_READINGS;
+    const held = (known?.held ?? 0) + count;
+    const isReported =
+      known?.isReported || !isFault || (isSettled && (outcome !== 'dropped' || held >= LEAST_DROPS));
+    const isDue = isReported && isFault && now - (known?.explainedAt ?? -EXPLAIN_MS) >= EXPLAIN_MS;
+    const streak = {
+      grewAt: now,
+      readings,
+      isReported,
+      since: known?.since ?? since,
+      explainedAt: isDue ? now : known?.explainedAt,
+    };
+    streaks.set(key, { ...streak, held: isReported || !isSettled ? 0 : held });
+    if (!isReported && outcome === 'dropped') return;
+    const sample = sampleOf(growth.packet);
+    const suspect = isDue ? await deps.explain(growth, sample).catch(() => null) : null;
+    add({
+      service_id,
+      side,
+      outcome: isReported ? outcome : 'bypassed',
+      count: held,
+      since: streak.since,
+      last: clock.now(),
+      sample,
+      suspect,
+    });
+  }
+
+  async function read(): Promise<void> {
+    const desired = await deps.desired();
+    const before = last;
+    const since = before?.at ?? clock.now() - POLL_MS;
+    const at = clock.now();
+    const grown = [
+      ...readClear(desired.firewall.services.length > 0 ? await tallies(TABLE, clearMap) : [], desired),
+      ...readDrops(desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [], desired),
+    ];
+    last = { state: [desired.firewall, desired.iptun, deps.applied()], at };
+    if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();
+    for (const [key, { grewAt }] of streaks) if (clock.monotonic() - grewAt >= QUIET_MS) streaks.delete(key);
+    for (const [key, all] of groupBy(
+      grown,
+      ({ service_id, side, outcome }) => `${service_id} ${side} ${outcome}`,
+    )) {
+      const largest = all.reduce((a, b) => (b.count > a.count ? b : a));
+      const count = all.reduce((sum, one) => sum + one.count, 0);
+      // A note counts only once it has stayed for a while.
+      await report(key, { ...largest, count }, largest.outcome === 'dropped' ? since - SETTLE_MS : since);
+    }
+  }
+
+  const poll = recurring(clock, POLL_MS, () => {
+    if (isReading) return;
+    isReading = true;
+    read()
+      .then(
+        () => undefined,
+        (error: unknown) => (error instanceof Error ? error.message : String(error)),
+      )
+      .then((reason) => {
+        if (reason !== undefined && reason !== failure)
+          logger.warn({ reason }, 'cannot read the counts of the kernel');
+        failure = reason;
+        isReading = false;
+      });
+  });
+  return { ...source, ...poll };
+}

@@ -1,0 +1,72 @@
+/** Turns the kernel's notes of unfinished packets (drop-probes.ts) into growth by service. Pure. */
+import type { Side } from '../../events/deviation.ts';
+import { findRoute } from '../../projections/desired/find-route.ts';
+import type { NftTally } from '../kernel/contract.ts';
+import { readSample } from '../reconcilers/firewall/tally.ts';
+import type { DesiredTunnels } from '../reconcilers/iptun/desired.ts';
+import type { Growth } from './growth.ts';
+
+/** No packet is under way for so long, also not in the queue of another program. */
+const STUCK_MS = 1_500;
+/** A note that counts so many packets, and still grows, is not that of a packet under way. */
+const STUCK_PACKETS = 3;
+
+type Owner = Pick<Growth, 'service_id' | 'side' | 'isFromClient'>;
+
+/** The service whose route covers the packet or its question. Without a route, the interface of a service has captured it. */
+function ownerOf(
+  { firewall, tproxy }: DesiredTunnels,
+  packet: Growth['packet'],
+  sourcePort: number,
+): Owner | undefined {
+  const { source, destination, protocol, port } = packet;
+  const tables = [
+    ['entry', firewall.classes] as const,
+    // An exit has no pieces of its narrowed routes, so their prefixes decide.
+    ...tproxy.exits.map(
+      ({ service_id }) =>
+        ['exit', (tproxy.routes.get(service_id) ?? []).map(({ narrowed: _, ...one }) => one)] as const,
+    ),
+  ];
+  for (const isFromClient of [true, false])
+    for (const [side, classes] of tables) {
+      const route = isFromClient
+        ? findRoute(classes, source, destination, { protocol, port })
+        : findRoute(classes, destination, source, { protocol, port: sourcePort });
+      if (route !== undefined) return { service_id: route.service_id, side, isFromClient };
+    }
+  const byInterface = (side: Side, service: { readonly service_id: string } | undefined) =>
+    service && { service_id: service.service_id, side, isFromClient: true };
+  return (
+    byInterface(
+      'entry',
+      firewall.services.find(({ interface_name }) => interface_name !== null),
+    ) ??
+    byInterface(
+      'exit',
+      tproxy.exits.find(({ has_interface }) => has_interface),
+    )
+  );
+}
+
+export function createDropReader() {
+  /** By note: its packets at the last reading, and how many of them were reported. */
+  let before = new Map<string, { readonly packets: number; readonly reported: number }>();
+
+  return (notes: readonly NftTally[], desired: DesiredTunnels): readonly Growth[] => {
+    const known = before;
+    before = new Map();
+    return notes.flatMap(({ key, data = '', packets, idleMs }) => {
+      const last = known.get(key + data);
+      const isSame = last !== undefined && packets >= last.packets;
+      const isStuck = isSame && (idleMs >= STUCK_MS || (packets > last.packets && packets >= STUCK_PACKETS));
+      const reported = isSame ? last.reported : 0;
+      before.set(key + data, { packets, reported: isStuck ? packets : reported });
+      if (!isStuck || packets === reported) return [];
+      const bytes = Buffer.from(key, 'hex');
+      const packet = { protocol: bytes.readUInt8(bytes.length - 8), ...readSample(data) };
+      const owner = ownerOf(desired, packet, bytes.readUInt16BE(bytes.length - 4));
+      return owner ? { ...owner, outcome: 'dropped', count: packets - reported, packet } : [];
+    });
+  };
+}
