@@ -86,7 +86,7 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
   stateOf(link: Link): Pick<PeerObservation, 'state' | 'reason'>;
 }
 
-const SAME_PRIVATE_ADDRESS = 'this host is behind NAT and has the same private address';
+const SAME_PRIVATE_ADDRESS = 'it does not answer, and this host has the same private address';
 
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;

@@ -36,10 +36,7 @@ export function handshakeRemedy(reason: string, peer: PeerFacts, facts: Facts): 
   const alive = (isOtherKey(reason) || reason.includes('is not bootstrapped')) && mayBeAlive(peer, facts);
   if (alive) return alive;
   if (reason.includes('same private address'))
-    return (
-      mayBeAlive(peer, facts) ??
-      `Two sites can use one private address, so check the peer's line and its agent. If this host has replaced it, run 'arctic peers delete ${id}'.`
-    );
+    return `Check the peer's line and its agent: two sites can use one private address. Only if this host has replaced it, run 'arctic peers delete ${id}'.`;
   if (reason.includes('license mismatch'))
     return `Compare 'arctic license status' here and with --url ${scheme}://${address}; re-bootstrap one of the two with the right license.`;
   // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
