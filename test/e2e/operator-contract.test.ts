@@ -116,8 +116,8 @@ async function columns(t: Test, world: World): Promise<void> {
 
   const peers = (await entry('peers', 'list')).stdout;
   t.equal(columnsOf(peers), 'ID|NAME|ADDRESS|STATE|LAST SEEN|VERSION');
-  t.match(peers, /^peer_\w{26} +entry +10\.91\.20\.1:8080 +active +local$/m);
-  t.match(peers, /^peer_\w{26} +exit +10\.91\.21\.1:8080 +active +(now|\d+s ago)$/m);
+  t.match(peers, /^peer_\w{26} +entry +10\.91\.20\.1:8080 +active +local +v[\d.]+$/m);
+  t.match(peers, /^peer_\w{26} +exit +10\.91\.21\.1:8080 +active +(now|\d+s ago) +v[\d.]+$/m);
 
   const flags = ['--requires-interface', '--fully-transparent', '--bandwidth-limit', '10'];
   await entry('services', 'create', '--target-peer', 'exit', '--name', 'all', ...flags);

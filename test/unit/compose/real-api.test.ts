@@ -137,7 +137,7 @@ services:
 
   const usage = await home.run(['compose', 'diff', file, '--peer', 'london']);
   t.equal(usage.code, 2);
-  t.match(usage.stderr, 'name the agent to ask with --url');
+  t.match(usage.stderr, 'Name the agent with --url');
   const nowhere = await run('validate', at('nowhere.yaml'));
   t.equal(nowhere.code, 3);
   t.match(nowhere.stderr, /^Error: cannot read .*nowhere\.yaml: no such file or directory\.\n$/);
