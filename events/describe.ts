@@ -3,6 +3,7 @@ import { CATALOGUE, isKnownType } from './catalogue.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import type { Actor, AnyEvent } from './envelope.ts';
 import { figuresText } from './line-test.ts';
+import { utcText } from './moment.ts';
 import { choiceSuffix, choiceText } from './route-choice.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
@@ -71,15 +72,15 @@ const began: Sentence<'condition.began' | 'drift.traffic_began'> = (
   name,
 ) =>
   traffic === undefined
-    ? `${severity} since ${since}: ${text}`
-    : `service ${name(entity)}: ${HEADLINES[traffic.outcome]} since ${since} (${measureText(traffic)})`;
+    ? `${severity} since ${utcText(since)}: ${text}`
+    : `service ${name(entity)}: ${HEADLINES[traffic.outcome]} since ${utcText(since)} (${measureText(traffic)})`;
 
 const ended: Sentence<'condition.ended' | 'drift.traffic_ended'> = (
   { traffic, code, subject, until, times },
   entity,
   name,
 ) =>
-  `${traffic ? `service ${name(entity)}: ${code}` : `${code}${subject === null ? '' : ` of ${subject}`}`} ended at ${until}` +
+  `${traffic ? `service ${name(entity)}: ${code}` : `${code}${subject === null ? '' : ` of ${subject}`}`} ended at ${utcText(until)}` +
   `${times === 1 ? '' : `, after ${times} times`}${traffic ? ` (${measureText(traffic)})` : ''}`;
 
 const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {

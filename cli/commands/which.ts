@@ -1,12 +1,14 @@
 import { EXIT } from '../../events/errors.ts';
-import { lapseText } from '../../events/period.ts';
+import { gravest, isPartial, lapseText } from '../../events/period.ts';
 import { choiceSuffix } from '../../events/route-choice.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
+import { periodsAtExits } from '../exit-periods.ts';
 import { readBound } from '../filters.ts';
 import { noteUndated } from '../late-note.ts';
 import { momentLabel } from '../moment.ts';
 import { carriageText, entry, lateSection, lifeLine, pathText, periodSpan } from '../story.ts';
+import { printable } from '../terminal.ts';
 import { followChain, type Hop } from '../which-chain.ts';
 
 type Which = Answer<'GET /v1/which'>;
@@ -72,11 +74,22 @@ export const which: Run = async (context, input) => {
     at: readBound(context, input, 'at'),
   };
   const client = await context.hostClient();
-  const answer = await client.get('/v1/which', { query });
+  const own = await client.get('/v1/which', { query });
+  const isLive = input.text('db') === undefined;
+  const far =
+    isLive && (own.period === null || (own.period && isPartial(own.period)))
+      ? await periodsAtExits(client, own)
+      : undefined;
+  const period = far && gravest([...(own.period ? [own.period] : []), ...far.periods]);
+  const answer = period ? { ...own, period } : own;
   const chain = await followChain(client, { ...query, at: undefined }, answer);
   await context.output.either({ ...answer, chain }, () =>
-    describe(answer, context.clock.now(), input.text('db') === undefined, context.output.columns, chain),
+    describe(answer, context.clock.now(), isLive, context.output.columns, chain),
   );
+  for (const name of far?.unknown ?? [])
+    context.terminal.note(
+      printable(`Note: the side of the exit ${name} is unknown: it is silent, or older than 1.7.`),
+    );
   noteUndated(context, answer, query.at);
   return EXIT.success;
 };

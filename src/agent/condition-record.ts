@@ -11,8 +11,10 @@ import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/hlc.ts';
 import type { Finding } from '../health/contract.ts';
 
-/** An ordinary start or change passes through conditions that end sooner. Counted traffic is recorded at once. */
+/** An ordinary change passes through conditions that end sooner. Counted traffic is recorded at once. */
 const CONFIRM_MS = 5_000;
+/** After its start an agent waits for its peers, which may take a heartbeat or two. */
+const SETTLE_MS = 30_000;
 /** For each condition and subject: so many episodes at once, and then one in each interval. An episode is two events. */
 const BURST = 20;
 const INTERVAL_MS = 600_000;
@@ -52,6 +54,7 @@ function dataOf({ finding, since, earlierCount }: Episode): EventData['condition
 
 /** Pure: each call gives the events to append. */
 export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | 'monotonic'>) {
+  const settledAt = clock.monotonic() + SETTLE_MS;
   const episodes = new Map<string, Episode>();
   /** By key: the monotonic time at which the whole burst is available again. */
   const spentUntil = new Map<string, number>();
@@ -128,7 +131,11 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
           episode.earlierCount += episode.finding.deviation?.count ?? 0;
         }
         episode.finding = finding;
-        if (episode.isRecorded || (!finding.deviation && now - episode.seenAt < CONFIRM_MS)) continue;
+        if (
+          episode.isRecorded ||
+          (!finding.deviation && now < Math.max(settledAt, episode.seenAt + CONFIRM_MS))
+        )
+          continue;
         episode.isRecorded = true;
         events.push(began(episode));
       }

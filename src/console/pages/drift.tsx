@@ -30,7 +30,7 @@ function trafficVerdict({ traffic }: Answer<'GET /v1/drift'>, isPast: boolean): 
       (one) =>
         `Service ${one.service}: ${HEADLINES[one.outcome]} since ${utcText(one.since)} (${measureText(one)}).`,
     );
-  const text = lines.join(' ') || 'No traffic is counted on another way.';
+  const text = lines.join(' ') || 'The traffic at this host goes as intended.';
   return [
     { reconciler: 'traffic', state: traffic.length === 0 ? 'matched' : 'drifted', text, differences: [] },
   ];
@@ -112,7 +112,7 @@ export function DriftPage({ network }: { readonly network: Network }) {
       {data === undefined ? <Pending error={error} /> : <Problem error={error} />}
       <ul class="tiles">
         {data?.map(({ reconciler, state, text, differences }) => (
-          <li key={reconciler} class="card finding">
+          <li key={reconciler} class={reconciler === 'traffic' ? 'card finding wide' : 'card finding'}>
             <div class="heading">
               <h2 class="grow">{reconciler}</h2>
               <Badge tone={state} />

@@ -43,7 +43,8 @@ for (const release of ['1.5.0', '1.6.0'] as const)
       );
       const at = new Date().toISOString();
       t.match(await run('released', 'status'), { code: 0, stdout: /warning: service web: connections fail/ });
-      t.equal((await run('released', 'drift')).code, 7);
+      // The command line of 1.5 derives its exit code from the reconcilers alone.
+      t.equal((await run('released', 'drift')).code, release === '1.5.0' ? 0 : 7);
       t.match(await run('released', 'history', 'web'), { code: 0, stdout: /connections fail since/ });
       t.equal((await run('released', 'services', 'list')).code, 0);
       t.match(

@@ -48,7 +48,14 @@ t.test(
   'a passing condition and a note leave no event; a lasting one is dated from its first sight',
   async (t) => {
     const { pass, finish } = scene();
-    t.same([...pass(4, () => [warning('a')]), ...pass(60, () => [warning('a', 'info')])], []);
+    t.same(
+      [
+        ...pass(29, () => [warning('starting')]),
+        ...pass(4, () => [warning('a')]),
+        ...pass(31, () => [warning('a', 'info')]),
+      ],
+      [],
+    );
     t.match(
       pass(600, () => [warning('a')]),
       { length: 1, 0: { type: 'condition.began', entity: 'peer_1', data: { since: second(65) } } },
@@ -109,7 +116,7 @@ t.test('a day of flapping costs 40 events and two in ten minutes, and loses no p
 t.test('thousands of subjects of one condition are eleven events', async (t) => {
   const { pass } = scene();
   const all = Array.from({ length: 2_000 }, (_, n) => warning(`service-${n}`));
-  const events = pass(10, () => all);
+  const events = pass(40, () => all);
   t.equal(events.length, 11);
   t.match(events.at(-1)?.data, { text: /^1990 more/ });
   t.same(

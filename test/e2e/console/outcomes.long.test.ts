@@ -1,0 +1,60 @@
+/** Counted traffic and another member's drift in the console. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import t from 'tap';
+import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { SERVER_ROUTES, serve } from '../watched-line.ts';
+import { openConsole } from './browser.ts';
+
+const { lab, member } = await createCluster({ agents: ['sydney', 'london', 'paris'] });
+t.teardown(() => lab.destroy());
+const call = callerOf(member(0));
+const { id } = JSON.parse(
+  await call('POST', '/v1/services', { name: 'web', target_peer_id: member(1).identity.peer_id }),
+);
+await call('POST', `/v1/services/${id}/routes`, { routes: SERVER_ROUTES });
+const { ask, gives } = await serve(lab);
+await gives('10.91.3.1', 'tcp');
+const { page, url, open, signIn, close } = await openConsole(member(2).agent);
+t.teardown(close);
+const sees = (pattern: RegExp) =>
+  eventually(
+    `${pattern}`,
+    async () => {
+      const text = (await page.locator('main').textContent()) ?? '';
+      if (!pattern.test(text)) throw new Error(text);
+      return text;
+    },
+    60_000,
+  );
+
+t.test(
+  'a third host shows the drift of the others, and each host its past',
+  { timeout: 400_000 },
+  async (t) => {
+    await lab.exec('london', ['ip', 'route', 'add', 'unreachable', '10.91.3.2/32']);
+    let isFailing = true;
+    const clients = (async () => {
+      while (isFailing) await sleep(300, await ask('tcp'));
+    })();
+    t.teardown(() => {
+      isFailing = false;
+      return clients;
+    });
+    await page.goto(url);
+    await signIn(member(2).identity);
+    await sees(/websydney → londondown/);
+    await open('Drift');
+    const text = await sees(/Drift and repairs on london.*connections fail/);
+    t.match(text, /Drift and repairs on sydney/);
+    t.notMatch(text, /No event matches/);
+    await page.getByLabel('Seen from').selectOption({ label: 'sydney' });
+    await sees(/trafficdriftedService web: connections fail since/);
+
+    const at = new Date().toISOString();
+    isFailing = false;
+    await sees(/trafficmatched.*traffic-failed ended/);
+    await open('Health');
+    await page.evaluate(`location.hash += '&at=${at}'`);
+    t.match(await sees(/traffic-failed.*From .* until /), /connections fail/);
+  },
+);
