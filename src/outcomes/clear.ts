@@ -28,7 +28,9 @@ export function createClearReader() {
       // A new table counts from zero.
       const count = packets < last ? packets : packets - last;
       if (service === undefined || counted === undefined || count === 0) return [];
-      const { service_id } = service;
+      const { service_id, on_failure } = service;
+      // The guard has let these packets pass, so postrouting has counted them too.
+      if (counted.chain === 'refused' && on_failure !== 'reject') return [];
       const isBypassed = protocol === TCP ? service.rests : resting.includes(tunnels.get(service_id) ?? 0);
       const outcome =
         isBypassed && ALLOWED_BY_BYPASS.includes(counted.outcome) ? 'bypassed' : counted.outcome;

@@ -24,22 +24,26 @@ import {
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
+  matchMark,
   matchOutputInterface,
   portBytes,
   setCtLabel,
 } from '../../kernel/nft/expressions.ts';
 import { DEVICES } from '../iptun/desired.ts';
-import { BEFORE_SOURCE_NAT, base } from './hooks.ts';
+import { BEFORE_GUARD, BEFORE_SOURCE_NAT, base } from './hooks.ts';
 import { LABEL } from './labels.ts';
 import {
   accept,
   fromAgent,
+  fromAgentSocket,
   ifSigned,
   isReply,
   matchCtKind,
   matchIntoTunnel,
   matchSyn,
   onLinkOnly,
+  onlySyn,
+  onlyTcp,
   peekInterface,
   sentByThisHost,
 } from './packets.ts';
@@ -63,6 +67,7 @@ export const COUNTS = [
   { chain: 'exempt', outcome: 'exempt', view: 'packet' },
   { chain: 'answered', outcome: 'far_side', view: 'packet' },
   { chain: 'was_asked', outcome: 'far_side', view: 'answer' },
+  { chain: 'refused', outcome: 'dropped', view: 'packet' },
 ] as const satisfies readonly { chain: string; outcome: Outcome; view: View }[];
 export const COUNT_SHIFT = 16;
 
@@ -209,10 +214,35 @@ const sortChains: readonly NftChain[] = [
   },
 ];
 
+/** The guard refuses exempt traffic of a service with `reject` before it gets to postrouting. */
+const refusedChains: readonly NftChain[] = [
+  {
+    name: 'before_guard',
+    base: base('filter', 'prerouting', BEFORE_GUARD),
+    rules: [onlyTcp, onlySyn, ...ifSigned(count('refused'))],
+  },
+  {
+    name: 'own_before_guard',
+    base: base('filter', 'output', BEFORE_GUARD),
+    rules: [
+      { comment: 'claimed', expressions: [...matchMark(MARK.service, MARK.ours), accept] },
+      { comment: 'sockets of the agent', expressions: [...fromAgentSocket, accept] },
+      { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), accept] },
+      ...onLinkOnly,
+      ...ifSigned(count('refused')),
+      { comment: 'not tracked', expressions: [...matchCtState('untracked'), count('refused')] },
+    ],
+  },
+];
+
 export const compileClearCounts = (
   classes: readonly ClassHead[],
-  hasInterfaces: boolean,
+  { hasInterfaces, hasGuard }: { readonly hasInterfaces: boolean; readonly hasGuard: boolean },
 ): Pick<NftTable, 'sets' | 'chains'> => ({
   sets: FAMILIES.map(clearMap),
-  chains: [...sortChains, ...countChains(classes, hasInterfaces)],
+  chains: [
+    ...sortChains,
+    ...(hasGuard ? refusedChains : []),
+    ...countChains(classes, hasInterfaces).filter(({ name }) => hasGuard || name !== 'count_refused'),
+  ],
 });

@@ -44,7 +44,7 @@ import {
   toLabelledEnd,
   toMarkedEnd,
 } from './carried-ends.ts';
-import { BEHIND_FILTERS, base } from './hooks.ts';
+import { BEFORE_GUARD, base } from './hooks.ts';
 import {
   checkClients,
   knownClientChains,
@@ -96,7 +96,7 @@ const UNTRACKED = 'untracked_ports';
 /** nf_conntrack_tcp_timeout_established */
 const IDLE_CONNECTION_MS = 5 * 86_400_000;
 /** Behind the capture chains and their second look. */
-const BEHIND_CAPTURE = BEHIND_FILTERS + 4;
+const BEHIND_CAPTURE = BEFORE_GUARD + 1;
 /** NF_IP_PRI_RAW: before other tables change the mark or the source address. */
 const BEFORE_MANGLE = -300;
 /** One step behind NF_IP_PRI_CONNTRACK. A packet still has the mark of its socket there. */

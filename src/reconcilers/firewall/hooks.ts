@@ -15,6 +15,9 @@ export const BEFORE_SOURCE_NAT = 99;
  */
 export const BEHIND_FILTERS = 2_147_483_600;
 
+/** Behind the captures of both engines and their second looks. The guard follows. */
+export const BEFORE_GUARD = BEHIND_FILTERS + 3;
+
 /** NF_IP_PRI_FIRST, that of the kernel's own hook in bridges; of two in one place the younger is first. */
 export const FIRST = -(2 ** 31);
 

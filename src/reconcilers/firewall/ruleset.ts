@@ -37,7 +37,7 @@ import {
 } from './admission.ts';
 import { compileClearCounts } from './clear-counts.ts';
 import { compileGuard } from './guard.ts';
-import { BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
+import { BEFORE_GUARD, BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
 import { forKernel, LABEL } from './labels.ts';
 import {
   accept,
@@ -133,7 +133,10 @@ export function compileRuleset(
   const resting = desired.services.filter((service) => service.rests === true);
   const arrivalMaps = interfaces.length === 0 ? [] : [interfacesMap(interfaces, ({ mark }) => mark)];
   const admission = compileAdmission(options.queue, options.listenPort);
-  const counts = compileClearCounts(classes, interfaces.length > 0);
+  const counts = compileClearCounts(classes, {
+    hasInterfaces: interfaces.length > 0,
+    hasGuard: desired.services.some(({ on_failure }) => on_failure === 'reject'),
+  });
   const { labels = true } = options;
   const main: TableFrame = {
     ...TABLE,
@@ -399,7 +402,7 @@ const outputChain = (options: RulesetOptions, transparentExit: boolean): NftChai
 const agentChains: readonly NftChain[] = [
   {
     name: 'agent',
-    base: base('filter', 'output', BEHIND_FILTERS + 3),
+    base: base('filter', 'output', BEFORE_GUARD),
     rules: [{ comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] }],
   },
   {

@@ -24,7 +24,7 @@ import { createProjections } from '../../../projections/runner.ts';
 import { choiceData } from '../../../src/commands/narrowed-routes.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { elementNames } from '../../../src/reconcilers/firewall/element-names.ts';
-import { BEHIND_FILTERS } from '../../../src/reconcilers/firewall/hooks.ts';
+import { BEFORE_GUARD } from '../../../src/reconcilers/firewall/hooks.ts';
 import { type RouteMaps, routeMaps } from '../../../src/reconcilers/firewall/route-maps.ts';
 import { canonicalFrame } from '../../../src/reconcilers/firewall/table-frame.ts';
 import { createTables } from '../../../src/reconcilers/firewall/tables.ts';
@@ -47,7 +47,7 @@ const PROBE = `table inet probe {
   set marked { typeof meta length . meta mark; flags dynamic; }
   set passed { typeof meta length . meta mark; flags dynamic; }
   chain untracked { type filter hook prerouting priority -500; ip ttl ${UNTRACKED_HOPS} notrack; ip6 hoplimit ${UNTRACKED_HOPS} notrack; }
-  chain captured { type filter hook prerouting priority ${BEHIND_FILTERS + 3}; iifname lan0 meta length >= 200 add @marked { meta length . meta mark } meta mark set 0; }
+  chain captured { type filter hook prerouting priority ${BEFORE_GUARD}; iifname lan0 meta length >= 200 add @marked { meta length . meta mark } meta mark set 0; }
   chain leaving { type filter hook postrouting priority 2000; iifname lan0 meta length >= 200 add @passed { meta length . meta mark } drop; }
 }`;
 const SEND = `
