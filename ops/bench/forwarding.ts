@@ -1,0 +1,48 @@
+/**
+ * Traffic that an entry only forwards, because no route matches it: with the last release and with this tree, in turns.
+ * Run as root after `npm run build`: `node --import=tsx ops/bench/forwarding.ts [rounds]`.
+ */
+import { createCluster, eventually } from '../../test/e2e/cluster.ts';
+import { siteOf } from '../../test/e2e/routed-site.ts';
+import { arcticCommand } from '../lab/agent.ts';
+import { compileTool } from '../lab/build-tools.ts';
+import type { Lab } from '../lab/lab.ts';
+import { releaseCommand } from '../lab/release.ts';
+import { describeMachine } from './machine.ts';
+import { median } from './statistics.ts';
+
+const ROUNDS = Number(process.argv[2] ?? 11);
+const [tcp, udp] = [await compileTool('loadtool'), await compileTool('udptool')];
+/** The exit's address on the line, so that only the entry forwards. */
+const FAR = '10.91.2.2';
+const WORKS = [
+  { name: 'download, Mbit/s', argv: [tcp, 'down', FAR, '80', '1', '0.5'], field: 'mbit' },
+  { name: 'connections/s', argv: [tcp, 'crr', FAR, '80', '16', '0.5', '64', '64'], field: 'ops_s' },
+  { name: 'datagrams of 64 bytes/s', argv: [udp, 'flood', FAR, '7700', '64', '0.5'], field: 'steady' },
+];
+
+const labs: Lab[] = [];
+try {
+  for (const program of [await releaseCommand('1.6.0'), arcticCommand()]) {
+    const { lab, member } = await createCluster({ programOf: async () => program });
+    labs.push(lab);
+    await siteOf(lab, member(0), member(1)).route();
+    lab.spawn('exit', [tcp, 'serve', '80']);
+    lab.spawn('exit', [udp, 'serve', '7700']);
+    await eventually('the server answers', () => lab.exec('client', [tcp, 'get', FAR, '80', '1', '1']));
+  }
+  console.log(`${describeMachine()}\n\n| work | 1.6.0 | this tree | ratio |\n|---|---|---|---|`);
+  for (const { name, argv, field } of WORKS) {
+    const rounds: number[][] = [];
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const rates: number[] = [];
+      for (const lab of labs) rates.push(JSON.parse((await lab.exec('client', argv)).stdout)[field]);
+      rounds.push(rates);
+    }
+    const medians = labs.map((_, at) => median(rounds.map((rates) => rates[at] ?? 0)).toFixed(0));
+    const ratio = median(rounds.map(([released = 0, current = 0]) => current / released));
+    console.log(`| ${name} | ${medians.join(' | ')} | ${ratio.toFixed(2)} |`);
+  }
+} finally {
+  for (const lab of labs) await lab.destroy();
+}
