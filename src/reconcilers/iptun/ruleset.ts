@@ -47,6 +47,7 @@ import {
   notAnError,
   pairsSet,
   restingSet,
+  sentByThisHost,
   staysOnLink,
 } from '../firewall/packets.ts';
 import {
@@ -259,7 +260,7 @@ const preroutingChain = (hasInterfaces: boolean): NftChain => ({
     notTcp,
     { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
     dropRestoredMark,
-    recallTunnel,
+    ...recallTunnel,
     { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
     ...answers(),
     ...leaveTunnel,
@@ -278,10 +279,15 @@ const preroutingChain = (hasInterfaces: boolean): NftChain => ({
   ],
 });
 
+const noteCarried: NftRule = {
+  comment: 'its answers come by the tunnel',
+  expressions: [...notAnError, ...setCtLabel(LABEL.carried)],
+};
+
 const claimedChain: NftChain = {
   name: 'claimed',
   rules: [
-    { comment: 'its answers come by the tunnel', expressions: [...notAnError, ...setCtLabel(LABEL.carried)] },
+    noteCarried,
     {
       comment: 'a connection remembers that a route led it into a tunnel',
       expressions: [
@@ -312,7 +318,7 @@ const outputChain = (isHub: boolean): NftChain => ({
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
     { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
     dropRestoredMark,
-    recallTunnel,
+    ...recallTunnel,
     ...answers(markSent),
     // An answer to what came directly cannot be told from a question then; and it is servers that are left untracked.
     { comment: 'not tracked', expressions: [...matchCtState('untracked'), accept] },
@@ -324,6 +330,7 @@ const outputChain = (isHub: boolean): NftChain => ({
     redirected,
     ...staysOnLink,
     classify,
+    { ...noteCarried, expressions: [...matchKind(MARK.tunnel), ...noteCarried.expressions] },
     { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
   ],
 });
@@ -343,6 +350,7 @@ const lateChains: readonly NftChain[] = [
         comment: 'other protocols',
         expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('answers_only')],
       },
+      { comment: 'servers of this host', expressions: [...sentByThisHost, ...tcp, jumpTo('answers_only')] },
       ...strikeOut,
     ],
   },

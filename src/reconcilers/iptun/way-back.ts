@@ -20,7 +20,6 @@ import {
   loadReplyZone,
   lookupMap,
   lookupSet,
-  maskRegister,
   matchCtLabel,
   matchCtState,
   matchCtStatus,
@@ -38,7 +37,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { LABEL } from '../firewall/labels.ts';
-import { accept, cameDirectly, isOriginal, isReply, notAnError } from '../firewall/packets.ts';
+import { accept, cameDirectly, isOriginal, isReply, matchCtKind, notAnError } from '../firewall/packets.ts';
 import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../firewall/select.ts';
 import { DEVICES } from './desired.ts';
 import { withhold } from './drop-probes.ts';
@@ -105,18 +104,23 @@ const forgetCopy = [loadCt('id'), loadImmediate(hostWord(0), 1), deleteFromMap(C
 const keepCopy = [loadCt('id'), loadCt('mark', 1), renewInMap(COPIES, 1)];
 const restoreCopy = [loadCt('id'), lookupMap(COPIES), storeCtMark()];
 
-/** Before any rule reads the connection's mark. */
-export const recallTunnel: NftRule = {
-  comment: 'another program has overwritten the tunnel in the connection mark',
-  expressions: [
-    ...matchCtLabel(LABEL.opener),
-    loadCt('mark'),
-    maskRegister(hostWord(MARK.kindMask)),
-    compare('!=', hostWord(MARK.tunnel)),
-    ...restoreCopy,
-    ...keepCopy,
-  ],
-};
+/** Before any rule reads the connection's mark. Another program may have overwritten it, even with the mark of a packet of ours. */
+export const recallTunnel: readonly NftRule[] = [
+  {
+    comment: 'the tunnel that it came from',
+    expressions: [...matchCtLabel(LABEL.opener), ...restoreCopy, ...isReply, ...keepCopy],
+  },
+  {
+    comment: 'it came from no tunnel',
+    expressions: [
+      ...matchCtKind(MARK.tunnel),
+      ...matchCtLabel(LABEL.carried),
+      ...matchCtLabel(LABEL.opener, false),
+      loadImmediate(hostWord(MARK.entered)),
+      storeCtMark(),
+    ],
+  },
+];
 
 /** For a packet out of a tunnel. */
 export const rememberTunnel: readonly NftRule[] = [
@@ -196,14 +200,7 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
     rules: [
       {
         comment: 'the copy names another tunnel',
-        expressions: [
-          ...matchCtLabel(LABEL.opener),
-          ...restoreCopy,
-          loadCt('mark'),
-          loadMeta('iifname', 1),
-          notInSet(PAIRS),
-          ...forgetCopy,
-        ],
+        expressions: [loadCt('mark'), loadMeta('iifname', 1), notInSet(PAIRS), ...forgetCopy],
       },
       { comment: 'in the mark', expressions: [loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()] },
       { comment: 'in the copy', expressions: [...setCtLabel(LABEL.opener), ...keepCopy] },
