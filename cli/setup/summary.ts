@@ -36,9 +36,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
 /** The address that other peers will be given. */
 export function addressOf({ settings, interfaces, standing }: World, plan: Plan): string {
   const hosts = [interfaces.find(({ name }) => name === plan.parent), ...interfaces]
-    .flatMap((one) =>
-      (one?.addresses ?? []).toSorted((a, b) => Number(a.includes(':')) - Number(b.includes(':'))),
-    )
+    .flatMap((one) => one?.addresses ?? [])
     .map(hostOf)
     .filter((host) => !/^(169\.254\.|fe[89ab])/i.test(host));
   const own = formatAddress({ host: hosts[0] ?? plan.name, port: settings.apiPort });

@@ -1,6 +1,6 @@
 /** Where other peers reach this host. */
 import { isIPv6 } from 'node:net';
-import type { Rtnetlink } from '../kernel/contract.ts';
+import type { Address, Rtnetlink } from '../kernel/contract.ts';
 
 /** The interface of the default route, IPv4 before IPv6, the lowest metric first; undefined when there is none. */
 export async function defaultInterface(rt: Rtnetlink): Promise<string | undefined> {
@@ -13,6 +13,10 @@ export async function defaultInterface(rt: Rtnetlink): Promise<string | undefine
   return (await rt.links()).find((link) => link.index === best.oif)?.name;
 }
 
+/** The order in which a host's addresses are offered to other peers: IPv4 first, temporary ones last. */
+export const compareAddresses = (a: Address, b: Address): number =>
+  a.family.localeCompare(b.family) || Number(a.temporary === true) - Number(b.temporary === true);
+
 export interface HostAddress {
   readonly host: string;
   readonly device: string;
@@ -21,7 +25,7 @@ export interface HostAddress {
 export interface HostAddresses {
   /** Without loopback and link-local ones (RFC 4291, RFC 3927). */
   readonly all: readonly HostAddress[];
-  /** Those of the parent interface, or of the default route's if it has none; IPv4 first. */
+  /** Those of the parent interface, or of the default route's if it has none; the best first. */
   readonly uplink: readonly HostAddress[];
 }
 
@@ -29,7 +33,7 @@ export async function readAddresses(rt: Rtnetlink, parent: string | undefined): 
   const names = new Map((await rt.links()).map(({ index, name }) => [index, name]));
   const all = (await rt.addresses())
     .filter(({ cidr, duplicate }) => !duplicate && !/^(127\.|169\.254\.|::1\/|fe[89ab])/i.test(cidr))
-    .sort((a, b) => a.family.localeCompare(b.family))
+    .sort(compareAddresses)
     .map(({ cidr, linkIndex }) => ({ host: cidr.replace(/\/\d+$/, ''), device: names.get(linkIndex) ?? '' }));
   const uplink = all.some(({ device }) => device === parent) ? parent : await defaultInterface(rt);
   return { all, uplink: all.filter(({ device }) => device === uplink) };

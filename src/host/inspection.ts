@@ -5,7 +5,7 @@ import type { KernelFacts, Site } from '../health/facts.ts';
 import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { comesBack } from '../kernel/loop-probe.ts';
-import { defaultInterface } from './address.ts';
+import { compareAddresses, defaultInterface } from './address.ts';
 import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
 import { type SiteOptions, surveySite } from './site.ts';
 
@@ -64,7 +64,7 @@ export async function inspectHost(options: {
     );
     const features = await kernel.features().catch(() => undefined);
     const links = await kernel.rt.links();
-    const addresses = await kernel.rt.addresses();
+    const addresses = (await kernel.rt.addresses()).toSorted(compareAddresses);
     const preferred = await defaultInterface(kernel.rt);
     const wanted = options.parentInterface ?? preferred;
     const interfaces = links

@@ -227,6 +227,8 @@ export interface Address {
   readonly metric: number;
   /** Duplicate address detection found another host with it (IFA_F_DADFAILED, IPv6): it is not used. */
   readonly duplicate: boolean;
+  /** An IPv6 privacy address (RFC 8981), or a deprecated one: the host will give it up. */
+  readonly temporary?: true;
 }
 
 export interface Route {
@@ -236,6 +238,7 @@ export interface Route {
   /** `0.0.0.0/0` for default. */
   readonly destination: string;
   readonly gateway: string | undefined;
+  /** Of the first next hop, if there are several. */
   readonly oif: number | undefined;
   readonly metric: number;
   readonly protocol: number;

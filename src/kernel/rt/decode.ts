@@ -13,7 +13,10 @@ import {
   type ruleSchema,
 } from './schema.ts';
 
+/** For IPv4 the same bit marks a secondary address. */
+const IFA_F_TEMPORARY = 0x01;
 const IFA_F_DADFAILED = 0x08;
+const IFA_F_DEPRECATED = 0x20;
 const RTM_F_CLONED = 0x200;
 
 export function readLink(value: Of<typeof linkSchema>, { bytes, start }: ReceivedMessage): Link {
@@ -43,6 +46,8 @@ export function readAddress(
 ): Address | undefined {
   const family = familyOf(bytes.readUInt8(start));
   if (family === undefined) return undefined;
+  const flags = value.flags ?? bytes.readUInt8(start + 2);
+  const isPassing = family === 'ipv6' && (flags & (IFA_F_TEMPORARY | IFA_F_DEPRECATED)) !== 0;
   return {
     linkIndex: readHost32(bytes, start + 4),
     family,
@@ -51,7 +56,8 @@ export function readAddress(
     scope: bytes.readUInt8(start + 3),
     protocol: value.protocol,
     metric: value.metric ?? 0,
-    duplicate: ((value.flags ?? bytes.readUInt8(start + 2)) & IFA_F_DADFAILED) !== 0,
+    duplicate: (flags & IFA_F_DADFAILED) !== 0,
+    ...(isPassing && { temporary: true }),
   };
 }
 
@@ -75,7 +81,7 @@ export function readAnyRoute(
     type: names.find((name) => ROUTE_TYPES[name] === type) ?? 'other',
     destination: cidrText(family, value.destination, bytes.readUInt8(start + 1)),
     gateway: textOfAddress(value.gateway ?? value.via?.slice(4)),
-    oif: value.oif,
+    oif: value.multipath === undefined ? value.oif : readHost32(Buffer.from(value.multipath, 'hex'), 4),
     metric: value.metric ?? 0,
     protocol: bytes.readUInt8(start + 5),
   };

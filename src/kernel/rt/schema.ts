@@ -70,6 +70,8 @@ export const routeSchema = {
   oif: [4, 'u32'],
   gateway: [5, 'hex'],
   metric: [6, 'u32'],
+  /** struct rtnexthop: length u16, flags u8, weight u8, interface s32, attributes; one for each next hop. */
+  multipath: [9, 'hex'],
   table: [15, 'u32'],
   /** struct rtvia: family u16, address. */
   via: [18, 'hex'],
