@@ -168,14 +168,26 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   let toldInstead = false;
   let recoveryToken = authority.kind === 'recovery' ? authority.token : '';
 
+  /** Those that have answered in plain HTTP. */
+  const plain = new Set<string>();
+
   /**
-   * Asks one endpoint. One that hangs up may have been given a certificate since it was written down; if it speaks TLS, it has
-   * understood nothing of what was sent.
+   * Asks one endpoint. An agent with a certificate hangs up on plain HTTP, and has then understood nothing. Across a network an
+   * empty request goes first, so that such an agent is never sent a secret in plain.
    */
   const ask = async <T>(listed: Endpoint, run: (base: string) => Promise<T>) => {
     const endpoint =
       cluster?.tls_only && isExposed(listed.base) ? { ...listed, base: secured(listed.base) } : listed;
     try {
+      if (isExposed(endpoint.base) && !plain.has(endpoint.base)) {
+        await exchange.send({
+          method: 'GET',
+          base: endpoint.base,
+          path: '/livez',
+          headers: headersOf({}, false),
+        });
+        plain.add(endpoint.base);
+      }
       return { endpoint, result: await run(endpoint.base) };
     } catch (error) {
       if (!(error instanceof Unreachable && error.hungUp)) throw error;
