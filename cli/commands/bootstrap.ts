@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { authorityOf } from '../../events/endpoint.ts';
 import { EXIT } from '../../events/errors.ts';
 import { parseLicense } from '../../src/identity/license.ts';
 import { readAgentSettings, urlHere } from '../agent-settings.ts';
@@ -6,13 +7,16 @@ import type { Answer } from '../answers.ts';
 import { readBounded } from '../bounded-read.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
-import type { Config, ConfigCluster } from '../config.ts';
+import type { Config, ConfigCluster, ConfigPeer } from '../config.ts';
 import { proveWritable } from '../config-file.ts';
 import type { Context } from '../context.ts';
 import { Unreachable } from '../exchange.ts';
 import { Failure, systemReason, toFailure, usageFailure } from '../failure.ts';
 import { isRow, type Row, show, showTime, textOf } from '../fields.ts';
 import { saveOrPrint } from '../new-secret.ts';
+import { shellWord } from '../shell-word.ts';
+import { currentCluster } from '../target.ts';
+import { printable } from '../terminal.ts';
 import { isThisHost } from '../this-host.ts';
 
 /** The license document in a file, or on stdin for `-`. @throws Failure (usage) naming the file */
@@ -138,10 +142,20 @@ export async function bootstrapAgent(
   return { answer: shown, cluster: described };
 }
 
+/** The peer that this host was by the configuration, if its cluster had other members. */
+function formerPeer(config: Config, url: string): ConfigPeer | undefined {
+  const { peers = [] } = currentCluster(config) ?? {};
+  return peers.length > 1 && isThisHost(url)
+    ? peers.find(({ endpoints }) => endpoints.some(isThisHost))
+    : undefined;
+}
+
 export const bootstrap: Run = async (context, input) => {
+  const url = context.url ?? urlHere(readAgentSettings(context.env).settings);
+  const former = formerPeer(await context.config(), url);
   const { answer, cluster } = await bootstrapAgent(context, {
     license: await readLicenseFile(context, input.requiredText('license-file')),
-    url: context.url ?? urlHere(readAgentSettings(context.env).settings),
+    url,
     name: input.text('name'),
     description: input.text('description'),
     credentialName: input.text('credential-name'),
@@ -158,5 +172,11 @@ export const bootstrap: Run = async (context, input) => {
   context.terminal.note(
     `The credentials are saved in ${context.configPath}; this cluster is the current one.`,
   );
+  const endpoint = cluster.peers[0]?.endpoints.at(-1);
+  if (former !== undefined && endpoint !== undefined)
+    context.terminal.note(
+      printable(`This host was the peer ${former.name}. To return it with its services, run on a member:`) +
+        `\n  arctic peers add ${shellWord(authorityOf(endpoint))} --replace ${shellWord(former.peer_id)}`,
+    );
   return EXIT.success;
 };

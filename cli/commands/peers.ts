@@ -17,6 +17,7 @@ import { reachedColumn, reachedText } from '../reached.ts';
 import { peerId } from '../resolve.ts';
 import type { Style } from '../style.ts';
 import { printable } from '../terminal.ts';
+import { oldPeer, revokedLine, succeed, warnOfKept } from './replace.ts';
 
 export const paintState = (state: string, style: Style): string => {
   if (state === 'active') return style.green(state);
@@ -105,7 +106,13 @@ export const add: Run = async (context, input) => {
   const address = join?.address ?? readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();
-  const body = { address, name, invitation_secret: join?.secret };
+  const given = input.text('replace');
+  const findOld = async () => (given === undefined ? undefined : oldPeer(client, given));
+  // With an invitation the asked host is the new one, and learns of the old peer by joining.
+  const isNewHere = join?.secret !== undefined;
+  const old = isNewHere ? undefined : await findOld();
+  // The old peer may still have the name.
+  const body = { address, name: old ? undefined : name, invitation_secret: join?.secret };
   const preview = await client.post('/v1/peers/preview', { body }).catch(unknownIfOlder);
   const notice = mergeNotice(address, preview);
   const asks = context.terminal.canAsk && !input.flag('yes');
@@ -113,7 +120,9 @@ export const add: Run = async (context, input) => {
   if (notice !== undefined && asks) await context.confirm('Merge the two clusters?');
   // A script approves nothing, and may add several hosts at once.
   const approved = (asks && preview.digest) || undefined;
-  const row = await client.post('/v1/peers', { body: { ...body, approved } });
+  let row = await client.post('/v1/peers', { body: { ...body, approved } });
+  const done = await succeed(context, client, row, { old: old ?? (await findOld()), isNewHere, name, asks });
+  if (done?.successor.id === row.id) row = done.successor;
   try {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   } catch {
@@ -154,19 +163,8 @@ export const remove: Run = async (context, input) => {
   const answer = await client.delete(`/v1/peers/${encodeURIComponent(id)}`);
   // An agent of an earlier release answers nothing, and revokes nothing.
   const row = answer ?? { deleted: id, revoked_credentials: [], kept_credential: null };
-  const revoked = show(row, 'revoked_credentials');
-  await context.output.either(
-    row,
-    () =>
-      `Peer ${label} removed.\n` +
-      (revoked === '-' ? '' : `Revoked the credentials created on its host: ${revoked}\n`),
-  );
-  const kept = textOf(row, 'kept_credential');
-  if (kept !== undefined)
-    context.terminal.note(
-      `Warning: ${kept}, which this command used, was also created on that host and still works there. ` +
-        `Create another one with 'arctic credentials create', use it, and then: arctic credentials revoke ${kept}`,
-    );
+  await context.output.either(row, () => `Peer ${label} removed.\n${revokedLine(row)}`);
+  warnOfKept(context, row);
   return EXIT.success;
 };
 

@@ -42,12 +42,20 @@ export const PEERS: Group = {
         'with licenses of one customer. TCP 8080, TCP and UDP 61000, and UDP 51840 must be open in both directions. ' +
         "The data ports are probed: a closed port and its direction appear under Reason, here and in 'cluster " +
         "status', until it is open. If the other agent brings more than itself, the command lists its peers, credentials, " +
-        'services and invitations first, and asks at a terminal.',
+        'services and invitations first, and asks at a terminal. There it also offers to replace an old peer that ' +
+        'had the same address or name.',
       args: [
         { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
       ],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'Name for the peer (default: its own).' },
+        {
+          name: 'replace',
+          type: 'text',
+          value: 'PEER',
+          summary: "The host takes the place of this old peer, as with 'arctic peers replace'.",
+          completes: 'peer',
+        },
       ],
       examples: [
         { line: 'arctic peers add 10.0.0.2:8080', says: 'admit the agent on 10.0.0.2' },
@@ -141,6 +149,29 @@ export const PEERS: Group = {
       examples: [{ line: 'arctic peers delete paris --yes', says: 'remove it without being asked' }],
       json: { api: 'RemovedPeer' },
       load: async () => (await import('../commands/peers.ts')).remove,
+    },
+    {
+      name: 'peers replace',
+      summary: 'Move the services of an old peer to a new one, and remove the old peer.',
+      description:
+        'A host that was reinstalled or bootstrapped again is a new peer. This command makes it the source, target or ' +
+        "fallback of every service that names the old peer, and removes the old peer as 'peers delete' does, in one " +
+        "change. It also works after the old peer was removed. A new peer at the old address gets the old peer's name.",
+      args: [
+        { ...PEER, name: 'OLD', summary: 'Id or name of the old peer.' },
+        {
+          ...PEER,
+          name: 'NEW',
+          required: false,
+          summary: 'The new peer (default: the member with the address or name of OLD).',
+        },
+      ],
+      examples: [
+        { line: 'arctic peers replace paris', says: 'paris was reinstalled and has joined again' },
+        { line: 'arctic peers replace paris lyon --yes', says: 'another host takes over' },
+      ],
+      json: { api: 'ReplacedPeer' },
+      load: async () => (await import('../commands/replace.ts')).replace,
     },
     {
       name: 'peers remove-self',

@@ -3,6 +3,7 @@ import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { isoTime } from '../../events/hlc.ts';
+import { likenessOf } from '../../events/succession.ts';
 import { isCarried } from '../../projections/desired/relevant.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
@@ -178,7 +179,16 @@ export function factsOf(context: ApiContext): Facts {
           (id) => {
             const peer = views.peers.get(id);
             return peer?.membership === 'left' || peer?.membership === 'removed'
-              ? [{ name: peer.name, state: peer.membership }]
+              ? [
+                  {
+                    id,
+                    name: peer.name,
+                    state: peer.membership,
+                    hasSuccessor: views.peers
+                      .list()
+                      .some((one) => one.membership === 'member' && likenessOf(peer, one) !== undefined),
+                  },
+                ]
               : [];
           },
         ),

@@ -1,20 +1,40 @@
 import { Type } from 'typebox';
 import type { PeerId } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { ArcticError } from '../../events/errors.ts';
 import type { PeerView } from '../../projections/views.ts';
+import type { Withdrawal } from '../commands/credentials.ts';
+import type { CommandRequest } from '../commands/execute.ts';
 import {
+  addressTaken,
   decideInvitePeer,
   decideLeave,
   decideRemovePeer,
   decideUpdatePeer,
+  memberAt,
   requirePeer,
 } from '../commands/peers.ts';
+import { decideReplacePeer } from '../commands/replace.ts';
+import { covers } from '../commands/scopes.ts';
 import { type ApiContext, type App, actorOf, commandOf, etag } from './context.ts';
 import { PagingQuery, pageOf } from './paging.ts';
 import { peerResource } from './resources.ts';
-import { AddPeerBody, PeerParams, PreviewPeerBody, UpdatePeerBody } from './schemas/peers.ts';
+import {
+  AddPeerBody,
+  PeerParams,
+  PreviewPeerBody,
+  ReplacePeerBody,
+  UpdatePeerBody,
+} from './schemas/peers.ts';
 import { lineOf } from './traffic.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
+
+const removal = (id: PeerId, events: readonly AnyEvent[], withdrawal: Withdrawal | undefined) => ({
+  deleted: id,
+  revoked_credentials: events.filter(({ type }) => type === 'credential.revoked').map(({ entity }) => entity),
+  kept_credential: withdrawal?.kept ?? null,
+});
 
 export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
@@ -31,22 +51,65 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     return { peers: items.map((peer) => peerResource(context, peer)), next_cursor };
   });
 
+  /** The address of a silent member is tried, because its host may have a new identity. Without an answer it stays that member's. */
+  async function invite<T>(
+    command: CommandRequest,
+    { address, name }: { readonly address: string; readonly name?: string },
+    handshake: () => Promise<T>,
+  ): Promise<T> {
+    const { peerId } = context.identity;
+    const known = memberAt(views, address);
+    const silent =
+      known && known.id !== peerId && peerSide.observed(known.id).state !== 'active' ? known : undefined;
+    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name, silent: silent?.id }, at));
+    return handshake().catch((error: unknown) => {
+      const isUnanswered =
+        error instanceof ArcticError && /connection (refused|timeout)$/.test(error.message);
+      throw silent && isUnanswered ? addressTaken(silent, peerId) : error;
+    });
+  }
+
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
     const { address, name, invitation_secret, approved } = request.body;
     const command = commandOf(request);
-    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
     const by = { actor: actorOf(request.caller), correlationId: command.correlationId };
-    const id = await peerSide.addPeer(address, name, by, invitation_secret, approved);
+    const id = await invite(command, request.body, () =>
+      peerSide.addPeer(address, name, by, invitation_secret, approved),
+    );
     const peer = requirePeer(views, id);
     return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
   });
 
   app.post('/v1/peers/preview', { schema: { body: PreviewPeerBody } }, (request) => {
-    const { address, name, invitation_secret } = request.body;
+    const { address, invitation_secret } = request.body;
     const command = commandOf(request);
-    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name }, at));
-    return peerSide.previewPeer(address, command, invitation_secret);
+    return invite(command, request.body, () => peerSide.previewPeer(address, command, invitation_secret));
   });
+
+  app.post(
+    '/v1/peers/:id/replace',
+    { schema: { params: PeerParams, body: ReplacePeerBody } },
+    async (request) => {
+      if (!covers(request.caller.scopes, 'services.write'))
+        throw new ArcticError(
+          'FORBIDDEN',
+          'replacing a peer changes its services, and needs the scope services.write too.',
+        );
+      const id = request.params.id as PeerId;
+      const successor = request.body.successor_id as PeerId;
+      const { events, result } = await executor.executeInSlices(commandOf(request, id), (now, at) =>
+        decideReplacePeer(now, id, { successor, name: request.body.name }, log.versionVector()[id] ?? 0, at),
+      );
+      const moved = new Set(
+        events.flatMap(({ type, entity }) => (type.startsWith('service.') ? entity : [])),
+      );
+      return {
+        ...removal(id, events, result),
+        successor: peerResource(context, requirePeer(views, successor)),
+        services: views.services.list().flatMap(({ id, name }) => (moved.has(id) ? [{ id, name }] : [])),
+      };
+    },
+  );
 
   app.get('/v1/peers/:id', { schema: { params: PeerParams } }, (request, reply) => {
     const peer = requirePeer(views, request.params.id as PeerId);
@@ -65,13 +128,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     const { events, result } = executor.execute(commandOf(request, id), (now, at) =>
       decideRemovePeer(now, id, log.versionVector()[id] ?? 0, at),
     );
-    return {
-      deleted: id,
-      revoked_credentials: events
-        .filter(({ type }) => type === 'credential.revoked')
-        .map(({ entity }) => entity),
-      kept_credential: result?.kept ?? null,
-    };
+    return removal(id, events, result);
   });
 
   app.delete('/v1/peers/self', async (request, reply) => {

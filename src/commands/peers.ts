@@ -53,22 +53,37 @@ export const forkedReason = (forkedAt: number): string =>
 
 const memberCount = (views: Views): number => views.peers.list().filter(isMember).length;
 
-/** Whether `peers add` may start a handshake at all; appends nothing itself. */
+/**
+ * Whether `peers add` may start a handshake at all; appends nothing itself. A member that is `silent` does not hold its address or
+ * name: its host may have a new identity.
+ */
 export function decideInvitePeer(
   views: Views,
-  command: { readonly address: string; readonly name: string | undefined },
+  command: {
+    readonly address: string;
+    readonly name: string | undefined;
+    readonly silent?: PeerId | undefined;
+  },
   context: DecisionContext,
 ): Decision<null> {
   const license = requireChangeable(views, context);
   requireAddress(command.address);
-  const known = views.peers.list().find((peer) => isMember(peer) && peer.address === command.address);
-  if (known !== undefined) {
-    const who = known.id === context.localPeer ? 'this agent itself' : `${known.name} (${known.id})`;
-    throw alreadyMember([{ pointer: '/address', message: `${command.address} is ${who}` }]);
+  const known = memberAt(views, command.address, command.silent);
+  if (known !== undefined) throw addressTaken(known, context.localPeer);
+  if (memberCount(views) >= license.max_nodes) {
+    const message = `if that host has a new identity, free its node first: arctic peers delete ${command.silent}`;
+    throw nodeLimit(command.silent === undefined ? [] : [{ pointer: '/address', message }]);
   }
-  if (memberCount(views) >= license.max_nodes) throw nodeLimit();
-  if (command.name !== undefined) refuseTakenName(views, command.name, undefined);
+  if (command.name !== undefined) refuseTakenName(views, command.name, command.silent);
   return { events: [], result: null };
+}
+
+export const memberAt = (views: Views, address: string, except?: PeerId): PeerView | undefined =>
+  views.peers.list().find((peer) => isMember(peer) && peer.address === address && peer.id !== except);
+
+export function addressTaken({ id, name, address }: PeerView, localPeer: PeerId): ArcticError {
+  const who = id === localPeer ? 'this agent itself' : `${name} (${id})`;
+  return alreadyMember([{ pointer: '/address', message: `${address} is ${who}` }]);
 }
 
 /**
@@ -280,7 +295,8 @@ const invalidAddress = (pointer: string, text: string) =>
   ]);
 const alreadyMember = (details: readonly ErrorDetail[] = []) =>
   new ArcticError('ALREADY_EXISTS', 'peer already exists in cluster', details);
-const nodeLimit = () => new ArcticError('NODE_LIMIT_EXCEEDED', 'handshake failed: node limit exceeded');
+const nodeLimit = (details: readonly ErrorDetail[] = []) =>
+  new ArcticError('NODE_LIMIT_EXCEEDED', 'handshake failed: node limit exceeded', details);
 
 /** Names are how compose files refer to peers. Two halves of a partition may still choose one name; ids stay apart. */
 function refuseTakenName(views: Views, name: string, except: PeerId | undefined): void {

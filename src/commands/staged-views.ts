@@ -183,6 +183,9 @@ export function stageViews(base: Views): StagedViews {
           const row = peers.get(entity as PeerId);
           const { version: _, ...settings } = event.data as EventData['peer.updated'];
           if (row !== undefined) peers.put(row.id, { ...row, ...settings });
+        } else if (type === 'peer.removed') {
+          const row = peers.get(entity as PeerId);
+          if (row !== undefined) peers.put(row.id, { ...row, membership: 'removed' });
         } else throw new TypeError(`${type} has no staged form`);
       }
     },

@@ -319,7 +319,13 @@ export interface ServiceFacts {
   /** The fallback exit in use, and the fault of the first exit. Only the agent can tell. */
   readonly fallback?: { readonly exit: string; readonly reason: string } | null;
   /** The peers whose departure has stopped it. Only the agent can tell. */
-  readonly gone?: readonly { readonly name: string; readonly state: 'left' | 'removed' }[];
+  readonly gone?: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly state: 'left' | 'removed';
+    /** A member has its address or name. */
+    readonly hasSuccessor: boolean;
+  }[];
   /** Local networks that a route captures without `include_local`, with the route's number. Only the agent can tell. */
   readonly neighbours?: readonly {
     readonly device: string;

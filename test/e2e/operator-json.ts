@@ -54,6 +54,8 @@ const PEERS: readonly JsonRun[] = [
   { command: 'peers update', argv: put('far', '--name', 'exit') },
   { command: 'peers delete', argv: put('exit', '--yes') },
   { command: 'peers add', argv: addExit },
+  { command: 'peers replace', argv: put('exit', 'entry', '--yes') },
+  { command: 'peers add', argv: addExit },
   { command: 'peers remove-self', argv: put('--yes', '--url', 'http://localhost:8080'), host: 'exit' },
   { command: 'peers add', argv: addExit },
 ];

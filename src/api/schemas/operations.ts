@@ -11,7 +11,7 @@ import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
-import { MergePreview, Peer, PeerWithLine, RemovedPeer } from './peers.ts';
+import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer } from './peers.ts';
 import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
@@ -164,6 +164,14 @@ export const OPERATIONS = {
     summary: 'Remove a peer',
     scope: 'peers.write',
     answers: { 200: RemovedPeer },
+  },
+  'POST /v1/peers/:id/replace': {
+    id: 'replacePeer',
+    lane: 'change',
+    versioned: true,
+    summary: 'Move the services of a peer to its successor and remove it; needs `services.write` too',
+    scope: 'peers.write',
+    answers: { 200: ReplacedPeer },
   },
   'DELETE /v1/peers/self': {
     id: 'leaveCluster',

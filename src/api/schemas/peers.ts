@@ -6,6 +6,7 @@ import {
   NameField,
   PeerIdField,
   PortField,
+  ServiceIdField,
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
@@ -106,6 +107,27 @@ export const RemovedPeer = Type.Object(
           'The credential of this request, if it was created on that peer too. Replace it, then revoke it.',
       }),
     ),
+  },
+  strict,
+);
+export const ReplacePeerBody = Type.Object(
+  {
+    successor_id: PeerIdField,
+    name: Type.Optional(
+      Type.With(NameField, {
+        description: "Of the successor. Default: the old peer's name if both have one address, else its own.",
+      }),
+    ),
+  },
+  strict,
+);
+export const ReplacedPeer = Type.Object(
+  {
+    ...RemovedPeer.properties,
+    successor: Peer,
+    services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {
+      description: 'The services that were moved.',
+    }),
   },
   strict,
 );

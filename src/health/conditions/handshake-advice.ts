@@ -3,7 +3,7 @@ import type { Facts, PeerFacts } from '../facts.ts';
 
 export const isOtherKey = (reason: string): boolean => reason.includes('invalid signature');
 
-/** Who answers at the address of a peer in its stead: its host was bootstrapped again, and added. */
+/** The member that answers at the address of a peer in its stead: its host was bootstrapped again, and added. */
 export function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts): string | undefined {
   if (agent?.address === address) return 'this host';
   return peers?.find((other) => other.id !== id && other.address === address && other.state === 'active')
@@ -42,13 +42,13 @@ export function handshakeRemedy(reason: string, peer: PeerFacts, facts: Facts): 
   // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
   if (isOtherKey(reason))
     return (
-      `The agent there has another key. If it was bootstrapped again, run 'arctic peers delete ${id}', then ` +
-      `'arctic peers add ${address}'. If not, its key was replaced or is damaged: re-bootstrap it.`
+      `The agent there has another key. If it was bootstrapped again, run 'arctic peers add ${address} --replace ${id}'. ` +
+      `If not, its key was replaced or is damaged: re-bootstrap it.`
     );
   if (reason.includes('is not bootstrapped'))
     return (
-      `The host there was reinstalled, or its database is gone. Restore a backup there ('arctic restore FILE'), or remove the old peer ` +
-      `('arctic peers delete ${id}'), bootstrap the agent there, and 'arctic peers add ${address}'.`
+      `The host there was reinstalled, or its database is gone. Restore a backup there ('arctic restore FILE'), or join it again: ` +
+      `'arctic peers invite' prints the command, and setup offers to replace the old peer (--replace ${id}).`
     );
   if (reason.includes('has removed this host'))
     return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";

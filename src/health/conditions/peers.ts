@@ -130,7 +130,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (successor !== undefined)
         return {
           text: `peer ${name} (${address}) is gone: ${successor} answers there now.`,
-          remedy: `'arctic peers delete ${id}' removes the old peer; ${successor} is not affected.`,
+          remedy: `'arctic peers replace ${id}' moves its services to ${successor}, and removes the old peer.`,
         };
       return {
         text: `peer ${name} (${address}) is unreachable: ${why}.`,
@@ -167,7 +167,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             text: `peer ${name} (${address}) ${reason}.`,
             remedy:
               'Find the cloned machine or the restored database that has its key. Then run ' +
-              `'arctic peers delete ${id}', bootstrap that host again, add it, and repeat its changes since the fork.`,
+              `'arctic peers delete ${id}', bootstrap that host again, add it with --replace ${id}, and repeat its changes since the fork.`,
           }
         : undefined,
     ),

@@ -186,7 +186,11 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `service ${name} carries nothing: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster.`,
-            remedy: `'arctic peers add HOST:PORT' brings ${peer.name} back; 'arctic services delete ${id}' deletes the service. Until then, a service with on_failure reject blocks the traffic of its routes.`,
+            remedy: `${
+              peer.hasSuccessor
+                ? `'arctic peers replace ${peer.id}' moves its services to the new peer on that host.`
+                : `'arctic peers add HOST:PORT' brings ${peer.name} back; for a new host add '--replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
+            } Until then, a service with on_failure reject blocks the traffic of its routes.`,
           },
     ),
   },

@@ -378,7 +378,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'service-on-fallback': service({
     fallback: { exit: 'rome', reason: 'TCP port 61000 of 192.0.2.2 cannot be reached' },
   }),
-  'service-without-peer': service({ gone: [{ name: 'london', state: 'removed' }] }),
+  'service-without-peer': service({
+    gone: [{ id: 'peer_old', name: 'london', state: 'removed', hasSuccessor: true }],
+  }),
   'service-without-route': service({ routes: 0 }),
   'service-elsewhere': service({ fromHere: false }),
   'service-limited': service({ limitMbps: 10 }),
@@ -463,10 +465,12 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
     evaluate({ ...WELL, peers }).findings.find(({ code }) => code === 'peer-unreachable');
   t.match(remedyOf([old, PEER]), {
     text: /is gone: New York answers there now/,
-    remedy: /^'arctic peers delete peer_old'/,
+    remedy: /^'arctic peers replace peer_old'/,
   });
   t.match(remedyOf([{ ...old, address: '10.0.0.1:8080' }]), { text: /is gone: this host answers there now/ });
-  t.match(remedyOf([old]), { remedy: /If it was bootstrapped again, run 'arctic peers delete peer_old'/ });
+  t.match(remedyOf([old]), {
+    remedy: /If it was bootstrapped again, run 'arctic peers add \S+ --replace peer_old'/,
+  });
   const unwanted =
     'handshake failed: the remote agent has removed this host from its cluster; add this host there';
   t.match(remedyOf([{ ...old, reason: unwanted }]), {
@@ -475,7 +479,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
   const bare =
     'handshake failed: the remote agent is not bootstrapped; run `arctic bootstrap` against it first';
   t.match(remedyOf([{ ...old, reason: bare }]), {
-    remedy: /'arctic restore FILE'.*'arctic peers delete peer_old'.*bootstrap.*'arctic peers add/,
+    remedy: /'arctic restore FILE'.*'arctic peers invite'.*--replace peer_old/,
   });
   for (const state of ['unreachable', 'pending'])
     for (const reason of [old.reason, bare])
@@ -484,7 +488,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
           evaluate({ ...WELL, peers: [{ ...old, state, reason, heardBy }, PEER] }).findings,
         );
         t.match(said, heardBy ? /heard by New York/ : /may still hear/);
-        t.notMatch(said, /peers delete|is gone/);
+        t.notMatch(said, /peers delete|replace|is gone/);
       }
 });
 

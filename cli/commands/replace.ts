@@ -1,0 +1,146 @@
+/** `peers replace`, and the same step after `peers add`. */
+import { EXIT } from '../../events/errors.ts';
+import { likenessOf } from '../../events/succession.ts';
+import type { Answer, Peer } from '../answers.ts';
+import { briefServices } from '../brief-services.ts';
+import type { Client } from '../client.ts';
+import type { Run } from '../command.ts';
+import type { Context } from '../context.ts';
+import { Failure, toFailure, usageFailure } from '../failure.ts';
+import { rememberPeers } from '../known-peers.ts';
+import { fold } from '../output.ts';
+import {
+  findSuccessions,
+  hasDeparted,
+  isHeard,
+  replaceCommand,
+  serviceNames,
+  servicesOf,
+  successionText,
+} from '../predecessors.ts';
+import { peerId } from '../resolve.ts';
+import { printable } from '../terminal.ts';
+
+type Removed = Answer<'DELETE /v1/peers/:id'>;
+type Replaced = Answer<'POST /v1/peers/:id/replace'>;
+
+export const revokedLine = ({ revoked_credentials: ids }: Removed): string =>
+  ids.length === 0 ? '' : `Revoked the credentials created on its host: ${printable(ids.join(', '))}\n`;
+
+export function warnOfKept({ terminal }: Context, { kept_credential: kept }: Removed): void {
+  if (kept !== null)
+    terminal.note(
+      `Warning: ${kept}, which this command used, was also created on that host and still works there. ` +
+        `Create another one with 'arctic credentials create', use it, and then: arctic credentials revoke ${kept}`,
+    );
+}
+
+async function peerGiven(client: Client, wanted: string): Promise<Peer> {
+  return client.get(`/v1/peers/${await peerId(wanted, client)}`);
+}
+
+/** The old and the new peer often have one name. It then means the one that is silent, or that is not the `successor`. */
+export async function oldPeer(client: Client, wanted: string, successor?: string): Promise<Peer> {
+  const [peers, services] = await Promise.all([client.list('/v1/peers', 'peers'), briefServices(client)]);
+  const isOld = (peer: Peer): boolean => {
+    if (hasDeparted(peer)) return servicesOf(services, peer).length > 0;
+    return successor === undefined ? !isHeard(peer) : peer.id !== successor;
+  };
+  const [only, ...more] = peers.filter((peer) => peer.name === wanted && isOld(peer));
+  return only !== undefined && more.length === 0 ? only : peerGiven(client, wanted);
+}
+
+export const requestReplace = (
+  client: Client,
+  old: Peer,
+  successor: Peer,
+  name?: string,
+): Promise<Replaced> =>
+  client.post(`/v1/peers/${old.id}/replace`, { body: { successor_id: successor.id, name } });
+
+function replacedText({ output }: Context, answer: Replaced): string {
+  const { deleted, successor, services } = answer;
+  const moved = services.length === 0 ? '' : ` It has taken over ${serviceNames(services)}.`;
+  const text = printable(`${successor.name} replaces the old peer ${deleted}.${moved}`);
+  return `${fold(text, output.width)}\n${revokedLine(answer)}`;
+}
+
+interface Joined {
+  /** The values of --replace and --name. */
+  readonly old: Peer | undefined;
+  readonly name: string | undefined;
+  /** The asked host is the new one, not the added peer. */
+  readonly isNewHere: boolean;
+  readonly asks: boolean;
+}
+
+/** After `peers add`: replaces the peer that the flag names, or offers to replace a predecessor. A script gets a note. */
+export async function succeed(
+  context: Context,
+  client: Client,
+  added: Peer,
+  { old, isNewHere, name, asks }: Joined,
+): Promise<Replaced | undefined> {
+  const { terminal, output } = context;
+  const carryOut = async (from: Peer, to: Peer): Promise<Replaced> => {
+    const answer = await requestReplace(client, from, to, to.id === added.id ? name : undefined).catch(
+      (error: unknown) => {
+        const { exit, message, details } = toFailure(error);
+        const again = `arctic peers replace ${from.id} ${to.id}`;
+        throw new Failure(exit, `${added.name} was added, but ${message} Then run: ${again}`, details);
+      },
+    );
+    terminal.note(replacedText(context, answer).trimEnd());
+    warnOfKept(context, answer);
+    return answer;
+  };
+  if (old !== undefined) {
+    const self = isNewHere ? (await client.get('/v1/cluster/identity')).peer_id : undefined;
+    return carryOut(old, self === undefined ? added : await peerGiven(client, self));
+  }
+
+  // The peer is added, also if this credential may not read the services.
+  const found = await findSuccessions(context, client, added.id).catch(() => []);
+  let done: Replaced | undefined;
+  for (const one of found) {
+    terminal.note(fold(printable(`${asks ? '' : 'Note: '}${successionText(one)}`), output.width));
+    const question = `Replace the old peer? ${one.isLikely ? '[Y/n]' : '[y/N]'} `;
+    const answer = asks ? (await terminal.ask(question))?.trim() : undefined;
+    if (answer === '' ? one.isLikely : /^y(es)?$/i.test(answer ?? ''))
+      done = await carryOut(one.old, one.successor);
+    else terminal.note(`If both are one host, run: ${replaceCommand(one)}`);
+  }
+  return done;
+}
+
+async function successorOf(client: Client, old: Peer): Promise<Peer> {
+  const members = (await client.list('/v1/peers', 'peers')).filter(
+    (peer) => !hasDeparted(peer) && isHeard(peer),
+  );
+  for (const likeness of ['address', 'name']) {
+    const [only, ...more] = members.filter((peer) => likenessOf(old, peer) === likeness);
+    if (only !== undefined && more.length === 0) return only;
+  }
+  throw usageFailure(
+    `no single active member has the address or name of ${old.name}. Name the new peer too, or add it: arctic peers add HOST:PORT --replace ${old.id}`,
+  );
+}
+
+export const replace: Run = async (context, input) => {
+  const client = await context.client();
+  const old = await oldPeer(client, input.arg(0));
+  const given = input.optionalArg(1);
+  const successor = await (given === undefined ? successorOf(client, old) : peerGiven(client, given));
+  const services = servicesOf(await briefServices(client), old);
+  const move = services.length === 0 ? 'It has no services.' : `That moves ${serviceNames(services)}.`;
+  await context.confirm(
+    printable(
+      `Replace peer ${old.name} (${old.id}, ${old.state}) by ${successor.name} (${successor.id})? ${move}`,
+    ),
+  );
+  const answer = await requestReplace(client, old, successor);
+  await context.output.either(answer, () => replacedText(context, answer));
+  warnOfKept(context, answer);
+  await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
+  return EXIT.success;
+};
