@@ -3,18 +3,27 @@ import { durationOf } from '../../events/moment.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
-import { fold } from '../output.ts';
+import { fold, type Output } from '../output.ts';
 import { shellWord } from '../shell-word.ts';
 
 const LONGEST_MS = 30 * 86_400_000;
 
-/** The command stays on one line, so that it can be pasted. */
+/** A terminal would break a long line anywhere, so the command continues with backslashes. A pipe gets one line. */
+function joinCommand(token: string, columns = Number.POSITIVE_INFINITY): string {
+  const [command, at] = ['  arctic setup --join', token.indexOf('@') + 1];
+  const whole = `${command} ${shellWord(token)}`;
+  const forms = [whole, `${command} \\\n    ${shellWord(token)}`];
+  // Indentation would split the word.
+  const split = `${command} \\\n    ${token.slice(0, at)}\\\n${shellWord(token.slice(at))}`;
+  return forms.find((form) => form.split('\n').every(({ length }) => length < columns)) ?? split;
+}
+
 export function joinInstructions(
   invitation: { readonly token: string; readonly expires_at: string },
-  width: number,
+  { width, columns }: Pick<Output, 'width' | 'columns'>,
 ): string {
   const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.`;
-  return `${fold(text, width)}\n\n  arctic setup --join ${shellWord(invitation.token)}\n`;
+  return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }
 
 export const invite: Run = async (context, input) => {
@@ -26,7 +35,7 @@ export const invite: Run = async (context, input) => {
   const invitation = await client.post('/v1/invitations', { body: { ttl_seconds: Math.round(ms / 1_000) } });
   await context.output.either(
     invitation,
-    () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output.width)}`,
+    () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output)}`,
   );
   return EXIT.success;
 };

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { utcText } from '../../events/moment.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import { readAgentSettings, urlHere } from '../agent-settings.ts';
+import type { Peer } from '../answers.ts';
 import type { Client } from '../client.ts';
 import type { Run } from '../command.ts';
 import { patiently } from '../compose/patience.ts';
@@ -10,6 +11,7 @@ import type { Context } from '../context.ts';
 import { secured } from '../exchange.ts';
 import { Failure, Refusal, toFailure, usageFailure } from '../failure.ts';
 import type { Input } from '../input.ts';
+import { rememberPeers } from '../known-peers.ts';
 import { askNetworks } from '../local-networks.ts';
 import { fold } from '../output.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
@@ -22,6 +24,7 @@ import {
   installHost,
   joinCluster,
   makeMember,
+  nameApart,
   peersOf,
   standingInLog,
   standingOf,
@@ -37,6 +40,7 @@ import { findOutcome } from '../setup/outcome.ts';
 import { askService } from '../setup/service-interview.ts';
 import { setLogAside } from '../setup/start-over.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
+import { replacePredecessors } from '../setup/succession.ts';
 import { systemdRuns } from '../setup/systemd.ts';
 import type { World } from '../setup/world.ts';
 import { printable } from '../terminal.ts';
@@ -178,24 +182,35 @@ export const setup: Run = async (outer, input) => {
   // A later run must not restore a peer, trust root or setting that was since removed.
   forgetState(statePath);
 
+  const { kept, commands: replacements } = await replacePredecessors(work, world, plan, client, member);
+  if (member !== undefined) await nameApart(work, client);
+  if (member !== undefined || input.text('replace') !== undefined)
+    await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
+
   const peers = await peersOf(client);
   const services = () => client.list('/v1/services', 'services');
   const networksOf = async (peerId?: string) => {
     const networks = await askNetworks(client, peerId);
     return networks === 'old' ? [] : (networks ?? []);
   };
-  const around = { peers, networksOf, services: await services() };
+  const isDead = (peer: Peer) => kept.some(({ old, isLikely }) => isLikely && old.id === peer.id);
+  const around = {
+    peers: peers.filter((peer) => !isDead(peer)),
+    member,
+    networksOf,
+    services: await services(),
+  };
   const wanted = await withWayBack(asker, (asker) => askService({ ...world, asker }, around, plan));
-  const outcome = await interruptibly(context, () => findOutcome(work, client, { peers, member, wanted }));
+  const outcome = await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept }));
 
-  const commands = equivalentCommands(plan, wanted, work);
+  const commands = [...equivalentCommands(plan, wanted, work), ...replacements];
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
-  const yaml = clusterYaml(peers, await services(), licensePath);
   if (output.format === 'table' && did.length > 0) {
     const title = "The same by hand ('arctic compose export' gives it as a file):";
     say(context, `\n${[title, ...commands.map(printable)].join('\n  ')}\n`);
   }
-  const exit = await finish(context, world, plan, client, outcome);
+  const exit = await finish(work, world, plan, client, outcome);
+  const yaml = output.format === 'table' ? '' : clusterYaml(peers, await services(), licensePath);
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;
 };

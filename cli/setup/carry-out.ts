@@ -9,7 +9,6 @@ import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';
 import { proveWritable } from '../config-file.ts';
 import { Failure, Refusal, toFailure } from '../failure.ts';
 import { show } from '../fields.ts';
-import { rememberPeers } from '../known-peers.ts';
 import { routeNotes } from '../local-networks.ts';
 import { saveOrPrint } from '../new-secret.ts';
 import { overallStatus, readStatus } from '../service-status.ts';
@@ -148,7 +147,9 @@ export async function peersOf(client: Client): Promise<readonly Peer[]> {
 /** Joins through a member, unless this host knows it already. Gives the member's id. */
 export async function joinCluster(work: Work, client: Client, { address, secret }: Joining): Promise<string> {
   const { context, did } = work;
-  let member = (await peersOf(client)).find((row) => row['address'] === address);
+  // A silent peer at that address may be the member's predecessor.
+  const known = (await peersOf(client)).filter((row) => row.address === address);
+  let member = known.find(({ state }) => state === 'active') ?? known.at(-1);
   if (member === undefined) {
     member = await client
       .post('/v1/peers', { body: { address, invitation_secret: secret } })
@@ -166,8 +167,6 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
     (await peersOf(client)).some((row) => row.id === id && row.state === 'active'),
   );
   context.terminal.status('');
-  await nameApart(work, client);
-  await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   return id;
 }
 
@@ -190,7 +189,7 @@ export async function closeCluster({ did }: Work, client: Client): Promise<void>
 }
 
 /** Hosts made from one image have one name, and people and files tell peers apart by theirs. */
-async function nameApart(work: Work, client: Client): Promise<void> {
+export async function nameApart(work: Work, client: Client): Promise<void> {
   const peers = await peersOf(client);
   const self = peers.find((row) => row['is_local'] === true);
   if (self === undefined) return;

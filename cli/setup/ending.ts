@@ -9,15 +9,21 @@ import { toFailure } from '../failure.ts';
 import { lineTestSummary, runLineTest } from '../line-test.ts';
 import { fold } from '../output.ts';
 import { printable } from '../terminal.ts';
-import { expiryDate, type Plan } from './answers.ts';
+import { expiryDate, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';
 import { clientStep, guessPlacement, PLACEMENTS, type Placement, readSite } from './placement.ts';
 import { type Made, type Outcome, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
 
+/** A command at the end of a text gets a line of its own, so that it can be pasted. */
+function foldAround(text: string, width: number): string {
+  const [, before, command] = /^(.*?:) (arctic .*)$/.exec(text) ?? [];
+  return before === undefined ? fold(text, width) : `${fold(before, width)}\n  ${command}`;
+}
+
 const paragraphs = ({ output }: Context, texts: readonly string[]): string =>
-  texts.map((text) => `${fold(printable(text), output.width)}\n`).join('');
+  texts.map((text) => `${foldAround(printable(text), output.width)}\n`).join('');
 
 /** With --json, stdout has the result alone. */
 export function say({ output, terminal }: Context, text: string): void {
@@ -63,15 +69,43 @@ async function measure(context: Context, client: Client, { id }: Made): Promise<
   }
 }
 
-/** For a service that works: where its clients are, and what it gains. */
-async function tryOut(context: Context, world: World, client: Client, service: Made) {
+/** `reject` means that nothing may be readable on the line. A host that serves only itself has no clients to lead back to. */
+async function askReverse({ input, asker }: World, service: Made, placement: Placement): Promise<boolean> {
+  const given = input.toggle('reverse');
+  if (given !== undefined || asker === undefined) return given === true;
+  if (service.onFailure !== 'reject' || service.hasReverse || placement === 'self') return false;
+  return asker.confirm({
+    message: printable(`Also carry the traffic that ${service.exit}'s site begins?`),
+    help: "Without a second service, a call or connection from there to a client is not encrypted, also with 'reject'.",
+    fallback: true,
+  });
+}
+
+/** A refusal fails only the reverse, so it is a note. */
+async function makeReverse({ context, did }: Work, client: Client, { id }: Made): Promise<boolean> {
+  try {
+    const { service, routes_added } = await client.post(`/v1/services/${id}/reverse`, { body: {} });
+    const clients = [...new Set(service.routes.map(({ dest_cidr }) => dest_cidr))].join(', ');
+    if (routes_added > 0) did(`routed the other direction, to ${clients}, into service ${service.name}`);
+    return true;
+  } catch (error) {
+    context.terminal.note(paragraphs(context, [`Note: ${toFailure(error).message}`]).trimEnd());
+    return false;
+  }
+}
+
+/** For a service that works: where its clients are, the way back, and what it gains. */
+async function tryOut(work: Work, world: World, client: Client, service: Made) {
   const site = await readSite(service.destinations);
-  const { placement, test } = await withWayBack(world.asker, async (asker) => ({
-    placement: await askPlacement({ ...world, asker }, guessPlacement(site)),
-    test: await askLineTest({ ...world, asker }, client, service),
-  }));
-  const line = test ? await measure(context, client, service) : undefined;
-  return { placement, line, step: clientStep(site, placement, service) };
+  const { placement, reverse, test } = await withWayBack(world.asker, async (asker) => {
+    const asking = { ...world, asker };
+    const placement = await askPlacement(asking, guessPlacement(site));
+    const reverse = await askReverse(asking, service, placement);
+    return { placement, reverse, test: await askLineTest(asking, client, service) };
+  });
+  const isReversed = reverse && (await makeReverse(work, client, service));
+  const line = test ? await measure(work.context, client, service) : undefined;
+  return { placement, isReversed, line, step: clientStep(site, placement, service) };
 }
 
 function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
@@ -85,7 +119,7 @@ function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
 async function nextHost(context: Context, client: Client, { asker }: World): Promise<string> {
   return asker === undefined
     ? paragraphs(context, ["Next: 'arctic peers invite' prints the command to run on another host."])
-    : joinInstructions(await client.post('/v1/invitations', { body: {} }), context.output.width);
+    : joinInstructions(await client.post('/v1/invitations', { body: {} }), context.output);
 }
 
 async function reportFirstClient(context: Context, client: Client, { id, name }: Made): Promise<boolean> {
@@ -99,18 +133,22 @@ async function reportFirstClient(context: Context, client: Client, { id, name }:
 
 /** Gives the exit code. */
 export async function finish(
-  context: Context,
+  work: Work,
   world: World,
   plan: Plan,
   client: Client,
   outcome: Outcome,
 ): Promise<number> {
+  const { context } = work;
   const { asker, input } = world;
   const { service, findings } = outcome;
   const { green, red } = context.output.style;
-  const tried =
-    service && verdictOf(outcome).works ? await tryOut(context, world, client, service) : undefined;
-  const { works, headline, details } = verdictOf({ ...outcome, line: tried?.line });
+  const tried = service && verdictOf(outcome).works ? await tryOut(work, world, client, service) : undefined;
+  const { works, headline, details } = verdictOf({
+    ...outcome,
+    line: tried?.line,
+    ...(service && tried?.isReversed && { service: { ...service, hasReverse: true } }),
+  });
 
   const sections = [
     works
@@ -136,7 +174,10 @@ export async function finish(
   if (outcome.fault !== undefined) return EXIT.general;
   const mustMeasure = input.flag('line-test');
   const failedTest =
-    outcome.proof?.proved === false || (mustWait && !hasClient) || (mustMeasure && !tried?.line?.carried);
+    outcome.proof?.proved === false ||
+    (mustWait && !hasClient) ||
+    (mustMeasure && !tried?.line?.carried) ||
+    (input.flag('reverse') && !tried?.isReversed);
   // A script that asked for no test keeps its exit code.
   return failedTest || (asker !== undefined && !works) ? EXIT.partial : EXIT.success;
 }

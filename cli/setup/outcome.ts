@@ -1,16 +1,21 @@
 /** Makes the service, and finds out whether it works. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
-import type { Peer } from '../answers.ts';
+import type { Service } from '../answers.ts';
 import type { Client } from '../client.ts';
 import { examine } from '../commands/doctor.ts';
 import { patiently } from '../compose/patience.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
+import { replaceCommand, type Succession, serviceNames } from '../predecessors.ts';
+import { shellWord } from '../shell-word.ts';
 import type { ServiceAnswer, Work } from './answers.ts';
 import { makeService, untilApplied } from './carry-out.ts';
+import { otherFamily, ownNetwork, type Sites } from './far-networks.ts';
 import { prove } from './prove.ts';
-import { causesIn, concerning, type Outcome } from './verdict.ts';
+import { type Surroundings, sitesOf } from './service-interview.ts';
+import { causesIn, concerning, type Obstacle, type Outcome } from './verdict.ts';
 
 /** A new service is bypassed for a moment, until its first carrier is up. */
 const SECOND_LOOK_MS = 2_000;
@@ -27,31 +32,67 @@ async function diagnose(context: Context, subjects: readonly string[]): Promise<
   return first.length === 0 ? first : sleep(SECOND_LOOK_MS).then(look);
 }
 
-/** Makes the service, if there is one, and gathers the facts of the verdict. */
+/** Services that still name the peer that this host was before. */
+function strandedBy(kept: readonly Succession[]): Obstacle | undefined {
+  const one = kept.find(({ isLikely, services }) => isLikely && services.length > 0);
+  return (
+    one && {
+      text: `the old peer ${one.old.name} is still part of ${serviceNames(one.services)}, and carries nothing.`,
+      remedy: replaceCommand(one),
+    }
+  );
+}
+
+/** Why a service that is applied does not take the traffic that it was made for. */
+function misfitOf(service: Service, wanted: ServiceAnswer, sites: Sites): Obstacle | undefined {
+  if (service.source_peer_id !== sites.self || !namedExits(service).includes(wanted.target))
+    return {
+      text: `service ${service.name} does not lead from this host to ${wanted.targetName}.`,
+      remedy: 'Give another name with --service-name.',
+    };
+  for (const { id, dest_cidr, include_local } of service.routes) {
+    const isWanted = dest_cidr !== null && wanted.destination.split(',').includes(dest_cidr);
+    const own = isWanted && include_local === false ? ownNetwork(sites, dest_cidr, wanted.target) : undefined;
+    if (own !== undefined)
+      return {
+        text: `${own.cidr} is this host's own network, on ${own.interface}, so its traffic stays here.`,
+        remedy: `arctic routes update ${id} --service ${shellWord(service.name)} --include-local`,
+      };
+  }
+  return undefined;
+}
+
+/** Makes the service, if there is one, and gathers the facts of the verdict. `kept`: the predecessors that were not replaced. */
 export async function findOutcome(
   work: Work,
   client: Client,
-  {
-    peers,
-    member,
-    wanted,
-  }: { peers: readonly Peer[]; member: string | undefined; wanted: ServiceAnswer | null },
+  around: Surroundings,
+  { wanted, kept }: { wanted: ServiceAnswer | null; kept: readonly Succession[] },
 ): Promise<Outcome> {
   const { context } = work;
+  const { peers, member } = around;
   const host = { name: peers.find(({ is_local }) => is_local)?.name ?? '', peers: peers.length };
   if (wanted === null) {
     const joined = peers.filter(({ id }) => id === member).map(({ name }) => name);
-    return { ...host, findings: joined.length === 0 ? [] : await diagnose(context, joined) };
+    const findings = joined.length === 0 ? [] : await diagnose(context, joined);
+    return { ...host, findings, obstacle: strandedBy(kept) };
   }
-  const { id, name, on_failure } = await patiently(context.clock, () => makeService(work, client, wanted));
-  const fault = await patiently(context.clock, () => untilApplied(work, client, id, wanted)).then(
-    () => undefined,
-    toFailure,
-  );
+  const { id, name } = await patiently(context.clock, () => makeService(work, client, wanted));
+  const services = await client.list('/v1/services', 'services');
+  const service = await client.get(`/v1/services/${id}`);
+  const sites = await sitesOf({ ...around, services }, wanted.target);
+  const obstacle = strandedBy(kept) ?? misfitOf(service, wanted, sites);
+  const fault = obstacle
+    ? undefined
+    : await patiently(context.clock, () => untilApplied(work, client, id, wanted)).then(
+        () => undefined,
+        toFailure,
+      );
   const findings = await diagnose(context, [name, wanted.targetName]);
   const tried =
     wanted.prove && fault === undefined ? await prove(work, { id, name }, wanted.prove) : undefined;
   const [cause] = causesIn(findings);
+  const destinations = wanted.destination.split(',');
   return {
     ...host,
     service: {
@@ -59,10 +100,15 @@ export async function findOutcome(
       exitId: wanted.target,
       name,
       exit: wanted.targetName,
-      destinations: wanted.destination.split(','),
-      onFailure: on_failure === 'reject' ? on_failure : 'direct',
+      destinations,
+      onFailure: service.on_failure === 'reject' ? 'reject' : 'direct',
+      leftOut: otherFamily(sites, destinations),
+      hasReverse: services.some(
+        (one) => one.source_peer_id === wanted.target && one.target_peer_id === sites.self,
+      ),
     },
     findings,
+    obstacle,
     proof: tried?.proved === false && cause ? { proved: false, text: cause.text } : tried,
     fault: fault?.message,
   };

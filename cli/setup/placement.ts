@@ -1,5 +1,6 @@
 /** Where the entry stands in its site, and the step that brings the clients' packets to it. */
-import { BlockList, isIPv6 } from 'node:net';
+import { isIPv6 } from 'node:net';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site } from '../../src/health/facts.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { fold } from '../output.ts';
@@ -18,19 +19,10 @@ const COLUMNS = 80;
 const MOST_ROUTES = 4;
 const PAGE = 'placement.md in the manual';
 
-const PRIVATE = new BlockList();
-PRIVATE.addSubnet('10.0.0.0', 8);
-PRIVATE.addSubnet('172.16.0.0', 12);
-PRIVATE.addSubnet('192.168.0.0', 16);
-PRIVATE.addSubnet('fc00::', 7, 'ipv6');
-
 export const readSite = (destinations: readonly string[]): Promise<Site> =>
   inspectSite({ networks: destinations });
 
 type Network = Site['networks'][number];
-
-const isPrivate = ({ address }: Network): boolean =>
-  PRIVATE.check(address, isIPv6(address) ? 'ipv6' : 'ipv4');
 
 /** The networks on other interfaces than those that lead to the far networks. */
 const innerNetworks = ({ networks, ways }: Site): readonly Network[] =>
@@ -41,7 +33,7 @@ const innerNetworks = ({ networks, ways }: Site): readonly Network[] =>
 /** Forwarding is no evidence: the agent switches it on. */
 export function guessPlacement(site: Site): Placement {
   if (innerNetworks(site).length > 0) return 'gateway';
-  return site.networks.some(isPrivate) ? 'beside' : 'self';
+  return site.networks.some(({ cidr }) => isPrivate(cidr)) ? 'beside' : 'self';
 }
 
 const sentences = (text: string): readonly string[] => fold(text, COLUMNS).split('\n');

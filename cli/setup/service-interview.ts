@@ -1,16 +1,20 @@
 /** The questions about a service. They are asked once this host is a member and knows the other peers. */
 import { checkNetwork } from '../../events/cidr.ts';
-import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
+import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Peer, Service } from '../answers.ts';
 import { printable } from '../terminal.ts';
 import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, freeName, insideFault } from './checks.ts';
+import { offersOf, ownNetwork, type Sites } from './far-networks.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
 export interface Surroundings {
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
+  /** The peer that this host has just joined through. */
+  readonly member?: string | undefined;
   /** The directly connected networks of a peer, by default of this one; none if it cannot be asked. */
   networksOf(peerId?: string): Promise<readonly LocalNetwork[]>;
 }
@@ -18,6 +22,11 @@ export interface Surroundings {
 const NONE = { name: 'none: this host makes no service now', value: 'none' };
 const HELP =
   "A service carries this site's traffic for a network to another peer, its exit, which delivers it.";
+
+/** More would not fit a line. */
+const MOST_CHECKED = 2;
+
+const selfOf = ({ peers }: Surroundings): Peer | undefined => peers.find(({ is_local }) => is_local);
 
 const ownServices = ({ peers, services }: Surroundings): readonly Service[] =>
   services.filter(({ source_peer_id }) =>
@@ -27,7 +36,30 @@ const ownServices = ({ peers, services }: Surroundings): readonly Service[] =>
 const destinationsOf = ({ routes }: Service): readonly string[] =>
   routes.flatMap(({ dest_cidr }) => dest_cidr ?? []);
 
-async function askTarget({ input, asker }: World, others: readonly Peer[]): Promise<Peer | undefined> {
+/** A host that is only an exit needs no service of its own. */
+const isOnlyExit = (around: Surroundings): boolean =>
+  ownServices(around).length === 0 &&
+  around.services.some((one) => namedExits(one).includes(selfOf(around)?.id ?? ''));
+
+/** The exit of this host's services, else the most used exit, else the member that it has joined through. */
+function likelyExit(around: Surroundings, others: readonly Peer[]): string | undefined {
+  const count = (services: readonly Service[], { id }: Peer) =>
+    services.filter(({ target_peer_id }) => target_peer_id === id).length;
+  const [best] = others.toSorted(
+    (a, b) =>
+      Number(b.state === 'active') - Number(a.state === 'active') ||
+      count(ownServices(around), b) - count(ownServices(around), a) ||
+      count(around.services, b) - count(around.services, a) ||
+      Number(b.id === around.member) - Number(a.id === around.member),
+  );
+  return isOnlyExit(around) ? NONE.value : best?.id;
+}
+
+async function askTarget(
+  { input, asker }: World,
+  around: Surroundings,
+  others: readonly Peer[],
+): Promise<Peer | undefined> {
   const choices = others.map(({ id, name, state }) => ({
     name: printable(state === 'unreachable' ? `${name}  (unreachable)` : name),
     value: id,
@@ -35,9 +67,16 @@ async function askTarget({ input, asker }: World, others: readonly Peer[]): Prom
   const given = input.text('target-peer') ?? (others.length === 1 ? others[0]?.id : undefined);
   const wanted =
     given ??
-    (await asker?.choose({ message: 'The service goes to', help: HELP, choices: [...choices, NONE] })) ??
+    (await asker?.choose({
+      message: 'The service goes to',
+      help: HELP,
+      choices: [...choices, NONE],
+      fallback: likelyExit(around, others),
+    })) ??
     missing('the peer the service goes to', '--target-peer PEER');
-  const target = others.find(({ id }) => id === wanted) ?? others.find(({ name }) => name === given);
+  const named = others.filter(({ name }) => name === given);
+  const target =
+    others.find(({ id }) => id === wanted) ?? named.find(({ state }) => state === 'active') ?? named.at(-1);
   if (target !== undefined || given === undefined) return target;
   return refuseFlag(
     'target-peer',
@@ -45,43 +84,51 @@ async function askTarget({ input, asker }: World, others: readonly Peer[]): Prom
   );
 }
 
-/** Offers the networks that are routed to the target, and those that it reports and this host lacks. Empty: no service. */
+export async function sitesOf(around: Surroundings, target: string): Promise<Sites> {
+  const isSilent = around.peers.some(({ id, state }) => id === target && state === 'unreachable');
+  const [own, theirs] = await Promise.all([around.networksOf(), isSilent ? [] : around.networksOf(target)]);
+  return { self: selfOf(around)?.id ?? '', own, theirs, routed: ownServices(around).flatMap(destinationsOf) };
+}
+
+/** Offers the networks that are routed to the target, and its own. Gives networks with commas between them; empty: no service. */
 async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Promise<string> {
-  const [own, theirs] = await Promise.all([
-    around.networksOf(),
-    target.state === 'active' ? around.networksOf(target.id) : [],
-  ]);
-  const offered = new Map<string, string>();
-  for (const service of ownServices(around).filter(({ target_peer_id }) => target_peer_id === target.id))
-    for (const cidr of destinationsOf(service).slice(0, 5))
-      offered.set(cidr, `check service ${service.name}`);
-  for (const one of theirs)
-    if (!offered.has(one.cidr) && !own.some(({ cidr }) => cidr === one.cidr))
-      offered.set(one.cidr, `on its ${one.interface}`);
+  const sites = await sitesOf(around, target.id);
+  const offers = [
+    ...ownServices(around)
+      .filter(({ target_peer_id }) => target_peer_id === target.id)
+      .map((one) => ({
+        cidrs: [...new Set(destinationsOf(one))].slice(0, MOST_CHECKED),
+        where: `check service ${one.name}`,
+        isLikely: true,
+      }))
+      .filter(({ cidrs }) => cidrs.length > 0),
+    ...offersOf(sites),
+  ];
   const message = printable(`Network behind ${target.name}`);
-  if (offered.size > 0) {
-    const choices = [...offered].map(([cidr, where]) => ({
-      name: printable(`${cidr}  ${where}`),
-      value: cidr,
+  if (offers.length > 0) {
+    const choices = offers.map(({ cidrs, where }) => ({
+      name: printable(`${cidrs.join(', ')}  ${where}`),
+      value: cidrs.join(),
     }));
-    const isOnlyExit =
-      ownServices(around).length === 0 && around.services.some((one) => one.source_peer_id === target.id);
+    const likely = offers.find(({ isLikely }) => isLikely)?.cidrs.join();
     const chosen = await asker.choose({
       message,
       help: HELP,
       choices: [...choices, { name: 'another network', value: 'other' }, NONE],
-      fallback: isOnlyExit ? NONE.value : undefined,
+      fallback: isOnlyExit(around) ? NONE.value : (likely ?? 'other'),
     });
     if (chosen !== 'other') return chosen === NONE.value ? '' : chosen;
   }
-  const check = (text: string): Fault => {
-    if (text === '') return undefined;
-    const covered = coverageOf(own)({ source_cidr: null, dest_cidr: text }, [target.id]);
-    const same = covered.find(({ cidr }) => cidr === text);
-    return same ? `${text} is this host's own network, on ${same.interface}.` : cidrFault(text);
+  const faultOf = (cidr: string): Fault => {
+    const same = ownNetwork(sites, cidr, target.id);
+    return same ? `${cidr} is this host's own network, on ${same.interface}.` : cidrFault(cidr);
   };
+  const check = (text: string): Fault =>
+    text === '' ? undefined : networksIn(text).map(faultOf).find(Boolean);
   return asker.text({ message: `${message}, such as 10.2.0.0/16 (empty: no service):`, check });
 }
+
+const networksIn = (text: string): readonly string[] => text.split(',').map((part) => part.trim());
 
 /** With `--prove` alone: the service of this host that covers the address. */
 function serviceToProve(around: Surroundings, prove: string): ServiceAnswer | null {
@@ -109,18 +156,18 @@ export async function askService(
 ): Promise<ServiceAnswer | null> {
   const { input, asker } = world;
   const given = input.list('dest-cidr')?.join();
-  const self = around.peers.find(({ is_local }) => is_local);
+  const self = selfOf(around);
   const others = around.peers.filter((peer) => peer !== self);
   if (others.length === 0)
     return given === undefined ? null : refuseFlag('dest-cidr', 'a service needs another peer; use --join.');
   if (given === undefined && (asker === undefined || input.toggle('service') === false))
     return serviceToProve(around, input.text('prove') ?? '');
 
-  const target = await askTarget(world, others);
+  const target = await askTarget(world, around, others);
   if (target === undefined) return null;
   const typed = given ?? (asker && (await askNetwork(asker, around, target)));
   if (given === undefined && !typed) return null;
-  const networks = (typed ?? '').split(',').map((text) => {
+  const networks = networksIn(typed ?? '').map((text) => {
     const network = checkNetwork(text);
     return 'cidr' in network ? network.cidr : refuseFlag('dest-cidr', `${network.fault}.`);
   });
@@ -132,7 +179,7 @@ export async function askService(
   if (asker !== undefined && input.text('service-name') === undefined) {
     const there = ownServices(around).filter(({ target_peer_id }) => target_peer_id === target.id);
     const reused =
-      there.find((one) => destinationsOf(one).includes(destination)) ??
+      there.find((one) => networks.every((cidr) => destinationsOf(one).includes(cidr))) ??
       there.find(({ on_failure }) => on_failure === (onFailure ?? on_failure));
     name =
       reused?.name ??

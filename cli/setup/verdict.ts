@@ -1,5 +1,6 @@
 /** The last lines of `arctic setup`. The causes are the findings of `arctic doctor`. Pure. */
 import type { Finding } from '../../src/health/contract.ts';
+import { shellWord } from '../shell-word.ts';
 import type { OnFailure } from './answers.ts';
 import type { Proof } from './prove.ts';
 
@@ -10,7 +11,14 @@ export interface Made {
   readonly exit: string;
   readonly destinations: readonly string[];
   readonly onFailure: OnFailure;
+  /** Networks of the same servers in the other address family, which no route takes. */
+  readonly leftOut?: readonly string[];
+  /** A service leads from the exit to this host. */
+  readonly hasReverse?: boolean;
 }
+
+/** A fault of the configuration that setup has found itself. */
+export type Obstacle = Pick<Finding, 'text' | 'remedy'>;
 
 export interface Outcome {
   /** This host. */
@@ -19,6 +27,7 @@ export interface Outcome {
   readonly service?: Made | undefined;
   /** Those that `concerning` keeps. */
   readonly findings: readonly Finding[];
+  readonly obstacle?: Obstacle | undefined;
   readonly proof?: Proof | undefined;
   /** Why the service was not applied. */
   readonly fault?: string | undefined;
@@ -55,10 +64,12 @@ const whileDown = (onFailure: OnFailure): string =>
 const networksOf = ({ destinations: all }: Made): string =>
   all.length > 3 ? `${all.length} networks` : all.join(', ');
 
-function failureOf({ name, service, findings, proof, fault, line }: Outcome): Verdict | undefined {
+function failureOf({ name, service, findings, obstacle, proof, fault, line }: Outcome): Verdict | undefined {
   const headline = service
     ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
     : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
+  if (obstacle !== undefined)
+    return { works: false, headline, details: [`Cause: ${obstacle.text}`, `Fix: ${obstacle.remedy}`] };
   const causes = causesIn(findings);
   if (causes.length === 0) {
     const cause = fault ?? (line?.carried === false ? line.text : undefined);
@@ -83,6 +94,18 @@ function failureOf({ name, service, findings, proof, fault, line }: Outcome): Ve
   };
 }
 
+/** The traffic between the two sites that the service does not take. */
+function gapsOf({ name, exit, onFailure, leftOut = [], hasReverse }: Made): readonly string[] {
+  const service = shellWord(name);
+  return [
+    leftOut.length > 0 &&
+      `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
+    onFailure === 'reject' &&
+      hasReverse === false &&
+      `Traffic that ${exit}'s site begins is NOT encrypted. To carry it: arctic services reverse ${service}`,
+  ].filter((text) => text !== false);
+}
+
 export function verdictOf(outcome: Outcome): Verdict {
   const failure = failureOf(outcome);
   if (failure !== undefined) return failure;
@@ -104,6 +127,7 @@ export function verdictOf(outcome: Outcome): Verdict {
     details: [
       ...(line ? [line.text] : []),
       `While ${service.exit} is unreachable, this traffic ${whileDown(service.onFailure)}.`,
+      ...gapsOf(service),
       ...warned,
     ],
   };

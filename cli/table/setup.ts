@@ -91,6 +91,13 @@ export const SETUP: Group = {
             "Join with a token of 'arctic peers invite', which brings the license; or through the member at HOST:PORT.",
         },
         {
+          name: 'replace',
+          type: 'text',
+          value: 'PEER',
+          summary: "This host takes the place of an old peer, as with 'arctic peers replace'.",
+          completes: 'peer',
+        },
+        {
           name: 'dest-cidr',
           type: 'networks',
           value: 'CIDR',
@@ -122,6 +129,12 @@ export const SETUP: Group = {
           value: 'ACTION',
           choices: ['direct', 'reject'],
           summary: 'While the exit is unreachable: send traffic unencrypted (default), or refuse it.',
+        },
+        {
+          name: 'reverse',
+          type: 'boolean',
+          summary:
+            "Also make the service for the other direction, as 'arctic services reverse' does; --no-reverse skips the question.",
         },
         { name: 'service', negated: true, type: 'boolean', summary: 'Do not offer a service.' },
         {

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../ops/lab/agent.ts';
-import { createLab, type Lab, ROOT } from '../../ops/lab/lab.ts';
+import { createLab, type Lab, type LabOptions, ROOT } from '../../ops/lab/lab.ts';
 import { namespacePath } from '../../ops/lab/namespaces.ts';
 import { type Person, sit } from './terminal.ts';
 
@@ -22,7 +22,6 @@ export function hostOf(t: Test, lab: Lab, name: string, directory = lab.host(nam
     ...operatorEnvironment(host),
     DATA_DIR: join(directory, 'data'),
     CONFIG_DIR: join(directory, 'config'),
-    ADVERTISE_ADDRESS: `${host.address.ipv4}:8080`,
   };
   return {
     directory,
@@ -38,9 +37,16 @@ export function hostOf(t: Test, lab: Lab, name: string, directory = lab.host(nam
   };
 }
 
-/** @param place directory of the entry's files, instead of one in the lab's own */
-export async function bareHosts(t: Test, place?: string): Promise<{ lab: Lab; entry: Host; exit: Host }> {
-  const lab = await createLab();
+/**
+ * Two sites, each with an uplink network of its own: the entry is 10.91.20.1, and the exit 10.91.21.1.
+ * @param place directory of the entry's files, instead of one in the lab's own
+ */
+export async function bareHosts(
+  t: Test,
+  place?: string,
+  options: LabOptions = { sites: true },
+): Promise<{ lab: Lab; entry: Host; exit: Host }> {
+  const lab = await createLab(options);
   t.teardown(() => lab.destroy());
   return { lab, entry: hostOf(t, lab, 'entry', place), exit: hostOf(t, lab, 'exit') };
 }

@@ -15,7 +15,7 @@ const INLINE = { network: '10.91.3.0/24', exit: '10.91.3.1', server: '10.91.3.2'
 
 async function throughWizard(t: Test, placement: Placement, ...flags: string[]) {
   const isInline = placement === 'gateway';
-  const lab = await createLab({ agents: isInline ? ['entry', 'exit'] : ['entry', 'exit', 'spare'] });
+  const lab = await createLab(isInline ? { sites: true } : { agents: ['entry', 'exit', 'spare'] });
   t.teardown(() => lab.destroy());
   if (!isInline) await makeOneArmed(lab);
   const at = isInline ? INLINE : { ...NEAR, ...FAR };

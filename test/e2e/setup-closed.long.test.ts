@@ -35,8 +35,11 @@ t.test(
       });
     await run('exit', '--customer acme');
     await run('entry', '--customer acme');
-    t.match((await run('entry', '--join 10.91.2.2')).stderr, /license mismatch.*Start over with/s);
+    t.match((await run('entry', '--join 10.91.21.1')).stderr, /license mismatch.*Start over with/s);
     const files = `--license-file ${exit.configDir}/license.json --trust-root ${exit.configDir}/trust-roots/root.pub`;
-    t.match(await run('entry', `--restart --join 10.91.2.2 ${files}`), { code: 0, stdout: /one of 2 hosts/ });
+    t.match(await run('entry', `--restart --join 10.91.21.1 ${files}`), {
+      code: 0,
+      stdout: /one of 2 hosts/,
+    });
   },
 );

@@ -113,12 +113,11 @@ t.test(
 
 t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', async (t) => {
   const place = shortDirectory(t);
-  const { lab, entry, exit } = await bareHosts(t, place);
-  for (const [name, host, own, other] of [
-    ['entry', entry, 1, 2],
-    ['exit', exit, 2, 1],
+  const { lab, entry, exit } = await bareHosts(t, place, {});
+  for (const [name, own, other] of [
+    ['entry', 1, 2],
+    ['exit', 2, 1],
   ] as const) {
-    delete host.env['ADVERTISE_ADDRESS'];
     const [inside, outside] = [`10.91.2.${own}`, `203.0.113.${own}`];
     await lab.exec(name, ['ip', 'route', 'add', `203.0.113.${other}`, 'via', `10.91.2.${other}`]);
     await lab.exec(name, ['ip', 'route', 'add', 'unreachable', `10.91.2.${other}`]);
@@ -195,7 +194,7 @@ t.test(
     const { token } = JSON.parse((await run('exit', 'peers invite --json')).stdout);
     for (const [member, says] of [
       [token, /exit would refuse this license/],
-      ['10.91.2.2', /no member would trust a new root key/],
+      ['10.91.21.1', /no member would trust a new root key/],
     ])
       t.match(await run('entry', `setup --no-unit --yes --restart --customer acme --join ${member}`), {
         code: 2,
@@ -203,7 +202,7 @@ t.test(
       });
     t.notOk(existsSync(join(entry.directory, 'data', 'arctic.db')));
 
-    const person = operate(entry.setup('--join', '10.91.2.2'));
+    const person = operate(entry.setup('--join', '10.91.21.1'));
     t.notMatch(await person.sees(/\? License\n[\s\S]*arrow keys/), /issue a new/);
     await person.choose(/\? License\n/, /^paste/);
     await person.answer(/\? Paste the license/, 'this is no license\r');

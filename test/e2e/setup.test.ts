@@ -38,9 +38,13 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   ]);
   t.equal(await second.leaves(), 0, second.screen());
   t.match(second.screen(), /^Clients need no change if .*first client, 10\.91\.1\.2\.$/ms);
-  t.match(second.screen(), /^Ready: service entry-exit carries 10\.91\.3\.0\/24 to exit, encrypted\.$/m);
+  t.match(
+    second.screen(),
+    /^Ready: service entry-exit carries 10\.91\.3\.0\/24, fd91:3::\/64 to exit,\sencrypted\.$/m,
+  );
+  t.notMatch(second.screen(), 'NOT encrypted');
   const questions = first.answers() + second.answers();
-  t.ok(questions <= 8, `${questions} questions`);
+  t.equal(questions, 7, "the tutorial's six, and the way back for reject");
   t.equal(statSync(join(entry.configDir, 'license.json')).mode & 0o777, 0o600);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: colours are what is looked for
   t.notMatch(second.raw(), /\u001b\[(3[0-7]|1|2)m/, 'NO_COLOR holds for every prompt');
@@ -49,12 +53,16 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   t.match(invitations.stdout, /^inv_\w+ +used .* entry +exit-admin$/m);
   t.equal(invitations.stderr, '', 'no note says that the cluster is open');
 
-  const services = await lab.cli('entry', ['services', 'list', '--json', '--url', 'https://10.91.2.2:8080'], {
-    env: { ...entry.env, NODE_EXTRA_CA_CERTS: join(exit.configDir, 'api.crt') },
-  });
+  const services = await lab.cli(
+    'entry',
+    ['services', 'list', '--json', '--url', 'https://10.91.21.1:8080'],
+    {
+      env: { ...entry.env, NODE_EXTRA_CA_CERTS: join(exit.configDir, 'api.crt') },
+    },
+  );
   t.match(
     JSON.parse(services.stdout),
-    [{ on_failure: 'reject', transport_type: 'auto' }],
+    ['entry-exit', 'exit-entry'].map((name) => ({ name, on_failure: 'reject', transport_type: 'auto' })),
     'another host can verify the certificate',
   );
 
@@ -72,7 +80,10 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
     await lab.exec('exit', ['nft', `table inet site { ${chains.join(' ')} }`]);
     const person = operate(entry.setup('--prove', `10.91.3.2:${PORT}`));
     await person.choose(SUMMARY, /^Go ahead/);
-    await person.choose(/\? Network behind exit\n/, /^10\.91\.3\.0\/24 +check service entry-exit/);
+    await person.choose(
+      /\? Network behind exit\n/,
+      /^10\.91\.3\.0\/24, fd91:3::\/64 +check service entry-exit/,
+    );
     t.equal(await person.leaves(120_000), 6);
     t.match(
       oneLine(person.screen()),
@@ -127,7 +138,7 @@ t.test('unattended: what is missing or wrong is named, with exit code 2, and not
     [['--yes', '--customer', 'acme', '--join', 'x:y'], /--join: HOST:PORT/],
     [['--yes', '--customer', 'acme', '--license-expires', '2001-01-01'], /--license-expires: A future date/],
     [['--yes', '--customer', 'acme', '--advertise-address', 'a b'], /--advertise-address: An IP address/],
-    [['--yes', '--join', `sec_${'a'.repeat(43)}@10.91.2.2:1`], /refused\. If that host has another address/],
+    [['--yes', '--join', `sec_${'a'.repeat(43)}@10.91.21.1:1`], /refused\. If that host has another address/],
     [['--yes', '--customer', 'acme', '--license-file', 'x'], /contradict each other/],
   ] as const) {
     rmSync(entry.statePath, { force: true });
@@ -149,9 +160,23 @@ t.test('unattended: the token alone joins, also with an agent that runs already'
   const flags = `--join ${token} --name entry --advertise-address 10.91.1.1 --dest-cidr 10.91.3.0/24`;
   const { stdout, stderr } = await run('entry', `setup --no-unit --yes ${flags}`);
   t.match(stdout, /^Ready: service entry-exit/m, stderr);
+  t.match(
+    stdout,
+    /^Traffic to fd91:3::\/64 behind exit goes directly, NOT encrypted.*\n {2}arctic routes add /m,
+  );
   t.notMatch(stdout + stderr, 'sec_');
   const peers: { address: string }[] = JSON.parse((await run('exit', 'peers list --json')).stdout);
-  t.same(peers.map(({ address }) => address).sort(), ['10.91.1.1:8080', '10.91.2.2:8080']);
+  t.same(peers.map(({ address }) => address).sort(), ['10.91.1.1:8080', '10.91.21.1:8080']);
   const services = JSON.parse((await run('entry', 'services list --json')).stdout);
-  t.match(services, [{ transport_type: 'tcp' }], 'a script gets the released transport');
+  t.match(
+    services,
+    { length: 1, 0: { transport_type: 'tcp', route_count: 1 } },
+    'a script gets the released service',
+  );
+  const own = await run('entry', 'setup --no-unit --yes --dest-cidr 10.91.1.0/24');
+  t.match(
+    own.stdout,
+    /^Failed: .*\nCause: 10\.91\.1\.0\/24 is this host's own network/m,
+    'with the released exit code',
+  );
 });

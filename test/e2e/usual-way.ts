@@ -12,6 +12,8 @@ export interface Operator extends Person {
   answer(question: RegExp, text?: string): Promise<void>;
   /** Waits for the question, moves to the line that matches and presses Enter. */
   choose(question: RegExp, line: RegExp): Promise<void>;
+  /** The same without moving: the line must be the default. */
+  accept(question: RegExp, line: RegExp): Promise<void>;
 }
 
 export function operate(person: Person): Operator {
@@ -25,8 +27,15 @@ export function operate(person: Person): Operator {
     ...person,
     answers: () => count,
     async answer(question, text = '') {
-      await person.sees(question, 90_000);
+      await person.sees(question, 120_000);
       person.type(text);
+      enter();
+    },
+    async accept(question, line) {
+      await person.sees(question, 90_000);
+      await person.sees(/\(arrow keys, then Enter\)$/);
+      if (!line.test(cursor()))
+        throw new Error(`the default is not ${line}; the screen:\n${person.screen()}`);
       enter();
     },
     async choose(question, line) {
@@ -50,10 +59,10 @@ export function operate(person: Person): Operator {
 /** Takes every default on the first host. Gives the token of the line that it prints. */
 export async function setUpFirst(host: Host, name = 'exit'): Promise<{ person: Operator; token: string }> {
   const person = operate(host.setup('--name', name));
-  await person.choose(/\? This host\n/, /^is the first/);
-  await person.choose(SUMMARY, /^Go ahead/);
+  await person.accept(/\? This host\n/, /^is the first/);
+  await person.accept(SUMMARY, /^Go ahead/);
   const code = await person.leaves();
-  const token = /arctic setup --join '?(sec_[^\s']+)/.exec(person.raw())?.[1];
+  const token = /arctic setup --join[\s\\]+(sec_\S+:\d+)$/m.exec(person.screen())?.[1];
   if (code !== 0 || token === undefined) throw new Error(`setup ended with ${code}:\n${person.screen()}`);
   return { person, token };
 }
@@ -66,18 +75,20 @@ export async function joinAndRoute(
   ...flags: string[]
 ): Promise<Operator> {
   const person = operate(host.setup('--join', token, '--name', 'entry', ...flags));
-  await person.choose(SUMMARY, /^Go ahead/);
-  await person.choose(/\? Network behind \S+\n/, new RegExp(`^${network} `));
+  await person.accept(SUMMARY, /^Go ahead/);
+  await person.accept(/\? Network behind \S+\n/, new RegExp(`^${network}[ ,]`));
   return person;
 }
 
-/** The last two questions. Gives the screen with the verdict; unless the host serves only itself, setup then waits for a client. */
+/** The last questions. Gives the screen with the verdict; unless the host serves only itself, setup then waits for a client. */
 export async function placeAndTest(
   person: Operator,
   placement: Placement,
   lineTest = false,
 ): Promise<string> {
   await person.choose(/\? Where does this host stand\?\n/, new RegExp(`^${PLACEMENTS[placement]}`));
+  if (/\? Also carry/.test(await person.sees(/\? (Also carry|Measure the line)/)))
+    await person.answer(/\? Also carry/);
   await person.answer(/\? Measure the line/, lineTest ? 'y' : 'n');
   return person.sees(/^While .* is unreachable, this traffic/m, 180_000);
 }

@@ -12,7 +12,7 @@ async function bareSites(t: Test, lines: { readonly entry: Line; readonly exit: 
   const nat = createNat(lab, ['entry', 'exit']);
   await nat.setLines(lines);
   const run = async (name: string, line: string) => {
-    const env = { ...hostOf(t, lab, name).env, ADVERTISE_ADDRESS: undefined };
+    const { env } = hostOf(t, lab, name);
     return (await lab.cli(name, line.split(' '), { env, timeout: 180_000 })).stdout;
   };
   const setup = (name: string, flags: string) => run(name, `setup --no-unit --yes --name ${name} ${flags}`);
