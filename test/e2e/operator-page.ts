@@ -40,7 +40,7 @@ export const HOST_COMMANDS = [
 const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
 /** The stand-in for systemd. Its `start` does not wait until the agent runs. */
-const systemctl = (agent: string, pidFile: string, log: string): string => `#!/bin/bash
+export const systemctl = (agent: string, pidFile: string, log: string): string => `#!/bin/bash
 pid() { cat ${pidFile} 2>/dev/null; }
 runs() { [ -n "$(pid)" ] && kill -0 "$(pid)" 2>/dev/null; }
 case "$1" in
@@ -58,7 +58,7 @@ case "$1" in
 esac
 `;
 
-const journalctl = (log: string): string => `#!/bin/bash
+export const journalctl = (log: string): string => `#!/bin/bash
 lines=+1
 while [ $# -gt 0 ]; do
   case "$1" in

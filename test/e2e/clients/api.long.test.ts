@@ -65,7 +65,7 @@ t.test('behind nginx, with TLS and a path', async (t) => {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (kind) => `${kind}_temp_path ${kind};`,
   );
-  const server = recipe('/etc/nginx/conf.d/arctic.conf', { '/etc/nginx': cwd });
+  const server = recipe('/etc/nginx/conf.d/arctic.conf', { '/etc/nginx': cwd, 'https://127': 'http://127' });
   writeFileSync(
     join(cwd, 'nginx.conf'),
     `daemon off; master_process off; user root; pid nginx.pid; error_log stderr; events {} http { access_log off; ${temporary.join(' ')} ${server} }`,

@@ -1,5 +1,5 @@
 /** Third-party clients. They run inside a lab, where they reach nothing but its hosts. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../../../ops/lab/lab.ts';
@@ -16,6 +16,12 @@ export function unpackDaemon(packages: readonly string[], libraries: readonly st
   for (const file of readdirSync(cwd)) execFileSync('dpkg-deb', ['--extract', file, '.'], { cwd });
   renameSync(cwd, root);
   return root;
+}
+
+/** The directory of prometheus and promtool. Debian 12 has both in one package. */
+export function unpackPrometheus(): string {
+  const promtool = spawnSync('apt-cache', ['show', 'promtool']).status === 0 ? ['promtool'] : [];
+  return join(unpackDaemon(['prometheus', ...promtool], []), 'usr/bin');
 }
 
 /** Copies fixtures/clients and installs its packages. They have their own lockfile, because the generator needs TypeScript 5. */

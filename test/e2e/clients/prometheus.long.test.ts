@@ -1,5 +1,4 @@
 /** The alerts under promtool, and the dashboard's queries in a Prometheus with default settings. */
-import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -7,11 +6,9 @@ import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { callerOf, createCluster, eventually } from '../cluster.ts';
 import { serveSourceEcho } from '../source-echo.ts';
-import { recipe, unpackDaemon } from './programs.ts';
+import { recipe, unpackPrometheus } from './programs.ts';
 
-// Debian 12 has promtool inside the package prometheus.
-const promtoolPackage = spawnSync('apt-cache', ['show', 'promtool']).status === 0 ? ['promtool'] : [];
-const bin = join(unpackDaemon(['prometheus', ...promtoolPackage], []), 'usr/bin');
+const bin = unpackPrometheus();
 const dashboards = join(ROOT, 'ops/dashboards');
 const { lab, member } = await createCluster();
 t.teardown(() => lab.destroy());
@@ -54,6 +51,9 @@ t.test('every panel has data and every rule evaluates', async (t) => {
     config,
     recipe('/etc/prometheus/prometheus.yml', {
       'alerts.yaml': join(dashboards, 'alerts.yaml'),
+      // manual/recipes has the agents with TLS.
+      https: 'http',
+      '/etc/prometheus/arctic.crt': join(ROOT, 'test/unit/api/tls/test.crt'),
       'cli_...': client_id,
       'sydney:8080': member(0).agent.address,
       'london:8080': member(1).agent.address,
