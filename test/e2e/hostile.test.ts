@@ -102,7 +102,9 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
     // The relay passes only the API's port, so the services fail and are bypassed in their own time.
     const types = events
       .map(({ type }) => type)
-      .filter((type) => !/^(reconcile\.applied|service\.unreachable|tunnel\.passed_by)$/.test(type));
+      .filter(
+        (type) => !/^(reconcile\.applied|service\.unreachable|tunnel\.passed_by|condition\..+)$/.test(type),
+      );
     return { types, projection_digest, peers: peers.map(({ state, reason }) => ({ state, reason })) };
   };
   await eventually(

@@ -1,7 +1,7 @@
 /** The network's own answers and an operator's routine are no failure. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { callerOf } from '../cluster.ts';
+import { callerOf, eventually } from '../cluster.ts';
 import { CARRIED, createScene } from './scene.ts';
 
 /** Closed ports, filtered ports and absent hosts. It outlasts the exit's 10 s for a dial. */
@@ -12,7 +12,7 @@ held = [socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
 for s, target in zip(held, targets): s.connect_ex(target)
 time.sleep(14)`;
 
-const { lab, member, id, call, gives, get, now, hold } = await createScene(t);
+const { lab, member, id, call, gives, get, now, hold, agentOf, arctic, json } = await createScene(t);
 
 t.test('a scan raises no alarm and adds no event', { timeout: 120_000 }, async (t) => {
   await lab.exec('server', [
@@ -52,3 +52,34 @@ t.test('restarts and a change of the route raise no alarm', { timeout: 200_000 }
     t.match(await get(side, '/v1/drift'), { traffic: { length: 0 }, ended_traffic_count: 0 });
   await client.stop();
 });
+
+t.test(
+  'a download that began during a restart is no alarm, but is told until it ends',
+  { timeout: 200_000 },
+  async (t) => {
+    await agentOf('entry').stop();
+    const client = await hold();
+    await lab.restartAgent('entry');
+    await gives(CARRIED, 'tcp');
+    const lingering = async () => {
+      await sleep(300);
+      return (await get(0, '/v1/history?of=web')).periods.findLast(
+        ({ cause }: { cause: string }) => cause === 'lingering',
+      );
+    };
+    t.match(await eventually('it is recorded', lingering, 30_000), {
+      until: null,
+      counted: { sample: { port: 7001 } },
+    });
+    t.match((await arctic('status')).stdout, /routes, older direct connections are NOT encrypted since/);
+    t.equal((await arctic('drift')).code, 0);
+
+    const { findings } = await json('doctor');
+    const { remedy } = findings.find(({ code }: { code: string }) => code === 'traffic-lingering');
+    t.equal((await arctic(...(/'arctic ([^']+)'/.exec(remedy)?.[1] ?? '').split(' '))).code, 0);
+    await t.resolves(
+      eventually('the remedy ends it', async () => (await lingering()).until !== null, 60_000),
+    );
+    await client.stop();
+  },
+);
