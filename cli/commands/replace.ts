@@ -41,7 +41,8 @@ async function peerGiven(client: Client, wanted: string): Promise<Peer> {
 
 /** The old and the new peer often have one name. It then means the one that is silent, or that is not the `successor`. */
 export async function oldPeer(client: Client, wanted: string, successor?: string): Promise<Peer> {
-  const [peers, services] = await Promise.all([client.list('/v1/peers', 'peers'), briefServices(client)]);
+  const peers = await client.list('/v1/peers', 'peers');
+  const services = await briefServices(client);
   const isOld = (peer: Peer): boolean => {
     if (hasDeparted(peer)) return servicesOf(services, peer).length > 0;
     return successor === undefined ? !isHeard(peer) : peer.id !== successor;

@@ -57,7 +57,7 @@ for (const shell of ['bash', 'zsh', 'fish'] as const)
         .sort();
     };
     t.same(offered('arctic', 'pe'), ['peers']);
-    t.same(offered('arctic', 'peers', 're'), ['remove-self']);
+    t.same(offered('arctic', 'peers', 're'), ['remove-self', 'replace']);
     t.same(offered('arctic', 'license', 'root', ''), ['create']);
     t.same(offered('arctic', 'peers', 'get', ''), ['paris', 'rome'], 'names listed last');
     t.same(offered('arctic', 'peer', 'rm', ''), ['paris', 'rome'], 'by way of aliases');
