@@ -69,7 +69,9 @@ t.test(
     await expectHistory();
 
     const run = operator(cluster, 0);
-    const lastOutage = (await get('/history?of=s50')).events.at(-2).time.slice(11, 19);
+    const lastOutage = (await get('/history?of=s50')).events
+      .findLast(({ type }: { type: string }) => type === 'service.unreachable')
+      .time.slice(11, 19);
     const told = new RegExp(`${lastOutage} target of service s1 unreachable.*and 49 more`);
     const { stdout } = await run('events', 'list', '--entity', 'flapping');
     t.match(stdout, told);

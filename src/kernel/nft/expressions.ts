@@ -179,7 +179,7 @@ export function compare(operator: keyof typeof COMPARISONS, value: string, slot 
   return expression('cmp', { sreg: register(slot), op: COMPARISONS[operator], data: { value } });
 }
 
-/** Goes on only when the key in the first register is in the set. */
+/** Goes on only when the key in the first register is in the set. Kernels before 6.5 refuse this for a map. */
 export function lookupSet(set: string): NftExpression {
   return expression('lookup', { set, sreg: register(0) });
 }

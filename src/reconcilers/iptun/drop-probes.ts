@@ -14,7 +14,7 @@ import {
   goTo,
   loadMeta,
   loadPayload,
-  lookupSet,
+  lookupMap,
   matchFamily,
   notInSet,
   portBytes,
@@ -95,7 +95,12 @@ export const probeChains: readonly NftChain[] = [
         ...ifIcmpError(family, [accept]),
         {
           comment: `an earlier one has not passed, ${family}`,
-          expressions: [...loadKey(family), lookupSet(notesMap(family).name), ...note(family), accept],
+          expressions: [
+            ...loadKey(family),
+            lookupMap(notesMap(family).name, behindKey(family)),
+            ...note(family),
+            accept,
+          ],
         },
         {
           comment: `a probe, ${family}`,

@@ -19,7 +19,6 @@ import {
   loadPayload,
   loadReplyZone,
   lookupMap,
-  lookupSet,
   matchCtLabel,
   matchCtState,
   matchCtStatus,
@@ -173,7 +172,7 @@ export const withholdAnswers: readonly NftRule[] = [
   },
   {
     comment: 'the same, of a connection that has returned to its tunnel',
-    expressions: [...matchCtLabel(LABEL.opener), ...isReply, loadCt('id'), lookupSet(COPIES), withhold],
+    expressions: [...matchCtLabel(LABEL.opener), ...isReply, loadCt('id'), lookupMap(COPIES), withhold],
   },
   { comment: 'not tracked', expressions: [...untracked, jumpTo('withhold_untracked')] },
 ];
@@ -184,11 +183,8 @@ const findTunnel = (key: Key, family: IpFamily): readonly NftExpression[] => [
   compare('!=', hostWord(0)),
 ];
 
-/** A packet that is itself an expected answer expects none. */
 const expectUntracked = (comment: string, loadTunnel: readonly NftExpression[]): readonly NftRule[] =>
   forEachKey(comment, (key, family) => [
-    ...key('packet'),
-    notInSet(`untracked_${family}`),
     ...loadTunnel,
     ...key('answer'),
     renewInMap(`untracked_${family}`, VALUE),
@@ -219,7 +215,7 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
         : []),
       ...forEachKey('its question was not tracked', (key, family) => [
         ...key('packet'),
-        lookupSet(`untracked_${family}`),
+        lookupMap(`untracked_${family}`),
         notrack(),
       ]),
     ],
@@ -242,6 +238,11 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
   {
     name: 'expect_untracked',
     rules: [
+      ...forEachKey('an answer expects none', (key, family) => [
+        ...key('packet'),
+        lookupMap(`untracked_${family}`),
+        accept,
+      ]),
       ...(isExit ? expectUntracked('out of a tunnel', [loadMeta('iifname'), lookupMap(TUNNELS, VALUE)]) : []),
       ...expectUntracked('into a tunnel', [
         ...matchOutputInterface(DEVICES),
