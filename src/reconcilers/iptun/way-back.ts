@@ -183,6 +183,16 @@ const findTunnel = (key: Key, family: IpFamily): readonly NftExpression[] => [
   compare('!=', hostWord(0)),
 ];
 
+/** The value passes through the packet's mark. Otherwise nft aborts whenever it reads the ruleset. */
+const loadTunnelOfArrival: readonly NftExpression[] = [
+  loadMeta('mark', VALUE + 1),
+  loadMeta('iifname'),
+  lookupMap(TUNNELS),
+  storeMeta('mark'),
+  loadMeta('mark', VALUE),
+  storeMeta('mark', VALUE + 1),
+];
+
 const expectUntracked = (comment: string, loadTunnel: readonly NftExpression[]): readonly NftRule[] =>
   forEachKey(comment, (key, family) => [
     ...loadTunnel,
@@ -243,7 +253,7 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
         lookupMap(`untracked_${family}`),
         accept,
       ]),
-      ...(isExit ? expectUntracked('out of a tunnel', [loadMeta('iifname'), lookupMap(TUNNELS, VALUE)]) : []),
+      ...(isExit ? expectUntracked('out of a tunnel', loadTunnelOfArrival) : []),
       ...expectUntracked('into a tunnel', [
         ...matchOutputInterface(DEVICES),
         loadImmediate(hostWord(0), VALUE),

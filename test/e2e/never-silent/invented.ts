@@ -96,6 +96,8 @@ export async function findSilence(t: Test, seed: number, harmful: number, releas
       if (!(await holds(hasPeriod))) faults.push('the history has no period');
     }
     t.comment(`${name} on the ${foreign.host}: ${fates.join(', ') || 'carried'}; ${await codesOf(site)}`);
+    // nft must be able to read the agent's tables, with their elements.
+    await site.sh(foreign.host, 'nft list ruleset >/dev/null; nft -j list ruleset >/dev/null');
     if (faults.length > 0) found[name] = { faults, foreign, seen };
     await site.sh(foreign.host, scriptOf(foreign, 'foreign', 'del'));
     if (release && faults.length > 0) break;
