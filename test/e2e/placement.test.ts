@@ -50,7 +50,7 @@ async function throughWizard(t: Test, placement: Placement, ...flags: string[]) 
         (await lab.cli('entry', ['status'], { env: entry.env, check: false })).stdout;
       return eventually(
         'status tells',
-        async () => /^ {2}entry-exit: .* since .*/m.exec(await status())?.[0],
+        async () => /^ {2}entry-exit: (?!.*older direct).* since .*/m.exec(await status())?.[0],
         60_000,
       );
     },
