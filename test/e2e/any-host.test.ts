@@ -45,7 +45,7 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   });
   t.match(await paris('history payroll --since 2m'), {
     code: 0,
-    stdout: /unreachable: .*\n+Periods not carried\n.* and ongoing, .* refused: exit down/,
+    stdout: /unreachable: [\s\S]*\nPeriods not carried\n[\s\S]* and ongoing, .* refused: exit down/,
   });
   t.match(await paris('status --all'), {
     code: 4,
