@@ -55,6 +55,7 @@ export const configOf = (row: Partial<Service>): string => {
     carried_by: _carriedBy,
     tunnel: _tunnel,
     unreachable: _unreachable,
+    deviations: _deviations,
     interface_ipv4_cidr: _v4,
     interface_ipv6_cidr: _v6,
     ...config

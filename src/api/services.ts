@@ -53,7 +53,9 @@ function presenter(
 ): (service: ServiceView) => object {
   const tunnels = context.tunnels.stats().peers;
   const isOldest = headers['user-agent']?.startsWith('arctic-cli/v1.4.');
-  const deviations = isOldest ? new Map() : deviationsByService(context);
+  // `compose apply` before v1.7 would take one host's counts for a difference between hosts, and wait.
+  const predatesCounts = /^arctic-cli\/v1\.[456]\./.test(headers['user-agent'] ?? '');
+  const deviations = predatesCounts ? new Map() : deviationsByService(context);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
     const resource = serviceResource(context, service, tunnels, routes, deviations);
