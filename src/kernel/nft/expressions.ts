@@ -179,6 +179,11 @@ export function compare(operator: keyof typeof COMPARISONS, value: string, slot 
   return expression('cmp', { sreg: register(slot), op: COMPARISONS[operator], data: { value } });
 }
 
+/** Continues only if the register is below `from` or above `to`. */
+export function outsideOfRange(from: string, to: string, slot = 0): NftExpression {
+  return expression('range', { sreg: register(slot), op: 1, from: { value: from }, to: { value: to } });
+}
+
 /** Goes on only when the key in the first register is in the set. Kernels before 6.5 refuse this for a map. */
 export function lookupSet(set: string): NftExpression {
   return expression('lookup', { set, sreg: register(0) });
@@ -310,13 +315,13 @@ const interfacePattern = (name: string): string =>
   name.endsWith('*') ? Buffer.from(name.slice(0, -1)).toString('hex') : interfaceNameBytes(name);
 
 /** `iifname "eth0"`, `iifname "eth*"` */
-export function matchInputInterface(name: string): NftExpression[] {
-  return [loadMeta('iifname'), compare('==', interfacePattern(name))];
+export function matchInputInterface(name: string, operator: '==' | '!=' = '=='): NftExpression[] {
+  return [loadMeta('iifname'), compare(operator, interfacePattern(name))];
 }
 
 /** `oifname "eth0"`, `oifname "eth*"` */
-export function matchOutputInterface(name: string): NftExpression[] {
-  return [loadMeta('oifname'), compare('==', interfacePattern(name))];
+export function matchOutputInterface(name: string, operator: '==' | '!=' = '=='): NftExpression[] {
+  return [loadMeta('oifname'), compare(operator, interfacePattern(name))];
 }
 
 /** `meta mark & mask == value` */
@@ -364,12 +369,15 @@ export function matchCtStatus(
   return [loadCt('status'), maskRegister(hostWord(mask)), compare('==', hostWord(value))];
 }
 
-const labelBytes = (bit: number): string =>
-  [0, 1, 2, 3].map((word) => hostWord(word === bit >> 5 ? 2 ** (bit & 31) : 0)).join('');
+const labelBytes = (...bits: readonly number[]): string =>
+  [0, 1, 2, 3]
+    .map((word) => hostWord(bits.reduce((sum, bit) => sum + (word === bit >> 5 ? 2 ** (bit & 31) : 0), 0)))
+    .join('');
 
-/** `ct label 7`, or its absence. */
-export function matchCtLabel(bit: number, isSet = true): NftExpression[] {
-  return [loadCt('labels'), maskRegister(labelBytes(bit)), compare(isSet ? '!=' : '==', '00'.repeat(16))];
+/** `ct label 7`, or its absence. Of several labels, any one counts. */
+export function matchCtLabel(bits: number | readonly number[], isSet = true): NftExpression[] {
+  const mask = labelBytes(...[bits].flat());
+  return [loadCt('labels'), maskRegister(mask), compare(isSet ? '!=' : '==', '00'.repeat(16))];
 }
 
 export const usesCtLabels = ({ name, data }: NftExpression): boolean =>

@@ -148,8 +148,7 @@ const sortChains: readonly NftChain[] = [
         comment: 'sent elsewhere by this host',
         expressions: [...matchCtStatus({ dnat: true }), count('exempt')],
       },
-      { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), goTo('leaving_open')] },
-      ...ifSigned(count('exempt')),
+      { comment: 'TCP', expressions: [...tcp, jumpTo('leaving_tcp')] },
       ...onLinkOnly,
       {
         comment: 'its answers may come directly now',
@@ -201,6 +200,13 @@ const sortChains: readonly NftChain[] = [
         comment: 'the question came directly',
         expressions: [...matchCtStatus({ dnat: false }), count('answered')],
       },
+    ],
+  },
+  {
+    name: 'leaving_tcp',
+    rules: [
+      { comment: 'an open connection', expressions: [...matchSyn('!='), goTo('leaving_open')] },
+      ...ifSigned(count('exempt')),
     ],
   },
   {

@@ -19,6 +19,7 @@ import {
   matchL4Protocol,
   matchLocalDestination,
   matchMark,
+  outsideOfRange,
   storeCtMark,
   storeMeta,
   verdict,
@@ -242,6 +243,12 @@ export const onLinkOnly: readonly NftRule[] = [
       accept,
     ],
   },
+];
+
+/** Like `notToSelf`, and not addressed to a group either. */
+export const toAnotherHost: readonly NftExpression[] = [
+  loadAddressType('destination', AFTER_MARK),
+  outsideOfRange(hostWord(RTN.local), hostWord(RTN.multicast), AFTER_MARK),
 ];
 
 /** Accepts packets that stay on this host or its links. */

@@ -13,6 +13,7 @@ import {
   loadMeta,
   lookupMap,
   masquerade,
+  matchCtLabel,
   matchCtState,
   matchCtStatus,
   matchFamily,
@@ -45,10 +46,11 @@ import {
   matchKind,
   matchLoopback,
   notAnError,
+  onLinkOnly,
   pairsSet,
   restingSet,
   sentByThisHost,
-  staysOnLink,
+  toAnotherHost,
 } from '../firewall/packets.ts';
 import {
   classify,
@@ -145,8 +147,10 @@ export function compileTunnelRuleset(
     ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), accept)] : []),
   ];
   const chains = [
-    ...earlyChains,
-    preroutingChain(interfaces.length > 0),
+    ...earlyChains(isExit),
+    preroutingChain,
+    capturedChain,
+    chooseChain(interfaces.length > 0),
     arrivedChain(twins !== undefined, isHub),
     { name: 'whence', rules: rememberTunnel },
     claimedChain,
@@ -159,7 +163,7 @@ export function compileTunnelRuleset(
     postroutingChain,
     ...clampChains(clamps),
     ...secondLook,
-    ...classifyChains(classes, undefined, ahead),
+    ...classifyChains(classes, toAnotherHost, ahead),
   ];
   return {
     ...TUNNEL_TABLE,
@@ -197,13 +201,13 @@ const redirected: NftRule = {
 };
 
 /** Before the chains of other programs. */
-const earlyChains: readonly NftChain[] = [
+const earlyChains = (isExit: boolean): readonly NftChain[] => [
   {
     name: 'received',
     base: base('filter', 'prerouting', BEFORE_RAW),
     rules: [
       notTcp,
-      { comment: 'an answer', expressions: [trackAsAsked] },
+      { comment: 'an answer', expressions: [...(isExit ? [] : fromTunnel), trackAsAsked] },
       { comment: 'out of a tunnel', expressions: [...fromTunnel, probe] },
     ],
   },
@@ -217,7 +221,7 @@ const earlyChains: readonly NftChain[] = [
       },
       notTcp,
       { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
-      { comment: 'an answer', expressions: [trackAsAsked] },
+      ...(isExit ? [{ comment: 'an answer', expressions: [trackAsAsked] }] : []),
     ],
   },
   {
@@ -244,9 +248,34 @@ const earlyChains: readonly NftChain[] = [
   },
 ];
 
-const preroutingChain = (hasInterfaces: boolean): NftChain => ({
+const preroutingChain: NftChain = {
   name: 'prerouting',
   base: base('filter', 'prerouting', BEHIND_CAPTURE),
+  rules: [
+    { comment: 'TCP', expressions: [...tcp, goTo('captured')] },
+    { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
+    {
+      comment: 'no tunnel has touched it',
+      expressions: [
+        ...matchCtLabel([LABEL.carried, LABEL.opener], false),
+        ...matchMark(0),
+        loadCt('mark'),
+        compare('==', hostWord(0)),
+        ...matchInputInterface(DEVICES, '!='),
+        goTo('choose'),
+      ],
+    },
+    dropRestoredMark,
+    ...recallTunnel,
+    { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
+    ...answers(),
+    ...leaveTunnel,
+    { comment: 'a question', expressions: [goTo('choose')] },
+  ],
+};
+
+const capturedChain: NftChain = {
+  name: 'captured',
   rules: [
     {
       // Many firewalls drop invalid packets, and no connection misses them.
@@ -257,20 +286,26 @@ const preroutingChain = (hasInterfaces: boolean): NftChain => ({
         probe,
       ],
     },
-    notTcp,
-    { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
-    dropRestoredMark,
-    ...recallTunnel,
-    { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
-    ...answers(),
-    ...leaveTunnel,
+  ],
+};
+
+const chooseChain = (hasInterfaces: boolean): NftChain => ({
+  name: 'choose',
+  rules: [
+    { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
     redirected,
-    ...staysOnLink,
+    ...onLinkOnly,
     ...(hasInterfaces
       ? [
           {
             comment: 'arrival on the interface of a service',
-            expressions: [loadMeta('iifname'), lookupMap(INTERFACES), storeMeta('mark'), goTo('claimed')],
+            expressions: [
+              loadMeta('iifname'),
+              lookupMap(INTERFACES),
+              ...toAnotherHost,
+              storeMeta('mark'),
+              goTo('claimed'),
+            ],
           },
         ]
       : []),
@@ -328,7 +363,7 @@ const outputChain = (isHub: boolean): NftChain => ({
       expressions: [...errorToAnswerer, ...cameByTunnel, isHub ? goTo(TRANSIT) : accept],
     },
     redirected,
-    ...staysOnLink,
+    ...onLinkOnly,
     classify,
     { ...noteCarried, expressions: [...matchKind(MARK.tunnel), ...noteCarried.expressions] },
     { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
@@ -346,6 +381,17 @@ const lateChains: readonly NftChain[] = [
     name: 'leaving',
     base: base('filter', 'postrouting', BEFORE_SOURCE_NAT),
     rules: [
+      {
+        comment: 'only forwarded',
+        expressions: [
+          loadMeta('iif'),
+          compare('!=', hostWord(0)),
+          ...matchCtLabel([LABEL.carried, LABEL.opener], false),
+          ...matchInputInterface(DEVICES, '!='),
+          ...matchOutputInterface(DEVICES, '!='),
+          accept,
+        ],
+      },
       {
         comment: 'other protocols',
         expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('answers_only')],

@@ -22,8 +22,8 @@ import {
   markSent,
   matchCtKind,
   matchKind,
+  onLinkOnly,
   sentByThisHost,
-  staysOnLink,
 } from '../firewall/packets.ts';
 import {
   classify,
@@ -56,7 +56,7 @@ export const transitChain: NftChain = {
     },
     { comment: 'answers to this site', expressions: [...isReply, accept] },
     { comment: 'sent elsewhere by this host', expressions: [...matchCtStatus({ dnat: true }), accept] },
-    ...staysOnLink,
+    ...onLinkOnly,
     { ...classify, expressions: [...cameByTunnel, ...classify.expressions] },
     {
       // Two sites may have wide routes to each other.

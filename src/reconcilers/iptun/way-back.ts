@@ -54,6 +54,9 @@ const untracked = matchCtState('untracked');
 const fromTunnel = matchInputInterface(DEVICES);
 const back = verdict('return');
 
+/** The comparison always holds. Without it, `nft list` omits the lookup. */
+const inMap = (map: string): readonly NftExpression[] => [lookupMap(map), compare('!=', 'ffffffff')];
+
 const expectedMap = (name: string, family: IpFamily, dataType: 'mark' | 'inet_service'): NftSet => ({
   name: `${name}_${family}`,
   keyTypes: [`${family}_addr`, `${family}_addr`, 'inet_proto', 'inet_service', 'inet_service'],
@@ -74,30 +77,38 @@ export const wayBackSets: readonly NftSet[] = [
 /** Loads the key of this packet, or that of its answer. */
 type Key = (of: 'packet' | 'answer') => readonly NftExpression[];
 
-/** One rule for each family, for UDP and for the protocols without ports. */
+/** The keys of each family, for UDP and for the protocols without ports. */
+const FORMS = FAMILIES.flatMap((family) =>
+  [true, false].map((isUdp) => {
+    const words = ADDRESSES[family].length / 4;
+    const port = (offset: number, slot: number) =>
+      isUdp ? loadPayload('transport', offset, 2, slot) : loadImmediate('0000', slot);
+    const key: Key = (of) => [
+      loadAddress(family, 'source', of),
+      loadAddress(family, 'dest', of, words),
+      loadMeta('l4proto', 2 * words),
+      port(of === 'packet' ? 0 : 2, 2 * words + 1),
+      port(of === 'packet' ? 2 : 0, 2 * words + 2),
+    ];
+    const protocol = isUdp ? matchL4Protocol(17) : [loadMeta('l4proto'), compare('!=', '11')];
+    return {
+      family,
+      key,
+      match: [...matchFamily(family), ...protocol],
+      name: `${family}${isUdp ? '_udp' : ''}`,
+    };
+  }),
+);
+
+/** One rule for each form. */
 const forEachKey = (
   comment: string,
   act: (key: Key, family: IpFamily) => readonly NftExpression[],
 ): readonly NftRule[] =>
-  FAMILIES.flatMap((family) =>
-    [true, false].map((isUdp) => {
-      const words = ADDRESSES[family].length / 4;
-      const port = (offset: number, slot: number) =>
-        isUdp ? loadPayload('transport', offset, 2, slot) : loadImmediate('0000', slot);
-      const key: Key = (of) => [
-        loadAddress(family, 'source', of),
-        loadAddress(family, 'dest', of, words),
-        loadMeta('l4proto', 2 * words),
-        port(of === 'packet' ? 0 : 2, 2 * words + 1),
-        port(of === 'packet' ? 2 : 0, 2 * words + 2),
-      ];
-      const protocol = isUdp ? matchL4Protocol(17) : [loadMeta('l4proto'), compare('!=', '11')];
-      return {
-        comment: `${comment}, ${family}${isUdp ? ' UDP' : ''}`,
-        expressions: [...matchFamily(family), ...protocol, ...act(key, family)],
-      };
-    }),
-  );
+  FORMS.map(({ family, key, match, name }) => ({
+    comment: `${comment}, ${name}`,
+    expressions: [...match, ...act(key, family)],
+  }));
 
 const forgetCopy = [loadCt('id'), loadImmediate(hostWord(0), 1), deleteFromMap(COPIES, 1)];
 const keepCopy = [loadCt('id'), loadCt('mark', 1), renewInMap(COPIES, 1)];
@@ -172,7 +183,7 @@ export const withholdAnswers: readonly NftRule[] = [
   },
   {
     comment: 'the same, of a connection that has returned to its tunnel',
-    expressions: [...matchCtLabel(LABEL.opener), ...isReply, loadCt('id'), lookupMap(COPIES), withhold],
+    expressions: [...matchCtLabel(LABEL.opener), ...isReply, loadCt('id'), ...inMap(COPIES), withhold],
   },
   { comment: 'not tracked', expressions: [...untracked, jumpTo('withhold_untracked')] },
 ];
@@ -214,22 +225,28 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
   },
   {
     name: 'track_as_asked',
+    rules: FORMS.map(({ match, name }) => ({
+      comment: name,
+      expressions: [...match, goTo(`track_${name}`)],
+    })),
+  },
+  ...FORMS.map(({ family, key, name }) => ({
+    name: `track_${name}`,
     rules: [
       ...(hasZones
-        ? forEachKey('in the zone of its question', (key, family) => [
-            ...key('packet'),
-            lookupMap(`zone_${family}`),
-            storeZone(),
-            back,
-          ])
+        ? [
+            {
+              comment: 'in the zone of its question',
+              expressions: [...key('packet'), lookupMap(`zone_${family}`), storeZone(), back],
+            },
+          ]
         : []),
-      ...forEachKey('its question was not tracked', (key, family) => [
-        ...key('packet'),
-        lookupMap(`untracked_${family}`),
-        notrack(),
-      ]),
+      {
+        comment: 'its question was not tracked',
+        expressions: [...key('packet'), ...inMap(`untracked_${family}`), notrack()],
+      },
     ],
-  },
+  })),
   {
     name: 'expect',
     rules: [
@@ -250,7 +267,7 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
     rules: [
       ...forEachKey('an answer expects none', (key, family) => [
         ...key('packet'),
-        lookupMap(`untracked_${family}`),
+        ...inMap(`untracked_${family}`),
         accept,
       ]),
       ...(isExit ? expectUntracked('out of a tunnel', loadTunnelOfArrival) : []),
