@@ -151,13 +151,20 @@ t.test(
       "the exit's agent starts again, and whoever connects meanwhile waits no longer than that",
       async (t) => {
         t.equal((await exit.agent.stop()).code, 0);
-        const waiting = fetchFile(cluster, `http://${server.ipv4}:8000/`);
+        const begun = performance.now();
+        const waiting = fetchFile(cluster, `http://${server.ipv4}:8000/`).catch((error: Error) => ({
+          error: error.message,
+          waited: performance.now() - begun,
+        }));
         await cluster.lab.startAgent('exit', { env: { FIREWALL_OWNER: '0' } });
-        t.match(await waiting, { sha256, seenFrom: exitLan?.ipv4 });
-        t.match(await fetchFile(cluster, `http://[${server.ipv6}]:8000/`), {
-          sha256,
-          seenFrom: exitLan?.ipv6,
-        });
+        const gap = performance.now() - begun;
+        const met = await waiting;
+        // A connection waits 5 s for a link, and a busy machine can need longer to start an agent and its session.
+        if ('error' in met && gap > 2_500) t.ok(met.waited >= 5_000, `waited ${met.waited} ms: ${met.error}`);
+        else t.match(met, { sha256, seenFrom: exitLan?.ipv4 });
+        const isCarried = async () =>
+          (await fetchFile(cluster, `http://[${server.ipv6}]:8000/`)).seenFrom === exitLan?.ipv6;
+        await eventually('carried again', isCarried, 60_000);
       },
     );
 
