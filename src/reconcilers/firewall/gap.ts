@@ -10,8 +10,9 @@ import { matchCtLabel, setCtLabel, verdict } from '../../kernel/nft/expressions.
 import { forgetCaptureRules } from './admission.ts';
 import { BEHIND_FILTERS, base } from './hooks.ts';
 import { forKernel, LABEL } from './labels.ts';
+import { openInOutput } from './output.ts';
 import { matchCtKind, matchLoopback, matchSyn, onlyTcp, taken } from './packets.ts';
-import { openChains, openInOutput, toOpenChains } from './ruleset.ts';
+import { openChains, toOpenChains } from './ruleset.ts';
 
 /** Behind the main table's second look. */
 const BEHIND_MAIN = BEHIND_FILTERS + 2;

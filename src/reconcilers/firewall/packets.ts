@@ -14,7 +14,9 @@ import {
   lookupMap,
   lookupSet,
   maskRegister,
+  matchCtLabel,
   matchCtState,
+  matchCtStatus,
   matchFamily,
   matchL4Protocol,
   matchLocalDestination,
@@ -26,6 +28,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { matchTcpOption } from '../../kernel/nft/tcp-options.ts';
 import { deviceName } from '../iptun/desired.ts';
+import { LABEL } from './labels.ts';
 import { byFamily, peek } from './select.ts';
 
 export const INTERFACES = 'interfaces';
@@ -264,3 +267,20 @@ export const staysOnLink: readonly NftRule[] = [
   },
   ...onLinkOnly,
 ];
+
+export const notOurs = [
+  loadMeta('mark'),
+  maskRegister(hostWord(MARK.ours)),
+  compare('!=', hostWord(MARK.service)),
+];
+export const carried = matchCtLabel(LABEL.carried);
+export const redirected: NftRule = {
+  comment: 'sent elsewhere by this host',
+  expressions: [...matchCtStatus({ dnat: true }), accept],
+};
+
+/** Marked, it would meet no route to the local stack, and the kernel drops what has a socket and is to be forwarded. */
+export const notDelivered = (ipv4Only: boolean): readonly NftRule[] =>
+  ipv4Only
+    ? [{ comment: 'IPv6 is off on lo: let it go directly', expressions: [...matchFamily('ipv6'), accept] }]
+    : [];

@@ -13,13 +13,9 @@ import {
   loadMeta,
   loadSocket,
   lookupMap,
-  maskRegister,
   matchCtLabel,
-  matchCtStatus,
-  matchFamily,
   matchL4Protocol,
   matchLocalDestination,
-  matchLocalSource,
   matchMark,
   setCtLabel,
   setMark,
@@ -28,40 +24,33 @@ import {
   tproxyTo,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import {
-  compileAdmission,
-  cookieRules,
-  forgetCaptureRules,
-  matchAccepted,
-  restoreServiceRules,
-} from './admission.ts';
+import { compileAdmission, cookieRules, forgetCaptureRules, restoreServiceRules } from './admission.ts';
 import { compileClearCounts } from './clear-counts.ts';
 import { compileGuard } from './guard.ts';
-import { BEFORE_GUARD, BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
+import { BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
 import { forKernel, LABEL } from './labels.ts';
+import { agentChains, outputChain } from './output.ts';
 import {
   accept,
   arrivals,
+  carried,
   dropRestoredMark,
-  fromAgentSocket,
   INTERFACES,
   ifResting,
   ifSigned,
   interfacesMap,
   isOriginal,
-  isReply,
-  loadSocketMark,
-  markSent,
   matchClaimed,
   matchCtKind,
   matchKind,
   matchLoopback,
   matchSyn,
-  newByFamily,
+  notDelivered,
+  notOurs,
   notToSelf,
-  onlySyn,
   onlyTcp,
   peekInterface,
+  redirected,
   restingSet,
   taken,
   unmark,
@@ -154,7 +143,7 @@ export function compileRuleset(
         loopedChain,
         passedChain(labels),
         { name: 'input', base: base('filter', 'input'), rules: [INPUT_RULE] },
-        outputChain(options, desired.transparent_exit),
+        outputChain(options.ipv4Only === true, desired.transparent_exit),
         ...agentChains,
         ...admission.chains,
         ...renumberChains(interfaces.length > 0),
@@ -178,23 +167,9 @@ export function compileRuleset(
 const marksOf = (services: DesiredFirewall['services']): readonly number[] =>
   services.map(({ mark }) => mark);
 
-/** Marked, it would meet no route to the local stack, and the kernel drops what has a socket and is to be forwarded. */
-const notDelivered = ({ ipv4Only = false }: RulesetOptions): readonly NftRule[] =>
-  ipv4Only
-    ? [{ comment: 'IPv6 is off on lo: let it go directly', expressions: [...matchFamily('ipv6'), accept] }]
-    : [];
-
 const divert = [...setMark(MARK.divert), accept];
 const loopback: NftRule = { comment: 'loopback', expressions: [...matchLoopback('=='), accept] };
-const notOurs = [loadMeta('mark'), maskRegister(hostWord(MARK.ours)), compare('!=', hostWord(MARK.service))];
-const hasOwnMark = matchMark(MARK.arrived, MARK.ownMask);
-const carried = matchCtLabel(LABEL.carried);
 const toEngine: NftRule = { comment: 'claimed', expressions: [...matchClaimed, goTo('apply')] };
-const redirected: NftRule = {
-  comment: 'sent elsewhere by this host',
-  expressions: [...matchCtStatus({ dnat: true }), accept],
-};
-
 /** The start of prerouting. Only a SYN passes it. */
 export const toOpenChains: readonly NftRule[] = [
   onlyTcp,
@@ -247,7 +222,7 @@ const preroutingChain = (options: RulesetOptions, hasInterfaces: boolean, hasRes
     { comment: 'loopback', expressions: [...matchLoopback('=='), goTo('looped')] },
     ...forgetCaptureRules,
     dropRestoredMark,
-    ...notDelivered(options),
+    ...notDelivered(options.ipv4Only === true),
     ...ifSigned(accept),
     redirected,
     ...(hasInterfaces && hasResting ? [ifResting('by interface', peekInterface, goTo('passed'))] : []),
@@ -318,98 +293,6 @@ const othersChain: NftChain = {
     },
   ],
 };
-
-/**
- * A connection that speaks as the client to a server on this very host: both ends are here, so the answers must not leave for
- * the client. They do not come in anywhere either: nothing but conntrack knows them in output.
- */
-const dialsThisHost = [
-  ...matchSyn('=='),
-  ...fromAgentSocket,
-  ...matchLocalSource('!='),
-  ...matchLocalDestination(),
-];
-const toEngineSocket = setMark(MARK.divert | MARK.sent);
-const toThisHost: readonly NftRule[] = [
-  {
-    comment: 'the client of a server on this host',
-    expressions: [...dialsThisHost, ...setCtLabel(LABEL.opener)],
-  },
-  {
-    comment: 'as a client to a server on this host',
-    expressions: [...dialsThisHost, ...toEngineSocket, storeCtMark(), accept],
-  },
-];
-const answersFromThisHost: readonly NftRule[] = Object.entries({
-  mark: matchCtKind(MARK.divert | MARK.sent),
-  label: [...matchCtLabel(LABEL.opener), ...isReply],
-}).map(([by, noted]) => ({
-  comment: `answers of servers on this host to such clients, by ${by}`,
-  expressions: [...noted, ...toEngineSocket, accept],
-}));
-
-/** The start of output: connections of this host that are captured already. */
-export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
-  onlyTcp,
-  {
-    // The mark of another program could send them out of an uplink.
-    comment: 'replies of the engine keep their mark',
-    expressions: [...matchAccepted(...loadSocketMark), loadSocket('mark'), storeMeta('mark'), accept],
-  },
-  ...(transparentExit ? [...toThisHost, ...answersFromThisHost] : []),
-  {
-    comment: 'replies of the engine without a full socket',
-    expressions: [...isReply, ...hasOwnMark, accept],
-  },
-  {
-    comment: 'the same, with another mark',
-    expressions: [...isReply, ...carried, ...setMark(MARK.own), accept],
-  },
-  {
-    comment: 'captured connections go on',
-    expressions: [...matchCtKind(MARK.service | MARK.sent), loadCt('mark'), storeMeta('mark'), accept],
-  },
-  {
-    comment: 'the same, where another program writes connection marks',
-    expressions: [...carried, ...setMark(MARK.service | MARK.sent), accept],
-  },
-  { comment: 'sockets of the agent', expressions: [...hasOwnMark, accept] },
-  { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
-];
-
-const outputChain = (options: RulesetOptions, transparentExit: boolean): NftChain => ({
-  name: 'output',
-  base: base('route', 'output', BEHIND_FILTERS),
-  rules: [
-    ...openInOutput(transparentExit),
-    onlySyn,
-    ...notDelivered(options),
-    ...ifSigned(accept),
-    redirected,
-    ...newByFamily,
-    { comment: 'carried', expressions: [...matchKind(MARK.service), ...setCtLabel(LABEL.carried)] },
-    {
-      comment: 'claimed by a route',
-      expressions: [...matchKind(MARK.service), ...markSent, storeCtMark()],
-    },
-  ],
-});
-
-/**
- * The mark of another program may choose the uplink for the agent's own packets. If a route covers their destination, they then
- * get the agent's mark back, or the guard and the counts would take them for a service's. This chain does not route again.
- */
-const agentChains: readonly NftChain[] = [
-  {
-    name: 'agent',
-    base: base('filter', 'output', BEFORE_GUARD),
-    rules: [{ comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] }],
-  },
-  {
-    name: 'covered',
-    rules: [...byFamily, { comment: 'under a route', expressions: [...matchClaimed, ...setMark(MARK.own)] }],
-  },
-];
 
 const applyChain = (listenPort: number): NftChain => ({
   name: 'apply',

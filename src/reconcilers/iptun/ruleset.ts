@@ -48,6 +48,7 @@ import {
   notAnError,
   onLinkOnly,
   pairsSet,
+  redirected,
   restingSet,
   sentByThisHost,
   toAnotherHost,
@@ -194,11 +195,6 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   answerUntracked,
   { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
 ];
-
-const redirected: NftRule = {
-  comment: 'sent elsewhere by this host',
-  expressions: [...matchCtStatus({ dnat: true }), accept],
-};
 
 /** Before the chains of other programs. */
 const earlyChains = (isExit: boolean): readonly NftChain[] => [

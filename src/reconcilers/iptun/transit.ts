@@ -7,15 +7,7 @@
  */
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
-import {
-  hostWord,
-  loadCt,
-  loadMeta,
-  lookupSet,
-  matchCtStatus,
-  setMark,
-  storeMeta,
-} from '../../kernel/nft/expressions.ts';
+import { hostWord, loadCt, loadMeta, lookupSet, setMark, storeMeta } from '../../kernel/nft/expressions.ts';
 import {
   accept,
   isReply,
@@ -23,6 +15,7 @@ import {
   matchCtKind,
   matchKind,
   onLinkOnly,
+  redirected,
   sentByThisHost,
 } from '../firewall/packets.ts';
 import {
@@ -55,7 +48,7 @@ export const transitChain: NftChain = {
       expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), accept],
     },
     { comment: 'answers to this site', expressions: [...isReply, accept] },
-    { comment: 'sent elsewhere by this host', expressions: [...matchCtStatus({ dnat: true }), accept] },
+    redirected,
     ...onLinkOnly,
     { ...classify, expressions: [...cameByTunnel, ...classify.expressions] },
     {

@@ -1,0 +1,132 @@
+import { MARK } from '../../../projections/desired/contract.ts';
+import type { NftChain, NftRule } from '../../kernel/contract.ts';
+import {
+  goTo,
+  loadCt,
+  loadSocket,
+  matchCtLabel,
+  matchLocalDestination,
+  matchLocalSource,
+  matchMark,
+  setCtLabel,
+  setMark,
+  storeCtMark,
+  storeMeta,
+} from '../../kernel/nft/expressions.ts';
+import { matchAccepted } from './admission.ts';
+import { BEFORE_GUARD, BEHIND_FILTERS, base } from './hooks.ts';
+import { LABEL } from './labels.ts';
+import {
+  accept,
+  carried,
+  fromAgentSocket,
+  ifSigned,
+  isReply,
+  loadSocketMark,
+  markSent,
+  matchClaimed,
+  matchCtKind,
+  matchKind,
+  matchSyn,
+  newByFamily,
+  notDelivered,
+  notOurs,
+  onlySyn,
+  onlyTcp,
+  redirected,
+} from './packets.ts';
+import { byFamily } from './select.ts';
+
+const hasOwnMark = matchMark(MARK.arrived, MARK.ownMask);
+
+/**
+ * A connection that speaks as the client to a server on this very host: both ends are here, so the answers must not leave for
+ * the client. They do not come in anywhere either: nothing but conntrack knows them in output.
+ */
+const dialsThisHost = [
+  ...matchSyn('=='),
+  ...fromAgentSocket,
+  ...matchLocalSource('!='),
+  ...matchLocalDestination(),
+];
+const toEngineSocket = setMark(MARK.divert | MARK.sent);
+const toThisHost: readonly NftRule[] = [
+  {
+    comment: 'the client of a server on this host',
+    expressions: [...dialsThisHost, ...setCtLabel(LABEL.opener)],
+  },
+  {
+    comment: 'as a client to a server on this host',
+    expressions: [...dialsThisHost, ...toEngineSocket, storeCtMark(), accept],
+  },
+];
+const answersFromThisHost: readonly NftRule[] = Object.entries({
+  mark: matchCtKind(MARK.divert | MARK.sent),
+  label: [...matchCtLabel(LABEL.opener), ...isReply],
+}).map(([by, noted]) => ({
+  comment: `answers of servers on this host to such clients, by ${by}`,
+  expressions: [...noted, ...toEngineSocket, accept],
+}));
+
+/** The start of output: connections of this host that are captured already. */
+export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
+  onlyTcp,
+  {
+    // The mark of another program could send them out of an uplink.
+    comment: 'replies of the engine keep their mark',
+    expressions: [...matchAccepted(...loadSocketMark), loadSocket('mark'), storeMeta('mark'), accept],
+  },
+  ...(transparentExit ? [...toThisHost, ...answersFromThisHost] : []),
+  {
+    comment: 'replies of the engine without a full socket',
+    expressions: [...isReply, ...hasOwnMark, accept],
+  },
+  {
+    comment: 'the same, with another mark',
+    expressions: [...isReply, ...carried, ...setMark(MARK.own), accept],
+  },
+  {
+    comment: 'captured connections go on',
+    expressions: [...matchCtKind(MARK.service | MARK.sent), loadCt('mark'), storeMeta('mark'), accept],
+  },
+  {
+    comment: 'the same, where another program writes connection marks',
+    expressions: [...carried, ...setMark(MARK.service | MARK.sent), accept],
+  },
+  { comment: 'sockets of the agent', expressions: [...hasOwnMark, accept] },
+  { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
+];
+
+export const outputChain = (ipv4Only: boolean, transparentExit: boolean): NftChain => ({
+  name: 'output',
+  base: base('route', 'output', BEHIND_FILTERS),
+  rules: [
+    ...openInOutput(transparentExit),
+    onlySyn,
+    ...notDelivered(ipv4Only),
+    ...ifSigned(accept),
+    redirected,
+    ...newByFamily,
+    { comment: 'carried', expressions: [...matchKind(MARK.service), ...setCtLabel(LABEL.carried)] },
+    {
+      comment: 'claimed by a route',
+      expressions: [...matchKind(MARK.service), ...markSent, storeCtMark()],
+    },
+  ],
+});
+
+/**
+ * The mark of another program may choose the uplink for the agent's own packets. If a route covers their destination, they then
+ * get the agent's mark back, or the guard and the counts would take them for a service's. This chain does not route again.
+ */
+export const agentChains: readonly NftChain[] = [
+  {
+    name: 'agent',
+    base: base('filter', 'output', BEFORE_GUARD),
+    rules: [{ comment: 'with another mark', expressions: [...notOurs, ...fromAgentSocket, goTo('covered')] }],
+  },
+  {
+    name: 'covered',
+    rules: [...byFamily, { comment: 'under a route', expressions: [...matchClaimed, ...setMark(MARK.own)] }],
+  },
+];
