@@ -60,7 +60,8 @@ async function describePeer(context: Context, url: string, cluster: ConfigCluste
   }
 }
 
-const START_MS = 5_000;
+/** A small or busy host needs several seconds to start its agent. */
+const START_MS = 15_000;
 const LOOK_AGAIN_MS = 200;
 
 /** `systemctl start arctic` returns when the agent runs, not when it listens, and this is what is typed next. */
