@@ -22,7 +22,7 @@ const LINKS: readonly (LabOptions & { readonly name: string; readonly fetches: n
 const [ROUTED, DIRECT] = ['10.94.0', '10.94.1'];
 
 const tool = await compileTool('loadtool');
-const programs = [await releaseCommand('1.5.0'), arcticCommand()];
+const programs = [await releaseCommand('1.6.0'), arcticCommand()];
 
 /** The median, in milliseconds. */
 async function fetch(lab: Lab, address: string, count: number): Promise<number> {

@@ -1,5 +1,5 @@
 /**
- * Traffic that an entry only forwards, because no route matches it: with the last release and with this tree, in turns.
+ * Traffic that an entry and an exit only forward, because no route matches it: with the last release and with this tree, in turns.
  * Run as root after `npm run build`: `node --import=tsx ops/bench/forwarding.ts [rounds]`.
  */
 import { createCluster, eventually } from '../../test/e2e/cluster.ts';
@@ -13,8 +13,8 @@ import { median } from './statistics.ts';
 
 const ROUNDS = Number(process.argv[2] ?? 11);
 const [tcp, udp] = [await compileTool('loadtool'), await compileTool('udptool')];
-/** The exit's address on the line, so that only the entry forwards. */
-const FAR = '10.91.2.2';
+/** The server. The service routes other networks. */
+const FAR = '10.91.3.2';
 const WORKS = [
   { name: 'download, Mbit/s', argv: [tcp, 'down', FAR, '80', '1', '0.5'], field: 'mbit' },
   { name: 'connections/s', argv: [tcp, 'crr', FAR, '80', '16', '0.5', '64', '64'], field: 'ops_s' },
@@ -26,9 +26,9 @@ try {
   for (const program of [await releaseCommand('1.6.0'), arcticCommand()]) {
     const { lab, member } = await createCluster({ programOf: async () => program });
     labs.push(lab);
-    await siteOf(lab, member(0), member(1)).route();
-    lab.spawn('exit', [tcp, 'serve', '80']);
-    lab.spawn('exit', [udp, 'serve', '7700']);
+    await siteOf(lab, member(0), member(1)).route(['10.99.0.0/16', 'fd99::/64']);
+    lab.spawn('server', [tcp, 'serve', '80']);
+    lab.spawn('server', [udp, 'serve', '7700']);
     await eventually('the server answers', () => lab.exec('client', [tcp, 'get', FAR, '80', '1', '1']));
   }
   console.log(`${describeMachine()}\n\n| work | 1.6.0 | this tree | ratio |\n|---|---|---|---|`);

@@ -199,7 +199,7 @@ async function compare(
 /** The works of `tcp.ts` on a clean link. */
 async function besideRelease(): Promise<void> {
   const labs = [];
-  for (const programs of [{ program: await releaseCommand('1.5.0'), threads: 1 }, { threads: 1 }]) {
+  for (const programs of [{ program: await releaseCommand('1.6.0'), threads: 1 }, { threads: 1 }]) {
     const lab = await createTcpLab([], undefined, ['tcp'], programs);
     teardowns.push(lab.destroy);
     labs.push(lab);
