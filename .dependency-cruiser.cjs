@@ -32,7 +32,7 @@ const ROOMS = {
   'src/installation.ts': [],
   'src/version.ts': ['src/installation.ts'],
   // Runs in the browser, as a second client of the API.
-  'src/console': ['events', 'cli/answers.ts', 'cli/shell-word.ts'],
+  'src/console': ['events', 'cli/answers.ts', 'cli/output/shell-word.ts'],
   'src/agent': ['events', 'projections', 'src'],
   cli: [
     'events',
@@ -50,7 +50,7 @@ const AGENT = '^src/(agent/(agent|binaries|process)|host/(cleanup|inspection))\\
 const AGENT_COMMAND = '^cli/commands/agent\\.ts$';
 /** The API's questions on a copied database, and the one file that loads them. */
 const OFFLINE = '^src/api/offline\\.ts$';
-const OFFLINE_USER = '^cli/offline-exchange\\.ts$';
+const OFFLINE_USER = '^cli/client/offline-exchange\\.ts$';
 const ADDON = '^src/native/addon\\.ts$';
 
 const within = (place) => (place.endsWith('.ts') ? `^${place.replaceAll('.', '\\.')}$` : `^${place}/`);
@@ -60,7 +60,7 @@ const OURS = '^(events|projections|src|cli|fixtures|ops|test)/';
 const CONTRACTS = [
   '/contract\\.ts$',
   '^src/api/schemas/',
-  '^events/(brand|clock)\\.ts$',
+  '^events/(brand|clock|net/data-ports)\\.ts$',
   '^projections/views\\.ts$',
 ];
 const INNERMOST = ['events', 'projections'];
@@ -108,7 +108,7 @@ module.exports = {
     },
     {
       name: 'one-file-reads-offline',
-      comment: "the API's handlers are loaded only for --db, through cli/offline-exchange.ts",
+      comment: "the API's handlers are loaded only for --db, through cli/client/offline-exchange.ts",
       severity: 'error',
       from: { path: '^cli/', pathNot: OFFLINE_USER },
       to: { path: OFFLINE },

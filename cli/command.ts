@@ -1,9 +1,9 @@
 import type { Context } from './context.ts';
-import type { Argument, Flag } from './flag.ts';
-import type { Input } from './input.ts';
-import type { JsonOutput } from './json-output.ts';
+import type { JsonOutput } from './output/json-output.ts';
+import type { Argument, Flag } from './parse/flag.ts';
+import type { Input } from './parse/input.ts';
 
-export type { Argument, Completes, Flag } from './flag.ts';
+export type { Argument, Completes, Flag } from './parse/flag.ts';
 
 export interface Example {
   readonly line: string;

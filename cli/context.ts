@@ -1,9 +1,9 @@
 import type { Clock } from '../events/clock.ts';
-import type { Client } from './client.ts';
-import type { Config, ConfigCluster } from './config.ts';
-import type { Output } from './output.ts';
-import type { Terminal } from './terminal.ts';
-import type { Trust } from './trust.ts';
+import type { Client } from './client/client.ts';
+import type { Trust } from './client/trust.ts';
+import type { Config, ConfigCluster } from './config/config.ts';
+import type { Output } from './output/output.ts';
+import type { Terminal } from './output/terminal.ts';
 
 /** What a command gets to work with. The client and the configuration are made when first asked for. */
 export interface Context {

@@ -2,15 +2,15 @@ import sade from 'sade';
 import { systemClock } from '../events/clock.ts';
 import { type ErrorDetail, EXIT } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
-import { flagsOf, namesOf, parseArguments } from './arguments.ts';
 import type { Command, Group } from './command.ts';
 import { type Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';
-import type { Flag } from './flag.ts';
-import { commandHelp, groupHelp, mainHelp, overview } from './help.ts';
-import { createInput, repetitionNotes } from './input.ts';
-import { createStyle } from './style.ts';
+import { commandHelp, groupHelp, mainHelp, overview } from './help/help.ts';
+import { createStyle } from './output/style.ts';
+import { printable, processTerminal, type Terminal } from './output/terminal.ts';
+import { flagsOf, namesOf, parseArguments } from './parse/arguments.ts';
+import type { Flag } from './parse/flag.ts';
+import { createInput, repetitionNotes } from './parse/input.ts';
 import { GROUPS } from './table.ts';
-import { printable, processTerminal, type Terminal } from './terminal.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -96,7 +96,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
   for (const note of repetitionNotes(flagsOf(command), options)) terminal.note(note);
   const run = async (values: Dispatch['options']): Promise<number> => {
     const input = createInput(command.name, flagsOf(command), args, values);
-    const [{ createContext }, body] = await Promise.all([import('./session.ts'), command.load()]);
+    const [{ createContext }, body] = await Promise.all([import('./client/session.ts'), command.load()]);
     const context = await createContext(input, {
       env,
       terminal,
@@ -106,13 +106,13 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
       local: command.actsOn !== undefined,
       database: values['db'] === undefined ? undefined : input.text('db'),
       completionScript: async (shell) =>
-        (await import('./completion-script.ts')).completionScript(shell, GROUPS),
-      manPage: async () => (await import('./man-page.ts')).manPage(GROUPS, version, readBuild().date),
+        (await import('./help/completion-script.ts')).completionScript(shell, GROUPS),
+      manPage: async () => (await import('./help/man-page.ts')).manPage(GROUPS, version, readBuild().date),
     });
     try {
       const [named] = ['url', 'peer'].filter((flag) => input.text(flag) !== undefined);
       if (named !== undefined && command.actsOn === 'this host')
-        await (await import('./named-host.ts')).requireThisHost(command.name, context, input);
+        await (await import('./parse/named-host.ts')).requireThisHost(command.name, context, input);
       if (named !== undefined && command.actsOn === 'files')
         terminal.note(`Note: 'arctic ${command.name}' asks no agent, so --${named} has no effect.`);
       return await body(context, input);
@@ -124,7 +124,7 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
   };
   return options['db'] === undefined
     ? run(options)
-    : (await import('./database-flag.ts')).withDatabase(options, run);
+    : (await import('./parse/database-flag.ts')).withDatabase(options, run);
 }
 
 /** A refusal of the API with the flags that were typed in the place of the fields they became. */
@@ -160,7 +160,7 @@ export async function main(
     return await runLine(argv, env, terminal);
   } catch (error) {
     const failure = toFailure(error);
-    const { fold } = await import('./output.ts');
+    const { fold } = await import('./output/output.ts');
     const width = terminal.stderrIsTerminal ? (terminal.columns ?? 80) : Number.POSITIVE_INFINITY;
     terminal.note(fold(printable(`Error: ${failure.message}`), width));
     for (const { pointer, message } of newDetails(failure))

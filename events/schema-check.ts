@@ -1,10 +1,10 @@
 import { type Static, type TSchema, Type } from 'typebox';
 import { Compile, type Validator } from 'typebox/compile';
-import { canonicalJson } from './canonical.ts';
 import { EventIdField, HlcField, PeerIdField } from './catalogue/fields.ts';
 import { CATALOGUE, type EventType, isKnownType } from './catalogue.ts';
 import type { Actor, AnyEvent, Stream } from './envelope.ts';
 import type { ErrorDetail } from './errors.ts';
+import { canonicalJson } from './proof/canonical.ts';
 import { upcast } from './upcast.ts';
 
 /** Largest canonical data of one event, bytes. A page of 50 differences with their texts takes about 120 KiB. */

@@ -1,7 +1,8 @@
 /** Where carriers and the tunnel dial a peer. */
-import { splitAddress } from '../events/address.ts';
-import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../events/data-ports.ts';
+
 import { supports } from '../events/features.ts';
+import { splitAddress } from '../events/net/address.ts';
+import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../events/net/data-ports.ts';
 import type { PeerView } from './views.ts';
 
 /**

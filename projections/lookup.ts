@@ -1,12 +1,12 @@
 import type { Cidr, PeerId } from '../events/brand.ts';
-import { familyOf, prefixLength, widerNetworks } from '../events/cidr.ts';
+import { familyOf, prefixLength, widerNetworks } from '../events/net/cidr.ts';
 import {
   isExcepted,
   isNarrowed,
   type Protocol,
   protocolNumber,
   takesTraffic,
-} from '../events/route-choice.ts';
+} from '../events/net/route-choice.ts';
 import { isPause, type Work } from '../events/slices.ts';
 import { coverageOf, type LocalNetwork } from './desired/local-networks.ts';
 import { compareRoutes, matchesTraffic, type Ranked } from './desired/precedence.ts';

@@ -1,5 +1,5 @@
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
-import { bootstrapName, type NameOf } from '../events/describe.ts';
+import { bootstrapName, type NameOf } from '../events/text/describe.ts';
 import type { Views } from './views.ts';
 
 /** The current names of services, peers and credentials, and the numbers of routes. */

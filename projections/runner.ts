@@ -3,21 +3,21 @@ import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
-import { outlineOf } from '../events/outline.ts';
+import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
 import { namedExits } from './desired/relevant.ts';
 import { RouteIndex } from './desired/route-index.ts';
-import { compareMoments, type StateDifference } from './difference.ts';
-import { contestedFields, explainConflict, type FieldOutcome } from './explain.ts';
 import { Fold, type Touched, VIEW_NAMES, type ViewName } from './fold.ts';
-import { TRUSTS_ALL, type Trusts } from './license.ts';
-import { type EventSource, type Moment, pagesAfter } from './past.ts';
-import { foldAll, type ProjectionName, type Replayed, replay, settled } from './replay.ts';
-import { loadSnapshot, storeSnapshot, storeSnapshotInTurns } from './snapshot.ts';
+import { TRUSTS_ALL, type Trusts } from './folds/license.ts';
+import { compareMoments, type StateDifference } from './history/difference.ts';
+import { contestedFields, explainConflict, type FieldOutcome } from './history/explain.ts';
+import { type EventSource, type Moment, pagesAfter } from './history/past.ts';
+import { foldAll, type ProjectionName, type Replayed, replay, settled } from './history/replay.ts';
+import { loadSnapshot, storeSnapshot, storeSnapshotInTurns } from './snapshots/snapshot.ts';
+import { createWaypoints, type WaypointLog, type Waypoints } from './snapshots/waypoints.ts';
 import type { Views } from './views.ts';
-import { createWaypoints, type WaypointLog, type Waypoints } from './waypoints.ts';
 
 export interface ProjectionsOptions {
   /** Whose desired state is derived. */

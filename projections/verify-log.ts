@@ -1,10 +1,10 @@
 import type { Position } from '../events/brand.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import { Fold, VIEW_NAMES } from './fold.ts';
-import { pagesAfter } from './past.ts';
-import { foldAll, settled } from './replay.ts';
+import { pagesAfter } from './history/past.ts';
+import { foldAll, settled } from './history/replay.ts';
 import type { Verification } from './runner.ts';
-import { loadSnapshot } from './snapshot.ts';
+import { loadSnapshot } from './snapshots/snapshot.ts';
 
 /** As `Verification`, for a log no agent has open: what stands for the live fold is the stored snapshot with the tail. */
 export interface OfflineVerification extends Verification {

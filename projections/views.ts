@@ -10,7 +10,7 @@ import type {
   RouteKey,
   ServiceId,
 } from '../events/brand.ts';
-import type { Choice } from '../events/route-choice.ts';
+import type { Choice } from '../events/net/route-choice.ts';
 import type { ServiceSettings } from '../events/service-settings.ts';
 
 /**

@@ -2,9 +2,9 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
-import { ADDRESS_FORM, parseAddress } from '../events/address.ts';
-import { type AnnouncedPorts, DEFAULT_PORTS } from '../events/data-ports.ts';
 import { ArcticError } from '../events/errors.ts';
+import { ADDRESS_FORM, parseAddress } from '../events/net/address.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../events/net/data-ports.ts';
 
 /** Everything an operator can set (SPEC section 3). Read once at start; a fault names its variable. */
 export interface Settings {

@@ -2,11 +2,11 @@ import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { brokenInstallation, damagedFile, loadFault } from '../../src/installation.ts';
-import { readAgentSettings } from '../agent-settings.ts';
 import type { Run } from '../command.ts';
+import { readAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
-import type { Input } from '../input.ts';
+import type { Input } from '../parse/input.ts';
 import { requireFitVersion } from '../setup/downgrade.ts';
 import type { Step } from '../setup/files.ts';
 import {
@@ -258,7 +258,7 @@ export const uninstall: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
   const purge = input.flag('purge');
-  const { thisHostText } = await import('../named-host.ts');
+  const { thisHostText } = await import('../parse/named-host.ts');
   const place = root === '' ? await thisHostText(context) : root;
   await context.confirm(
     purge

@@ -3,15 +3,15 @@ import { checkReport } from '../../events/audit/report-check.ts';
 import { checkSeries, type Part } from '../../events/audit/series.ts';
 import { MOST_FAULTS } from '../../events/audit/verify.ts';
 import { EXIT } from '../../events/errors.ts';
-import { linesOf, reportRowsOf, verifyFile } from '../audit-files.ts';
-import { counted, type Verdict, verdictData, verdictText } from '../audit-verdict.ts';
-import { readBounded } from '../bounded-read.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, systemReason, usageFailure } from '../failure.ts';
-import { readRange } from '../filters.ts';
-import { withProgress } from '../progress.ts';
-import { printable } from '../terminal.ts';
+import { linesOf, reportRowsOf, verifyFile } from '../files/audit-files.ts';
+import { readBounded } from '../files/bounded-read.ts';
+import { withProgress } from '../output/progress.ts';
+import { printable } from '../output/terminal.ts';
+import { readRange } from '../parse/filters.ts';
+import { counted, type Verdict, verdictData, verdictText } from '../text/audit-verdict.ts';
 
 const PUBLIC_KEY = /(?<![A-Za-z0-9+/])[A-Za-z0-9+/]{43}=(?![A-Za-z0-9+/=])/g;
 

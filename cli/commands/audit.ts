@@ -10,16 +10,24 @@ import { readSummary, SUMMARY_TYPE } from '../../events/audit/report-summary.ts'
 import { containsLicense } from '../../events/audit/selection.ts';
 import { continuationOf, expectSameCluster, sameSubset } from '../../events/audit/series.ts';
 import { EXIT } from '../../events/errors.ts';
-import { isPosition } from '../../events/moment.ts';
-import { previousPart } from '../audit-files.ts';
-import { extentLines } from '../audit-verdict.ts';
+import { isPosition } from '../../events/time/moment.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure, Refusal, systemReason, usageFailure } from '../failure.ts';
-import { emptyHint, type Find, findOn, type Range, rangeText, readName, readRange } from '../filters.ts';
-import type { Input } from '../input.ts';
-import { mebibytes, type Report, withProgress } from '../progress.ts';
-import { printable } from '../terminal.ts';
+import { previousPart } from '../files/audit-files.ts';
+import { mebibytes, type Report, withProgress } from '../output/progress.ts';
+import { printable } from '../output/terminal.ts';
+import {
+  emptyHint,
+  type Find,
+  findOn,
+  type Range,
+  rangeText,
+  readName,
+  readRange,
+} from '../parse/filters.ts';
+import type { Input } from '../parse/input.ts';
+import { extentLines } from '../text/audit-verdict.ts';
 
 type Piece = string | Uint8Array;
 type Format = AuditOptions['format'];
@@ -80,10 +88,10 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
     import('../../events/log/log.ts'),
     import('../../events/audit/export.ts'),
     import('../../events/wanted-types.ts'),
-    import('../../projections/change.ts'),
-    import('../../projections/directory.ts'),
+    import('../../projections/history/change.ts'),
+    import('../../projections/history/directory.ts'),
     import('../../src/identity/peer-key.ts'),
-    import('../../projections/annotator.ts'),
+    import('../../projections/history/annotator.ts'),
   ]);
   const key = keyPath === undefined ? undefined : readPeerKey(keyPath);
   if (keyPath !== undefined && key === undefined) throw usageFailure(`--key: there is no file ${keyPath}.`);

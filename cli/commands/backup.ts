@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
-import { requireAgentSettings } from '../agent-settings.ts';
-import { makeBackup } from '../backup-archive.ts';
 import type { Run } from '../command.ts';
-import { withProgress } from '../progress.ts';
+import { requireAgentSettings } from '../config/agent-settings.ts';
+import { makeBackup } from '../files/backup-archive.ts';
+import { withProgress } from '../output/progress.ts';
 
 /** Needs the files of the agent, so it runs on its host, as root; the agent may go on. */
 export const backup: Run = async (context, input) => {

@@ -1,23 +1,23 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { authorityOf } from '../../events/endpoint.ts';
 import { EXIT } from '../../events/errors.ts';
+import { authorityOf } from '../../events/net/endpoint.ts';
 import { parseLicense } from '../../src/identity/license.ts';
-import { readAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Answer } from '../answers.ts';
-import { readBounded } from '../bounded-read.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { Unreachable } from '../client/exchange.ts';
+import { currentCluster } from '../client/target.ts';
+import { isThisHost } from '../client/this-host.ts';
 import type { Run } from '../command.ts';
-import type { Config, ConfigCluster, ConfigPeer } from '../config.ts';
-import { proveWritable } from '../config-file.ts';
+import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
+import type { Config, ConfigCluster, ConfigPeer } from '../config/config.ts';
+import { proveWritable } from '../config/config-file.ts';
+import { saveOrPrint } from '../config/new-secret.ts';
 import type { Context } from '../context.ts';
-import { Unreachable } from '../exchange.ts';
 import { Failure, systemReason, toFailure, usageFailure } from '../failure.ts';
 import { isRow, type Row, show, showTime, textOf } from '../fields.ts';
-import { saveOrPrint } from '../new-secret.ts';
-import { shellWord } from '../shell-word.ts';
-import { currentCluster } from '../target.ts';
-import { printable } from '../terminal.ts';
-import { isThisHost } from '../this-host.ts';
+import { readBounded } from '../files/bounded-read.ts';
+import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
 
 /** The license document in a file, or on stdin for `-`. @throws Failure (usage) naming the file */
 export async function readLicenseFile(context: Context, path: string): Promise<Row> {

@@ -1,12 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
-import { ago } from '../duration.ts';
 import { show, showTime, textOf } from '../fields.ts';
-import { askedHostText } from '../named-host.ts';
-import { type Column, fold } from '../output.ts';
-import { reachedColumn } from '../reached.ts';
-import { printable } from '../terminal.ts';
+import { type Column, fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+import { ago } from '../parse/duration.ts';
+import { askedHostText } from '../parse/named-host.ts';
+import { reachedColumn } from '../text/reached.ts';
 import { paintState } from './peers.ts';
 
 export const identity: Run = async (context) => {

@@ -1,12 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
-import { didYouMean } from '../../events/suggest.ts';
-import { cachePath, openCache } from '../cache.ts';
+import { didYouMean } from '../../events/text/suggest.ts';
+import { maskValue } from '../client/masking.ts';
+import { currentCluster } from '../client/target.ts';
 import type { Run } from '../command.ts';
-import type { Config, ConfigCluster } from '../config.ts';
-import { dropOldVersions } from '../config-file.ts';
+import { cachePath, openCache } from '../config/cache.ts';
+import type { Config, ConfigCluster } from '../config/config.ts';
+import { dropOldVersions } from '../config/config-file.ts';
 import { configurationFailure, usageFailure } from '../failure.ts';
-import { maskValue } from '../masking.ts';
-import { currentCluster } from '../target.ts';
 
 /** The key of a cluster given by id or name. @throws Failure (usage) */
 function findCluster(config: Config, wanted: string): string {
@@ -30,7 +30,7 @@ export const view: Run = async (context) => {
     await context.output.either(config, () => '');
     return EXIT.success;
   }
-  const { toYaml } = await import('../yaml-writer.ts');
+  const { toYaml } = await import('../output/yaml-writer.ts');
   context.terminal.data(`# ${context.configPath}\n${toYaml(config)}`);
   return EXIT.success;
 };

@@ -1,9 +1,9 @@
 import { EXIT } from '../../events/errors.ts';
-import { utcText } from '../../events/moment.ts';
-import type { Client } from '../client.ts';
+import { utcText } from '../../events/time/moment.ts';
+import type { Client } from '../client/client.ts';
+import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { Failure, Refusal } from '../failure.ts';
-import { peerId } from '../resolve.ts';
 
 const isLoopback = (base: string): boolean => /^(localhost|127\..*|\[::1\])$/.test(new URL(base).hostname);
 

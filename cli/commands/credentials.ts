@@ -1,19 +1,19 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Answer, ItemOf } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { credentialId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import type { Credentials } from '../compose/credentials-file.ts';
-import type { Config } from '../config.ts';
-import { proveWritable } from '../config-file.ts';
+import type { Config } from '../config/config.ts';
+import { proveWritable } from '../config/config-file.ts';
+import { saveOrPrint } from '../config/new-secret.ts';
 import type { Context } from '../context.ts';
-import { ago } from '../duration.ts';
 import { configurationFailure } from '../failure.ts';
 import { show, showTime, textOf } from '../fields.ts';
-import { loginLine } from '../login-line.ts';
-import { saveOrPrint } from '../new-secret.ts';
-import type { Column } from '../output.ts';
-import { credentialId } from '../resolve.ts';
-import { printable } from '../terminal.ts';
+import type { Column } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+import { ago } from '../parse/duration.ts';
+import { loginLine } from '../text/login-line.ts';
 
 const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credentials'>['credentials']>>[] => [
   { title: 'CLIENT ID', value: (row) => show(row, 'client_id') },

@@ -1,18 +1,18 @@
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
-import { readAgentSettings, urlHere } from '../agent-settings.ts';
-import { writeArchive } from '../backup-archive.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { isThisHost } from '../client/this-host.ts';
 import type { Run } from '../command.ts';
+import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { agentPieces, hostPieces, type Piece, secretsOfHost } from '../doctor/bundle.ts';
 import { renderReport } from '../doctor/report.ts';
 import { createScrub } from '../doctor/scrub.ts';
-import { parseDuration } from '../duration.ts';
 import { toFailure, usageFailure } from '../failure.ts';
-import { createStyle } from '../style.ts';
-import { isThisHost } from '../this-host.ts';
+import { writeArchive } from '../files/backup-archive.ts';
+import { createStyle } from '../output/style.ts';
+import { parseDuration } from '../parse/duration.ts';
 import { examine, reportResource } from './doctor.ts';
 
 /** The longest the agent keeps a raised level (it falls back by itself). */

@@ -1,12 +1,14 @@
-import { schemeOf } from '../../events/endpoint.ts';
 import { EXIT } from '../../events/errors.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
 import { repairAdvice } from '../../src/installation.ts';
-import { type AgentSettings, readAgentSettings, urlHere } from '../agent-settings.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { currentCluster } from '../client/target.ts';
+import { isThisHost } from '../client/this-host.ts';
 import type { Run } from '../command.ts';
+import { type AgentSettings, readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
 import { firewallFacts } from '../doctor/firewall-facts.ts';
@@ -24,8 +26,6 @@ import { servedCertificate } from '../doctor/served-certificate.ts';
 import { toFailure } from '../failure.ts';
 import { unitIsActive } from '../setup/install.ts';
 import { systemdRuns } from '../setup/systemd.ts';
-import { currentCluster } from '../target.ts';
-import { isThisHost } from '../this-host.ts';
 import { inspect, installationFault } from './agent.ts';
 
 const isRoot = (): boolean => process.getuid?.() === 0;

@@ -1,22 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Static } from 'typebox';
-import { amountText, flowText, HEADLINES } from '../../events/deviation-text.ts';
 import { EXIT } from '../../events/errors.ts';
-import { isPosition, utcText } from '../../events/moment.ts';
-import { lengthText } from '../../events/period.ts';
+import { amountText, flowText, HEADLINES } from '../../events/text/deviation-text.ts';
+import { isPosition, utcText } from '../../events/time/moment.ts';
+import { lengthText } from '../../events/time/period.ts';
 import type { DriftOfAll } from '../../src/api/schemas/members.ts';
 import type { Answer, Immutable, ItemOf } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { actorText } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
-import { readBound } from '../filters.ts';
-import { askMembers, membersAmong, type Reply } from '../members.ts';
-import { notePastEnd, readMoment } from '../moment.ts';
-import { entry, programText, repairText } from '../story.ts';
-import { printable } from '../terminal.ts';
+import { askMembers, membersAmong, type Reply } from '../members/members.ts';
+import { printable } from '../output/terminal.ts';
+import { readBound } from '../parse/filters.ts';
+import { notePastEnd, readMoment } from '../parse/moment.ts';
+import { actorText } from '../text/event-line.ts';
+import { entry, programText, repairText } from '../text/story.ts';
 
 const WATCH_MS = 2_000;
 

@@ -1,21 +1,29 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { containsLicense } from '../../events/audit/selection.ts';
 import { EXIT } from '../../events/errors.ts';
-import { FLAPPING } from '../../events/flapping.ts';
-import type { LateChanges } from '../../events/late-text.ts';
+import type { LateChanges } from '../../events/text/late-text.ts';
+import { FLAPPING } from '../../events/time/flapping.ts';
 import type { ListedEvent } from '../answers.ts';
-import type { Client, Query } from '../client.ts';
+import type { Client, Query } from '../client/client.ts';
+import { allNames, peerId } from '../client/resolve.ts';
+import { readServerSentEvents } from '../client/server-sent-events.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { openCursor } from '../event-cursor.ts';
-import { eventFields, eventLine } from '../event-line.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
-import { emptyHint, findOn, noteUnknownId, rangeText, readBound, readName, readRange } from '../filters.ts';
-import type { Input } from '../input.ts';
-import { explainOlderAgent, lacksParameter, noteLate, readEffective } from '../late-note.ts';
-import { allNames, peerId } from '../resolve.ts';
-import { readServerSentEvents } from '../server-sent-events.ts';
+import { openCursor } from '../parse/event-cursor.ts';
+import {
+  emptyHint,
+  findOn,
+  noteUnknownId,
+  rangeText,
+  readBound,
+  readName,
+  readRange,
+} from '../parse/filters.ts';
+import type { Input } from '../parse/input.ts';
+import { eventFields, eventLine } from '../text/event-line.ts';
+import { explainOlderAgent, lacksParameter, noteLate, readEffective } from '../text/late-note.ts';
 
 async function filtersOf(context: Context, input: Input, client: Client) {
   const origin = input.text('origin');

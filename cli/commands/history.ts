@@ -1,16 +1,22 @@
 import { EXIT } from '../../events/errors.ts';
-import { momentText, utcText } from '../../events/moment.ts';
-import { choiceSuffix } from '../../events/route-choice.ts';
+import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { momentText, utcText } from '../../events/time/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { accessSources, allEvents, type JoinedHistory, periodLines, withEntries } from '../entry-history.ts';
 import { usageFailure } from '../failure.ts';
-import { emptyHint, type Range, rangeText, readRange, unknownName } from '../filters.ts';
-import type { Input } from '../input.ts';
-import { noteUndated } from '../late-note.ts';
-import { parseMoment } from '../moment.ts';
-import { authorText, entry, exitsText, lateSection, lifeLine } from '../story.ts';
+import {
+  accessSources,
+  allEvents,
+  type JoinedHistory,
+  periodLines,
+  withEntries,
+} from '../members/entry-history.ts';
+import { emptyHint, type Range, rangeText, readRange, unknownName } from '../parse/filters.ts';
+import type { Input } from '../parse/input.ts';
+import { parseMoment } from '../parse/moment.ts';
+import { noteUndated } from '../text/late-note.ts';
+import { authorText, entry, exitsText, lateSection, lifeLine } from '../text/story.ts';
 
 type History = Answer<'GET /v1/history'>;
 

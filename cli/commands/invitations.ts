@@ -1,10 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
-import { durationOf } from '../../events/moment.ts';
+import { durationOf } from '../../events/time/moment.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
-import { fold, type Output } from '../output.ts';
-import { shellWord } from '../shell-word.ts';
+import { fold, type Output } from '../output/output.ts';
+import { shellWord } from '../output/shell-word.ts';
 
 const LONGEST_MS = 30 * 86_400_000;
 

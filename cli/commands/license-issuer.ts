@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import type { Random } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import { createIds } from '../../events/ids.ts';
-import { calendarSpan, durationOf } from '../../events/moment.ts';
+import { calendarSpan, durationOf } from '../../events/time/moment.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
-import { readBounded } from '../bounded-read.ts';
 import type { Run } from '../command.ts';
-import { exposure } from '../config-file.ts';
+import { exposure } from '../config/config-file.ts';
 import { errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
+import { readBounded } from '../files/bounded-read.ts';
 
 const random: Random = {
   bytes: (count) => new Uint8Array(randomBytes(count)),

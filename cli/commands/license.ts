@@ -1,10 +1,10 @@
 import { EXIT } from '../../events/errors.ts';
 import type { License } from '../answers.ts';
+import { Unreachable } from '../client/exchange.ts';
+import { meetAgent } from '../client/stranger.ts';
 import type { Run } from '../command.ts';
-import { Unreachable } from '../exchange.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { show, showTime, textOf } from '../fields.ts';
-import { meetAgent } from '../stranger.ts';
 import { readLicenseFile } from './bootstrap.ts';
 
 /** `2027-01-01 00:00:00 UTC (in 40 days)`. */

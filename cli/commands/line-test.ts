@@ -1,9 +1,11 @@
 import { EXIT } from '../../events/errors.ts';
 import { BOUNDS, DIRECTIONS, figureText, type Transfer, WAYS } from '../../events/line-test.ts';
+import { serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
-import type { Input } from '../input.ts';
+import { fold } from '../output/output.ts';
+import type { Input } from '../parse/input.ts';
 import {
   caveatsOf,
   failuresOf,
@@ -11,9 +13,7 @@ import {
   lineTestSummary,
   runLineTest,
   WAY_NAMES,
-} from '../line-test.ts';
-import { fold } from '../output.ts';
-import { serviceId } from '../resolve.ts';
+} from '../text/line-test.ts';
 
 function bound(input: Input, name: keyof typeof BOUNDS): number {
   const { minimum, maximum, default: usual } = BOUNDS[name];

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
-import type { Verification } from '../../events/verification.ts';
-import { readAgentSettings } from '../agent-settings.ts';
+import type { Verification } from '../../events/proof/verification.ts';
 import type { Run } from '../command.ts';
-import { withProgress } from '../progress.ts';
+import { readAgentSettings } from '../config/agent-settings.ts';
+import { withProgress } from '../output/progress.ts';
 
 const plain = (path: string, peer: string, found: Verification) => ({
   path,
@@ -26,7 +26,7 @@ export const verify: Run = async (context, input) => {
   const path = input.text('db') ?? join(readAgentSettings(context.env).dataDir, 'arctic.db');
   const [{ openLogReader }, { describeFault, verifyLog }, { damaged }] = await Promise.all([
     import('../../events/log/log.ts'),
-    import('../../events/verify.ts'),
+    import('../../events/proof/verify.ts'),
     import('../../events/log/errors.ts'),
   ]);
   if (!input.flag('full')) {

@@ -1,21 +1,21 @@
 import { EXIT } from '../../events/errors.ts';
-import { readBounded } from '../bounded-read.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { secured } from '../client/exchange.ts';
+import { meetAgent, type Stranger } from '../client/stranger.ts';
+import { clusterOfIdentity, isExposed, normaliseUrl } from '../client/target.ts';
+import { faultText, parseFingerprint } from '../client/trust.ts';
 import type { Run } from '../command.ts';
 import { type Credentials, readCredentials } from '../compose/credentials-file.ts';
 import { clusterEntry, withCluster } from '../compose/save.ts';
-import type { Config, ConfigCluster } from '../config.ts';
-import { exposure } from '../config-file.ts';
+import type { Config, ConfigCluster } from '../config/config.ts';
+import { exposure } from '../config/config-file.ts';
+import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
-import { secured } from '../exchange.ts';
 import { Failure, Refusal, systemReason, usageFailure } from '../failure.ts';
-import type { Input } from '../input.ts';
-import { rememberPeers } from '../known-peers.ts';
-import { fold } from '../output.ts';
-import { meetAgent, type Stranger } from '../stranger.ts';
-import { clusterOfIdentity, isExposed, normaliseUrl } from '../target.ts';
-import { printable } from '../terminal.ts';
-import { faultText, parseFingerprint } from '../trust.ts';
+import { readBounded } from '../files/bounded-read.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+import type { Input } from '../parse/input.ts';
 
 /** By scope, a command that the credential may run. */
 const FIRST_COMMANDS = [

@@ -1,22 +1,22 @@
-import { ADDRESS_FORM, formatAddress } from '../../events/address.ts';
 import { EXIT } from '../../events/errors.ts';
+import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
-import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../address.ts';
 import type { Peer } from '../answers.ts';
+import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
-import { ago } from '../duration.ts';
+import { rememberPeers } from '../config/known-peers.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
-import { idColumn } from '../id-column.ts';
-import { rememberPeers } from '../known-peers.ts';
-import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
-import { askedHostText } from '../named-host.ts';
-import type { Column } from '../output.ts';
-import { lineText, withServices } from '../peer-line.ts';
-import { reachedColumn, reachedText } from '../reached.ts';
-import { peerId } from '../resolve.ts';
-import type { Style } from '../style.ts';
-import { printable } from '../terminal.ts';
+import { idColumn } from '../output/id-column.ts';
+import type { Column } from '../output/output.ts';
+import type { Style } from '../output/style.ts';
+import { printable } from '../output/terminal.ts';
+import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../parse/address.ts';
+import { ago } from '../parse/duration.ts';
+import { askedHostText } from '../parse/named-host.ts';
+import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
+import { lineText, withServices } from '../text/peer-line.ts';
+import { reachedColumn, reachedText } from '../text/reached.ts';
 import { oldPeer, revokedLine, succeed, warnOfKept } from './replace.ts';
 
 export const paintState = (state: string, style: Style): string => {

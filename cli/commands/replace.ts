@@ -2,13 +2,13 @@
 import { EXIT } from '../../events/errors.ts';
 import { likenessOf } from '../../events/succession.ts';
 import type { Answer, Peer } from '../answers.ts';
-import { briefServices } from '../brief-services.ts';
-import type { Client } from '../client.ts';
+import { briefServices } from '../client/brief-services.ts';
+import type { Client } from '../client/client.ts';
+import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
+import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
 import { Failure, toFailure, usageFailure } from '../failure.ts';
-import { rememberPeers } from '../known-peers.ts';
-import { fold } from '../output.ts';
 import {
   findSuccessions,
   hasDeparted,
@@ -17,9 +17,9 @@ import {
   serviceNames,
   servicesOf,
   successionText,
-} from '../predecessors.ts';
-import { peerId } from '../resolve.ts';
-import { printable } from '../terminal.ts';
+} from '../members/predecessors.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
 
 type Removed = Answer<'DELETE /v1/peers/:id'>;
 type Replaced = Answer<'POST /v1/peers/:id/replace'>;

@@ -1,19 +1,19 @@
 import { EXIT } from '../../events/errors.ts';
-import type { Directory } from '../../projections/directory.ts';
+import type { Directory } from '../../projections/history/directory.ts';
 import type { ProjectionName } from '../../projections/projection-names.ts';
 import type { verifyFolds } from '../../projections/verify-log.ts';
 import type { Answer, Replayed, StateCompared } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { actorText } from '../event-line.ts';
 import { usageFailure } from '../failure.ts';
 import { type Row, show, showTime } from '../fields.ts';
-import { type Find, findOn } from '../filters.ts';
-import type { Input } from '../input.ts';
-import { explainOlderAgent, noteLate, readEffective } from '../late-note.ts';
-import { notePastEnd, readMoment } from '../moment.ts';
-import { withProgress } from '../progress.ts';
-import type { Style } from '../style.ts';
+import { withProgress } from '../output/progress.ts';
+import type { Style } from '../output/style.ts';
+import { type Find, findOn } from '../parse/filters.ts';
+import type { Input } from '../parse/input.ts';
+import { notePastEnd, readMoment } from '../parse/moment.ts';
+import { actorText } from '../text/event-line.ts';
+import { explainOlderAgent, noteLate, readEffective } from '../text/late-note.ts';
 
 /** Default time-out of requests that fold the whole log, at about 10 s for a million events. */
 const WHOLE_LOG_MS = 600_000;
@@ -59,9 +59,9 @@ async function fileSource(context: Context, path: string): Promise<Source> {
   const [{ openLogReader }, { momentOf }, { differenceAt, stateAt }, { directoryOf }, { verifyFolds }] =
     await Promise.all([
       import('../../events/log/log.ts'),
-      import('../../events/moment.ts'),
-      import('../../projections/replay-question.ts'),
-      import('../../projections/directory.ts'),
+      import('../../events/time/moment.ts'),
+      import('../../projections/history/replay-question.ts'),
+      import('../../projections/history/directory.ts'),
       import('../../projections/verify-log.ts'),
     ]);
   const log = openLogReader({ path });
@@ -135,7 +135,7 @@ export const replay: Run = async (context, input) => {
     const state = await source.state(question);
     notePastEnd(context, question.until, state);
     // A state is a tree; YAML is the readable form of one.
-    const { largeToYaml } = await import('../yaml-writer.ts');
+    const { largeToYaml } = await import('../output/yaml-writer.ts');
     const last = state.last_change;
     const { late, ...rest } = state;
     const shown = { ...rest, last_change: last ? markText(last, await actorNames([last], source)) : null };

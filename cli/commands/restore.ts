@@ -2,18 +2,18 @@ import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
-import { readAgentSettings, requireAgentSettings, urlHere } from '../agent-settings.ts';
-import { openBackup, putInPlace } from '../backup-archive.ts';
 import type { Run } from '../command.ts';
+import { readAgentSettings, requireAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { Failure, toFailure } from '../failure.ts';
-import { thisHostText } from '../named-host.ts';
-import { percent, withProgress } from '../progress.ts';
+import { openBackup, putInPlace } from '../files/backup-archive.ts';
+import { temporarily } from '../files/temporary.ts';
+import { percent, withProgress } from '../output/progress.ts';
+import { thisHostText } from '../parse/named-host.ts';
 import { untilTrue } from '../setup/background.ts';
 import { answers } from '../setup/carry-out.ts';
 import { systemctl, unitIsActive } from '../setup/install.ts';
 import { UNIT_NAME } from '../setup/unit.ts';
-import { temporarily } from '../temporary.ts';
 
 const START_LIMIT_MS = 30_000;
 
@@ -53,11 +53,11 @@ export const restore: Run = async (context, input) => {
     { openLogReader },
     { addressWarning, recordRestore },
   ] = await Promise.all([
-    import('../../events/verify.ts'),
+    import('../../events/proof/verify.ts'),
     import('../../events/log/errors.ts'),
     import('../../events/log/lock.ts'),
     import('../../events/log/log.ts'),
-    import('../restored-log.ts'),
+    import('../files/restored-log.ts'),
   ]);
   // On the file system of the data directory, so that putting it in place is a rename.
   const work = mkdtempSync(join(dataDir, '.restore-'));

@@ -1,12 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Answer, BriefService } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { peerNames, serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { Failure, Refusal } from '../failure.ts';
-import { routeNotes } from '../local-networks.ts';
-import { peerNames, serviceId } from '../resolve.ts';
-import { shellWord } from '../shell-word.ts';
-import { printable } from '../terminal.ts';
+import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
+import { routeNotes } from '../text/local-networks.ts';
 import { routeColumns } from './routes.ts';
 
 type Reversed = Answer<'POST /v1/services/:id/reverse'>;

@@ -1,15 +1,15 @@
-import { checkNetwork } from '../../events/cidr.ts';
 import { EXIT } from '../../events/errors.ts';
-import { choiceSuffix, destinationOf, isNarrowed, isWithin } from '../../events/route-choice.ts';
+import { checkNetwork } from '../../events/net/cidr.ts';
+import { choiceSuffix, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
 import type { Route } from '../answers.ts';
+import { serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
+import { rememberNames } from '../config/known-names.ts';
 import { usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
-import type { Input } from '../input.ts';
-import { rememberNames } from '../known-names.ts';
-import { routeNotes } from '../local-networks.ts';
-import type { Column } from '../output.ts';
-import { serviceId } from '../resolve.ts';
+import type { Column } from '../output/output.ts';
+import type { Input } from '../parse/input.ts';
+import { routeNotes } from '../text/local-networks.ts';
 
 export const routeColumns: readonly Column<Route>[] = [
   { title: 'ID', value: (row) => show(row, 'id'), align: 'right' },

@@ -1,19 +1,19 @@
 import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
-import { utcText } from '../../events/moment.ts';
+import { utcText } from '../../events/time/moment.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
-import { readAgentSettings, urlHere } from '../agent-settings.ts';
 import type { Peer } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { secured } from '../client/exchange.ts';
 import type { Run } from '../command.ts';
 import { patiently } from '../compose/patience.ts';
+import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
+import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
-import { secured } from '../exchange.ts';
 import { Failure, Refusal, toFailure, usageFailure } from '../failure.ts';
-import type { Input } from '../input.ts';
-import { rememberPeers } from '../known-peers.ts';
-import { askNetworks } from '../local-networks.ts';
-import { fold } from '../output.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+import type { Input } from '../parse/input.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
 import { createAsker, interruptibly, withWayBack } from '../setup/ask.ts';
 import { clusterYaml, equivalentCommands } from '../setup/by-hand.ts';
@@ -43,7 +43,7 @@ import { forgetState, readState, writeState } from '../setup/state.ts';
 import { replacePredecessors } from '../setup/succession.ts';
 import { systemdRuns } from '../setup/systemd.ts';
 import type { World } from '../setup/world.ts';
-import { printable } from '../terminal.ts';
+import { askNetworks } from '../text/local-networks.ts';
 
 /** The settings given in the environment of this command go into arctic.env, so that the agent has them later too. */
 const givenSettings = (env: Context['env']): Record<string, string> =>

@@ -1,15 +1,15 @@
 /** `arctic status --at`: the problems that the hosts recorded for a past moment. */
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { isPosition, utcText } from '../../events/moment.ts';
-import { lapseText } from '../../events/period.ts';
+import { isPosition, utcText } from '../../events/time/moment.ts';
+import { lapseText } from '../../events/time/period.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
 import type { Answer, Immutable } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
-import { askMembers, membersAmong } from '../members.ts';
-import { entry, periodSpan } from '../story.ts';
+import { askMembers, membersAmong } from '../members/members.ts';
+import { entry, periodSpan } from '../text/story.ts';
 
 type Problems = Answer<'GET /v1/problems'>;
 

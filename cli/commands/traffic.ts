@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
-import { utcText } from '../../events/moment.ts';
+import { utcText } from '../../events/time/moment.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Answer, ItemOf } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
+import { peerNames, serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
-import { askMembers, type Member } from '../members.ts';
-import type { Column } from '../output.ts';
-import { peerNames, serviceId } from '../resolve.ts';
-import { printable } from '../terminal.ts';
+import { askMembers, type Member } from '../members/members.ts';
+import type { Column } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
 
 const DEFAULT_INTERVAL = 2;
 const MOST_INTERVAL = 60;

@@ -1,15 +1,15 @@
 import { EXIT } from '../../events/errors.ts';
-import { gravest, isPartial, lapseText } from '../../events/period.ts';
-import { choiceSuffix } from '../../events/route-choice.ts';
+import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
-import { periodsAtExits } from '../exit-periods.ts';
-import { readBound } from '../filters.ts';
-import { noteUndated } from '../late-note.ts';
-import { momentLabel } from '../moment.ts';
-import { carriageText, entry, lateSection, lifeLine, pathText, periodSpan } from '../story.ts';
-import { printable } from '../terminal.ts';
-import { followChain, type Hop } from '../which-chain.ts';
+import { periodsAtExits } from '../members/exit-periods.ts';
+import { followChain, type Hop } from '../members/which-chain.ts';
+import { printable } from '../output/terminal.ts';
+import { readBound } from '../parse/filters.ts';
+import { momentLabel } from '../parse/moment.ts';
+import { noteUndated } from '../text/late-note.ts';
+import { carriageText, entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
 
 type Which = Answer<'GET /v1/which'>;
 

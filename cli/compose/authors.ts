@@ -1,9 +1,9 @@
 /** Finds the earlier changes that a plan would undo. */
 
-import { addsRoute } from '../../events/outline.ts';
-import { type AnyChoice, choiceSuffix, choiceText } from '../../events/route-choice.ts';
+import { addsRoute } from '../../events/log/outline.ts';
+import { type AnyChoice, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
 import type { ListedEvent } from '../answers.ts';
-import type { Client, Query } from '../client.ts';
+import type { Client, Query } from '../client/client.ts';
 import { Refusal } from '../failure.ts';
 import { isRow, type Row } from '../fields.ts';
 import { changesNewestFirst, isMade } from './past.ts';

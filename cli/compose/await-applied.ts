@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../events/clock.ts';
 import { withoutAdded } from '../../events/service-settings.ts';
 import type { Answer, ItemOf, Service } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
-import { type ReconcilerStatus, readStatus } from '../service-status.ts';
+import { type ReconcilerStatus, readStatus } from '../text/service-status.ts';
 import type { MemberState } from './cluster-state.ts';
 import { patiently } from './patience.ts';
 

@@ -1,6 +1,6 @@
 import type { Cidr } from '../../events/brand.ts';
-import { type DataPorts, portsBy } from '../../events/data-ports.ts';
-import { choiceOf } from '../../events/route-choice.ts';
+import { type DataPorts, portsBy } from '../../events/net/data-ports.ts';
+import { choiceOf } from '../../events/net/route-choice.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';

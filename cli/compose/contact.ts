@@ -1,6 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import type { AnswerTo } from '../answers.ts';
-import { type Answer, type Exchange, secured, Unreachable } from '../exchange.ts';
+import { type Answer, type Exchange, secured, Unreachable } from '../client/exchange.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, type Row, show, textOf } from '../fields.ts';
 import type { Contact } from './plan.ts';

@@ -1,9 +1,9 @@
 import { EXIT } from '../../events/errors.ts';
-import type { Client } from '../client.ts';
-import type { Config, ConfigCluster } from '../config.ts';
+import type { Client } from '../client/client.ts';
+import { clusterOfIdentity, currentCluster } from '../client/target.ts';
+import type { Config, ConfigCluster } from '../config/config.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure } from '../failure.ts';
-import { clusterOfIdentity, currentCluster } from '../target.ts';
 import type { Asked } from './contact.ts';
 import type { Credentials } from './credentials-file.ts';
 import type { PeerSpec } from './spec.ts';

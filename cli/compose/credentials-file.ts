@@ -1,7 +1,7 @@
-import { readBounded } from '../bounded-read.ts';
-import { exposure, replaceSecrets } from '../config-file.ts';
+import { exposure, replaceSecrets } from '../config/config-file.ts';
 import { configurationFailure, errorCode, systemReason } from '../failure.ts';
 import { isRow, textOf } from '../fields.ts';
+import { readBounded } from '../files/bounded-read.ts';
 
 /** An OAuth2 client in a file of its own, for pipelines that keep no configuration. */
 export interface Credentials {

@@ -1,6 +1,6 @@
 import { LineCounter } from 'yaml';
-import { displayWidth } from '../output.ts';
-import { printable } from '../terminal.ts';
+import { displayWidth } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
 
 /** Part of a text, as offsets; `end` is the first character behind it. */
 export interface Range {

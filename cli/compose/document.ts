@@ -1,6 +1,6 @@
-import { parseAddress } from '../../events/address.ts';
-import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/data-ports.ts';
-import { CHOICE_FIELDS, PROTOCOLS, type Protocol } from '../../events/route-choice.ts';
+import { parseAddress } from '../../events/net/address.ts';
+import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/net/data-ports.ts';
+import { CHOICE_FIELDS, PROTOCOLS, type Protocol } from '../../events/net/route-choice.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';

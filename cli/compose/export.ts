@@ -1,10 +1,10 @@
 import { Document, isCollection, isMap, isScalar } from 'yaml';
-import { portsBy } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
-import { portRanges } from '../../events/route-choice.ts';
+import { portsBy } from '../../events/net/data-ports.ts';
+import { portRanges } from '../../events/net/route-choice.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
-import { PORTABLE } from '../yaml-writer.ts';
+import { PORTABLE } from '../output/yaml-writer.ts';
 import { type ClusterState, currentMembers, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';

@@ -1,9 +1,9 @@
 import { EXIT } from '../../events/errors.ts';
-import { readBounded } from '../bounded-read.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
-import type { Input } from '../input.ts';
-import { percent, withProgress } from '../progress.ts';
+import { readBounded } from '../files/bounded-read.ts';
+import { percent, withProgress } from '../output/progress.ts';
+import type { Input } from '../parse/input.ts';
 import { createSource, type Diagnostic, type Fault, locate, renderFault, type Source } from './diagnostic.ts';
 import { parseFile } from './document.ts';
 import { parseEnvFile, type Variables } from './interpolation.ts';

@@ -1,6 +1,6 @@
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
-import { localNotes } from '../local-networks.ts';
+import { localNotes } from '../text/local-networks.ts';
 import type { MemberState } from './cluster-state.ts';
 import type { Plan } from './plan.ts';
 

@@ -1,7 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
-import { paintStatus } from '../service-status.ts';
+import { paintStatus } from '../text/service-status.ts';
 import type { PeerProgress } from './await-applied.ts';
 import type { Plan } from './plan.ts';
 import { countsOf, planData, renderPlan } from './plan-text.ts';

@@ -3,7 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import type { ListedEvent, Route } from '../answers.ts';
-import type { Client, Query } from '../client.ts';
+import type { Client, Query } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';

@@ -1,12 +1,12 @@
 import type { Clock } from '../../events/clock.ts';
-import { portsBy } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
-import { choiceOf } from '../../events/route-choice.ts';
+import { portsBy } from '../../events/net/data-ports.ts';
+import { choiceOf } from '../../events/net/route-choice.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
-import { mergeNotice, unknownIfOlder } from '../merge-notice.ts';
+import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';

@@ -1,9 +1,9 @@
-import { portsBy } from '../../events/data-ports.ts';
-import { utcText } from '../../events/moment.ts';
-import { choiceOf, choiceSuffix, choiceText } from '../../events/route-choice.ts';
+import { portsBy } from '../../events/net/data-ports.ts';
+import { choiceOf, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
 import { isDefault } from '../../events/service-settings.ts';
-import type { Style } from '../style.ts';
-import { printable } from '../terminal.ts';
+import { utcText } from '../../events/time/moment.ts';
+import type { Style } from '../output/style.ts';
+import { printable } from '../output/terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
 import { type PeerSpec, type RouteSpec, SERVICE_FIELDS, type ServiceSpec, statedLocal } from './spec.ts';
 

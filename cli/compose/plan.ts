@@ -1,7 +1,7 @@
-import { type DataPorts, PORT_FIELDS } from '../../events/data-ports.ts';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { choiceText, isNarrowed } from '../../events/route-choice.ts';
+import { type DataPorts, PORT_FIELDS } from '../../events/net/data-ports.ts';
+import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
 import { Failure } from '../failure.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
 import {

@@ -1,13 +1,13 @@
 import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import type { License } from '../answers.ts';
+import { createExchange } from '../client/exchange.ts';
 import { readLicenseFile } from '../commands/bootstrap.ts';
 import type { Context } from '../context.ts';
-import { parseTimeout } from '../duration.ts';
-import { createExchange } from '../exchange.ts';
 import { configurationFailure, connectionFailure, Failure } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
-import type { Input } from '../input.ts';
+import { parseTimeout } from '../parse/duration.ts';
+import type { Input } from '../parse/input.ts';
 import { withAuthors } from './authors.ts';
 import { type ClusterState, EMPTY_STATE } from './cluster-state.ts';
 import { type Asked, askAll, type Contacts, createContacts } from './contact.ts';

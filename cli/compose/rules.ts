@@ -1,8 +1,8 @@
 import type { Cidr } from '../../events/brand.ts';
-import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/cidr.ts';
-import { checkChoice, destinationOf, isNarrowed } from '../../events/route-choice.ts';
+import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/net/cidr.ts';
+import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { peersIn } from '../../events/service-settings.ts';
-import { didYouMean } from '../../events/suggest.ts';
+import { didYouMean } from '../../events/text/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../events/clock.ts';
-import { briefServices } from '../brief-services.ts';
-import type { Client } from '../client.ts';
+import { briefServices } from '../client/brief-services.ts';
+import type { Client } from '../client/client.ts';
 import { type Failure, toFailure } from '../failure.ts';
 import type { Row } from '../fields.ts';
 import { awaitApplied, type PeerProgress } from './await-applied.ts';

@@ -1,8 +1,8 @@
-import type { Client } from '../client.ts';
-import type { Config, ConfigCluster } from '../config.ts';
+import type { Client } from '../client/client.ts';
+import type { Config, ConfigCluster } from '../config/config.ts';
+import { mergeEndpoints } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
 import { show } from '../fields.ts';
-import { mergeEndpoints } from '../known-peers.ts';
 import type { MemberState } from './cluster-state.ts';
 import type { Credentials } from './credentials-file.ts';
 

@@ -2,7 +2,7 @@ import { type TSchema, Type } from 'typebox';
 import { AddressField, NameField, PortField } from '../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../events/catalogue/route.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
-import { PROTOCOLS } from '../../events/route-choice.ts';
+import { PROTOCOLS } from '../../events/net/route-choice.ts';
 import type { Setting } from '../../events/service-settings.ts';
 import { MOST_PRIORITY } from './document.ts';
 import { nestFields, SERVICE_FIELDS } from './spec.ts';

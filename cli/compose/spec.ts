@@ -1,6 +1,6 @@
 import type { Cidr } from '../../events/brand.ts';
-import type { DataPorts } from '../../events/data-ports.ts';
-import { type Choice, choiceSuffix } from '../../events/route-choice.ts';
+import type { DataPorts } from '../../events/net/data-ports.ts';
+import { type Choice, choiceSuffix } from '../../events/net/route-choice.ts';
 import {
   mapPeers,
   peersIn,

@@ -1,6 +1,6 @@
-import { type DataPorts, portsBy } from '../../events/data-ports.ts';
-import { schemeOf } from '../../events/endpoint.ts';
-import { type Choice, choiceOf, isNarrowed } from '../../events/route-choice.ts';
+import { type DataPorts, portsBy } from '../../events/net/data-ports.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
+import { type Choice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import type { Plan } from './plan.ts';
 import {
   type ApiAccess,

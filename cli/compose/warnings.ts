@@ -1,7 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
-import type { Input } from '../input.ts';
+import type { Input } from '../parse/input.ts';
 
 /** Notes them on stderr; with --strict they are an error. @throws Failure (general) */
 export function showWarnings(context: Context, input: Input, warnings: readonly string[]): void {

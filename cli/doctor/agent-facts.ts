@@ -1,15 +1,15 @@
-import { splitAddress } from '../../events/address.ts';
-import { schemeOf } from '../../events/endpoint.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
-import { briefServices } from '../brief-services.ts';
-import type { Client } from '../client.ts';
+import { briefServices } from '../client/brief-services.ts';
+import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
-import { readStatus } from '../service-status.ts';
+import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 
 export interface Asked {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ArcticError } from '../../events/errors.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
-import type { AgentSettings } from '../agent-settings.ts';
+import type { AgentSettings } from '../config/agent-settings.ts';
 import { errorCode } from '../failure.ts';
 import { outputOf, runProgram, systemdRuns } from '../setup/systemd.ts';
 import { agentProgram, GUARD_UNIT_NAME, programOfUnit, unitIsEnabled, unitPath } from '../setup/unit.ts';
@@ -97,7 +97,7 @@ export async function databaseFacts(
   const common = { path, keyPath, key } as const;
   if (!existsSync(path)) return { ...common, exists: false, fault: undefined, newestEvent: undefined };
   const { openLogReader } = await import('../../events/log/log.ts');
-  const { timeOf } = await import('../../events/hlc.ts');
+  const { timeOf } = await import('../../events/time/hlc.ts');
   try {
     const log = openLogReader({ path, verify: full ? 'full' : 'tail' });
     try {

@@ -2,8 +2,8 @@ import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { connect, isIP } from 'node:net';
 import type { PeerFacts } from '../../src/health/facts.ts';
+import { createExchange, Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
-import { createExchange, Unreachable } from '../exchange.ts';
 import { errorCode } from '../failure.ts';
 import { isRow, textOf } from '../fields.ts';
 

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
-import { splitAddress } from '../../events/address.ts';
+import { splitAddress } from '../../events/net/address.ts';
 import type { Facts, ServiceFacts } from '../../src/health/facts.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';
 

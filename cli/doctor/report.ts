@@ -3,9 +3,9 @@ import type { Area, Finding } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import { CONDITIONS } from '../../src/health/table.ts';
-import { fold } from '../output.ts';
-import type { Style } from '../style.ts';
-import { printable } from '../terminal.ts';
+import { fold } from '../output/output.ts';
+import type { Style } from '../output/style.ts';
+import { printable } from '../output/terminal.ts';
 
 /** The order in which a cause comes before what it causes. */
 const AREAS: readonly Area[] = [

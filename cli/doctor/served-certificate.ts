@@ -2,7 +2,7 @@ import { connect } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { CertificateFacts } from '../../src/health/facts.ts';
-import { lookupAnyFamily } from '../lookup.ts';
+import { lookupAnyFamily } from '../client/lookup.ts';
 
 const PATIENCE_MS = 3_000;
 

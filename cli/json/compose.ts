@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { ClusterIdField } from '../../events/catalogue/fields.ts';
-import { PROTOCOLS } from '../../events/route-choice.ts';
+import { PROTOCOLS } from '../../events/net/route-choice.ts';
 import { ClusterFile } from '../compose/schema.ts';
 import { Count, Nullable, oneOf, strict, Texts } from './strict.ts';
 

@@ -2,7 +2,7 @@ import { createInterface, type Key } from 'node:readline';
 import { EXIT } from '../../events/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
-import { fold, type Output } from '../output.ts';
+import { fold, type Output } from '../output/output.ts';
 
 interface Question<T> {
   readonly message: string;

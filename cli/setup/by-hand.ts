@@ -1,7 +1,7 @@
 /** What setup did, as commands and as a compose file. Pure. */
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellWord } from '../output/shell-word.ts';
 import { type Plan, pathOfLicense, type ServiceAnswer, settingsOf, type Work } from './answers.ts';
 import { isRootKey } from './checks.ts';
 

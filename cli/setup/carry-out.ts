@@ -1,17 +1,17 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { schemeOf } from '../../events/endpoint.ts';
 import { EXIT } from '../../events/errors.ts';
-import { parseMember } from '../address.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
 import type { Answer, Peer, Service } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';
-import { proveWritable } from '../config-file.ts';
+import { proveWritable } from '../config/config-file.ts';
+import { saveOrPrint } from '../config/new-secret.ts';
 import { Failure, Refusal, toFailure } from '../failure.ts';
 import { show } from '../fields.ts';
-import { routeNotes } from '../local-networks.ts';
-import { saveOrPrint } from '../new-secret.ts';
-import { overallStatus, readStatus } from '../service-status.ts';
+import { parseMember } from '../parse/address.ts';
+import { routeNotes } from '../text/local-networks.ts';
+import { overallStatus, readStatus } from '../text/service-status.ts';
 import {
   type Joining,
   type Plan,
@@ -219,7 +219,7 @@ export async function standingInLog(dataDir: string): Promise<Standing | undefin
   if (!existsSync(path)) return undefined;
   const [{ openLogReader }, { replay }] = await Promise.all([
     import('../../events/log/log.ts'),
-    import('../../projections/replay.ts'),
+    import('../../projections/history/replay.ts'),
   ]);
   const log = openLogReader({ path });
   try {

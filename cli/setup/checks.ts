@@ -2,14 +2,14 @@ import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import ipaddr from 'ipaddr.js';
-import { checkNetwork } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { checkNetwork } from '../../events/net/cidr.ts';
 import { isSignedBy, type License, parseLicense, verifyLicense } from '../../src/identity/license.ts';
 import { loadTrustRoots, parsePublicRoot, type TrustRoot } from '../../src/identity/trust-roots.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
-import { parseTyped } from '../address.ts';
-import { readBounded } from '../bounded-read.ts';
 import { systemReason } from '../failure.ts';
+import { readBounded } from '../files/bounded-read.ts';
+import { parseTyped } from '../parse/address.ts';
 
 /** What is wrong with an answer, in words; undefined when it holds. */
 export type Fault = string | undefined;

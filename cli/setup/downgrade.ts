@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FEATURES, supports } from '../../events/features.ts';
 import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
-import { readAgentSettings } from '../agent-settings.ts';
+import { readAgentSettings } from '../config/agent-settings.ts';
 import { configurationFailure } from '../failure.ts';
 
 const OVERRIDE = 'ARCTIC_FORCE_DOWNGRADE';

@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import { joinInstructions } from '../commands/invitations.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
-import { lineTestSummary, runLineTest } from '../line-test.ts';
-import { fold } from '../output.ts';
-import { printable } from '../terminal.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+import { lineTestSummary, runLineTest } from '../text/line-test.ts';
 import { expiryDate, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';

@@ -1,5 +1,5 @@
 /** The networks behind an exit: those that setup offers, and those that a service leaves out. Pure. */
-import { isWithin } from '../../events/route-choice.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { type Segment, segmentsOf, siteSegments } from '../../projections/desired/site-networks.ts';
 

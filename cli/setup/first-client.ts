@@ -1,7 +1,7 @@
 /** Waits for the first connection that another host makes through a service. */
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 
 const LIMIT_MS = 10 * 60_000;

@@ -1,12 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
-import { requireAgentSettings } from '../agent-settings.ts';
 import { inspect } from '../commands/agent.ts';
+import { requireAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { clockSynchronised, installFacts, portFacts } from '../doctor/host-facts.ts';
 import { report } from '../doctor/report.ts';
 import { configurationFailure, Failure } from '../failure.ts';
-import { fold } from '../output.ts';
+import { fold } from '../output/output.ts';
 
 /** Refuses a host on which the agent could not run, and says everything else that is worth knowing. */
 export async function checkHost(context: Context, running: boolean) {

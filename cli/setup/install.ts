@@ -10,10 +10,10 @@ import {
   environmentFile,
   ignoredFile,
   ignoredLines,
-} from '../agent-settings.ts';
-import { mergeEnvironment, parseEnvironmentFile } from '../environment-file.ts';
+} from '../config/agent-settings.ts';
+import { mergeEnvironment, parseEnvironmentFile } from '../config/environment-file.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
-import { fold } from '../output.ts';
+import { fold } from '../output/output.ts';
 import { mayNeedNetwork } from './boot-order.ts';
 import { bytesIfThere, optional, putDirectory, putFile, readIfThere, remove, type Step } from './files.ts';
 import { LAUNCHER, putLauncher } from './launcher.ts';

@@ -1,7 +1,7 @@
 /** The questions about this host. Flags, saved answers and defaults make a plan, and its summary lets a person change each line. */
-import { formatAddress, splitAddress } from '../../events/address.ts';
-import { parseMember } from '../address.ts';
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { usageFailure } from '../failure.ts';
+import { parseMember } from '../parse/address.ts';
 import type { Answers, Issued, Joining, Plan } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { certificateFault, type TlsAnswer } from './certificate.ts';

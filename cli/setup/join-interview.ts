@@ -1,6 +1,6 @@
 /** Whether this host is the first or joins, and through which member. */
-import { formatAddress, splitAddress } from '../../events/address.ts';
-import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../address.ts';
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../parse/address.ts';
 import type { Answers, Joining } from './answers.ts';
 import type { Asker } from './ask.ts';
 import type { Fault } from './checks.ts';

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { installationKind } from '../../src/installation.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellWord } from '../output/shell-word.ts';
 import { putFile, remove, type Step } from './files.ts';
 import { arcticProgram } from './unit.ts';
 

@@ -2,10 +2,10 @@
 import { isIP } from 'node:net';
 import { systemRandom } from '../../events/clock.ts';
 import { askForWelcome, type SignedKey, type Welcome } from '../../src/identity/welcome.ts';
+import { createExchange, type Exchange, Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
-import { createExchange, type Exchange, Unreachable } from '../exchange.ts';
 import { isRow, type Row, textOf } from '../fields.ts';
-import { printable } from '../terminal.ts';
+import { printable } from '../output/terminal.ts';
 
 export interface Target {
   /** HOST:PORT. */

@@ -3,7 +3,7 @@ import { isIPv6 } from 'node:net';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site } from '../../src/health/facts.ts';
 import { inspectSite } from '../commands/agent.ts';
-import { fold } from '../output.ts';
+import { fold } from '../output/output.ts';
 
 export type { Site };
 export type Placement = 'gateway' | 'beside' | 'self';

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseTyped } from '../address.ts';
 import { errorCode, systemReason } from '../failure.ts';
+import { parseTyped } from '../parse/address.ts';
 import type { Work } from './answers.ts';
 import { withoutCredentials } from './member.ts';
 

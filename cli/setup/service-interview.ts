@@ -1,9 +1,9 @@
 /** The questions about a service. They are asked once this host is a member and knows the other peers. */
-import { checkNetwork } from '../../events/cidr.ts';
+import { checkNetwork } from '../../events/net/cidr.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Peer, Service } from '../answers.ts';
-import { printable } from '../terminal.ts';
+import { printable } from '../output/terminal.ts';
 import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, freeName, insideFault } from './checks.ts';

@@ -1,18 +1,18 @@
 /** A host that was set up anew takes the place of the peer that it was before. */
 
 import type { Peer } from '../answers.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../client/client.ts';
 import { oldPeer, requestReplace, warnOfKept } from '../commands/replace.ts';
 import { patiently } from '../compose/patience.ts';
-import { fold } from '../output.ts';
 import {
   findSuccessions,
   replaceCommand,
   type Succession,
   serviceNames,
   successionText,
-} from '../predecessors.ts';
-import { printable } from '../terminal.ts';
+} from '../members/predecessors.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
 import type { Plan, Work } from './answers.ts';
 import { withWayBack } from './ask.ts';
 import { peersOf } from './carry-out.ts';

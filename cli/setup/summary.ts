@@ -1,6 +1,6 @@
 /** The defaults of `arctic setup`, and the summary that shows them. Pure. */
 import { join } from 'node:path';
-import { formatAddress, splitAddress } from '../../events/address.ts';
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { type Answers, expiryDate, type Joining, LIMITS, type Plan, type Transport } from './answers.ts';
 import type { World } from './world.ts';
 

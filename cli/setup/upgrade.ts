@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../events/errors.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
-import { readAgentSettings, urlHere } from '../agent-settings.ts';
+import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, toFailure } from '../failure.ts';
 import { putFile, readIfThere, remove, type Step } from './files.ts';

@@ -1,6 +1,6 @@
 /** The last lines of `arctic setup`. The causes are the findings of `arctic doctor`. Pure. */
 import type { Finding } from '../../src/health/contract.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellWord } from '../output/shell-word.ts';
 import type { OnFailure } from './answers.ts';
 import type { Proof } from './prove.ts';
 

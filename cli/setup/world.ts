@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import type { Settings } from '../../src/settings.ts';
 import type { Inspection } from '../commands/agent.ts';
 import { usageFailure } from '../failure.ts';
-import type { Input } from '../input.ts';
+import type { Input } from '../parse/input.ts';
 import type { Standing } from './answers.ts';
 import type { Asker } from './ask.ts';
 import type { Fault } from './checks.ts';

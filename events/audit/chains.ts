@@ -1,7 +1,7 @@
 import type { PeerId } from '../brand.ts';
-import { type ChainHead, GENESIS_HASH } from '../chain.ts';
-import { ZERO_HLC } from '../hlc.ts';
+import { type ChainHead, GENESIS_HASH } from '../proof/chain.ts';
 import type { Stream } from '../stream.ts';
+import { ZERO_HLC } from '../time/hlc.ts';
 import type { ChainSpan } from './format.ts';
 
 /** A chain as far as an export has shown it. */

@@ -1,9 +1,9 @@
 import type { Position } from '../brand.ts';
-import type { NameOf } from '../describe.ts';
-import type { Signer } from '../ed25519.ts';
 import type { LogReader } from '../log/contract.ts';
-import type { Period } from '../period.ts';
+import type { Signer } from '../proof/ed25519.ts';
 import type { Work } from '../slices.ts';
+import type { NameOf } from '../text/describe.ts';
+import type { Period } from '../time/period.ts';
 import type { ExtentLog, ExtentOptions } from './extent.ts';
 import type { AuditFilter, EventBody } from './format.ts';
 

@@ -1,8 +1,8 @@
 /** The part of each chain that the lines of an export show. */
 import type { Hlc } from '../brand.ts';
-import { GENESIS_HASH } from '../chain.ts';
-import { endOfMs, MAX_SKEW_MS, ZERO_HLC } from '../hlc.ts';
 import { chainKey } from '../log/heads.ts';
+import { GENESIS_HASH } from '../proof/chain.ts';
+import { endOfMs, MAX_SKEW_MS, ZERO_HLC } from '../time/hlc.ts';
 import {
   type ChainEnd,
   type ChainSpan,

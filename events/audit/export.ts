@@ -1,9 +1,9 @@
 import type { PeerId, Position } from '../brand.ts';
-import { isoTime, timeText } from '../hlc.ts';
 import { chainKey } from '../log/heads.ts';
 import type { EventRow } from '../log/rows.ts';
-import { isPosition } from '../moment.ts';
 import type { Stream } from '../stream.ts';
+import { isoTime, timeText } from '../time/hlc.ts';
+import { isPosition } from '../time/moment.ts';
 import type { AuditOptions, AuditSource } from './contract.ts';
 import { CSV_HEAD, type CsvRows, createCsvRows, csvEventCells, csvPlainCells } from './csv.ts';
 import { createExtent } from './extent.ts';

@@ -1,14 +1,14 @@
 /** An export's statement of its own range: the part of each chain, the late changes, and the members that may owe some. */
 import type { PeerId, Position } from '../brand.ts';
-import { describeEvent } from '../describe.ts';
 import type { AnyEvent } from '../envelope.ts';
-import { happenedAt } from '../event-time.ts';
-import { type DampedLog, surroundings } from '../flapping.ts';
-import { isoTime, timeOf, timeText } from '../hlc.ts';
 import type { LogReader } from '../log/contract.ts';
 import type { EventRow } from '../log/rows.ts';
-import { isPosition, utcText } from '../moment.ts';
-import type { TimedLog } from '../two-times.ts';
+import { describeEvent } from '../text/describe.ts';
+import { happenedAt } from '../time/event-time.ts';
+import { type DampedLog, surroundings } from '../time/flapping.ts';
+import { isoTime, timeOf, timeText } from '../time/hlc.ts';
+import { isPosition, utcText } from '../time/moment.ts';
+import type { TimedLog } from '../time/two-times.ts';
 import type { AuditFilter, ChainEnd, ChangeReader, EventBody, Extent, Unheard } from './format.ts';
 import { boundMs, createSelection, fits, type Place } from './selection.ts';
 

@@ -1,11 +1,11 @@
 import { hash as digest } from 'node:crypto';
 import type { EventId, Hlc, PeerId } from '../brand.ts';
-import { GENESIS_HASH } from '../chain.ts';
-import type { NameOf } from '../describe.ts';
 import type { Actor } from '../envelope.ts';
 import type { Forks } from '../log/contract.ts';
-import { isPosition, utcText } from '../moment.ts';
+import { GENESIS_HASH } from '../proof/chain.ts';
 import type { Stream } from '../stream.ts';
+import type { NameOf } from '../text/describe.ts';
+import { isPosition, utcText } from '../time/moment.ts';
 
 /**
  * An audit export is a text of lines, each a JSON object that ends with `link`: SHA-256 over the link of the line before and

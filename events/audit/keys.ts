@@ -1,8 +1,8 @@
 import type { KeyObject } from 'node:crypto';
-import { decodeBase64 } from '../base64.ts';
 import type { PeerId } from '../brand.ts';
-import { isPublicKey, publicKeyObject, verify, verifyPortable } from '../ed25519.ts';
-import { mayBeKeyOf } from '../peer-id.ts';
+import { decodeBase64 } from '../proof/base64.ts';
+import { isPublicKey, publicKeyObject, verify, verifyPortable } from '../proof/ed25519.ts';
+import { mayBeKeyOf } from '../proof/peer-id.ts';
 import { type EventBody, KEY_TYPES } from './format.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { isPosition } from '../moment.ts';
+import { isPosition } from '../time/moment.ts';
 import {
   type AuditLine,
   EVENT_FIELD,

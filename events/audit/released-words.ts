@@ -2,9 +2,10 @@
  * The sentences of v1.5.0. Its verifier compares each sentence of a report with its own, and so does this one with the reports
  * that it wrote. When a sentence of describe.ts changes, its earlier form belongs here; fixtures/audit holds them all.
  */
-import { dampedSentences, describeUnknown, type NameOf } from '../describe.ts';
+
 import type { AnyEvent } from '../envelope.ts';
-import { type FieldChange, narrate } from '../narration.ts';
+import { dampedSentences, describeUnknown, type NameOf } from '../text/describe.ts';
+import { type FieldChange, narrate } from '../text/narration.ts';
 
 const RELEASED = new Set(
   `cluster.created cluster.initialised cluster.lock_acquired cluster.lock_released license.installed

@@ -1,9 +1,9 @@
 /** Compares a report with a full export: each cell of each row, and then the events that have no row. */
 
-import type { NameOf } from '../describe.ts';
-import { signatureBytes } from '../ed25519.ts';
 import { chainKey } from '../log/heads.ts';
-import { narrate } from '../narration.ts';
+import { signatureBytes } from '../proof/ed25519.ts';
+import type { NameOf } from '../text/describe.ts';
+import { narrate } from '../text/narration.ts';
 import { type AuditFilter, type EventBody, type HeaderLine, splitLink, type Words } from './format.ts';
 import { createAuditKeys } from './keys.ts';
 import { parseLine } from './line.ts';

@@ -1,9 +1,10 @@
 /** The rows of a report. The row of an event follows from the events up to it and carries its hash, so a full export can confirm it. */
-import { actorName, bootstrapName, type NameOf, printable } from '../describe.ts';
+
 import type { AnyEvent } from '../envelope.ts';
-import { timeOf } from '../hlc.ts';
-import { utcText } from '../moment.ts';
-import { type FieldChange, fieldsText, type narrate } from '../narration.ts';
+import { actorName, bootstrapName, type NameOf, printable } from '../text/describe.ts';
+import { type FieldChange, fieldsText, type narrate } from '../text/narration.ts';
+import { timeOf } from '../time/hlc.ts';
+import { utcText } from '../time/moment.ts';
 import { upcast } from '../upcast.ts';
 import type { EventBody, Words } from './format.ts';
 

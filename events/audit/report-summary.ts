@@ -3,7 +3,7 @@
  * confirm. The exporter signs it.
  */
 import { hash } from 'node:crypto';
-import type { Signer } from '../ed25519.ts';
+import type { Signer } from '../proof/ed25519.ts';
 import type { Statement } from './format.ts';
 import { isExtent, isFilter } from './line.ts';
 import { cellsOf, inert, type Row } from './report-rows.ts';

@@ -1,10 +1,10 @@
 /** The export for people: a CSV with one row per event, in words. A full export confirms it (report-check.ts). */
 import type { Position } from '../brand.ts';
-import type { NameOf } from '../describe.ts';
-import { utcText } from '../moment.ts';
-import { narrate } from '../narration.ts';
-import { lapseText, lengthText, type Period } from '../period.ts';
 import type { Work } from '../slices.ts';
+import type { NameOf } from '../text/describe.ts';
+import { narrate } from '../text/narration.ts';
+import { utcText } from '../time/moment.ts';
+import { lapseText, lengthText, type Period } from '../time/period.ts';
 import type { AuditOptions, AuditSource } from './contract.ts';
 import { createExtent, unheardText } from './extent.ts';
 import { type ChangeReader, type EventBody, filterWords } from './format.ts';

@@ -1,11 +1,11 @@
 /** The events that an export selects. */
 import type { Position } from '../brand.ts';
-import { GENESIS_HASH } from '../chain.ts';
-import { endOfMs, formatHlc, ZERO_HLC } from '../hlc.ts';
 import type { LogReader } from '../log/contract.ts';
 import { chainKey } from '../log/heads.ts';
-import { isPosition } from '../moment.ts';
-import { lateIn, type TimedLog } from '../two-times.ts';
+import { GENESIS_HASH } from '../proof/chain.ts';
+import { endOfMs, formatHlc, ZERO_HLC } from '../time/hlc.ts';
+import { isPosition } from '../time/moment.ts';
+import { lateIn, type TimedLog } from '../time/two-times.ts';
 import { type AuditFilter, type ChainEnd, type Cover, type EventBody, emptyCover } from './format.ts';
 
 export type Place = 'before' | 'inside' | 'after';

@@ -1,9 +1,9 @@
 /** Exports that follow each other. Positions and times differ from host to host, so a series is joined by its chains. */
 import { ArcticError } from '../errors.ts';
 import { groupBy } from '../group-by.ts';
-import { isoTime } from '../hlc.ts';
 import type { LogReader } from '../log/contract.ts';
 import { chainKey } from '../log/heads.ts';
+import { isoTime } from '../time/hlc.ts';
 import type { AuditFilter, ChainEnd, Cover, Statement } from './format.ts';
 import { boundMs } from './selection.ts';
 

@@ -1,9 +1,9 @@
 import type { PeerId } from '../brand.ts';
-import { GENESIS_HASH, hashPreimage, linkFault, transactionMessage } from '../chain.ts';
-import { signatureBytes } from '../ed25519.ts';
-import { timeText } from '../hlc.ts';
 import type { Forks } from '../log/contract.ts';
+import { GENESIS_HASH, hashPreimage, linkFault, transactionMessage } from '../proof/chain.ts';
+import { signatureBytes } from '../proof/ed25519.ts';
 import type { Stream } from '../stream.ts';
+import { timeText } from '../time/hlc.ts';
 import { createShownChains, type ShownChain, unprovenText } from './chains.ts';
 import { Coverage } from './coverage.ts';
 import { csvEventCells, csvPlainCells } from './csv.ts';

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { MOST_IN_CHOICE } from '../route-choice.ts';
+import { MOST_IN_CHOICE } from '../net/route-choice.ts';
 import { CidrField, RouteKeyField, ServiceIdField } from './fields.ts';
 
 const Priority = Type.Integer({ minimum: 0, maximum: 65_535 });

@@ -5,11 +5,11 @@
  */
 import type Database from 'better-sqlite3';
 import type { Hlc } from '../brand.ts';
-import type { RowQueries } from '../row-queries.ts';
 import { nextSlice } from '../slices.ts';
 import type { Stream } from '../stream.ts';
 import type { ReadFilter } from './contract.ts';
 import { LogError } from './errors.ts';
+import type { RowQueries } from './row-queries.ts';
 
 /** A search reads one block in 0.5 ms. */
 export const BLOCK = 1_024;

@@ -1,8 +1,8 @@
 import type { PeerId } from '../brand.ts';
-import type { RowQueries } from '../row-queries.ts';
 import type { CheckpointStore, StoredCheckpoint } from './contract.ts';
 import { damaged } from './errors.ts';
 import { lookUp } from './keys.ts';
+import type { RowQueries } from './row-queries.ts';
 import { isIntact } from './rows.ts';
 
 /** Kept of each origin. One proves all before it; a few more show when what was lost. */

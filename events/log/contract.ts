@@ -1,6 +1,6 @@
 import type { EventId, Hlc, PeerId, Position } from '../brand.ts';
-import type { ChainHead } from '../chain.ts';
 import type { Actor, AnyEvent, AnyNewEvent, Stream } from '../envelope.ts';
+import type { ChainHead } from '../proof/chain.ts';
 import type { Work } from '../slices.ts';
 import type { EventRow } from './rows.ts';
 
@@ -82,7 +82,7 @@ export interface Snapshot {
   readonly state: Uint8Array;
 }
 
-/** A stored state from which past states are folded (projections/waypoints.ts). */
+/** A stored state from which past states are folded (projections/snapshots/waypoints.ts). */
 export interface Waypoint {
   /** In the series by time of making, its number of changes. */
   readonly position: Position;
@@ -221,7 +221,7 @@ export interface Log extends LogReader {
   /** Resolves once the index of blocks has caught up or cannot be written. Until then some searches read many rows. */
   indexed(): Promise<void>;
   readonly waypoints: WaypointStore;
-  /** States in the order in which the changes were made (projections/time-waypoints.ts). */
+  /** States in the order in which the changes were made (projections/snapshots/time-waypoints.ts). */
   readonly timeWaypoints: WaypointStore;
 }
 

@@ -1,9 +1,9 @@
 import type { Hlc, Position } from '../brand.ts';
-import { canonicalJson, eventPreimage, parsedCopy } from '../canonical.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
-import { GENESIS_HASH, hashPreimage } from '../chain.ts';
 import type { AnyEvent, AnyNewEvent } from '../envelope.ts';
 import { ArcticError } from '../errors.ts';
+import { canonicalJson, eventPreimage, parsedCopy } from '../proof/canonical.ts';
+import { GENESIS_HASH, hashPreimage } from '../proof/chain.ts';
 import { dataFaults, draftFaults } from '../schema-check.ts';
 import type { AppendContext, PinnedChain } from './contract.ts';
 

@@ -1,7 +1,7 @@
 import type { Hlc, PeerId } from '../brand.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
-import type { RowQueries } from '../row-queries.ts';
 import type { PinnedChain } from './contract.ts';
+import type { RowQueries } from './row-queries.ts';
 import type { Statement } from './rows.ts';
 
 /**

@@ -1,10 +1,10 @@
 import type { PeerId, Position } from '../brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../envelope.ts';
 import { ArcticError } from '../errors.ts';
-import type { RowQueries } from '../row-queries.ts';
 import type { Work } from '../slices.ts';
 import type { AppendContext, LogReader } from './contract.ts';
 import { lookUp } from './keys.ts';
+import type { RowQueries } from './row-queries.ts';
 import { eventOf, type Statement } from './rows.ts';
 
 /** How long an append can be repeated under its key, ms. */

@@ -1,7 +1,7 @@
 import type Database from 'better-sqlite3';
 import type { AnyEvent } from '../envelope.ts';
-import type { RowQueries } from '../row-queries.ts';
 import { blocksEnd } from './blocks.ts';
+import type { RowQueries } from './row-queries.ts';
 import { COLUMNS, type EventRow, eventAsWritten, type Statement } from './rows.ts';
 
 /**

@@ -1,8 +1,7 @@
 import type { EventId, PeerId, Position } from '../brand.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
-import { timeOf } from '../hlc.ts';
-import type { RowQueries } from '../row-queries.ts';
+import { timeOf } from '../time/hlc.ts';
 import { lastOlderThan, SETS_NETWORK, tagOf } from './blocks.ts';
 import type {
   Forks,
@@ -16,6 +15,7 @@ import type {
 import { damaged } from './errors.ts';
 import { readHeads } from './heads.ts';
 import { countOf, countTypes, type KeyTerm, type Lookup, lookUp, originsOf } from './keys.ts';
+import type { RowQueries } from './row-queries.ts';
 import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from './rows.ts';
 import { createTimes } from './times.ts';
 

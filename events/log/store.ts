@@ -1,11 +1,11 @@
 import type Database from 'better-sqlite3';
 import type { AnyEvent } from '../envelope.ts';
-import type { RowQueries } from '../row-queries.ts';
 import type { Work } from '../slices.ts';
 import type { PinnedChain } from './contract.ts';
 import { logError } from './errors.ts';
 import { chainKey, headStatement, readHeads } from './heads.ts';
 import { createKeyWriter } from './keys.ts';
+import type { RowQueries } from './row-queries.ts';
 import { type EventRow, INSERT_EVENT, type Statement } from './rows.ts';
 import { WAL_BYTES } from './schema.ts';
 import { createWalLayout } from './wal.ts';

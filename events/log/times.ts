@@ -1,8 +1,8 @@
 import type { Position } from '../brand.ts';
-import type { RowQueries } from '../row-queries.ts';
 import { BLOCK, blocksEnd, EARLIER_THAN_BEFORE, STARTED_EARLIER } from './blocks.ts';
 import type { LogReader } from './contract.ts';
 import { type KeyTerm, lookUp } from './keys.ts';
+import type { RowQueries } from './row-queries.ts';
 
 const ALL = Number.MAX_SAFE_INTEGER;
 const BETWEEN = 'SELECT position FROM events WHERE position > ? AND position <= ?';

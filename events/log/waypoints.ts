@@ -1,8 +1,8 @@
 import type Database from 'better-sqlite3';
 import type { Hlc, Position } from '../brand.ts';
-import { ZERO_HLC } from '../hlc.ts';
-import type { RowQueries } from '../row-queries.ts';
+import { ZERO_HLC } from '../time/hlc.ts';
 import type { WaypointStore } from './contract.ts';
+import type { RowQueries } from './row-queries.ts';
 
 /** `state` comes last, so that listing the other columns does not read it. Only 1.5 reads `oldest`, to skip stretches; zero skips none. */
 const tableNamed = (name: string): string => `

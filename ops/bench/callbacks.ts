@@ -5,7 +5,7 @@
  */
 import './lab-programs.ts';
 import { parseArgs } from 'node:util';
-import { eventually } from '../../test/e2e/cluster.ts';
+import { eventually } from '../../test/e2e/scenes/cluster.ts';
 import { describeMachine } from './machine.ts';
 import { median, spread } from './statistics.ts';
 import { type Contender, createTcpLab, type TcpLab } from './tcp-lab.ts';

@@ -7,7 +7,7 @@
 import './lab-programs.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createKernel } from '../../src/kernel/kernel.ts';
-import { createCluster } from '../../test/e2e/cluster.ts';
+import { createCluster } from '../../test/e2e/scenes/cluster.ts';
 import { namespacePath } from '../lab/namespaces.ts';
 import { describeMachine } from './machine.ts';
 import { median, quantile, spread } from './statistics.ts';

@@ -3,8 +3,8 @@
  * Run as root after `npm run build`: `node --import=tsx ops/bench/first-byte.ts`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster, eventually } from '../../test/e2e/cluster.ts';
-import { siteOf } from '../../test/e2e/routed-site.ts';
+import { createCluster, eventually } from '../../test/e2e/scenes/cluster.ts';
+import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import type { Lab, LabOptions } from '../lab/lab.ts';

@@ -2,8 +2,8 @@
  * Traffic that an entry and an exit only forward, because no route matches it: with the last release and with this tree, in turns.
  * Run as root after `npm run build`: `node --import=tsx ops/bench/forwarding.ts [rounds]`.
  */
-import { createCluster, eventually } from '../../test/e2e/cluster.ts';
-import { siteOf } from '../../test/e2e/routed-site.ts';
+import { createCluster, eventually } from '../../test/e2e/scenes/cluster.ts';
+import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import type { Lab } from '../lab/lab.ts';

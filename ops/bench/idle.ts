@@ -8,7 +8,7 @@
 import './lab-programs.ts';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster } from '../../test/e2e/cluster.ts';
+import { createCluster } from '../../test/e2e/scenes/cluster.ts';
 import { watchLine } from '../lab/line-counters.ts';
 import { describeMachine } from './machine.ts';
 import { addService, openSilent } from './tcp-lab.ts';

@@ -5,10 +5,10 @@
  */
 import './lab-programs.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LineTest } from '../../cli/line-test.ts';
+import type { LineTest } from '../../cli/text/line-test.ts';
 import { WAYS } from '../../events/line-test.ts';
-import { callerOf, createCluster } from '../../test/e2e/cluster.ts';
-import { siteOf } from '../../test/e2e/routed-site.ts';
+import { callerOf, createCluster } from '../../test/e2e/scenes/cluster.ts';
+import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { compileTool, preloadTool } from '../lab/build-tools.ts';
 import type { LinkOptions } from '../lab/lab.ts';
 import { describeMachine } from './machine.ts';

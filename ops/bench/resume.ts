@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { eventually } from '../../test/e2e/cluster.ts';
+import { eventually } from '../../test/e2e/scenes/cluster.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { releaseCommand } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';

@@ -7,7 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster, eventually, type TestCluster } from '../../test/e2e/cluster.ts';
+import { createCluster, eventually, type TestCluster } from '../../test/e2e/scenes/cluster.ts';
 import { compileTool, preloadTool } from '../lab/build-tools.ts';
 import type { Lab, LabProcess, LinkOptions } from '../lab/lab.ts';
 import { haproxy, kcptun, type PeerPlan } from './tcp-peers.ts';

@@ -1,7 +1,7 @@
 /** Arctic's own metrics, as the agent registers them. */
 import { Registry } from 'prom-client';
 import type { ApiContext, App } from '../../src/api/context.ts';
-import { metricEndpoints } from '../../src/api/metrics.ts';
+import { metricEndpoints } from '../../src/api/handlers/metrics.ts';
 import { registerTunnelMetrics } from '../../src/engines/iptun/metrics.ts';
 import { registerTproxyMetrics } from '../../src/engines/tproxy/metrics.ts';
 

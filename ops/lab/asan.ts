@@ -1,8 +1,8 @@
 /**
  * Runs tests with agents whose native parts are built with AddressSanitizer and UndefinedBehaviorSanitizer:
  *
- *   node --import=tsx ops/lab/asan.ts                                              every test of test/e2e
- *   node --import=tsx ops/lab/asan.ts test/e2e/flows.test.ts test/e2e/kcp.test.ts
+ *   node --import=tsx ops/lab/asan.ts                                              most tests of test/e2e
+ *   node --import=tsx ops/lab/asan.ts test/e2e/services/flows.test.ts test/e2e/services/kcp.test.ts
  *
  * One after the other, in a copy of this tree, so that nothing here is touched. ARCTIC_LAB_RUNTIME=dist takes the built program.
  * Prints a line for each file, and of those that fail the end of what they said. Needs g++ with libasan and libubsan, and root as the tests do; installs patchelf with
@@ -115,9 +115,23 @@ function takeReports(directory: string): string {
     .join('\n');
 }
 
+/** These tests run other builds or a browser, or search many cases. */
+const UNSANITIZED = [
+  'console',
+  'leaks',
+  'never-silent',
+  'outlive',
+  'package',
+  'release',
+  'restart',
+  'transparency',
+  'witness',
+];
+
 const everyTest = (): string[] =>
-  readdirSync(join(ROOT, 'test', 'e2e'))
+  readdirSync(join(ROOT, 'test', 'e2e'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.test.ts') && !name.endsWith('.long.test.ts'))
+    .filter((name) => !UNSANITIZED.includes(dirname(name)))
     .map((name) => join('test', 'e2e', name));
 
 const named = process.argv.slice(2).map((path) => relative(ROOT, join(process.cwd(), path)));

@@ -1,7 +1,7 @@
 /** The JSON Schema of what every command prints with `--json`, from the declarations in cli/table/. */
 
 import type { TSchema } from 'typebox';
-import type { JsonOutput } from '../../cli/json-output.ts';
+import type { JsonOutput } from '../../cli/output/json-output.ts';
 import { GROUPS } from '../../cli/table.ts';
 import * as apiSchemas from '../../src/api/schemas/named.ts';
 

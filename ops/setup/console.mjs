@@ -1,4 +1,4 @@
-// Builds the files of the console, which src/api/console.ts serves.
+// Builds the files of the console, which src/api/handlers/console.ts serves.
 import { join } from 'node:path';
 import { build } from 'esbuild';
 

@@ -5,8 +5,7 @@ const DECLARATION = /^export (?:async |abstract )*(?:function\*?|const|let|class
 const COMMENT = /^\s*(?:\/\*[\s\S]*?\*\/|\/\/.*)/gm;
 const RELATIVE_PATH = /'(\.{1,2}\/[^'\n]+)'/g;
 
-const isProduct = (path: string): boolean =>
-  /^(events|projections|src|cli)\//.test(path) && !/[./-]fake[./-]/.test(path);
+const isProduct = (path: string): boolean => /^(events|projections|src|cli)\//.test(path);
 
 /** `sources`: the text of every module by its path. An export lives if its own module or an importer of that module names it. */
 export function deadExports(sources: ReadonlyMap<string, string>): string[] {

@@ -2,7 +2,12 @@
 export type Tier = 'quick' | 'slow' | 'long';
 
 /** The main job on real agents. Every other end-to-end test is slow. */
-const QUICK_END_TO_END = ['e2e/flows', 'e2e/gateway', 'e2e/main-job', 'e2e/reject'];
+const QUICK_END_TO_END = [
+  'e2e/failures/reject',
+  'e2e/firewalls/gateway',
+  'e2e/main-job',
+  'e2e/services/flows',
+];
 
 /** In the other rooms a test is quick unless it is listed here. These take more than about ten seconds on two busy cores. */
 const SLOW = [

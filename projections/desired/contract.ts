@@ -1,5 +1,5 @@
 import type { Cidr, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import type { Choice } from '../../events/route-choice.ts';
+import type { Choice } from '../../events/net/route-choice.ts';
 
 /**
  * The desired state of one host, derived purely from the views and the local peer. Reconcilers make the kernel and the engines

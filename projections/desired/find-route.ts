@@ -1,5 +1,5 @@
-import { addressHex, networkHex, prefixLength } from '../../events/cidr.ts';
-import type { Traffic } from '../../events/route-choice.ts';
+import { addressHex, networkHex, prefixLength } from '../../events/net/cidr.ts';
+import type { Traffic } from '../../events/net/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
 import { keyOfTraffic } from './pieces.ts';

@@ -1,5 +1,5 @@
-import { prefixLength } from '../../events/cidr.ts';
-import { type AnyChoice, choiceOf, isNarrowed } from '../../events/route-choice.ts';
+import { prefixLength } from '../../events/net/cidr.ts';
+import { type AnyChoice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView } from '../views.ts';
 import {

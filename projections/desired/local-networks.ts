@@ -1,5 +1,5 @@
-import { widerNetworks } from '../../events/cidr.ts';
-import { type AnyChoice, destinationOf, isExcepted } from '../../events/route-choice.ts';
+import { widerNetworks } from '../../events/net/cidr.ts';
+import { type AnyChoice, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
 
 /** A network that a host is directly connected to. */
 export interface LocalNetwork {

@@ -6,8 +6,8 @@
  * belongs to the smallest cell around it. Within a cell each protocol and port has one winner or none. A range of ports becomes
  * aligned blocks of 1, 16, 256 and 4,096 ports, which is at most 104 pieces.
  */
-import { addressHex, type Family, networkHex, prefixLength } from '../../events/cidr.ts';
-import { destinationOf, isWithin, portRanges, protocolsOf } from '../../events/route-choice.ts';
+import { addressHex, type Family, networkHex, prefixLength } from '../../events/net/cidr.ts';
+import { destinationOf, isWithin, portRanges, protocolsOf } from '../../events/net/route-choice.ts';
 import type { Work } from '../../events/slices.ts';
 import type { Cell, ClassHead, Piece, Reading, TableRoute } from './contract.ts';
 

@@ -1,5 +1,5 @@
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import { choiceOf, isNarrowed } from '../../events/route-choice.ts';
+import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';

@@ -1,5 +1,5 @@
 /** The networks of a host that its site's clients or servers are in. Pure. */
-import { isWithin } from '../../events/route-choice.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from './local-networks.ts';
 
 /** RFC 1918 and RFC 4193. */

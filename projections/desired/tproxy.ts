@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { PeerId } from '../../events/brand.ts';
-import { choiceOf, choiceSuffix } from '../../events/route-choice.ts';
+import { choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';

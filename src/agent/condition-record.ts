@@ -5,10 +5,10 @@
 import { MOST_CHARACTERS } from '../../events/catalogue/condition.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
-import { isDrift } from '../../events/deviation-text.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { isoTime } from '../../events/hlc.ts';
+import { isDrift } from '../../events/text/deviation-text.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import type { Finding } from '../health/contract.ts';
 
 /** An ordinary change passes through conditions that end sooner. Counted traffic is recorded at once. */

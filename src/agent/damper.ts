@@ -6,9 +6,9 @@ import type { EventId } from '../../events/brand.ts';
 import type { EventType } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { CALM_MS, FLAPPING, openSummary, type Summary } from '../../events/flapping.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { MAX_DATA_BYTES } from '../../events/schema-check.ts';
+import { CALM_MS, FLAPPING, openSummary, type Summary } from '../../events/time/flapping.ts';
 
 const REVIEW_MS = 60_000;
 /** 288 summaries a day, of about 8 KB for a peer with 50 services that flaps every minute. */

@@ -3,7 +3,7 @@
 import { lookup } from 'node:dns/promises';
 import type { PeerId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
-import { outlineOf } from '../../events/outline.ts';
+import { outlineOf } from '../../events/log/outline.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import { createDesired } from '../desired-state/desired.ts';

@@ -1,7 +1,7 @@
 /** Keeps the recorded address of this peer true: announces a move, adopts the address of a NAT, and recognises a clone. */
 import { hostname } from 'node:os';
-import { formatAddress, splitAddress } from '../../events/address.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { calling } from '../../events/slices.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { decideAdoption, isChosenByOperator } from '../commands/adoption.ts';

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { PeerId } from '../../events/brand.ts';
-import { createWitness } from '../../events/witness.ts';
+import { createWitness } from '../../events/proof/witness.ts';
 import { MARK } from '../../projections/desired/contract.ts';
 import { placeOf } from '../commands/announcement.ts';
 import { createTunnelEngine } from '../engines/iptun/engine.ts';

@@ -1,8 +1,8 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import type { DataPorts } from '../../events/data-ports.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
+import type { DataPorts } from '../../events/net/data-ports.ts';
 import { calling, pauseIfDue } from '../../events/slices.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { sha256 } from '../../projections/digest.ts';

@@ -3,9 +3,9 @@ import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { isRunning, lastBoundary, lastSignOfLife, type RunLog } from '../../events/gaps.ts';
-import { isoTime } from '../../events/hlc.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { isRunning, lastBoundary, lastSignOfLife, type RunLog } from '../../events/time/gaps.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 
 /** A crash is dated at most this much too early. The file is never synced, so the kernel batches its writes. */
 const MARK_EVERY_MS = 10_000;

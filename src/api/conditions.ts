@@ -1,9 +1,9 @@
 import type { PeerId } from '../../events/brand.ts';
-import { schemeOf } from '../../events/endpoint.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
-import { isoTime } from '../../events/hlc.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
 import { likenessOf } from '../../events/succession.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import { isCarried } from '../../projections/desired/relevant.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
@@ -14,8 +14,8 @@ import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type { AgentFacts, Facts, LicenseFacts, UntrustedLicenseFacts } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
-import { deviationFacts } from './deviations.ts';
 import { licenseResource, peerStatus } from './resources.ts';
+import { deviationFacts } from './traffic/deviations.ts';
 
 const RECONCILERS = ['network', 'firewall', 'tproxy', 'iptun'] as const;
 

@@ -11,18 +11,18 @@ import type { ClientId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { Log, LogReader } from '../../events/log/contract.ts';
 import { atOnce, type Work } from '../../events/slices.ts';
-import type { Directory } from '../../projections/directory.ts';
+import type { Directory } from '../../projections/history/directory.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
 import type { CommandRequest } from '../commands/execute.ts';
 import type { Scope } from '../commands/scopes.ts';
 import type { Tokens } from '../identity/tokens.ts';
-import type { CredentialUse } from './credential-use.ts';
-import type { HeldBytes } from './held-bytes.ts';
+import type { CredentialUse } from './auth/credential-use.ts';
+import type { Refusals } from './auth/refusals.ts';
 import { expectedOf, fenceOf, idempotencyOf } from './http/preconditions.ts';
+import type { HeldBytes } from './limits/held-bytes.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
-import type { Refusals } from './refusals.ts';
-import type { ThroughputMeter } from './throughput.ts';
+import type { ThroughputMeter } from './traffic/throughput.ts';
 
 /** Who sent a request, settled before its body is read. */
 export interface Caller {

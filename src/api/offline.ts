@@ -5,16 +5,16 @@ import type { Clock } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLogReader } from '../../events/log/log.ts';
-import { createDirectory } from '../../projections/directory.ts';
-import { contestedFields, explainConflict } from '../../projections/explain.ts';
-import { foldAt } from '../../projections/past.ts';
+import { createDirectory } from '../../projections/history/directory.ts';
+import { contestedFields, explainConflict } from '../../projections/history/explain.ts';
+import { foldAt } from '../../projections/history/past.ts';
 import type { LogContext } from './context.ts';
-import { driftEndpoints } from './drift.ts';
-import { errorBody } from './error-answers.ts';
-import { createEventRows } from './event-rows.ts';
-import { eventEndpoints } from './events.ts';
-import { questionEndpoints } from './questions.ts';
-import { validatorCompiler } from './validation.ts';
+import { driftEndpoints } from './handlers/drift.ts';
+import { createEventRows } from './handlers/event-rows.ts';
+import { eventEndpoints } from './handlers/events.ts';
+import { questionEndpoints } from './handlers/questions.ts';
+import { errorBody } from './http/error-answers.ts';
+import { validatorCompiler } from './http/validation.ts';
 
 export interface OfflineApi {
   readonly host: string;

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
-import { isoTime } from '../../events/hlc.ts';
-import { choiceOf } from '../../events/route-choice.ts';
+import { choiceOf } from '../../events/net/route-choice.ts';
 import { addedValues } from '../../events/service-settings.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { CredentialView, LockView, PeerView, RouteView, ServiceView } from '../../projections/views.ts';
@@ -12,9 +12,9 @@ import { interfaceNameOf } from '../commands/services.ts';
 import type { Path } from '../desired-state/contract.ts';
 import type { Finding } from '../health/contract.ts';
 import type { ApiContext } from './context.ts';
-import { deviationResource, deviationsByService } from './deviations.ts';
 import { lazyList } from './http/json.ts';
 import type { TunnelSide } from './ports.ts';
+import { deviationResource, deviationsByService } from './traffic/deviations.ts';
 
 type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
 

@@ -1,12 +1,12 @@
 /** Decides whether a host behind NAT goes by the address at which members have reached it. */
 import { isIP } from 'node:net';
-import { formatAddress, splitAddress } from '../../events/address.ts';
-import { schemeOf } from '../../events/endpoint.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
 import { supports } from '../../events/features.ts';
-import { compareStamps } from '../../projections/stamp.ts';
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
+import { compareStamps } from '../../projections/folds/stamp.ts';
 import type { PeerView } from '../../projections/views.ts';
-import type { Sighting } from '../gossip/contract.ts';
+import type { Sighting } from './contract.ts';
 import { decideMove } from './move.ts';
 import { isMember, MOST_ENDPOINTS } from './peers.ts';
 

@@ -1,11 +1,11 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
-import { schemeOf } from '../../events/endpoint.ts';
 import type { Actor, AnyNewEvent, ArcticEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { type Ids, newCorrelationId } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { Executor } from './execute.ts';
 import { type Announced, isMember, newsOf, type OwnProfile, portNews } from './peers.ts';

@@ -1,7 +1,7 @@
 import type { ClientId, ClusterId, LicenseId, PeerId } from '../../events/brand.ts';
-import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/data-ports.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { newClientId, newClusterId } from '../../events/ids.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import { namingEvents } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';

@@ -1,6 +1,6 @@
 import type { Cidr } from '../../events/brand.ts';
-import { type Checked, checkInterface, checkNetwork, type Family } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { type Checked, checkInterface, checkNetwork, type Family } from '../../events/net/cidr.ts';
 
 /** A network in canonical form; a fault is INVALID_CIDR at `pointer`, with the corrected CIDR where there is one. */
 export const networkCidr = (text: string, pointer: string): Cidr => taken(checkNetwork(text), pointer);

@@ -1,6 +1,6 @@
 import type { ClusterId } from '../../events/brand.ts';
 import { ArcticError, clusterLocked } from '../../events/errors.ts';
-import { LONGEST_LEASE_MS } from '../../projections/cluster.ts';
+import { LONGEST_LEASE_MS } from '../../projections/folds/cluster.ts';
 import type { LockView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { notBootstrapped, requireChangeable, requireWritable } from './gate.ts';

@@ -1,6 +1,6 @@
 import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { type Choice, isNarrowed } from '../../events/route-choice.ts';
+import { type Choice, isNarrowed } from '../../events/net/route-choice.ts';
 import type { RouteView } from '../../projections/views.ts';
 import { choiceData } from './narrowed-routes.ts';
 

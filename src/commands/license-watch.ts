@@ -2,7 +2,7 @@ import type { Clock } from '../../events/clock.ts';
 import type { Actor, ArcticEvent } from '../../events/envelope.ts';
 import { type Ids, newCorrelationId } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
-import { outlineOf } from '../../events/outline.ts';
+import { outlineOf } from '../../events/log/outline.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Executor } from './execute.ts';
 import { decideLicenseState } from './license.ts';

@@ -1,8 +1,7 @@
-import type { ServiceId } from '../../events/brand.ts';
+import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { LineFigures } from '../../events/line-test.ts';
 import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
-import type { ServiceState } from '../desired-state/contract.ts';
 import type { Decision } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { isMember } from './peers.ts';
@@ -18,10 +17,15 @@ export function requireTestEntry(views: Views, service: ServiceView): PeerView {
   return entry;
 }
 
-/** The exit in use, if it can take part. `state` is that of the entry. */
-export function requireTestExit(views: Views, service: ServiceView, state: ServiceState): PeerView {
-  const exit = state.paths && views.peers.get(state.paths.tcp.exit);
-  if (exit === undefined) throw notRunning(service, state.status.tproxy.reason);
+/** The exit that the entry uses, if it can take part. `reason` says why the entry uses none. */
+export function requireTestExit(
+  views: Views,
+  service: ServiceView,
+  inUse: PeerId | undefined,
+  reason: string | null,
+): PeerView {
+  const exit = inUse && views.peers.get(inUse);
+  if (exit === undefined) throw notRunning(service, reason);
   requireFeature([exit], 'lineTests');
   return exit;
 }

@@ -1,5 +1,5 @@
-import { formatAddress, splitAddress } from '../../events/address.ts';
-import { schemeOf } from '../../events/endpoint.ts';
+import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import { schemeOf } from '../../events/net/endpoint.ts';
 import type { PeerView } from '../../projections/views.ts';
 import type { Decision } from './decision.ts';
 import { MOST_ENDPOINTS } from './peers.ts';

@@ -1,7 +1,7 @@
 /** An older agent ignores a narrowed route. As an entry it would send that traffic unencrypted, and as an exit it would refuse it. */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { type AnyChoice, type Choice, checkChoice, fullChoice } from '../../events/route-choice.ts';
+import { type AnyChoice, type Choice, checkChoice, fullChoice } from '../../events/net/route-choice.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { narrowedRoutesText } from '../../projections/narrowed-routes.ts';
 import type { Views } from '../../projections/views.ts';

@@ -1,11 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import { type AnnouncedPorts, type DataPorts, DEFAULT_PORTS, PORT_FIELDS } from '../../events/data-ports.ts';
-import type { Scheme } from '../../events/endpoint.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
+import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/net/address.ts';
+import {
+  type AnnouncedPorts,
+  type DataPorts,
+  DEFAULT_PORTS,
+  PORT_FIELDS,
+} from '../../events/net/data-ports.ts';
+import type { Scheme } from '../../events/net/endpoint.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';

@@ -1,9 +1,10 @@
 /** The service for the other direction: it carries the traffic that the far site begins. */
-import { splitAddress } from '../../events/address.ts';
+
 import type { ServiceId } from '../../events/brand.ts';
-import { checkNetwork, prefixLength, widerNetworks, withoutNetworks } from '../../events/cidr.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { choiceText, destinationOf, isNarrowed, isWithin } from '../../events/route-choice.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { checkNetwork, prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
+import { choiceText, destinationOf, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';

@@ -1,12 +1,11 @@
 import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
 import { MOST_ROUTES_AN_EVENT } from '../../events/catalogue/route.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import { familyOf } from '../../events/cidr.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { newRouteKey } from '../../events/ids.ts';
-import { utcText } from '../../events/moment.ts';
+import { familyOf } from '../../events/net/cidr.ts';
 import {
   type AnyChoice,
   type Choice,
@@ -14,8 +13,9 @@ import {
   choiceText,
   destinationOf,
   isNarrowed,
-} from '../../events/route-choice.ts';
+} from '../../events/net/route-choice.ts';
 import { mapping, type Work } from '../../events/slices.ts';
+import { utcText } from '../../events/time/moment.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';

@@ -1,8 +1,8 @@
 import type { Hlc, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { addsRoute } from '../../events/outline.ts';
-import { type AnyChoice, choiceOf } from '../../events/route-choice.ts';
+import { addsRoute } from '../../events/log/outline.ts';
+import { type AnyChoice, choiceOf } from '../../events/net/route-choice.ts';
 import { fieldsWrittenBy } from '../../events/service-settings.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import type { Collection, PeerView, RouteView, ServiceView, Views } from '../../projections/views.ts';

@@ -1,6 +1,6 @@
 /** Events between the marks of the timeline, with a filter and an export. */
 import { useState } from 'preact/hooks';
-import { utcText } from '../../events/moment.ts';
+import { utcText } from '../../events/time/moment.ts';
 import type { LogEvent } from './answers.ts';
 import { messageOf, type Query } from './api.ts';
 import { KIND_NAMES } from './format.ts';

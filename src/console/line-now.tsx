@@ -1,5 +1,5 @@
 /** The model of the line between two hosts, and the limits of the services on it, as the near host has them now. */
-import { LINE_ROWS, paceText } from '../../events/throughput.ts';
+import { LINE_ROWS, paceText } from '../../events/text/throughput.ts';
 import { Table } from './parts.tsx';
 import { useLoad, useSession } from './session.ts';
 

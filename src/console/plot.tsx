@@ -1,7 +1,7 @@
 /** One plot over time, with a line at each event. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import { isoTime } from '../../events/hlc.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import type { LogEvent } from './answers.ts';
 
 interface Props {

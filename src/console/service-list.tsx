@@ -1,5 +1,5 @@
 /** The services beside the map: a table with the faults first, or the one that is selected. */
-import { choiceSuffix } from '../../events/route-choice.ts';
+import { choiceSuffix } from '../../events/net/route-choice.ts';
 import type { Network, Observations, Service } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';

@@ -1,7 +1,7 @@
 /** The bar of all events, with one or two marks to drag. */
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { isoTime } from '../../events/hlc.ts';
-import { utcText } from '../../events/moment.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import { utcText } from '../../events/time/moment.ts';
 import type { Summary } from './answers.ts';
 import { counted } from './format.ts';
 import { useSession } from './session.ts';

@@ -1,7 +1,7 @@
 /** The controls of the time, around the bar. */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { isoTime } from '../../events/hlc.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import {
   calendarSpan,
   durationOf,
@@ -9,7 +9,7 @@ import {
   momentOf,
   momentText,
   utcText,
-} from '../../events/moment.ts';
+} from '../../events/time/moment.ts';
 import type { Network } from './answers.ts';
 import { messageOf } from './api.ts';
 import { KIND_NAMES, NOTABLE } from './format.ts';

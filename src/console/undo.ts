@@ -1,7 +1,7 @@
 /** The commands that undo a change. The console only shows them. */
 
-import { shellWord } from '../../cli/shell-word.ts';
-import { CHOICE_FIELDS } from '../../events/route-choice.ts';
+import { shellWord } from '../../cli/output/shell-word.ts';
+import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
 import { isDefault, SETTINGS } from '../../events/service-settings.ts';
 import type { Change } from './answers.ts';
 

@@ -1,7 +1,7 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState, TableRoute } from '../../projections/desired/contract.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
-import type { ProjectionName } from '../../projections/replay.ts';
+import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { TproxyHub } from '../engines/tproxy/contract.ts';
 import type { ReconcilerName, ServiceReconcileStatus } from '../reconcilers/contract.ts';
 

@@ -1,7 +1,7 @@
 /** Finds the routes that cover a network of this host, and takes those networks out of the capture. */
 
 import type { Cidr, ServiceId } from '../../events/brand.ts';
-import { isNarrowed } from '../../events/route-choice.ts';
+import { isNarrowed } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteClass, RouteTable, Spared, TableRoute } from '../../projections/desired/contract.ts';
 import { classKey, classOfRoute } from '../../projections/desired/firewall.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../events/clock.ts';
 import type { Log } from '../../events/log/contract.ts';
-import { outlineOf } from '../../events/outline.ts';
+import { outlineOf } from '../../events/log/outline.ts';
 import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import type {
   DesiredFirewall,

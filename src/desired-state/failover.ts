@@ -3,7 +3,7 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { isoTime } from '../../events/hlc.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import type { Projections } from '../../projections/runner.ts';
 import { type Recurring, recurring } from '../engines/recurring.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';

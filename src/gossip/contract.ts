@@ -1,7 +1,7 @@
 import type { PeerId } from '../../events/brand.ts';
-import type { DataEndpoint, DataPorts } from '../../events/data-ports.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
+import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
@@ -95,13 +95,6 @@ export interface PeerObservation {
   readonly dialed_at?: DataEndpoint | undefined;
 }
 
-/** A member has reached this host at that IP address. */
-export interface Sighting {
-  readonly host: string;
-  /** False while the member is silent. */
-  readonly isCurrent: boolean;
-}
-
 /** Heartbeats pass between two hosts, but an event has not for so long. */
 export interface Stall {
   readonly behind: 'peer' | 'local';
@@ -138,26 +131,4 @@ export interface PeerResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
-}
-
-/** A port that agents reach each other by, beside the API's. */
-export interface DataPort {
-  readonly protocol: 'tcp' | 'udp';
-  readonly port: number;
-}
-
-/** One try of the ways between this host and a peer. It ends with `end`. */
-export interface DataPlaneTry {
-  /** Ports at which nobody proved to be the peer; undefined while they are being tried. */
-  closed(): readonly DataPort[] | undefined;
-  /** What the peer sent to the tunnel port of this host has come in. */
-  heard(): boolean;
-  end(): void;
-}
-
-/** The sockets of it are not this machine's affair. */
-export interface DataPlane {
-  /** The ports on which this host listens. */
-  readonly ports: DataPorts;
-  try(peer: PeerId, at: DataEndpoint, token: string): DataPlaneTry;
 }

@@ -135,7 +135,7 @@ const TravellingEvent = Type.Object({
   seq: Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER }),
   hash: Hash,
 });
-/** A signed note (events/signed-note.ts) with a few cosignatures at most. */
+/** A signed note (events/proof/signed-note.ts) with a few cosignatures at most. */
 const Note = Type.String({ maxLength: 16_384 });
 const Batch = Type.Object({
   origin: PeerIdField,

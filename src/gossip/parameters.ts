@@ -21,7 +21,7 @@ export const HANDSHAKE_TRIES = 3;
 export const HANDSHAKE_PAUSES: readonly number[] = [500, 1_500];
 /**
  * No further try of a `peers add` begins after this long, ms: looking up a name with name servers that do not answer takes 10 s and
- * more each time, and whoever waits for the answer gives up after 30 s (DEFAULT_TIMEOUT_MS of cli/session.ts) without the reason.
+ * more each time, and whoever waits for the answer gives up after 30 s (DEFAULT_TIMEOUT_MS of cli/client/session.ts) without the reason.
  */
 export const LAST_TRY = 14_000;
 /** Connect and answer limit of one handshake request, ms. */

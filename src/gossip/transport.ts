@@ -1,5 +1,5 @@
 import { Agent, type buildConnector, errors, request } from 'undici';
-import { authorityOf } from '../../events/endpoint.ts';
+import { authorityOf } from '../../events/net/endpoint.ts';
 import type { TransportFault } from './failures.ts';
 import type { PostOutcome, Transport } from './machine/core.ts';
 import { MAX_BODY } from './parameters.ts';

@@ -1,5 +1,5 @@
 import type { Deviation } from '../../events/deviation.ts';
-import type { Scheme } from '../../events/endpoint.ts';
+import type { Scheme } from '../../events/net/endpoint.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 

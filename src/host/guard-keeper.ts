@@ -5,10 +5,10 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { timeOf } from '../../events/hlc.ts';
 import type { Log, VersionVector } from '../../events/log/contract.ts';
-import { outlineOf } from '../../events/outline.ts';
+import { outlineOf } from '../../events/log/outline.ts';
 import { inSlices } from '../../events/slices.ts';
+import { timeOf } from '../../events/time/hlc.ts';
 import type { Desired } from '../desired-state/contract.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import type { Kernel } from '../kernel/contract.ts';

@@ -1,9 +1,9 @@
 /** Follows the networks that this host is directly connected to, and the interface that leads to each peer. */
 
 import { isIP } from 'node:net';
-import { splitAddress } from '../../events/address.ts';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
+import { splitAddress } from '../../events/net/address.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Address, Kernel } from '../kernel/contract.ts';

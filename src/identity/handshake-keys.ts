@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { publicKeyObject, verify as verifyWithKey } from '../../events/ed25519.ts';
+import { publicKeyObject, verify as verifyWithKey } from '../../events/proof/ed25519.ts';
 import type { Identity, Verify } from './contract.ts';
 import type { Direction } from './key-schedule.ts';
 

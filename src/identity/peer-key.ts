@@ -2,10 +2,10 @@ import { closeSync, fstatSync, openSync, readFileSync, renameSync } from 'node:f
 import { dirname } from 'node:path';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import { createSigner, publicKeyOfSeed, SEED_BYTES } from '../../events/ed25519.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { parsePeerId } from '../../events/ids.ts';
-import { mayBeKeyOf, peerIdOf } from '../../events/peer-id.ts';
+import { createSigner, publicKeyOfSeed, SEED_BYTES } from '../../events/proof/ed25519.ts';
+import { mayBeKeyOf, peerIdOf } from '../../events/proof/peer-id.ts';
 import type { Identity } from './contract.ts';
 import { fileRefusal, syncDirectory, writePrivateFile } from './private-file.ts';
 

@@ -4,7 +4,7 @@
  */
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import type { Random } from '../../events/clock.ts';
-import { verifyPortable } from '../../events/ed25519.ts';
+import { verifyPortable } from '../../events/proof/ed25519.ts';
 import type { Identity } from './contract.ts';
 import { isIssuedBy } from './invitation.ts';
 import { createEphemeral, type Ephemeral } from './key-schedule.ts';

@@ -1,4 +1,4 @@
-// The protocol, ports and exceptions of a narrowed route (events/route-choice.ts), for the relay and the tunnel.
+// The protocol, ports and exceptions of a narrowed route (events/net/route-choice.ts), for the relay and the tunnel.
 #pragma once
 
 #include <netinet/in.h>

@@ -1,9 +1,9 @@
 import type { ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { portRanges } from '../../events/route-choice.ts';
+import { portRanges } from '../../events/net/route-choice.ts';
 import { MARK } from '../../projections/desired/contract.ts';
-import { readable } from '../../projections/readable.ts';
+import { readable } from '../../projections/folds/readable.ts';
 import type { FlowFilter, Kernel } from '../kernel/contract.ts';
 
 export interface FlowResetDeps {

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { createCluster, eventually, type TestCluster } from './cluster.ts';
+import { createCluster, eventually, type TestCluster } from './scenes/cluster.ts';
 
 interface ServiceAnswer {
   readonly id: string;

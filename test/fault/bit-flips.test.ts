@@ -2,12 +2,12 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { createSigner } from '../../events/ed25519.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLogReader } from '../../events/log/log.ts';
-import { verifyLog } from '../../events/verify.ts';
-import { createWitness } from '../../events/witness.ts';
-import { foldAll } from '../../projections/replay.ts';
+import { createSigner } from '../../events/proof/ed25519.ts';
+import { verifyLog } from '../../events/proof/verify.ts';
+import { createWitness } from '../../events/proof/witness.ts';
+import { foldAll } from '../../projections/history/replay.ts';
 import { createProjections } from '../../projections/runner.ts';
 import {
   agentStarted,

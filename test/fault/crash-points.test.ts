@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { systemClock } from '../../events/clock.ts';
 import { openLogReader } from '../../events/log/log.ts';
-import { describeFault, verifyLog } from '../../events/verify.ts';
+import { describeFault, verifyLog } from '../../events/proof/verify.ts';
 import {
   agentStarted,
   openHost,

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { openLogReader } from '../../events/log/log.ts';
-import { verifyLog } from '../../events/verify.ts';
+import { verifyLog } from '../../events/proof/verify.ts';
 import { createLab } from '../../ops/lab/lab.ts';
-import { bootstrap, createIssuer, eventually } from '../e2e/cluster.ts';
+import { bootstrap, createIssuer, eventually } from '../e2e/scenes/cluster.ts';
 import {
   agentStarted,
   openHost,

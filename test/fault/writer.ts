@@ -6,11 +6,11 @@
  */
 import { writeSync } from 'node:fs';
 import { systemClock, systemRandom } from '../../events/clock.ts';
-import { createSigner } from '../../events/ed25519.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { openLog } from '../../events/log/log.ts';
-import { createWitness } from '../../events/witness.ts';
+import { createSigner } from '../../events/proof/ed25519.ts';
+import { createWitness } from '../../events/proof/witness.ts';
 import { agentStarted, operator, routeAdded, seedOf } from '../unit/events/given-log.ts';
 
 const [, , path = '', appends = '0'] = process.argv;

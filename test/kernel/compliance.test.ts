@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import t from 'tap';
-import { createFakeKernel } from '../../src/kernel/kernel.fake.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
 import { elementText } from '../../src/kernel/nft/elements.ts';
+import { createFakeKernel } from '../fake-kernel/kernel.fake.ts';
 import { exampleTable } from './compliance/example-table.ts';
 import { kernelCompliance } from './compliance/kernel.ts';
 import { makeNetns, mayMakeNamespaces } from './netns.ts';

@@ -4,7 +4,6 @@
  */
 import t, { type Test } from 'tap';
 import type { Kernel, KernelFeatures } from '../../src/kernel/contract.ts';
-import { createFakeKernel } from '../../src/kernel/kernel.fake.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
 import { NLM_F_ACK, NLM_F_ECHO } from '../../src/kernel/netlink/datagram.ts';
 import { canonicalTable } from '../../src/kernel/nft/canonical.ts';
@@ -17,6 +16,7 @@ import {
 import { messageType } from '../../src/kernel/nft/transaction.ts';
 import { loadAddon, type NativeAddon } from '../../src/native/addon.ts';
 import { createFirewallReconciler } from '../../src/reconcilers/firewall.ts';
+import { createFakeKernel } from '../fake-kernel/kernel.fake.ts';
 import { exampleTable, routeElements } from './compliance/example-table.ts';
 import { makeNetns, mayMakeNamespaces } from './netns.ts';
 import { desiredOf, LISTEN_PORT } from './reconcilers/lab.ts';

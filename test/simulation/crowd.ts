@@ -1,8 +1,8 @@
 import { deflateRawSync } from 'node:zlib';
 import type { ClusterId, PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import { createSigner } from '../../events/ed25519.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { createSigner } from '../../events/proof/ed25519.ts';
 import { atOnce } from '../../events/slices.ts';
 import { Fold } from '../../projections/fold.ts';
 import type { CallResult, Channel } from '../../src/gossip/machine/channel.ts';

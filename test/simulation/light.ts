@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import { type ChainHead, linkFault } from '../../events/chain.ts';
-import type { Signer } from '../../events/ed25519.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import type { HybridClock } from '../../events/hlc.ts';
 import type { Examination } from '../../events/log/receive.ts';
+import { type ChainHead, linkFault } from '../../events/proof/chain.ts';
+import type { Signer } from '../../events/proof/ed25519.ts';
+import type { HybridClock } from '../../events/time/hlc.ts';
 import type { Channel } from '../../src/gossip/machine/channel-contract.ts';
 import type { Agreement, MachineDeps } from '../../src/gossip/machine/core.ts';
 import { GOSSIP_PATH, type Reply, type Request } from '../../src/gossip/messages.ts';

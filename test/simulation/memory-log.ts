@@ -1,13 +1,13 @@
 import type { Hlc, PeerId, Position } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
-import { type ChainHead, GENESIS_HASH, hashOf, signTransaction } from '../../events/chain.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import { publicKeyObject, type Signer } from '../../events/ed25519.ts';
 import type { AnyEvent, Stream } from '../../events/envelope.ts';
-import { createHostClocks, ZERO_HLC } from '../../events/hlc.ts';
 import { createIds, newEventId } from '../../events/ids.ts';
 import { type Examination, examineBatch } from '../../events/log/receive.ts';
+import { type ChainHead, GENESIS_HASH, hashOf, signTransaction } from '../../events/proof/chain.ts';
+import { publicKeyObject, type Signer } from '../../events/proof/ed25519.ts';
 import type { Work } from '../../events/slices.ts';
+import { createHostClocks, ZERO_HLC } from '../../events/time/hlc.ts';
 import type { GossipLog } from '../../src/gossip/machine/core.ts';
 import { examineLightly } from './light.ts';
 

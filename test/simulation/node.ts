@@ -1,14 +1,14 @@
 import type { ClusterId, CustomerId, LicenseId, PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
-import { createSigner, type Signer } from '../../events/ed25519.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
 import { createIds } from '../../events/ids.ts';
-import { peerIdOf } from '../../events/peer-id.ts';
+import { createSigner, type Signer } from '../../events/proof/ed25519.ts';
+import { peerIdOf } from '../../events/proof/peer-id.ts';
 import { Fold } from '../../projections/fold.ts';
-import { settled } from '../../projections/replay.ts';
+import { settled } from '../../projections/history/replay.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import type { DataPlane } from '../../src/engines/reach/contract.ts';
 import { createAdmission } from '../../src/gossip/admission.ts';
-import type { DataPlane } from '../../src/gossip/contract.ts';
 import type {
   HistoryMark,
   Mark,

@@ -7,7 +7,7 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { openDatabaseReadOnly } from '../../../events/log/schema.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { type Bootstrapped, callerOf, createCluster, eventually } from '../../../test/e2e/cluster.ts';
+import { type Bootstrapped, callerOf, createCluster, eventually } from '../../../test/e2e/scenes/cluster.ts';
 import type { Lab, LabAgent } from '../../lab/lab.ts';
 import { openStoppedLog } from '../stopped-log.ts';
 

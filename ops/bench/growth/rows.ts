@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
-import { eventually } from '../../../test/e2e/cluster.ts';
+import { eventually } from '../../../test/e2e/scenes/cluster.ts';
 import { LIMIT_MS, networkOf, ROUTES_A_SERVICE, routesFrom } from './data.ts';
 import type { Site } from './site.ts';
 

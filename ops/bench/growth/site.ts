@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { eventually, obtainToken } from '../../../test/e2e/cluster.ts';
+import { eventually, obtainToken } from '../../../test/e2e/scenes/cluster.ts';
 import { arcticCommand, operatorEnvironment } from '../../lab/agent.ts';
 import { createLab, type LabAgent } from '../../lab/lab.ts';
 import { quantile } from '../statistics.ts';

@@ -1,7 +1,7 @@
 /** Two sites on one emulated line, with one way between them. No two ways share a line or an agent. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster, eventually } from '../../../test/e2e/cluster.ts';
+import { createCluster, eventually } from '../../../test/e2e/scenes/cluster.ts';
 import { compileTool, preloadTool } from '../../lab/build-tools.ts';
 import { createLab, type ExecResult, type Lab, type LabProcess, type LinkOptions } from '../../lab/lab.ts';
 import { watchLine } from '../../lab/line-counters.ts';

@@ -13,6 +13,6 @@ export const KERNEL_SUITES: readonly string[] = [
   'test/kernel/iptun/paths.test.ts',
   'test/kernel/firewalls/invented.test.ts',
   'test/kernel/tproxy.test.ts',
-  'test/e2e/admission.test.ts',
-  'test/e2e/gateway.test.ts',
+  'test/e2e/services/admission.test.ts',
+  'test/e2e/firewalls/gateway.test.ts',
 ];

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { LIMITS } from '../../../events/throughput.ts';
+import { LIMITS } from '../../../events/text/throughput.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 const Side = Type.Union([Type.Literal('entry'), Type.Literal('exit')]);

@@ -1,17 +1,24 @@
 /** Whether this host reaches its peers and the exits of its services: now, or as its log recorded it. */
 import type { Static } from 'typebox';
 import type { Position, ServiceId } from '../../../events/brand.ts';
-import { describeEvent } from '../../../events/describe.ts';
-import { type DampedFilter, surroundings } from '../../../events/flapping.ts';
-import { gapAt } from '../../../events/gaps.ts';
-import { countedLapse, FATES, gravest, isPartial, type Lapse, lapseText } from '../../../events/period.ts';
 import type { Work } from '../../../events/slices.ts';
-import { lapsesAt } from '../../../projections/periods.ts';
+import { describeEvent } from '../../../events/text/describe.ts';
+import { type DampedFilter, surroundings } from '../../../events/time/flapping.ts';
+import { gapAt } from '../../../events/time/gaps.ts';
+import {
+  countedLapse,
+  FATES,
+  gravest,
+  isPartial,
+  type Lapse,
+  lapseText,
+} from '../../../events/time/period.ts';
+import { lapsesAt } from '../../../projections/history/periods.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext } from '../context.ts';
-import { deviationsByService, measureOf } from '../deviations.ts';
 import type { TimelineObservations } from '../schemas/timeline.ts';
+import { deviationsByService, measureOf } from '../traffic/deviations.ts';
 import type { Reader } from './reader.ts';
 
 type Observation = Omit<Static<typeof TimelineObservations>['observations'][number], 'bits_per_second'>;

@@ -1,8 +1,8 @@
 /** The part of the history that a token's scopes allow. Events leave as sentences only, never with their data. */
 import type { Static } from 'typebox';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
-import { actorName, type NameOf } from '../../../events/describe.ts';
-import type { EventMark } from '../../../projections/event-mark.ts';
+import { actorName, type NameOf } from '../../../events/text/describe.ts';
+import type { EventMark } from '../../../projections/history/event-mark.ts';
 import { covers, type Scope } from '../../commands/scopes.ts';
 import type { TimelineEvent } from '../schemas/timeline.ts';
 

@@ -1,6 +1,6 @@
-import { shellWord } from '../../../cli/shell-word.ts';
-import { lateLines } from '../../../events/late-text.ts';
-import { utcText } from '../../../events/moment.ts';
+import { shellWord } from '../../../cli/output/shell-word.ts';
+import { lateLines } from '../../../events/text/late-text.ts';
+import { utcText } from '../../../events/time/moment.ts';
 import type { Change } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { counted } from '../format.ts';

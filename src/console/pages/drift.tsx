@@ -1,6 +1,6 @@
 import type { Answer } from '../../../cli/answers.ts';
-import { HEADLINES, measureText } from '../../../events/deviation-text.ts';
-import { utcText } from '../../../events/moment.ts';
+import { HEADLINES, measureText } from '../../../events/text/deviation-text.ts';
+import { utcText } from '../../../events/time/moment.ts';
 import type { LogEvent, Network } from '../answers.ts';
 import type { Api } from '../api.ts';
 import { Differences, EventList, EventTable } from '../event-list.tsx';

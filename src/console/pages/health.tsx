@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { Answer } from '../../../cli/answers.ts';
 import { groupBy } from '../../../events/group-by.ts';
-import { utcText } from '../../../events/moment.ts';
+import { utcText } from '../../../events/time/moment.ts';
 import { counted, rounded } from '../format.ts';
 import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { useAnswer, useSession } from '../session.ts';

@@ -1,4 +1,4 @@
-import { utcText } from '../../../events/moment.ts';
+import { utcText } from '../../../events/time/moment.ts';
 import type { Network, Observations } from '../answers.ts';
 import { counted } from '../format.ts';
 import { askEach } from '../members.ts';

@@ -1,4 +1,4 @@
-import { isoTime } from '../../../events/hlc.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
 import type { Network, Samples } from '../answers.ts';
 import { EventTable } from '../event-list.tsx';
 import { NOTABLE, rateText, rounded, siteName } from '../format.ts';

@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Clock } from '../../../events/clock.ts';
-import { authorityOf, schemeOf } from '../../../events/endpoint.ts';
+import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
 import type { Views } from '../../../projections/views.ts';
 import { createChannel, type Opened } from '../machine/channel.ts';
 import type { Transport } from '../machine/core.ts';

@@ -2,7 +2,7 @@
  * Finds another agent that has this peer's key. The probe is a hello from a made-up peer that is never confirmed: an agent of
  * any version answers it with a signature, and changes nothing.
  */
-import { peerIdOf } from '../../../events/peer-id.ts';
+import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
 import { createEphemeral } from '../../identity/key-schedule.ts';
 import type { CloneReport } from '../contract.ts';

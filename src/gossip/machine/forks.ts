@@ -1,8 +1,8 @@
 import type { PeerId } from '../../../events/brand.ts';
-import { canonicalJson, eventPreimage } from '../../../events/canonical.ts';
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
+import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
 import type { MachineDeps } from './core.ts';
 
 export interface ForksDeps {

@@ -1,7 +1,7 @@
 import type { CustomerId, LicenseId, PeerId } from '../../../events/brand.ts';
-import { authorityOf } from '../../../events/endpoint.ts';
 import { supports } from '../../../events/features.ts';
-import { mayBeKeyOf } from '../../../events/peer-id.ts';
+import { authorityOf } from '../../../events/net/endpoint.ts';
+import { mayBeKeyOf } from '../../../events/proof/peer-id.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
 import { isClosed } from '../../commands/invitations.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';

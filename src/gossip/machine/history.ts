@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
-import { isMadeOfKey } from '../../../events/peer-id.ts';
+import { isMadeOfKey } from '../../../events/proof/peer-id.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { Batch, Vector } from '../messages.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_ALL_LIMIT, RECENT_DIGESTS, RECENT_FOR } from '../parameters.ts';

@@ -1,11 +1,11 @@
 import { isIP } from 'node:net';
-import { formatAddress, splitAddress } from '../../../events/address.ts';
-import { schemeOf } from '../../../events/endpoint.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { supports } from '../../../events/features.ts';
 import { type Ids, newCorrelationId } from '../../../events/ids.ts';
 import type { InventoryItem } from '../../../events/inventory.ts';
+import { formatAddress, splitAddress } from '../../../events/net/address.ts';
+import { schemeOf } from '../../../events/net/endpoint.ts';
 import { isClosed } from '../../commands/invitations.ts';
 import { admissionFailure, FAILURES, type HandshakeFailure } from '../failures.ts';
 import { inventoryDigest, inventoryOf } from '../inventory.ts';

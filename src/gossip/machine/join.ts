@@ -1,8 +1,8 @@
-import { splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
-import type { DataPort } from '../contract.ts';
+import { splitAddress } from '../../../events/net/address.ts';
+import type { DataPort } from '../../../events/net/data-ports.ts';
 import { admissionFailure, FAILURES, type HandshakeFailure, toError, transportFailure } from '../failures.ts';
 import { HANDSHAKE_PAUSES, HANDSHAKE_TRIES, LAST_TRY, LAST_WAIT } from '../parameters.ts';
 import {

@@ -3,9 +3,11 @@ import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ArcticError } from '../../../events/errors.ts';
 import { supports } from '../../../events/features.ts';
 import { createIds, newCorrelationId } from '../../../events/ids.ts';
-import { outlineOf } from '../../../events/outline.ts';
+import { outlineOf } from '../../../events/log/outline.ts';
+import type { DataPort } from '../../../events/net/data-ports.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
-import type { DataPort, PeerObservation, PeerRequest, PeerResponse, Sighting, Way } from '../contract.ts';
+import type { Sighting } from '../../commands/contract.ts';
+import type { PeerObservation, PeerRequest, PeerResponse, Way } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {
   beyondPatience,

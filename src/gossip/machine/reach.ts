@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { PeerId } from '../../../events/brand.ts';
-import type { DataEndpoint } from '../../../events/data-ports.ts';
 import { supports } from '../../../events/features.ts';
+import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
 import { dataEndpointOf } from '../../../projections/data-endpoint.ts';
-import type { ClosedPort, DataPlaneTry, DataPort } from '../contract.ts';
+import type { DataPlaneTry } from '../../engines/reach/contract.ts';
+import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
 import { REACH_ANSWERING, REACH_LIMIT, REACH_POLL, retryUnreachable } from '../parameters.ts';
 import type { CallResult } from './channel.ts';

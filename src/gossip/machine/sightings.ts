@@ -3,10 +3,10 @@
  * is the proof. A carrier-grade NAT lets none through.
  */
 import { isIP } from 'node:net';
-import { formatAddress, splitAddress } from '../../../events/address.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
-import type { Sighting } from '../contract.ts';
+import { formatAddress, splitAddress } from '../../../events/net/address.ts';
+import type { Sighting } from '../../commands/contract.ts';
 import type { Request } from '../messages.ts';
 import { HANDSHAKE_TIMEOUT, retryUnreachable } from '../parameters.ts';
 import type { Sessions } from '../sessions.ts';

@@ -1,4 +1,4 @@
-import { MAX_SKEW_MS } from '../../../events/hlc.ts';
+import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { CertificateFacts, Facts } from '../facts.ts';
 

@@ -1,4 +1,4 @@
-import { MOST_HUBS } from '../../../events/hubs.ts';
+import { MOST_HUBS } from '../../../events/net/hubs.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 

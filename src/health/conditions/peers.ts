@@ -1,4 +1,4 @@
-import { splitAddress } from '../../../events/address.ts';
+import { splitAddress } from '../../../events/net/address.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
 import { curlOf, handshakeRemedy, isOtherKey, mayBeAlive, successorOf } from './handshake-advice.ts';

@@ -1,5 +1,5 @@
 /** The conditions under which a peer answers but changes are delayed: full disks, lag and wrong clocks. */
-import { MAX_SKEW_MS } from '../../../events/hlc.ts';
+import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import { ofPeers, ofPeersWith } from './of-peers.ts';
 

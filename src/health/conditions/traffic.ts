@@ -1,5 +1,5 @@
 import type { Outcome } from '../../../events/deviation.ts';
-import { HEADLINES, measureText } from '../../../events/deviation-text.ts';
+import { HEADLINES, measureText } from '../../../events/text/deviation-text.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { DeviationFacts } from '../facts.ts';
 

@@ -1,5 +1,5 @@
 /** The traffic that doctor follows through a host's rules. Pure. */
-import { type AnyChoice, choiceSuffix, portRanges } from '../../../events/route-choice.ts';
+import { type AnyChoice, choiceSuffix, portRanges } from '../../../events/net/route-choice.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import type { Link } from '../../kernel/contract.ts';
 import {

@@ -1,4 +1,4 @@
-import { choiceSuffix } from '../../../events/route-choice.ts';
+import { choiceSuffix } from '../../../events/net/route-choice.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import type { Difference } from '../contract.ts';
 import { INTERFACES } from './packets.ts';

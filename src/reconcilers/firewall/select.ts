@@ -1,5 +1,5 @@
 import type { Cidr } from '../../../events/brand.ts';
-import { addressHex, familyOf, prefixLength } from '../../../events/cidr.ts';
+import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
 import { parse } from 'yaml';
-import { toYaml } from '../../../cli/yaml-writer.ts';
+import { toYaml } from '../../../cli/output/yaml-writer.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { installPackages } from '../../../ops/lab/packages.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { installClients, recipe, unpackDaemon } from './programs.ts';
 
 installPackages(['openssl', 'python3-authlib', 'python3-requests-oauthlib', 'python3-yaml']);

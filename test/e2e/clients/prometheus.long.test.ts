@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { recipe, unpackPrometheus } from './programs.ts';
 
 const bin = unpackPrometheus();

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { recipe, unpackDaemon } from './programs.ts';
 
 const debian = unpackDaemon(['rsyslog', 'rsyslog-relp'], ['libestr0', 'libfastjson4', 'librelp0']);

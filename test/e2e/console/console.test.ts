@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import t from 'tap';
 import { createMovableClock } from '../../../ops/lab/movable-clock.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { openConsole } from './browser.ts';
 import { createScene } from './scene.ts';
 

@@ -1,8 +1,8 @@
 /** Counted traffic and another member's drift in the console. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { SERVER_ROUTES, serve } from '../watched-line.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { SERVER_ROUTES, serve } from '../scenes/watched-line.ts';
 import { openConsole } from './browser.ts';
 
 const { lab, member } = await createCluster({ agents: ['sydney', 'london', 'paris'] });

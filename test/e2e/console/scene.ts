@@ -1,6 +1,6 @@
 /** Three sites with services between them, and a download that never ends. */
 import { CLIENT_NETWORK, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { type ClusterOptions, callerOf, createCluster, eventually, obtainToken } from '../cluster.ts';
+import { type ClusterOptions, callerOf, createCluster, eventually, obtainToken } from '../scenes/cluster.ts';
 
 const ENDLESS = `require('node:net').createServer((socket) =>
   require('node:stream').pipeline(require('node:fs').createReadStream('/dev/zero'), socket, () => {})

@@ -1,7 +1,7 @@
 /** The network's own answers and an operator's routine are no failure. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { callerOf, eventually } from '../cluster.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
 import { CARRIED, createScene } from './scene.ts';
 
 /** Closed ports, filtered ports and absent hosts. It outlasts the exit's 10 s for a dial. */

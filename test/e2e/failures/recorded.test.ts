@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { CARRIED, createScene } from './scene.ts';
 
 const { lab, member, ask, gives, arctic, json, get, failures, agentOf, now, hold } = await createScene(t);

@@ -1,8 +1,8 @@
 /** A service that has carried a connection, and the questions about its failures. */
 import type { Test } from 'tap';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { operator } from '../operator.ts';
-import { SERVER_ROUTES, serve } from '../watched-line.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
+import { SERVER_ROUTES, serve } from '../scenes/watched-line.ts';
 
 export const CARRIED = '10.91.3.1';
 const HOLD = `

@@ -2,10 +2,10 @@
 import t from 'tap';
 import type { Finding } from '../../../src/health/contract.ts';
 import { commandOf } from '../../kernel/firewalls/survey.ts';
-import { createCluster } from '../cluster.ts';
-import { operator } from '../operator.ts';
-import { siteOf } from '../routed-site.ts';
-import { serve } from '../watched-line.ts';
+import { createCluster } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
+import { siteOf } from '../scenes/routed-site.ts';
+import { serve } from '../scenes/watched-line.ts';
 
 // Only prerouting closes UDP 7000, and only the forward chain closes the published address 10.91.3.9.
 const NFT = `nft 'table ip host {

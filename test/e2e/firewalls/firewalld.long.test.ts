@@ -4,10 +4,10 @@ import t from 'tap';
 import { requirePrograms } from '../../../ops/lab/packages.ts';
 import type { Finding } from '../../../src/health/contract.ts';
 import { commandOf } from '../../kernel/firewalls/survey.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { operator } from '../operator.ts';
-import { siteOf } from '../routed-site.ts';
-import { serve } from '../watched-line.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
+import { siteOf } from '../scenes/routed-site.ts';
+import { serve } from '../scenes/watched-line.ts';
 
 requirePrograms({ firewalld: 'firewalld', 'dbus-daemon': 'dbus-daemon' });
 

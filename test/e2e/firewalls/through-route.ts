@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { ADDRESSES, inventFirewall, PORTS } from '../../kernel/firewalls/rulesets.ts';
 import { dial, outcome } from '../../kernel/tcp-ends.ts';
-import { createCluster, eventually } from '../cluster.ts';
-import { siteOf } from '../routed-site.ts';
+import { createCluster, eventually } from '../scenes/cluster.ts';
+import { siteOf } from '../scenes/routed-site.ts';
 
 /** The relay keeps a verdict for 100 ms. */
 const VERDICT_EXPIRY_MS = 250;

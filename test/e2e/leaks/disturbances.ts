@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { type Gateway, type Host, ROUTES, SENDERS, SERVERS, type Site } from './site.ts';
 
 type Undo = () => unknown;

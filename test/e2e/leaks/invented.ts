@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import type { Topology } from '../topologies/table.ts';
 import { DISTURBANCES, throughHub } from './disturbances.ts';
 import { createSite, type Gateway, ROUTES, type Shape } from './site.ts';

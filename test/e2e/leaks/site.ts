@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { CLIENT_NETWORK, type LabProcess, ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { clusterOn, type Topology } from '../topologies/table.ts';
 
 const FAMILIES = ['ipv4', 'ipv6'] as const;

@@ -4,14 +4,14 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { shellWord } from '../../../cli/shell-word.ts';
+import { shellWord } from '../../../cli/output/shell-word.ts';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { type Lab, ROOT } from '../../../ops/lab/lab.ts';
 import { namespacePath } from '../../../ops/lab/namespaces.ts';
-import { eventually } from '../cluster.ts';
-import { journalctl, systemctl } from '../operator-page.ts';
-import { sit } from '../terminal.ts';
-import { operate } from '../usual-way.ts';
+import { journalctl, systemctl } from '../operator/operator-page.ts';
+import { eventually } from '../scenes/cluster.ts';
+import { sit } from '../scenes/terminal.ts';
+import { operate } from '../setup/usual-way.ts';
 
 const AGENT_LOG = '/opt/tillered/agent.log';
 

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createLab, ROOT } from '../../../ops/lab/lab.ts';
 import { unpackDaemon, unpackPrometheus } from '../clients/programs.ts';
-import { eventually } from '../cluster.ts';
-import { SUMMARY } from '../usual-way.ts';
+import { eventually } from '../scenes/cluster.ts';
+import { SUMMARY } from '../setup/usual-way.ts';
 import { blocksOf, bootMachines } from './machines.ts';
 
 t.setTimeout(1_800_000);

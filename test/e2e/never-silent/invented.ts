@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { type Dice, type Foreign, HARMFUL, HARMLESS, scriptOf } from './foreign.ts';
 import { createSite, GATEWAYS, type Site } from './site.ts';
 

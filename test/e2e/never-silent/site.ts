@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 export const GATEWAYS = ['entry', 'exit'] as const;
 export type Gateway = (typeof GATEWAYS)[number];

@@ -1,6 +1,6 @@
 /** The wait of a connection is bounded. */
 import t from 'tap';
-import { operator } from '../operator.ts';
+import { operator } from '../scenes/operator.ts';
 import { CONNECTIONS, createSite, read, within } from './site.ts';
 
 t.setTimeout(1_800_000);

@@ -1,8 +1,8 @@
 /** Connections outlive each fault of a line. The agents have their default settings. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { learns, renumber } from '../renumber.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { learns, renumber } from '../scenes/renumber.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createSite, read, within } from './site.ts';
 
 t.setTimeout(1_800_000);

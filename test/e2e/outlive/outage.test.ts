@@ -1,6 +1,6 @@
 import t from 'tap';
-import { operator } from '../operator.ts';
-import { renumber } from '../renumber.ts';
+import { operator } from '../scenes/operator.ts';
+import { renumber } from '../scenes/renumber.ts';
 import { CONNECTIONS, createSite, read } from './site.ts';
 
 t.test(

@@ -1,7 +1,7 @@
 /** Long connections through a service over TCP and one over KCP, and the means to disturb their line. */
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { type ClusterOptions, callerOf, createCluster, eventually, type Member } from '../cluster.ts';
+import { type ClusterOptions, callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
 /** One address of the server for each transport. */
 const SERVERS = { tcp: '10.91.3.2', kcp: '10.91.3.4' } as const;

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecResult, Lab, LabProcess } from '../../../ops/lab/lab.ts';
 import { type DebianRelease, debianRoot } from '../../../ops/package/debian-root.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 
 const PACKAGES = [
   'systemd-sysv',

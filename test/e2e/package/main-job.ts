@@ -1,7 +1,7 @@
 import type { Test } from 'tap';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, type TestCluster } from '../cluster.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf, createCluster, type TestCluster } from '../scenes/cluster.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 
 /** Runs two agents of an installed program, and asserts that their service carries TCP and UDP. */
 export async function clusterThatCarries(t: Test, program: readonly string[]): Promise<TestCluster> {

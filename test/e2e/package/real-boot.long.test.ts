@@ -7,7 +7,7 @@ import { packDeb } from '../../../ops/package/archives.ts';
 import { debianRoot, runInRoot } from '../../../ops/package/debian-root.ts';
 import { run } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { cloneBinaries, packRelease } from './releases.ts';
 
 const PACKAGES = ['linux-image-cloud-amd64', 'systemd-sysv', 'udev', 'dbus', 'iproute2', 'nftables'];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { LabProcess } from '../../../ops/lab/lab.ts';
 import { installPackages } from '../../../ops/lab/packages.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import type { Machine } from './machine.ts';
 import { packRelease, variantOf } from './releases.ts';
 import { APT, agentVersion, createSite } from './site.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { requirePrograms } from '../../../ops/lab/packages.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { cloneBinaries, packRelease, variantOf } from './releases.ts';
 import { agentPid, agentVersion, createSite } from './site.ts';
 

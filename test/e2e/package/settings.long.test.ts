@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
-import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/environment-file.ts';
+import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
 import { anyFile, anyValue, CASES } from '../../unit/setup/environment-cases.ts';
 import { createSite } from './site.ts';

@@ -6,8 +6,8 @@ import t from 'tap';
 import { hostBinaries, NODE_VERSION } from '../../../ops/package/binaries.ts';
 import { run } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
-import { callerOf, eventually } from '../cluster.ts';
-import { manyRoutes } from '../large-write.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
+import { manyRoutes } from '../scenes/large-write.ts';
 import { clusterThatCarries } from './main-job.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-shipped-'));

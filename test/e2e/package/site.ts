@@ -6,7 +6,7 @@ import { createLab, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { packDeb, packTarball } from '../../../ops/package/archives.ts';
 import { releaseBinaries } from '../../../ops/package/binaries.ts';
 import { assembleTree, type Tree } from '../../../ops/package/tree.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMachine, type Machine } from './machine.ts';
 
 export const APT = 'apt-get install -qq -o Dpkg::Use-Pty=0 --allow-downgrades';

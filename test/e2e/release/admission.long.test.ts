@@ -1,7 +1,7 @@
 /** Holding SYNs needs nothing new of the exit, and guarding the exit's own ports needs nothing new of the entry. */
 import t from 'tap';
 import { RELEASES } from '../../../ops/lab/release.ts';
-import { siteOf } from '../routed-site.ts';
+import { siteOf } from '../scenes/routed-site.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(1_200_000);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { RELEASES } from '../../../ops/lab/release.ts';
-import { callerOf, eventually } from '../cluster.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of RELEASES)

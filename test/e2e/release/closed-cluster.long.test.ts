@@ -1,8 +1,8 @@
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster, eventually, type Member, obtainToken } from '../cluster.ts';
-import { operator } from '../operator.ts';
+import { callerOf, createCluster, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
 
 const post = async (by: Member, path: string, body?: unknown) =>
   JSON.parse(await callerOf(by)('POST', path, body));

@@ -1,8 +1,8 @@
 /** The guard outlives its agent, so each version has to take over the other's. */
 import t from 'tap';
 import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
-import { callerOf, eventually } from '../cluster.ts';
-import { serve } from '../watched-line.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
+import { serve } from '../scenes/watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of RELEASES_BEFORE_1_6)

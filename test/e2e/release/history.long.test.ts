@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { RELEASES } from '../../../ops/lab/release.ts';
-import { callerOf } from '../cluster.ts';
+import { callerOf } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of RELEASES)

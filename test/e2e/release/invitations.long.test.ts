@@ -1,5 +1,5 @@
 import t from 'tap';
-import { callerOf, eventually } from '../cluster.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.test(

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import t from 'tap';
-import { verifyLog } from '../../../events/verify.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import { RELEASES } from '../../../ops/lab/release.ts';
-import { callerOf } from '../cluster.ts';
-import { manyRoutes } from '../large-write.ts';
+import { callerOf } from '../scenes/cluster.ts';
+import { manyRoutes } from '../scenes/large-write.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of RELEASES)

@@ -1,7 +1,7 @@
 /** Questions about late changes and contested route numbers, between the CLI and the agent of different versions. */
 import t from 'tap';
 import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
-import { callerOf, type Member } from '../cluster.ts';
+import { callerOf, type Member } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
-import { callerOf, eventually } from '../cluster.ts';
-import { operator } from '../operator.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);

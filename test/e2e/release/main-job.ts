@@ -3,8 +3,8 @@ import type { Test } from 'tap';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import type { Release } from '../../../ops/lab/release.ts';
 import { readVersion } from '../../../src/version.ts';
-import { callerOf, eventually, type Member, obtainToken } from '../cluster.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster, type Role } from './mixed-cluster.ts';
 
 const get = async (member: Member, path: string) => JSON.parse(await callerOf(member)('GET', path));

@@ -2,7 +2,7 @@
 import type { Test } from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster, eventually, type Member } from '../cluster.ts';
+import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
 export type Role = 'entry' | 'exit';
 

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { RELEASES, RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
-import { callerOf, eventually, obtainToken } from '../cluster.ts';
+import { callerOf, eventually, obtainToken } from '../scenes/cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);

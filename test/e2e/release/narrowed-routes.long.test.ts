@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { RELEASES_BEFORE_1_6, releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { serve } from '../watched-line.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { serve } from '../scenes/watched-line.ts';
 
 const [CLIENT, EXIT] = ['10.91.1.2', '10.91.3.1'];
 

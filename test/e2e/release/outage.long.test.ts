@@ -1,8 +1,8 @@
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
-import { operator } from '../operator.ts';
 import { createSite, read } from '../outlive/site.ts';
+import { operator } from '../scenes/operator.ts';
 
 t.setTimeout(1_800_000);
 

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { callerOf, eventually } from '../cluster.ts';
-import { SERVER_ROUTES, serve } from '../watched-line.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
+import { SERVER_ROUTES, serve } from '../scenes/watched-line.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of ['1.5.0', '1.6.0'] as const)

@@ -1,9 +1,9 @@
 import t from 'tap';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { RELEASES } from '../../../ops/lab/release.ts';
-import { callerOf } from '../cluster.ts';
-import { learns, renumber } from '../renumber.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf } from '../scenes/cluster.ts';
+import { learns, renumber } from '../scenes/renumber.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of RELEASES)

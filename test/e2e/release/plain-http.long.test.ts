@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
-import { eventually } from '../cluster.ts';
-import { createTlsSite } from '../tls-site.ts';
+import { eventually } from '../scenes/cluster.ts';
+import { createTlsSite } from '../scenes/tls-site.ts';
 
 for (const release of RELEASES)
   t.test(`${release} finds the TLS of today's agent`, { timeout: 1_200_000 }, async (t) => {

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { RELEASES_BEFORE_1_6 } from '../../../ops/lab/release.ts';
-import { callerOf, eventually } from '../cluster.ts';
-import { siteOf } from '../routed-site.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
+import { siteOf } from '../scenes/routed-site.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const release of RELEASES_BEFORE_1_6)

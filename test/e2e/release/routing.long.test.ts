@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { serve } from '../watched-line.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { serve } from '../scenes/watched-line.ts';
 
 t.test('the exit runs the release', { timeout: 900_000 }, async (t) => {
   const [released, current] = [await releaseCommand('1.4.0'), arcticCommand()];

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
-import { bareHosts } from '../bare-hosts.ts';
-import { operate, SUMMARY } from '../usual-way.ts';
+import { bareHosts } from '../scenes/bare-hosts.ts';
+import { operate, SUMMARY } from '../setup/usual-way.ts';
 
 t.setTimeout(1_200_000);
 

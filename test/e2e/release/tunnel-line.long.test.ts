@@ -3,9 +3,9 @@ import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
-import { siteOf } from '../routed-site.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { siteOf } from '../scenes/routed-site.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 
 for (const role of ['entry', 'exit'] as const)
   for (const release of RELEASES)

@@ -3,9 +3,9 @@ import { threadsOf } from '../../../ops/bench/cpu-quota.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { RELEASES } from '../../../ops/lab/release.ts';
-import { callerOf, eventually } from '../cluster.ts';
-import { siteOf } from '../routed-site.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { callerOf, eventually } from '../scenes/cluster.ts';
+import { siteOf } from '../scenes/routed-site.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 
 for (const role of ['entry', 'exit'] as const)

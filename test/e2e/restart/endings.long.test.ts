@@ -2,7 +2,7 @@
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { createSite } from './site.ts';
 
 const SERVICES = [{ hosts: [2], settings: { requires_interface: true, fully_transparent: true } }];

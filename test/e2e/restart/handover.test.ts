@@ -1,6 +1,6 @@
 /** Carried connections outlive a restart of either agent. They end promptly, by a reset, if no agent takes them over. */
 import t from 'tap';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { createSite, linesOf } from './site.ts';
 
 const TRANSPARENT = { requires_interface: true, fully_transparent: true };

@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 import type { Test } from 'tap';
 import { CLIENT_NETWORK, type LabAgent, type LabProcess, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { type ClusterOptions, callerOf, createCluster, eventually } from '../cluster.ts';
+import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 const TRAFFIC = ['python3', '-S', fileURLToPath(new URL('./traffic.py', import.meta.url))];
 const LIMIT_MS = 60_000;

@@ -1,6 +1,6 @@
 /** Faults of exits that cause no switch, and the check for keepalived. */
 import t from 'tap';
-import { sourceSeen } from '../source-echo.ts';
+import { sourceSeen } from '../scenes/source-echo.ts';
 import { createSites, within } from './site.ts';
 
 /** Connects to each ADDRESS:PORT at once, and prints the errors. */

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { createLab } from '../../../ops/lab/lab.ts';
 import { createNat } from '../../../ops/lab/nat.ts';
-import { sourceSeen, startSourceEcho } from '../source-echo.ts';
+import { sourceSeen, startSourceEcho } from '../scenes/source-echo.ts';
 
 t.test('each kind of line', async (t) => {
   const agents = ['hub', 'mobile', 'cloud', 'first', 'second'];

@@ -2,8 +2,8 @@
 import t, { type Test } from 'tap';
 import { createLab } from '../../../ops/lab/lab.ts';
 import { createNat, type Line } from '../../../ops/lab/nat.ts';
-import { hostOf } from '../bare-hosts.ts';
-import { serveSourceEcho } from '../source-echo.ts';
+import { hostOf } from '../scenes/bare-hosts.ts';
+import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { within } from './site.ts';
 
 async function bareSites(t: Test, lines: { readonly entry: Line; readonly exit: Line }) {

@@ -3,9 +3,9 @@ import type { Test } from 'tap';
 import type { Line } from '../../../ops/lab/nat.ts';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
 import type { Finding } from '../../../src/health/contract.ts';
-import { type ClusterOptions, callerOf, createCluster, eventually } from '../cluster.ts';
-import { operator } from '../operator.ts';
-import { type Protocol, sourceSeen, startSourceEcho } from '../source-echo.ts';
+import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
+import { type Protocol, sourceSeen, startSourceEcho } from '../scenes/source-echo.ts';
 
 /** Findings about the lab's settings and the machine that runs it. */
 const OF_THE_LAB = ['api-plain-http', 'clock-not-synchronised', 'host-disk-low'];

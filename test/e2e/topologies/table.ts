@@ -1,7 +1,7 @@
 /** The topologies of ops/docs/topologies.md. */
 import type { Test } from 'tap';
 import type { Line } from '../../../ops/lab/nat.ts';
-import type { ClusterOptions } from '../cluster.ts';
+import type { ClusterOptions } from '../scenes/cluster.ts';
 import { createSites, within } from './site.ts';
 
 export interface Topology {

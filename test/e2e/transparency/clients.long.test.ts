@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { installPackages } from '../../../ops/lab/packages.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { createSite } from './site.ts';
 
 const PACKAGES = {

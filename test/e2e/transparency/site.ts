@@ -1,7 +1,7 @@
 /** Two agents whose server network is first reached directly, then through a service. */
 import type { Test } from 'tap';
-import { createCluster } from '../cluster.ts';
-import { siteOf } from '../routed-site.ts';
+import { createCluster } from '../scenes/cluster.ts';
+import { siteOf } from '../scenes/routed-site.ts';
 
 export async function createSite(t: Test) {
   const { lab, member } = await createCluster();

@@ -4,11 +4,11 @@
  */
 import type { Test } from 'tap';
 import type { Answer } from '../../../cli/answers.ts';
-import { isoTime } from '../../../events/hlc.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
-import { eventually } from '../cluster.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { type Disturbance, MARGIN_MS, recovers, type Scene, STEPS, type Step } from './schedule.ts';
 import { createSite, type Fate, HOSTS, type Host, type Service } from './site.ts';
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, eventually } from '../cluster.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 
 export const HOSTS = ['sydney', 'london', 'paris'] as const;
 export type Host = (typeof HOSTS)[number];

@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { programArguments } from '../../../ops/lab/program.ts';
-import { createCluster, eventually } from '../../e2e/cluster.ts';
+import { createCluster, eventually } from '../../e2e/scenes/cluster.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root to make network namespaces');

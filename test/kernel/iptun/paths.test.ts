@@ -1,7 +1,7 @@
 /** The tunnel on the kernels and paths that real hosts have. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { eventually } from '../../e2e/cluster.ts';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { joinByVeth, mayMakeNamespaces, type Netns } from '../netns.ts';
 import { configOf, INSIDE, makeLab } from './lab.ts';
 import { ping, serve, tcpTransfer } from './traffic.ts';

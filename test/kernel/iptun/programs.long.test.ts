@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import { installPackages } from '../../../ops/lab/packages.ts';
 import { programArguments } from '../../../ops/lab/program.ts';
-import { createCluster, eventually } from '../../e2e/cluster.ts';
+import { createCluster, eventually } from '../../e2e/scenes/cluster.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root to make network namespaces');

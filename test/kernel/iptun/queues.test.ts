@@ -1,5 +1,5 @@
 import t from 'tap';
-import { eventually } from '../../e2e/cluster.ts';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { checkFullLine, startTraffic } from './queues.ts';
 

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Test } from 'tap';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
-import { eventually } from '../../e2e/cluster.ts';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { INSIDE, type LabOptions, makeLab, PORT } from './lab.ts';
 import { comesThrough } from './traffic.ts';
 

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import t from 'tap';
 import { threadsOf } from '../../../ops/bench/cpu-quota.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
-import { eventually } from '../../e2e/cluster.ts';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { configOf, INSIDE, makeLab } from './lab.ts';
 import { comesThrough } from './traffic.ts';

@@ -5,7 +5,7 @@ import { createServer, isIPv6 } from 'node:net';
 import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
-import { prefixLength } from '../../../events/cidr.ts';
+import { prefixLength } from '../../../events/net/cidr.ts';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { compareRoutes } from '../../../projections/desired/precedence.ts';
 import { loadAddon } from '../../../src/native/addon.ts';

@@ -8,14 +8,14 @@ import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
 import type { Cidr } from '../../../events/brand.ts';
-import { addressHex } from '../../../events/cidr.ts';
+import { addressHex } from '../../../events/net/cidr.ts';
 import {
   type AnyChoice,
   checkChoice,
   destinationOf,
   isNarrowed,
   isWithin,
-} from '../../../events/route-choice.ts';
+} from '../../../events/net/route-choice.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';

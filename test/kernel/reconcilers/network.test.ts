@@ -6,7 +6,7 @@ import { createKernel } from '../../../src/kernel/kernel.ts';
 import { AF_PACKET, arpAnnouncement, arpProbe, packetAddress } from '../../../src/kernel/rt/arp.ts';
 import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { createNetworkReconciler, type NetworkOptions } from '../../../src/reconcilers/network.ts';
-import { eventually } from '../../e2e/cluster.ts';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { exactly } from '../../patterns.ts';
 import { makeNetns, mayMakeNamespaces } from '../netns.ts';
 import { serviceId } from './lab.ts';

@@ -5,7 +5,7 @@ import t from 'tap';
 import { Compile } from 'typebox/compile';
 import type { ClientId } from '../../../events/brand.ts';
 import { createIds } from '../../../events/ids.ts';
-import { createCredentialUse } from '../../../src/api/credential-use.ts';
+import { createCredentialUse } from '../../../src/api/auth/credential-use.ts';
 import { Credential, NewCredential } from '../../../src/api/schemas/credentials.ts';
 import { listOf } from '../../../src/api/schemas/fields.ts';
 import { createTokens } from '../../../src/identity/tokens.ts';

@@ -4,7 +4,7 @@ import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { PageOptions, ReadFilter } from '../../../events/log/contract.ts';
 import { inSlices } from '../../../events/slices.ts';
-import { readEvents, SPAN } from '../../../src/api/event-pages.ts';
+import { readEvents, SPAN } from '../../../src/api/handlers/event-pages.ts';
 
 t.test('events that fit are found across spans, in either order', async (t) => {
   const head = (5 * SPAN + 7) as Position;

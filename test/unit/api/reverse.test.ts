@@ -1,7 +1,7 @@
 import { BlockList } from 'node:net';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';
-import { checkNetwork, withoutNetworks } from '../../../events/cidr.ts';
+import { checkNetwork, withoutNetworks } from '../../../events/net/cidr.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
 import { createHarness } from './harness.ts';
 

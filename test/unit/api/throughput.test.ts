@@ -1,8 +1,8 @@
 import t from 'tap';
-import { LINE_ROWS, paceText } from '../../../events/throughput.ts';
-import { limitOf, type Observed } from '../../../src/api/bottleneck.ts';
-import { createThroughputMeter } from '../../../src/api/throughput.ts';
-import { lineOf } from '../../../src/api/traffic.ts';
+import { LINE_ROWS, paceText } from '../../../events/text/throughput.ts';
+import { limitOf, type Observed } from '../../../src/api/traffic/bottleneck.ts';
+import { createThroughputMeter } from '../../../src/api/traffic/throughput.ts';
+import { lineOf } from '../../../src/api/traffic/traffic.ts';
 import type { Line } from '../../../src/engines/line/contract.ts';
 import { readLineDirection } from '../../../src/engines/line/stats.ts';
 import { NO_FLOWS, parseStats } from '../../../src/engines/tproxy/native-stats.ts';

@@ -1,7 +1,7 @@
 /** The history under read scopes, the samples, and the commands that the console offers. */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
-import { createSampler } from '../../../src/api/traffic-samples.ts';
+import { createSampler } from '../../../src/api/traffic/traffic-samples.ts';
 import type { Change } from '../../../src/console/answers.ts';
 import { ringOf } from '../../../src/console/layout.ts';
 import { undoCommand } from '../../../src/console/undo.ts';

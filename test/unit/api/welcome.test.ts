@@ -1,6 +1,6 @@
 /** An invited host fetches the license, against the real API over plain HTTP. */
 import t from 'tap';
-import type { Exchange } from '../../../cli/exchange.ts';
+import type { Exchange } from '../../../cli/client/exchange.ts';
 import { welcomedLicense } from '../../../cli/setup/checks.ts';
 import { meetMember } from '../../../cli/setup/member.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';

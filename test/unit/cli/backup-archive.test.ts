@@ -3,7 +3,7 @@ import fs, { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { openBackup, writeArchive } from '../../../cli/backup-archive.ts';
+import { openBackup, writeArchive } from '../../../cli/files/backup-archive.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
 
 // As on a busy host, a file that is opened in the background appears late.

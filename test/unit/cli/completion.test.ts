@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { completionScript, type Shell } from '../../../cli/completion-script.ts';
-import { rememberNames } from '../../../cli/known-names.ts';
+import { rememberNames } from '../../../cli/config/known-names.ts';
+import { completionScript, type Shell } from '../../../cli/help/completion-script.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { createHome } from './run-cli.ts';
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { withProgress } from '../../../cli/progress.ts';
-import { processTerminal } from '../../../cli/terminal.ts';
+import { withProgress } from '../../../cli/output/progress.ts';
+import { processTerminal } from '../../../cli/output/terminal.ts';
 import { createVirtualClock } from '../engines/tproxy/virtual-clock.ts';
 
 t.test('only long work shows progress, and a failure removes the line', async (t) => {

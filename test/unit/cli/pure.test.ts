@@ -1,19 +1,19 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { parseArguments } from '../../../cli/arguments.ts';
+import { maskBody, maskHeader, maskValue } from '../../../cli/client/masking.ts';
+import { readServerSentEvents } from '../../../cli/client/server-sent-events.ts';
+import { chooseTarget, normaliseUrl } from '../../../cli/client/target.ts';
 import { parseExpiry } from '../../../cli/commands/license-issuer.ts';
 import { millisecondsText } from '../../../cli/commands/traffic.ts';
-import { ago, parseDuration } from '../../../cli/duration.ts';
 import { Failure } from '../../../cli/failure.ts';
-import { manPage } from '../../../cli/man-page.ts';
-import { maskBody, maskHeader, maskValue } from '../../../cli/masking.ts';
-import { displayWidth, fold, renderTable } from '../../../cli/output.ts';
-import { readServerSentEvents } from '../../../cli/server-sent-events.ts';
-import { createStyle } from '../../../cli/style.ts';
+import { manPage } from '../../../cli/help/man-page.ts';
+import { displayWidth, fold, renderTable } from '../../../cli/output/output.ts';
+import { createStyle } from '../../../cli/output/style.ts';
+import { parseArguments } from '../../../cli/parse/arguments.ts';
+import { ago, parseDuration } from '../../../cli/parse/duration.ts';
 import { GROUPS } from '../../../cli/table.ts';
-import { chooseTarget, normaliseUrl } from '../../../cli/target.ts';
 import { EXIT } from '../../../events/errors.ts';
-import { distance, nearest } from '../../../events/suggest.ts';
+import { distance, nearest } from '../../../events/text/suggest.ts';
 import { moveTo } from './scene.ts';
 
 const commands = GROUPS.flatMap((group) => group.commands);

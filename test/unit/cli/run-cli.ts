@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Terminal } from '../../../cli/output/terminal.ts';
 import { main } from '../../../cli/program.ts';
-import type { Terminal } from '../../../cli/terminal.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 
 export interface Outcome {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { temporaryDirectory } from '../events/given-log.ts';
 
-const MODULE = new URL('../../../cli/temporary.ts', import.meta.url).href;
+const MODULE = new URL('../../../cli/files/temporary.ts', import.meta.url).href;
 
 t.test('a copy of the log and the key in it are not left behind by Ctrl-C', async (t) => {
   const directory = temporaryDirectory(t);

@@ -1,8 +1,8 @@
 import { isIPv6 } from 'node:net';
 import fc from 'fast-check';
 import t from 'tap';
-import { isCidr, widerNetworks } from '../../../events/cidr.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { isCidr, widerNetworks } from '../../../events/net/cidr.ts';
 import { interfaceCidr, networkCidr } from '../../../src/commands/cidr.ts';
 
 const refusal = (run: () => unknown): ArcticError => {

@@ -5,7 +5,7 @@ import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { choiceText, isNarrowed } from '../../../events/route-choice.ts';
+import { choiceText, isNarrowed } from '../../../events/net/route-choice.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { ignoredRoutes } from '../../../projections/narrowed-routes.ts';

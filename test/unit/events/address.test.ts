@@ -1,7 +1,7 @@
 import t from 'tap';
-import { parseJoin } from '../../../cli/address.ts';
-import { normaliseUrl } from '../../../cli/target.ts';
-import { formatAddress, parseAddress, splitAddress } from '../../../events/address.ts';
+import { normaliseUrl } from '../../../cli/client/target.ts';
+import { parseJoin } from '../../../cli/parse/address.ts';
+import { formatAddress, parseAddress, splitAddress } from '../../../events/net/address.ts';
 import { decideInvitePeer, decideUpdatePeer } from '../../../src/commands/peers.ts';
 import { readSettings } from '../../../src/settings.ts';
 import { createGiven } from '../commands/given.ts';

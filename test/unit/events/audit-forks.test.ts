@@ -3,7 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Forks, Log } from '../../../events/log/contract.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { replay } from '../../../projections/replay.ts';
+import { replay } from '../../../projections/history/replay.ts';
 import { exactly } from '../../patterns.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { exported, relinked, verified } from './audit-lab.ts';

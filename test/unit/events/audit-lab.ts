@@ -2,10 +2,10 @@
 import { exportAudit } from '../../../events/audit/export.ts';
 import { type AuditFilter, closeLine, FIRST_LINK, linkOf, splitLink } from '../../../events/audit/format.ts';
 import { type AuditReport, createAuditVerifier } from '../../../events/audit/verify.ts';
-import { createSigner } from '../../../events/ed25519.ts';
 import type { Log } from '../../../events/log/contract.ts';
+import { createSigner } from '../../../events/proof/ed25519.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { createChanges } from '../../../projections/change.ts';
+import { createChanges } from '../../../projections/history/change.ts';
 import {
   agentStarted,
   keyOf,

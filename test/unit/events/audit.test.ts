@@ -1,12 +1,12 @@
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import t from 'tap';
-import { readLines } from '../../../cli/line-reader.ts';
+import { readLines } from '../../../cli/files/line-reader.ts';
 import { closeLine, eventCore, FIRST_LINK, splitLink } from '../../../events/audit/format.ts';
 import { type AuditReport, createAuditVerifier } from '../../../events/audit/verify.ts';
-import { canonicalJson, eventPreimage } from '../../../events/canonical.ts';
-import { hashPreimage } from '../../../events/chain.ts';
-import { createChanges } from '../../../projections/change.ts';
+import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
+import { hashPreimage } from '../../../events/proof/chain.ts';
+import { createChanges } from '../../../projections/history/change.ts';
 import { exactly } from '../../patterns.ts';
 import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { backUpLog } from '../../../events/log/backup.ts';
-import { verifyLog } from '../../../events/verify.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import { openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
 
 t.test('a backup is of one moment, although the agent writes between its steps', async (t) => {

@@ -2,7 +2,12 @@ import { isDeepStrictEqual } from 'node:util';
 import canonicalize from 'canonicalize';
 import fc from 'fast-check';
 import t from 'tap';
-import { canonicalJson, eventPreimage, type HashedFields, parsedCopy } from '../../../events/canonical.ts';
+import {
+  canonicalJson,
+  eventPreimage,
+  type HashedFields,
+  parsedCopy,
+} from '../../../events/proof/canonical.ts';
 
 const serialize = canonicalize as unknown as (value: unknown) => string | undefined;
 const text = fc.string({ unit: 'binary' });

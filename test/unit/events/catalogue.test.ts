@@ -1,8 +1,8 @@
 import t from 'tap';
 import { CATALOGUE, type EventType } from '../../../events/catalogue.ts';
-import { describeEvent } from '../../../events/describe.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { dataFaults, envelopeFaults, MAX_DATA_BYTES, streamOf } from '../../../events/schema-check.ts';
+import { describeEvent } from '../../../events/text/describe.ts';
 import { createUpcast, upcast } from '../../../events/upcast.ts';
 import { exactly } from '../../patterns.ts';
 import { routeAdded } from './given-log.ts';

@@ -8,7 +8,7 @@ import {
   signPortable,
   verify,
   verifyPortable,
-} from '../../../events/ed25519.ts';
+} from '../../../events/proof/ed25519.ts';
 
 const hex = (text: string) => new Uint8Array(Buffer.from(text, 'hex'));
 const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');

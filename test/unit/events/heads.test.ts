@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import { openLogReader } from '../../../events/log/log.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { verifyLog } from '../../../events/verify.ts';
 import {
   agentStarted,
   keyOf,

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { Hlc } from '../../../events/brand.ts';
+import { createIds, isPeerId, newEventId } from '../../../events/ids.ts';
 import {
   createHlc,
   createHostClocks,
@@ -11,8 +12,7 @@ import {
   parseHlc,
   timeOf,
   ZERO_HLC,
-} from '../../../events/hlc.ts';
-import { createIds, isPeerId, newEventId } from '../../../events/ids.ts';
+} from '../../../events/time/hlc.ts';
 import { seededRandom, setClock } from './given-log.ts';
 
 t.test('ticks grow strictly whatever the wall clock and the peers do, and over restarts', async (t) => {

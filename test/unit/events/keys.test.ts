@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t, { type Test } from 'tap';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { formatHlc } from '../../../events/hlc.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { openLogReader } from '../../../events/log/log.ts';
-import { verifyLog } from '../../../events/verify.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
+import { formatHlc } from '../../../events/time/hlc.ts';
 import {
   agentStarted,
   agentStopped,

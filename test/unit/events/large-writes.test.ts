@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { systemClock } from '../../../events/clock.ts';
 import { openLogReader } from '../../../events/log/log.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import { calling, nextSlice, type Work } from '../../../events/slices.ts';
-import { verifyLog } from '../../../events/verify.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import {
   agentStarted,

@@ -8,7 +8,7 @@ import type { AnyEvent } from '../../../events/envelope.ts';
 import { logError } from '../../../events/log/errors.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
-import { verifyLog } from '../../../events/verify.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import {
   agentStarted,
   agentStopped,

@@ -8,7 +8,7 @@ import {
   extend,
   type Frontier,
   rootOf,
-} from '../../../events/merkle.ts';
+} from '../../../events/proof/merkle.ts';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 

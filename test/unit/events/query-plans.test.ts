@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import type { EventId, Position } from '../../../events/brand.ts';
-import { ZERO_HLC } from '../../../events/hlc.ts';
 import type { Log, ReadFilter } from '../../../events/log/contract.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { verifyLog } from '../../../events/verify.ts';
+import { ZERO_HLC } from '../../../events/time/hlc.ts';
 import {
   agentStarted,
   keyOf,

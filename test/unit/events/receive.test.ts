@@ -2,12 +2,12 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
 import type { Hlc, PeerId } from '../../../events/brand.ts';
-import { hashOf, signTransaction } from '../../../events/chain.ts';
-import { createSigner } from '../../../events/ed25519.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { formatHlc } from '../../../events/hlc.ts';
+import { hashOf, signTransaction } from '../../../events/proof/chain.ts';
+import { createSigner } from '../../../events/proof/ed25519.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { verifyLog } from '../../../events/verify.ts';
+import { formatHlc } from '../../../events/time/hlc.ts';
 import { exactly } from '../../patterns.ts';
 import {
   agentStarted,

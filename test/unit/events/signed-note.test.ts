@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { createSigner, publicKeyObject } from '../../../events/ed25519.ts';
+import { createSigner, publicKeyObject } from '../../../events/proof/ed25519.ts';
 import {
   cosign,
   formatNote,
@@ -9,7 +9,7 @@ import {
   signNote,
   verifyAuthor,
   verifyCosignature,
-} from '../../../events/signed-note.ts';
+} from '../../../events/proof/signed-note.ts';
 import { seedOf } from './given-log.ts';
 
 const keyOf = (raw: Uint8Array) => ({ raw, object: publicKeyObject(raw) });

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { tellLate } from '../../../events/late-changes.ts';
-import { lateLines } from '../../../events/late-text.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { lateAcross, lateIn, pagesOf, type Run, timesOf } from '../../../events/two-times.ts';
+import { lateLines } from '../../../events/text/late-text.ts';
+import { tellLate } from '../../../events/time/late-changes.ts';
+import { lateAcross, lateIn, pagesOf, type Run, timesOf } from '../../../events/time/two-times.ts';
 import {
   agentStarted,
   keyOf,

@@ -2,11 +2,11 @@ import { copyFileSync, readFileSync, statSync, truncateSync, writeFileSync } fro
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import { linkFault } from '../../../events/chain.ts';
 import { LogError } from '../../../events/log/errors.ts';
 import { openLogReader } from '../../../events/log/log.ts';
+import { linkFault } from '../../../events/proof/chain.ts';
+import { startChecksPages, verifyLog } from '../../../events/proof/verify.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { startChecksPages, verifyLog } from '../../../events/verify.ts';
 import { exactly } from '../../patterns.ts';
 import {
   agentStarted,
@@ -123,7 +123,7 @@ t.test(
     const directory = temporaryDirectory(t);
     const path = madeLog(directory);
     const { rowOf, COLUMNS, eventAsWritten } = await import('../../../events/log/rows.ts');
-    const { hashPreimage } = await import('../../../events/chain.ts');
+    const { hashPreimage } = await import('../../../events/proof/chain.ts');
     for (const [position, faultAt, reason, mendsHash] of [
       [3, 5, /prev_hash/, true],
       [39, 39, /signature/, true],

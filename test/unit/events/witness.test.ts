@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import { canonicalJson, eventPreimage } from '../../../events/canonical.ts';
-import { hashPreimage, signTransaction } from '../../../events/chain.ts';
-import { formatCheckpoint, logName, parseCheckpoint } from '../../../events/checkpoint.ts';
-import { createSigner } from '../../../events/ed25519.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { INSERT_EVENT, rowOf } from '../../../events/log/rows.ts';
-import { decodeFrontier, EMPTY_FRONTIER, extend, rootOf } from '../../../events/merkle.ts';
-import { formatNote, parseNote, signNote } from '../../../events/signed-note.ts';
+import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
+import { hashPreimage, signTransaction } from '../../../events/proof/chain.ts';
+import { formatCheckpoint, logName, parseCheckpoint } from '../../../events/proof/checkpoint.ts';
+import { createSigner } from '../../../events/proof/ed25519.ts';
+import { decodeFrontier, EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
+import { formatNote, parseNote, signNote } from '../../../events/proof/signed-note.ts';
+import { verifyLog } from '../../../events/proof/verify.ts';
+import { createWitness } from '../../../events/proof/witness.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { verifyLog } from '../../../events/verify.ts';
-import { createWitness } from '../../../events/witness.ts';
 import {
   agentStarted,
   keyOf,

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { transactionMessage } from '../../../events/chain.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { transactionMessage } from '../../../events/proof/chain.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
-import { createSigner } from '../../../events/ed25519.ts';
+import { createSigner } from '../../../events/proof/ed25519.ts';
 import {
   type HandshakeAnswer,
   type HandshakeHello,

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { timeOf, ZERO_HLC } from '../../../events/hlc.ts';
 import { atOnce } from '../../../events/slices.ts';
+import { timeOf, ZERO_HLC } from '../../../events/time/hlc.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { SKEW_LIMIT } from '../../../src/gossip/parameters.ts';
 import { World } from '../../simulation/world.ts';

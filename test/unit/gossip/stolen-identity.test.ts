@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import type { Position } from '../../../events/brand.ts';
-import { createSigner, type Signer } from '../../../events/ed25519.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import { createSigner, type Signer } from '../../../events/proof/ed25519.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';

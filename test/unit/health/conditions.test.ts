@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { parseArguments } from '../../../cli/arguments.ts';
+import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import type { Outcome } from '../../../events/deviation.ts';
 import { FAILURES, transportFailure } from '../../../src/gossip/failures.ts';

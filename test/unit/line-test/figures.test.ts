@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { type LineTest, lineTestSummary } from '../../../cli/line-test.ts';
+import { type LineTest, lineTestSummary } from '../../../cli/text/line-test.ts';
 import { figuresText, gainOf, type Measured, type Transfer, verdictOf } from '../../../events/line-test.ts';
 import { LINE_FIGURES } from '../../../fixtures/histories/samples.ts';
 import { limitOf, lossOf, mbpsOf, median, type Span } from '../../../src/line-test/figures.ts';

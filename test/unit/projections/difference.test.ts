@@ -1,16 +1,16 @@
 import t from 'tap';
 import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
 import type { LogReader } from '../../../events/log/contract.ts';
-import { createChanges } from '../../../projections/change.ts';
-import { desiredThen } from '../../../projections/desired-then.ts';
-import { compareMoments } from '../../../projections/difference.ts';
+import { createChanges } from '../../../projections/history/change.ts';
+import { desiredThen } from '../../../projections/history/desired-then.ts';
+import { compareMoments } from '../../../projections/history/difference.ts';
 import {
   driftAt,
   driftSince,
   itemsSince,
   lastEventBehind,
   undoings,
-} from '../../../projections/drift-history.ts';
+} from '../../../projections/history/drift-history.ts';
 import { DESIRED_NAMES } from '../../../projections/projection-names.ts';
 import { exactly } from '../../patterns.ts';
 import { deriveOne, desiredDigest } from './derived.ts';

@@ -3,13 +3,19 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import { CATALOGUE } from '../../../events/catalogue.ts';
-import { type ChainHead, GENESIS_HASH, hashOf, signTransaction, verifyRun } from '../../../events/chain.ts';
-import { describeEvent } from '../../../events/describe.ts';
-import { publicKeyObject } from '../../../events/ed25519.ts';
 import type { AnyEvent, Stream } from '../../../events/envelope.ts';
-import { ZERO_HLC } from '../../../events/hlc.ts';
+import {
+  type ChainHead,
+  GENESIS_HASH,
+  hashOf,
+  signTransaction,
+  verifyRun,
+} from '../../../events/proof/chain.ts';
+import { publicKeyObject } from '../../../events/proof/ed25519.ts';
 import { dataFaults, envelopeFaults } from '../../../events/schema-check.ts';
 import { atOnce } from '../../../events/slices.ts';
+import { describeEvent } from '../../../events/text/describe.ts';
+import { ZERO_HLC } from '../../../events/time/hlc.ts';
 import { createUpcast } from '../../../events/upcast.ts';
 import { expectTypes } from '../../../events/wanted-types.ts';
 import {

@@ -3,7 +3,7 @@ import t from 'tap';
 import type { LicenseId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { Fold } from '../../../projections/fold.ts';
-import type { Trusts } from '../../../projections/license.ts';
+import type { Trusts } from '../../../projections/folds/license.ts';
 import { History, peer } from './history.ts';
 
 const foreign: Trusts = ({ license_id }) => !license_id.startsWith('lic_foreign');

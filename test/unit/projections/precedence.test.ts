@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import ipaddr from 'ipaddr.js';
 import t from 'tap';
 import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
-import { prefixLength } from '../../../events/cidr.ts';
+import { prefixLength } from '../../../events/net/cidr.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { listClasses } from '../../../projections/desired/firewall.ts';
 import { compareRoutes } from '../../../projections/desired/precedence.ts';

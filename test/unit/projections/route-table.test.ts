@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import type { Cidr } from '../../../events/brand.ts';
-import { addressHex } from '../../../events/cidr.ts';
+import { addressHex } from '../../../events/net/cidr.ts';
 import type { RouteTable, Spared } from '../../../projections/desired/contract.ts';
 import {
   addressesOf,

@@ -5,7 +5,7 @@ import type { AnyEvent } from '../../../events/envelope.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
-import { storeSnapshot } from '../../../projections/snapshot.ts';
+import { storeSnapshot } from '../../../projections/snapshots/snapshot.ts';
 import { exactly } from '../../patterns.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { History, id, peer } from './history.ts';

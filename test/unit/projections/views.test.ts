@@ -353,7 +353,7 @@ t.test('what became of a write is explained field by field', async (t) => {
   });
   const first = history.add(peer(1), 'service.updated', id('svc', 1), { name: 'a', bandwidth_limit_mbps: 1 });
   const second = history.add(peer(2), 'service.updated', id('svc', 1), { name: 'b' });
-  const { explainConflict, contestedFields } = await import('../../../projections/explain.ts');
+  const { explainConflict, contestedFields } = await import('../../../projections/history/explain.ts');
   const { foldOf } = await import('./history.ts');
   t.strictSame(explainConflict(foldOf(history.events), first), [
     { field: 'name', stands: false, winner: second.id, reason: 'written later' },

@@ -5,17 +5,17 @@ import Database from 'better-sqlite3';
 import t from 'tap';
 import type { Cidr, Position } from '../../../events/brand.ts';
 import { type Clock, systemClock } from '../../../events/clock.ts';
-import { endOfMs } from '../../../events/hlc.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { atOnce } from '../../../events/slices.ts';
-import { compareMoments } from '../../../projections/difference.ts';
+import { endOfMs } from '../../../events/time/hlc.ts';
 import { FOLD_VERSION } from '../../../projections/fold.ts';
+import { compareMoments } from '../../../projections/history/difference.ts';
+import { replay } from '../../../projections/history/replay.ts';
+import { stateAt } from '../../../projections/history/replay-question.ts';
+import { routingAt } from '../../../projections/history/routing.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
-import { replay } from '../../../projections/replay.ts';
-import { stateAt } from '../../../projections/replay-question.ts';
-import { routingAt } from '../../../projections/routing.ts';
-import { createWaypoints } from '../../../projections/waypoints.ts';
-import { eventually } from '../../e2e/cluster.ts';
+import { createWaypoints } from '../../../projections/snapshots/waypoints.ts';
+import { eventually } from '../../e2e/scenes/cluster.ts';
 import { exactly } from '../../patterns.ts';
 import {
   agentStarted,

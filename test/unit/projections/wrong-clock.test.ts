@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Position } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { endOfMs } from '../../../events/hlc.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import { driftAt, driftSince, undoings } from '../../../projections/drift-history.ts';
+import { endOfMs } from '../../../events/time/hlc.ts';
+import { driftAt, driftSince, undoings } from '../../../projections/history/drift-history.ts';
 import { exported, verified } from '../events/audit-lab.ts';
 import {
   agentStarted,

@@ -2,8 +2,8 @@
 
 import { createProjections } from '../../../projections/runner.ts';
 import type { KernelFeatures } from '../../../src/kernel/contract.ts';
-import { createFakeKernel, type FakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { canonicalTable } from '../../../src/kernel/nft/canonical.ts';
+import { createFakeKernel, type FakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
 import { makeRunner } from './harness.ts';

@@ -2,8 +2,8 @@
 import t from 'tap';
 import { MARK } from '../../../projections/desired/contract.ts';
 import { KernelError } from '../../../src/kernel/contract.ts';
-import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { createFlowReset } from '../../../src/reconcilers/flow-reset.ts';
+import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { History, id, peer } from '../projections/history.ts';
 import { VirtualClock } from './virtual-clock.ts';
 

@@ -1,6 +1,6 @@
 import type { Position, ServiceId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { ProjectionName } from '../../../projections/replay.ts';
+import type { ProjectionName } from '../../../projections/history/replay.ts';
 import type { KernelNotice } from '../../../src/kernel/contract.ts';
 import type { Reconciler, Reconcilers } from '../../../src/reconcilers/contract.ts';
 import { type PlanWithProblems, type Problem, passable } from '../../../src/reconcilers/pass.ts';

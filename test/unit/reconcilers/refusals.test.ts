@@ -1,7 +1,7 @@
 /** Each errno at each request to the kernel: it is told, and got over by the next pass that meets none. */
 import t from 'tap';
 import { KernelError } from '../../../src/kernel/contract.ts';
-import type { KernelOperation } from '../../../src/kernel/kernel.fake.ts';
+import type { KernelOperation } from '../../fake-kernel/kernel.fake.ts';
 import { id, peer } from '../projections/history.ts';
 import { ERRNOS, held, makeHost } from './fake-host.ts';
 

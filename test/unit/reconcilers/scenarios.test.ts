@@ -8,10 +8,10 @@ import { atOnce } from '../../../events/slices.ts';
 import type { ListedState } from '../../../projections/desired/contract.ts';
 import { RouteIndex } from '../../../projections/desired/route-index.ts';
 import type { Fold } from '../../../projections/fold.ts';
-import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { describeClass } from '../../../src/reconcilers/firewall/select.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
+import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { deriveOne } from '../projections/derived.ts';
 import { foldOf, History, id, peer } from '../projections/history.ts';
 

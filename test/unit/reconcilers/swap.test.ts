@@ -1,9 +1,9 @@
 /** A table that takes another's place looks twice at each packet until those under way have left. */
 import t from 'tap';
-import { createFakeKernel } from '../../../src/kernel/kernel.fake.ts';
 import { canonicalTable } from '../../../src/kernel/nft/canonical.ts';
 import { compileRuleset, SECOND_LOOK } from '../../../src/reconcilers/firewall/ruleset.ts';
 import { lookingTwice, swapTable } from '../../../src/reconcilers/firewall/swap.ts';
+import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
 
 const [frame] = compileRuleset(
   { services: [], classes: [], transparent_exit: true },

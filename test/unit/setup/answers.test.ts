@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
-import { parseMember, parseTyped } from '../../../cli/address.ts';
+import { parseMember, parseTyped } from '../../../cli/parse/address.ts';
 import { clusterYaml, equivalentCommands } from '../../../cli/setup/by-hand.ts';
 import { cidrFault, customerFault, freeName, insideFault, nameFault } from '../../../cli/setup/checks.ts';
 import { flowCounts, judge } from '../../../cli/setup/prove.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/environment-file.ts';
+import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
 import { createHome } from '../cli/run-cli.ts';
 import { CASES } from './environment-cases.ts';
 

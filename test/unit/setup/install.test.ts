@@ -13,8 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { environmentFile } from '../../../cli/agent-settings.ts';
-import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/environment-file.ts';
+import { environmentFile } from '../../../cli/config/agent-settings.ts';
+import { mergeEnvironment, parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
 import { parseSettings } from '../../../cli/setup/install.ts';
 import { renderUnit } from '../../../cli/setup/unit.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';

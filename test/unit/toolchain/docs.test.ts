@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { parseArguments } from '../../../cli/arguments.ts';
+import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { outdated } from '../../../ops/docs/generate.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';

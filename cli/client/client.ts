@@ -1,0 +1,465 @@
+import type { Clock } from '../../events/clock.ts';
+import type { ErrorDetail } from '../../events/errors.ts';
+import type { AnswerTo, ItemOf } from '../answers.ts';
+import type { Cache } from '../config/cache.ts';
+import type { Config, ConfigCluster } from '../config/config.ts';
+import { connectionFailure, type Failure, Refusal, usageFailure } from '../failure.ts';
+import { isRow } from '../fields.ts';
+import { startProgress } from '../output/progress.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { type Answer, type Exchange, type Request, secured, Unreachable } from './exchange.ts';
+import { clusterOfIdentity, type Endpoint, isExposed, type Target } from './target.ts';
+import { isThisHost } from './this-host.ts';
+
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
+export interface CallOptions {
+  readonly query?: Query | undefined;
+  readonly body?: unknown;
+  /** No credentials: the route is open to all. */
+  readonly open?: boolean;
+  /** Do not forward, even with `--peer`. */
+  readonly direct?: boolean;
+  /** Uses no remembered token, which may be about to end. */
+  readonly newToken?: boolean;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Statuses besides 2xx that are an answer and no refusal. */
+  readonly accept?: readonly number[];
+  /** Shortens the timeout. */
+  readonly timeoutMs?: number;
+}
+
+type Send<Method extends string> = <Path extends string>(
+  path: Path,
+  options?: CallOptions,
+) => Promise<AnswerTo<`${Method} ${Path}`>>;
+type Page<Path extends string> = AnswerTo<`GET ${Path}`>;
+
+/** The HTTP API as the commands see it. Every refusal is thrown as a `Refusal`, every silence as exit code 4. */
+export interface Client {
+  readonly get: Send<'GET'>;
+  readonly post: Send<'POST'>;
+  readonly put: Send<'PUT'>;
+  readonly delete: Send<'DELETE'>;
+  /** For answers whose status is the message. Check the status first: the body of an accepted refusal is an error. */
+  call<Method extends Request['method'], Path extends string>(
+    method: Method,
+    path: Path,
+    options?: CallOptions,
+  ): Promise<{ status: number; body: AnswerTo<`${Method} ${Path}`> }>;
+  /** All items of a paged list. */
+  list<Path extends string, Key extends keyof Page<Path> & string>(
+    path: Path,
+    key: Key,
+    query?: Query,
+  ): Promise<readonly ItemOf<Page<Path>[Key]>[]>;
+  /** The same one by one; each page is fetched when it is needed. */
+  pages<Path extends string, Key extends keyof Page<Path> & string>(
+    path: Path,
+    key: Key,
+    query?: Query,
+    onPage?: (page: Page<Path>) => void,
+  ): AsyncIterable<ItemOf<Page<Path>[Key]>>;
+  /** The bytes of an endless answer; a stream that breaks is a connection failure. With a body the request is a POST. */
+  open(path: string, options?: CallOptions): Promise<AsyncIterable<Uint8Array>>;
+  /**
+   * A client for another member, through the agent that answered last. It ends with this one.
+   * @throws Failure with a recovery token, which must not leave its host
+   */
+  member(peerId: string): Client;
+  /** The agent that answered last. */
+  readonly endpoint: () => Endpoint;
+  /** The cluster of the configuration the requests speak for. */
+  readonly cluster: () => ConfigCluster | undefined;
+  /** Of the last token that this client has fetched. */
+  readonly scopes: () => readonly string[];
+  close(): Promise<void>;
+}
+
+/** How requests prove who sends them. */
+export type Authority =
+  | { readonly kind: 'token'; readonly token: string }
+  /** `again` reads the file it came from, since each start of an agent writes another; empty for a pipe, which gives it once. */
+  | { readonly kind: 'recovery'; readonly token: string; readonly again: (() => string) | undefined }
+  /** The answers come from a database, which asks for no credentials. */
+  | { readonly kind: 'file' }
+  /** Client credentials of the cluster in the configuration, if it has any. */
+  | { readonly kind: 'cluster' };
+
+export interface ClientOptions {
+  readonly target: Target;
+  readonly config: Config;
+  readonly authority: Authority;
+  /** Value of `X-Arctic-Peer`. */
+  readonly forwardTo: string | undefined;
+  readonly version: string;
+}
+
+interface Dependencies {
+  readonly exchange: Exchange;
+  readonly cache: Cache;
+  readonly clock: Clock;
+  readonly terminal: Terminal;
+  /** An address that was known as `http://` speaks TLS now. */
+  readonly onSecured: (base: string) => Promise<void>;
+}
+
+/** A token is renewed this long before it ends, so that none ends on its way. */
+const EARLY_MS = 30_000;
+/** A token this young was refused for another reason than its age. */
+const FRESH_MS = 10_000;
+/** A person notices. */
+const LONG_WAIT_MS = 1_000;
+const PAGE = 500;
+
+function parseBody(answer: Answer, base: string): unknown {
+  if (answer.text === '') return undefined;
+  try {
+    return JSON.parse(answer.text);
+  } catch {
+    throw connectionFailure(
+      `${base} does not answer as an Arctic agent (HTTP ${answer.status}, ${answer.contentType || 'no type'}). ` +
+        'Check the address.',
+    );
+  }
+}
+
+function readDetails(value: unknown): readonly ErrorDetail[] {
+  if (!Array.isArray(value)) return [];
+  return value.flatMap((item: unknown) =>
+    isRow(item) ? [{ pointer: String(item['pointer'] ?? ''), message: String(item['message'] ?? '') }] : [],
+  );
+}
+
+function refusal(status: number, body: unknown, base: string): Failure {
+  if (!isRow(body) || typeof body['error'] !== 'string')
+    return connectionFailure(
+      `${base} does not answer as an Arctic agent (HTTP ${status}). Check the address.`,
+    );
+  const code = typeof body['code'] === 'string' ? body['code'] : '';
+  // The token endpoint has a word of RFC 6749 in `error`.
+  return new Refusal(
+    status,
+    code,
+    String(body['error_description'] ?? body['error']),
+    readDetails(body['details']),
+  );
+}
+
+const withQuery = (path: string, query: Query | undefined): string => {
+  const search = new URLSearchParams();
+  for (const [name, value] of Object.entries(query ?? {}))
+    if (value !== undefined) search.set(name, String(value));
+  const text = search.toString();
+  return text === '' ? path : `${path}?${text}`;
+};
+
+export function createClient(options: ClientOptions, deps: Dependencies): Client {
+  const { exchange, cache, clock, terminal } = deps;
+  const { target, authority } = options;
+  let cluster = target.cluster;
+  let identified = !target.unknown;
+  let endpoints: readonly Endpoint[] = target.endpoints;
+  const first = target.endpoints[0];
+  if (first === undefined) throw new TypeError('a target has at least one endpoint');
+  let answered: Endpoint = first;
+  let tokenFetchedAt = Number.NEGATIVE_INFINITY;
+  let scopes: readonly string[] = [];
+  let toldInstead = false;
+  let recoveryToken = authority.kind === 'recovery' ? authority.token : '';
+
+  /** Those that have answered in plain HTTP. */
+  const plain = new Set<string>();
+
+  /**
+   * Asks one endpoint. An agent with a certificate hangs up on plain HTTP, and has then understood nothing. Across a network an
+   * empty request goes first, so that such an agent is never sent a secret in plain.
+   */
+  const ask = async <T>(listed: Endpoint, run: (base: string) => Promise<T>) => {
+    const endpoint =
+      cluster?.tls_only && isExposed(listed.base) ? { ...listed, base: secured(listed.base) } : listed;
+    try {
+      if (isExposed(endpoint.base) && !plain.has(endpoint.base)) {
+        await exchange.send({
+          method: 'GET',
+          base: endpoint.base,
+          path: '/livez',
+          headers: headersOf({}, false),
+        });
+        plain.add(endpoint.base);
+      }
+      return { endpoint, result: await run(endpoint.base) };
+    } catch (error) {
+      if (!(error instanceof Unreachable && error.hungUp)) throw error;
+      const secure = { ...endpoint, base: secured(endpoint.base) };
+      try {
+        await exchange.send({ method: 'GET', base: secure.base, path: '/livez', headers: {} });
+      } catch (fault) {
+        throw fault instanceof Unreachable && fault.distrusted ? fault : error;
+      }
+      await deps.onSecured(endpoint.base);
+      return { endpoint: secure, result: await run(secure.base) };
+    }
+  };
+
+  /** Tries the endpoints in order. A request that may have been carried out is never sent twice. */
+  const anywhere = async <T>(run: (base: string) => Promise<T>, repeatable: boolean): Promise<T> => {
+    let failed: Unreachable | undefined;
+    let waitedMs = 0;
+    const began = clock.monotonic();
+    for (const endpoint of endpoints) {
+      try {
+        const answer = await ask(endpoint, run);
+        remember(endpoint, answer.endpoint, failed, waitedMs);
+        return answer.result;
+      } catch (error) {
+        if (!(error instanceof Unreachable)) throw error;
+        if (error.changed || (!error.neverSent && !repeatable)) throw error.toFailure();
+        failed ??= error;
+        waitedMs = clock.monotonic() - began;
+      }
+    }
+    if (failed === undefined) throw new TypeError('no endpoint was tried');
+    if (endpoints.length > 1)
+      throw connectionFailure(
+        `none of the ${endpoints.length} endpoints in the configuration answers; ${failed.message}. ` +
+          (failed.trustRemedy ??
+            'Check that an agent runs and that its port is open, or name one with --url.'),
+        failed,
+      );
+    throw failed.toFailure();
+  };
+
+  const remember = (
+    asked: Endpoint,
+    endpoint: Endpoint,
+    failed: Unreachable | undefined,
+    waitedMs: number,
+  ) => {
+    if (answered !== endpoint || failed !== undefined) {
+      endpoints = [endpoint, ...endpoints.filter((one) => one !== asked)];
+      answered = endpoint;
+    }
+    if (cluster === undefined || endpoint.peerId === undefined || target.endpoints.length < 2) return;
+    const { cluster_id, default_peer, peers } = cluster;
+    const instead = endpoint.peerId !== default_peer;
+    // Another member sees other things. It is asked first only where the default peer would have to be waited for again.
+    if (failed !== undefined && (!instead || waitedMs > LONG_WAIT_MS))
+      cache.keepGoodEndpoint(cluster_id, endpoint.base, clock.now());
+    if (!instead || toldInstead || (failed === undefined && options.forwardTo !== undefined)) return;
+    toldInstead = true;
+    const name = peers.find((peer) => peer.peer_id === default_peer)?.name ?? default_peer;
+    const why = failed?.message ?? `${name} did not answer a moment ago`;
+    terminal.note(`Note: ${why}; asked ${endpoint.peerName ?? endpoint.base} instead.`);
+  };
+
+  /** For an address the configuration does not know: whose agent is it, and have we credentials for it? */
+  const identify = async (): Promise<void> => {
+    if (identified) return;
+    identified = true;
+    if (Object.keys(options.config.clusters).length === 0) return;
+    const answer = await anywhere(
+      (base) =>
+        exchange.send({ method: 'GET', base, path: '/v1/cluster/identity', headers: headersOf({}, false) }),
+      true,
+    );
+    if (answer.status !== 200) return;
+    const identity = parseBody(answer, answered.base);
+    if (isRow(identity)) cluster = clusterOfIdentity(options.config, identity);
+  };
+
+  const fetchToken = async (of: ConfigCluster): Promise<string> => {
+    const body = new URLSearchParams({
+      grant_type: 'client_credentials',
+      client_id: of.client_id,
+      client_secret: of.client_secret,
+    }).toString();
+    const headers = {
+      ...headersOf({}, false),
+      'content-type': 'application/x-www-form-urlencoded',
+    };
+    const answer = await anywhere(
+      (base) => exchange.send({ method: 'POST', base, path: '/v1/oauth/token', headers, body }),
+      true,
+    );
+    const parsed = parseBody(answer, answered.base);
+    if (answer.status !== 200) {
+      const failure = refusal(answer.status, parsed, answered.base);
+      const isUseless = failure instanceof Refusal && answer.status === 401;
+      throw isUseless ? withoutCredentials(failure, failure.message) : failure;
+    }
+    if (!isRow(parsed) || typeof parsed['access_token'] !== 'string')
+      throw connectionFailure(`${answered.base} gave no access token. Check the address.`);
+    const seconds = typeof parsed['expires_in'] === 'number' ? parsed['expires_in'] : 0;
+    tokenFetchedAt = clock.now();
+    scopes = String(parsed['scope'] ?? '').split(' ');
+    cache.keepToken(of.client_id, parsed['access_token'], clock.now() + seconds * 1_000 - EARLY_MS);
+    return parsed['access_token'];
+  };
+
+  const credentials = async (newToken = false): Promise<Record<string, string>> => {
+    if (authority.kind === 'recovery') return { 'x-arctic-recovery': recoveryToken };
+    if (authority.kind === 'token') return { authorization: `Bearer ${authority.token}` };
+    await identify();
+    if (cluster === undefined) return {};
+    const kept = newToken ? undefined : cache.token(cluster.client_id, clock.now());
+    const token = kept ?? (await fetchToken(cluster));
+    return { authorization: `Bearer ${token}` };
+  };
+
+  const headersOf = (extra: Readonly<Record<string, string>>, forward: boolean): Record<string, string> => ({
+    accept: 'application/json',
+    'user-agent': `arctic-cli/${options.version}`,
+    ...(forward && options.forwardTo !== undefined ? { 'x-arctic-peer': options.forwardTo } : {}),
+    ...extra,
+  });
+
+  const requestOf = async (
+    method: Request['method'],
+    path: string,
+    call: CallOptions,
+  ): Promise<Omit<Request, 'base'>> => {
+    const proof = call.open && authority.kind !== 'recovery' ? {} : await credentials(call.newToken);
+    return {
+      method,
+      path: withQuery(path, call.query),
+      timeoutMs: call.timeoutMs,
+      headers: {
+        ...headersOf(call.headers ?? {}, call.direct !== true),
+        ...proof,
+        ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),
+      },
+      ...(call.body === undefined ? {} : { body: JSON.stringify(call.body) }),
+    };
+  };
+
+  /** A remembered token the agent no longer takes is replaced once; a 401 means that nothing was done. */
+  const renewable = (status: number): boolean => {
+    if (status !== 401) return false;
+    if (authority.kind === 'recovery') {
+      const refused = recoveryToken;
+      recoveryToken = authority.again?.() || refused;
+      return recoveryToken !== refused;
+    }
+    if (authority.kind !== 'cluster' || cluster === undefined) return false;
+    if (clock.now() - tokenFetchedAt < FRESH_MS) return false;
+    cache.dropToken(cluster.client_id);
+    return true;
+  };
+
+  /** A refusal for want of credentials, `why` in one sentence, with the way to some. */
+  const withoutCredentials = ({ status, code, details }: Refusal, why: string): Failure => {
+    const remedy = isThisHost(answered.base)
+      ? "Create credentials as root on its host: 'arctic credentials create --update-config --recovery-token-file " +
+        `/etc/arctic/recovery.token', or log in with one: 'arctic login ${answered.base} --client-id ID'.`
+      : `Run 'arctic credentials create --name NAME' on a member, then here: 'arctic login ${answered.base} --client-id ID'.`;
+    return new Refusal(status, code, `${why} ${remedy}`, details);
+  };
+
+  const explain401 = (failure: Failure): Failure => {
+    const isLacking = authority.kind === 'cluster' && cluster === undefined;
+    if (!(failure instanceof Refusal) || failure.status !== 401 || !isLacking) return failure;
+    const why = `the agent at ${answered.base} asks for credentials, and the configuration of this user has none for it.`;
+    return withoutCredentials(failure, why);
+  };
+
+  /** `Body` is taken on trust: the agent's tests check its answers against the schemas that `Client` is typed by. */
+  const call = async <Body>(method: Request['method'], path: string, how: CallOptions = {}) => {
+    const send = async () => {
+      const request = await requestOf(method, path, how);
+      return anywhere((base) => exchange.send({ ...request, base }), method === 'GET');
+    };
+    let answer = await send();
+    if (renewable(answer.status)) answer = await send();
+    const body = parseBody(answer, answered.base);
+    const { status } = answer;
+    if ((status < 200 || status >= 300) && !how.accept?.includes(status))
+      throw explain401(refusal(status, body, answered.base));
+    if (status !== 204 && !isRow(body))
+      throw connectionFailure(
+        `this CLI cannot read the agent's answer to ${method} ${path}. Compare 'arctic version' on both.`,
+      );
+    return { status, body: body as Body };
+  };
+  const bodyOf =
+    (method: Request['method']) =>
+    async <Body>(path: string, how?: CallOptions): Promise<Body> =>
+      (await call<Body>(method, path, how)).body;
+  const get = bodyOf('GET');
+
+  async function* pages<Item>(
+    path: string,
+    key: string,
+    query?: Query,
+    onPage?: (page: never) => void,
+  ): AsyncGenerator<Item> {
+    let cursor: string | undefined;
+    let read = 0;
+    const progress = startProgress(deps, `reading ${key}`);
+    try {
+      do {
+        const page = await get(path, { query: { limit: PAGE, ...query, cursor } });
+        const items = isRow(page) ? page[key] : undefined;
+        if (!isRow(page) || !Array.isArray(items))
+          throw connectionFailure(
+            `${answered.base}${path} returned no '${key}'; the agent may be a different version.`,
+          );
+        onPage?.(page as never);
+        yield* items;
+        read += items.length;
+        progress.report(`${read} ${key} read`);
+        const next = page['next_cursor'];
+        cursor = typeof next === 'string' && next !== '' && next !== cursor ? next : undefined;
+      } while (cursor !== undefined);
+    } finally {
+      progress.end();
+    }
+  }
+
+  /** A stream that breaks in the middle says so as a connection failure. */
+  async function* unbroken(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    try {
+      yield* bytes;
+    } catch (error) {
+      throw new Unreachable(answered.base, 'the stream was interrupted', false, { cause: error }).toFailure();
+    }
+  }
+
+  return {
+    call,
+    get,
+    post: bodyOf('POST'),
+    put: bodyOf('PUT'),
+    delete: bodyOf('DELETE'),
+    pages,
+    async list<Item>(path: string, key: string, query?: Query) {
+      const rows: Item[] = [];
+      for await (const row of pages<Item>(path, key, query)) rows.push(row);
+      return rows;
+    },
+    async open(path, how = {}) {
+      const start = async () => {
+        const request = await requestOf(how.body === undefined ? 'GET' : 'POST', path, how);
+        return anywhere((base) => exchange.open({ ...request, base }), true);
+      };
+      let answer = await start();
+      if ('status' in answer && renewable(answer.status)) answer = await start();
+      if ('status' in answer)
+        throw explain401(refusal(answer.status, parseBody(answer, answered.base), answered.base));
+      return unbroken(answer);
+    },
+    member(forwardTo) {
+      if (authority.kind === 'file') throw usageFailure('the file holds the log of another host');
+      if (authority.kind === 'recovery')
+        throw usageFailure('a recovery token is valid on one host only; use a credential');
+      return createClient(
+        { ...options, forwardTo, target: { cluster, endpoints: [answered], unknown: false } },
+        deps,
+      );
+    },
+    endpoint: () => answered,
+    cluster: () => cluster,
+    scopes: () => scopes,
+    close: () => exchange.close(),
+  };
+}

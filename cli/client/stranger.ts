@@ -1,0 +1,69 @@
+import type { Context } from '../context.ts';
+import { connectionFailure, Refusal } from '../failure.ts';
+import { isRow, type Row, show, textOf } from '../fields.ts';
+import { parseTimeout } from '../parse/duration.ts';
+import type { Input } from '../parse/input.ts';
+import { type Answer, createExchange, Unreachable } from './exchange.ts';
+import type { Shown } from './trust.ts';
+
+/** An agent whose certificate nobody has checked yet, and the public identity that it claims. */
+export interface Stranger {
+  readonly base: string;
+  /** Undefined in plain HTTP. */
+  readonly shown: Shown | undefined;
+  readonly identity: Readonly<Record<'peer_id' | 'cluster_id' | 'license_id', string>>;
+}
+
+const DEFAULT_TIMEOUT = '10s';
+
+function identityOf({ status, text }: Answer, base: string): Stranger['identity'] {
+  let body: Row = {};
+  try {
+    const parsed: unknown = JSON.parse(text);
+    if (isRow(parsed)) body = parsed;
+  } catch {
+    // It is refused below.
+  }
+  const [peer_id = '', cluster_id = '', license_id = ''] = ['peer_id', 'cluster_id', 'license_id'].map(
+    (field) => textOf(body, field),
+  );
+  if (status === 200 && [peer_id, cluster_id, license_id].every((id) => /^[a-z]+_[\w-]+$/.test(id)))
+    return { peer_id, cluster_id, license_id };
+  if (textOf(body, 'code') !== undefined && status !== 404)
+    throw new Refusal(status, show(body, 'code'), show(body, 'error'));
+  throw connectionFailure(`${base} does not answer as an Arctic agent (HTTP ${status}). Check the address.`);
+}
+
+/** Accepts any certificate and sends no secret. Tries `otherwise` if the port of `base` does not speak TLS. @throws Failure */
+export async function meetAgent(
+  context: Context,
+  input: Input,
+  base: string,
+  otherwise?: string,
+): Promise<Stranger> {
+  let shown: Shown | undefined;
+  const exchange = createExchange(
+    {
+      timeoutMs: parseTimeout(input.text('timeout') ?? DEFAULT_TIMEOUT, '--timeout'),
+      debug: input.flag('debug'),
+      trace: input.flag('trace'),
+      trust(certificate) {
+        shown = certificate;
+        return 'trusted';
+      },
+    },
+    context,
+  );
+  try {
+    const answer = await exchange.send({ method: 'GET', base, path: '/v1/cluster/identity', headers: {} });
+    return { base, shown, identity: identityOf(answer, base) };
+  } catch (error) {
+    if (!(error instanceof Unreachable)) throw error;
+    if (otherwise !== undefined && error.lacksTls) return await meetAgent(context, input, otherwise);
+    throw connectionFailure(
+      `cannot reach the agent at ${base}: ${error.reason}. Check the address, and on that host: systemctl status arctic`,
+    );
+  } finally {
+    await exchange.close();
+  }
+}

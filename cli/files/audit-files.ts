@@ -1,0 +1,91 @@
+/** Reads and verifies the files of `audit export`. */
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { type ReadRow, readReport } from '../../events/audit/report-reader.ts';
+import { readSummary, SUMMARY_TYPE } from '../../events/audit/report-summary.ts';
+import type { Part } from '../../events/audit/series.ts';
+import { type AuditReport, createAuditVerifier } from '../../events/audit/verify.ts';
+import { EXIT } from '../../events/errors.ts';
+import { createChanges } from '../../projections/history/change.ts';
+import { Failure, systemReason, usageFailure } from '../failure.ts';
+import { mebibytes, type Report } from '../output/progress.ts';
+import { type Lines, readLines } from './line-reader.ts';
+
+/** The column names of a report fit into so many bytes, in any encoding. */
+const HEAD = 1_024;
+
+async function* bytesOf(path: string): AsyncGenerator<Uint8Array> {
+  yield* path === '-' ? process.stdin : createReadStream(path, { highWaterMark: 1024 * 1024 });
+}
+
+const unreadable = (path: string, error: unknown): Failure =>
+  new Failure(EXIT.general, `cannot read ${path}: ${systemReason(error)}.`, [], { cause: error });
+
+async function* batchesOf(path: string, bytes = bytesOf(path)): AsyncGenerator<Lines> {
+  try {
+    yield* readLines(bytes);
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+export async function* linesOf(path: string): AsyncGenerator<string> {
+  for await (const { texts } of batchesOf(path)) yield* texts;
+}
+
+/** Undefined if the file is a report. */
+export async function verifyFile(
+  path: string,
+  rootKeys: readonly string[],
+  show: Report,
+): Promise<AuditReport | undefined> {
+  const verifier = createAuditVerifier({ rootKeys, changes: createChanges() });
+  let isReport: boolean | undefined;
+  async function* unlessReport(): AsyncGenerator<Uint8Array> {
+    for await (const piece of bytesOf(path)) {
+      isReport ??= readReport(piece.subarray(0, HEAD)) !== undefined;
+      if (isReport) return;
+      yield piece;
+    }
+  }
+  let bytes = 0;
+  for await (const lines of batchesOf(path, unlessReport())) {
+    for (const [index, line] of lines.texts.entries()) {
+      verifier.push(line, lines.flaws.get(index));
+      if (verifier.isForeign()) return verifier.finish();
+    }
+    bytes += lines.bytes;
+    show(`${mebibytes(bytes)} verified`);
+  }
+  return isReport ? undefined : verifier.finish();
+}
+
+/** Undefined if the file is no report. */
+export async function reportRowsOf(path: string): Promise<Iterable<ReadRow> | undefined> {
+  try {
+    return readReport(await buffer(bytesOf(path)));
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
+/** The range of the export that `--after` names. */
+export async function previousPart(file: string, show: Report): Promise<Part> {
+  if (file === '-') throw usageFailure('--after needs a file.');
+  const verdict = await verifyFile(file, [], show);
+  if (verdict?.sound && verdict.header !== undefined)
+    return { file, ...verdict.header, covers: verdict.covers };
+  if (verdict !== undefined)
+    throw new Failure(
+      EXIT.general,
+      `--after: ${file} does not verify, so its end is not known. 'arctic audit verify ${file}' names the faults.`,
+    );
+  const rows = [...((await reportRowsOf(file)) ?? [])].flatMap(({ row }) =>
+    row?.Type === SUMMARY_TYPE ? [row] : [],
+  );
+  const summary = readSummary(rows)?.summary;
+  if (summary !== undefined) return { file, ...summary };
+  throw usageFailure(
+    `--after: the report ${file} has no intact summary, so its end is not known. Give the export of that period, or a report that was written with --annotate.`,
+  );
+}

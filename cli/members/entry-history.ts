@@ -1,0 +1,132 @@
+/** Completes a history with the answers of its entries and exits: each knows only its own periods, and when a route was in force there. */
+import type { Static } from 'typebox';
+import { EXIT } from '../../events/errors.ts';
+import { isPosition } from '../../events/time/moment.ts';
+import { lapseText } from '../../events/time/period.ts';
+import type { ClusterHistory } from '../../src/api/schemas/members.ts';
+import type { Answer, Immutable } from '../answers.ts';
+import type { Client } from '../client/client.ts';
+import type { Context } from '../context.ts';
+import { Failure } from '../failure.ts';
+import type { Range } from '../parse/filters.ts';
+import { entry, periodSpan } from '../text/story.ts';
+import { askMembers, noteSilent } from './members.ts';
+
+type History = Answer<'GET /v1/history'>;
+export type JoinedHistory = Immutable<Static<typeof ClusterHistory>>;
+type Query = Range & { readonly of: string; readonly limit: number | undefined };
+
+/** The agent's default. */
+const LIMIT = 200;
+const TOO_OLD = 'its agent is older than 1.6 and lists no periods';
+
+const COUNTS_NOTHING = 'its agent is older than 1.7 and counts no traffic';
+
+const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
+  all.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).slice(-limit);
+
+export async function withEntries(
+  context: Context,
+  client: Client,
+  query: Query,
+  own: History,
+): Promise<JoinedHistory> {
+  if (own.entries === undefined) {
+    if (own.network !== null || own.matches.some(({ kind }) => kind === 'service'))
+      context.terminal.note(
+        "Note: this agent is older than 1.6 and lists no periods. Ask the service's entry with --peer.",
+      );
+    return { ...own, periods: [], period_count: 0, entries: [], exits: [] };
+  }
+  const hasPosition = [query.since, query.until].some((bound) => bound !== undefined && isPosition(bound));
+  // An agent before 1.7 names no exits.
+  const pureExits = (own.exits ?? []).filter(
+    ({ peer_id }) => !own.entries.some((one) => one.peer_id === peer_id),
+  );
+  const all = await askMembers(client, [...own.entries, ...pureExits], async (far, { is_local }) => {
+    if (is_local) return own;
+    if (hasPosition) throw new Failure(EXIT.usage, 'a position belongs to one log; give a time');
+    const { status, body } = await far.call('GET', '/v1/history', { query: { ...query }, accept: [404] });
+    if (status === 404) throw new Failure(EXIT.general, TOO_OLD);
+    return body;
+  });
+  const [replies, exitReplies] = [all.slice(0, own.entries.length), all.slice(own.entries.length)];
+  const known = new Set(own.events.map(({ id }) => id));
+  const news = (answer: History | null) =>
+    (own.network === null ? (answer?.events ?? []) : []).filter(({ id }) => !known.has(id));
+  const far = replies.flatMap(({ is_local, name, answer }) =>
+    is_local || answer?.periods === undefined ? [] : { name, answer },
+  );
+  const entries = replies.map(({ answer, error, ...member }) => ({
+    ...member,
+    error: answer !== null && answer.periods === undefined ? TOO_OLD : error,
+    late: answer?.late ?? null,
+    events: news(answer),
+  }));
+  const exits = exitReplies.map(({ answer, error, ...member }) => ({
+    ...member,
+    error: error === TOO_OLD || (answer !== null && answer.exits === undefined) ? COUNTS_NOTHING : error,
+    events: news(answer).filter(
+      ({ id }) => !entries.some(({ events }) => events.some((one) => one.id === id)),
+    ),
+  }));
+  noteSilent(context, entries, 'the fate of the traffic that entered at');
+
+  const answers = [own, ...far.map(({ answer }) => answer)];
+  const sides = [
+    ...answers,
+    ...exitReplies.flatMap(({ is_local, answer }) => (is_local ? [] : (answer ?? []))),
+  ];
+  const access = [
+    ...own.access.filter(({ source_peer }) => !far.some(({ name }) => name === source_peer)),
+    ...far.flatMap(({ name, answer }) => answer.access.filter(({ source_peer }) => source_peer === name)),
+  ];
+  const cutOff = Math.max(...answers.map((one) => one.access_count - one.access.length));
+  return {
+    ...own,
+    access: far.length === 0 ? own.access : newest(access, ({ opened }) => opened.time, query.limit),
+    access_count: access.length + cutOff,
+    periods: newest(
+      sides.flatMap(({ periods = [] }) => periods),
+      ({ from }) => from,
+      query.limit,
+    ),
+    period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, 0),
+    entries,
+    exits,
+  };
+}
+
+/** The hosts whose own state `access` shows. The asked host stands in for an entry that gave no answer. */
+export function accessSources({ host, late, entries }: JoinedHistory) {
+  const far = entries.filter(({ is_local, error }) => !is_local && error === null);
+  return far.length > 0 && far.length === entries.length ? far : [{ name: host, late }, ...far];
+}
+
+/** The events of the asked host, the entries and the exits. */
+export const allEvents = (
+  { events, entries, exits }: JoinedHistory,
+  limit: number | undefined,
+): History['events'] => {
+  const far = [...entries, ...exits].flatMap((one) => one.events);
+  return far.length > 0 ? newest([...events, ...far], ({ time }) => time, limit) : events;
+};
+
+/** The lines of the section on periods; none for a thing without an entry. */
+export function periodLines(
+  { periods, entries, exits, network }: JoinedHistory,
+  { output, clock }: Context,
+): readonly string[] {
+  if (entries.length === 0) return [];
+  const isNamed = network !== null || entries.length > 1;
+  const lines = periods.map(
+    (one) =>
+      `${periodSpan(one, clock.now())}  ${isNamed ? `${one.service} at ${one.entry}: ` : ''}${lapseText(one)}`,
+  );
+  const answered = entries.filter(({ error }) => error === null).map(({ name }) => name);
+  if (periods.length === 0 && answered.length > 0) lines.push(`None at ${answered.join(', ')}.`);
+  for (const { name, error } of entries) if (error !== null) lines.push(`Unknown at ${name}: ${error}.`);
+  for (const { name, error } of exits)
+    if (error !== null) lines.push(`The side of the exit ${name} is unknown: ${error}.`);
+  return ['', output.style.bold('Periods not carried'), ...lines.map((line) => entry(line, output.columns))];
+}

@@ -1,0 +1,72 @@
+/** Only the entry of a service knows whether its traffic is carried. */
+import type { Static } from 'typebox';
+import type { CheckedService } from '../../src/api/schemas/members.ts';
+import type { BriefService, Immutable } from '../answers.ts';
+import { briefServices } from '../client/brief-services.ts';
+import type { Client } from '../client/client.ts';
+import { peerNames } from '../client/resolve.ts';
+import type { Context } from '../context.ts';
+import { Failure } from '../failure.ts';
+import { statusWord } from '../text/service-status.ts';
+import { askMembers, noteSilent, type Reply } from './members.ts';
+
+export type Checked<Row> = Row & Immutable<Pick<Static<typeof CheckedService>, 'entry'>>;
+
+/** Adds the state at its entry to each service. `replies` has the services of each entry. */
+export function joinEntries<Row extends BriefService>(
+  rows: readonly Row[],
+  replies: readonly Reply<readonly BriefService[]>[],
+): readonly Checked<Row>[] {
+  const byEntry = new Map(
+    replies.map((reply) => [
+      reply.peer_id,
+      { ...reply, rows: new Map(reply.answer?.map((one) => [one.id, one])) },
+    ]),
+  );
+  return rows.map((row) => {
+    const reply = byEntry.get(row.source_peer_id);
+    const { name = row.source_peer_id, is_local = false } = reply ?? {};
+    const there = reply?.rows.get(row.id);
+    if (there?.source_peer_id !== row.source_peer_id) {
+      const error = reply ? (reply.error ?? 'it has not received the service yet') : 'it is not a member';
+      return { ...row, entry: { name, is_local, error, state: null } };
+    }
+    const { on_failure, status, carried_by, tunnel, unreachable, deviations } = there;
+    const state = { on_failure, status, carried_by, tunnel, unreachable, ...(deviations && { deviations }) };
+    return { ...row, entry: { name, is_local, error: null, state } };
+  });
+}
+
+/** Asks the entries, and notes those that cannot answer. */
+export async function askEntries<Row extends BriefService>(
+  context: Context,
+  client: Client,
+  rows: readonly Row[],
+): Promise<{ readonly rows: readonly Checked<Row>[]; readonly names: ReadonlyMap<string, string> }> {
+  if (rows.length === 0) return { rows: [], names: new Map() };
+  const [names, asked] = await Promise.all([
+    peerNames(client),
+    client.get('/v1/cluster/identity').catch((error: unknown) => {
+      if (!(error instanceof Failure)) throw error;
+    }),
+  ]);
+  const entries = [...new Set(rows.map((row) => row.source_peer_id))].map((peer_id) => ({
+    peer_id,
+    name: names.get(peer_id) ?? peer_id,
+    is_local: peer_id === asked?.peer_id,
+  }));
+  const replies = await askMembers<readonly BriefService[]>(
+    client,
+    entries,
+    async (far, { peer_id, is_local }) => (is_local ? rows : briefServices(far, { source_peer_id: peer_id })),
+  );
+  noteSilent(context, replies, 'the state of the services that enter at');
+  return { rows: joinEntries(rows, replies), names };
+}
+
+/** The entry's word, unless the asked host has a worse one. A service is never `applied` without its entry's answer. */
+export function checkedWord(row: Checked<BriefService>): string {
+  const own = statusWord(row);
+  const there = row.entry.state ? statusWord({ ...row, ...row.entry.state }) : 'unknown';
+  return there === 'applied' || (there === 'unknown' && own !== 'applied') ? own : there;
+}

@@ -1,0 +1,67 @@
+/** Follows the traffic of `arctic which` through hubs. Only a hub knows its networks and outages, so each one is asked. */
+import type { Static } from 'typebox';
+import { MOST_HUBS } from '../../events/net/hubs.ts';
+import type { WhichThroughHubs } from '../../src/api/schemas/questions.ts';
+import type { Answer } from '../answers.ts';
+import type { Client } from '../client/client.ts';
+import { carriageText } from '../text/story.ts';
+
+type Which = Answer<'GET /v1/which'>;
+
+export type Hop = Static<typeof WhichThroughHubs>['chain'][number];
+
+function wayText({ onward, now, service }: Which, before: string): string {
+  const own = `its service ${now.route?.service}`;
+  const wide = `the route of ${own} also covers the hub's own networks; add a narrower route`;
+  switch (onward) {
+    case 'carried':
+      return `decrypted, then ${service && carriageText(service)} (service ${now.route?.service} to ${now.route?.target_peer})`;
+    case 'leads_back':
+      return `delivered there; ${own} leads back to ${before}`;
+    case 'kept':
+      return `delivered there, NOT carried on: ${wide}`;
+    case 'bypassed':
+      return `delivered there; ${own} is ${service && carriageText(service)}`;
+    case 'refused':
+      return `refused: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
+    default:
+      return 'delivered there';
+  }
+}
+
+export async function followChain(
+  client: Client,
+  query: { readonly address: string; readonly at: undefined },
+  first: Which,
+): Promise<readonly Hop[]> {
+  const hops: Hop[] = [];
+  const visited = [first.host];
+  // An older agent sends no `next`.
+  for (let answer = first; answer.next; ) {
+    const { hub, hub_id, via } = answer.next;
+    const add = (way: Hop['way'], text: string, service: string | null = null) =>
+      hops.push({ hub, way, service, text });
+    const before = answer.host;
+    try {
+      answer = await client.member(hub_id).get('/v1/which', { query: { ...query, via } });
+    } catch (error) {
+      add('unknown', `it has a route of its own, but cannot be asked: ${(error as Error).message}`);
+      break;
+    }
+    const service = answer.now.route?.service ?? null;
+    const isRepeated = visited.includes(hub);
+    visited.push(hub);
+    if (answer.onward === 'carried' && (isRepeated || hops.length >= MOST_HUBS)) {
+      const fault = isRepeated ? 'a loop' : `more than ${MOST_HUBS} hubs`;
+      add(
+        'loop',
+        `refused: ${fault} (${visited.join(' -> ')}); remove or narrow one of these routes`,
+        service,
+      );
+      break;
+    }
+    add(answer.onward ?? 'delivered', wayText(answer, before), service);
+    if (answer.onward !== 'carried') break;
+  }
+  return hops;
+}

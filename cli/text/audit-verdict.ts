@@ -1,0 +1,202 @@
+/** The verdict of `audit verify` on one file, for programs and for people. */
+import { lateText, unheardText } from '../../events/audit/extent.ts';
+import { type Extent, filterWords, type Statement } from '../../events/audit/format.ts';
+import type { ReportVerdict } from '../../events/audit/report-check.ts';
+import { type AuditReport, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../events/audit/verify.ts';
+import type { Context } from '../context.ts';
+import { printable } from '../output/terminal.ts';
+
+/** With `report`, the faults are those of the report, and all else is of the export that it was compared with. */
+export interface Verdict extends AuditReport {
+  readonly path: string;
+  readonly report?: ReportVerdict & { readonly complete: boolean };
+}
+
+/** Absent rows that the text names. */
+const MOST_ABSENT = 10;
+
+const extentOf = ({ report, extent }: Verdict) => (report === undefined ? extent : report.summary);
+
+export const verdictData = (verdict: Verdict) => ({
+  sound: verdict.sound,
+  faults: verdict.faults,
+  fault_count: verdict.faultCount,
+  ...(verdict.report && {
+    report_rows: verdict.report.rows,
+    report_complete: verdict.report.complete,
+    absent_rows: verdict.report.absent.slice(0, MOST_FAULTS),
+    absent_count: verdict.report.absent.length,
+  }),
+  lines: verdict.lines,
+  events: verdict.events,
+  context: verdict.context,
+  left_out: verdict.leftOut,
+  signatures: verdict.signatures,
+  exporter: verdict.header?.exporter ?? null,
+  exported_at: verdict.header?.exported_at ?? null,
+  filter: verdict.header?.filter ?? null,
+  sealed: verdict.sealed,
+  changes_recomputed: verdict.changesRecomputed,
+  chains: verdict.chains,
+  keys: verdict.keys.map(({ origin, publicKey, trust, contradictedBy }) => ({
+    origin,
+    public_key: publicKey,
+    trust,
+    contradicted_by: contradictedBy,
+  })),
+  ...(extentOf(verdict) && {
+    late_count: extentOf(verdict)?.late_count,
+    unheard: extentOf(verdict)?.unheard,
+  }),
+});
+
+export const counted = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
+
+const listed = (items: readonly string[], count: number): string[] => [
+  ...items.map((item) => printable(`  ${item}`)),
+  ...(count > items.length ? [`  ... and ${count - items.length} more.`] : []),
+];
+
+/** The lines about late changes and silent members, as both `audit export` and `audit verify` print them. */
+export const extentLines = ({ late, late_count, unheard }: Extent): readonly string[] => [
+  ...(late_count === 0
+    ? []
+    : [
+        `Note: the file has ${counted(late_count, 'change')} from before its period that arrived late:`,
+        ...listed(late.map(lateText), late_count),
+      ]),
+  ...unheard.map((member) => printable(`Warning: ${unheardText(member)}. The next export will have them.`)),
+];
+
+/** The filter of a file, so that no reader takes a part for the whole. */
+function filterText({ filter, head }: Pick<Statement, 'filter' | 'head'>): string {
+  const asked = filterWords(filter);
+  return printable(
+    `The log ended at position ${head}; ${asked.length === 0 ? 'nothing was filtered out' : `asked for: ${asked.join(', ')}`}.`,
+  );
+}
+
+function reportLines(
+  report: NonNullable<Verdict['report']>,
+  { events, leftOut, sound }: Verdict,
+  warn: (text: string) => string,
+): string[] {
+  const { rows, summary, sealed, absent, unconfirmed, complete } = report;
+  const lines = [
+    `The report has ${counted(rows, 'row')} for the ${counted(events + leftOut, 'event')} of this export.`,
+  ];
+  if (summary !== undefined)
+    lines.push(`${printable(`It was written ${summary.exported_at}.`)} ${filterText(summary)}`);
+  if (unconfirmed > 0)
+    lines.push(
+      warn(
+        `The export has only the hashes of ${counted(unconfirmed, 'row')} about the license, so their cells are not checked.`,
+      ),
+    );
+  if (absent.length > 0)
+    lines.push(
+      warn(
+        `Warning: the report has no row for ${counted(absent.length, 'event')} of its period, ` +
+          `${summary === undefined ? 'because of a filter, a late arrival or a removal' : 'which arrived after it was written'}:`,
+      ),
+      ...listed(absent.slice(0, MOST_ABSENT), absent.length),
+    );
+  if (!sound) return lines;
+  if (summary !== undefined && !sealed)
+    lines.push(
+      warn(
+        'The report is not sealed: its stated period, its periods of traffic and its remarks are not proven.',
+      ),
+    );
+  lines.push(
+    complete
+      ? 'No row of its period is missing.'
+      : warn(
+          'The report states no period, so it is not proven complete. Give its period with --since and --until.',
+        ),
+  );
+  return lines;
+}
+
+/** `pinned`: root keys were given. */
+export function verdictText(report: Verdict, pinned: boolean, context: Context): string {
+  const path = report.path === '-' ? 'stdin' : report.path;
+  const { style } = context.output;
+  const { header } = report;
+  if (header === undefined && report.lines > 0 && report.events + report.context + report.signatures === 0)
+    return (
+      style.red(`${path} is no audit export, or not as it was written.\n`) +
+      (report.faultCount >= MOST_FOREIGN_FAULTS
+        ? `The check ends after ${MOST_FOREIGN_FAULTS} faults without a header or an event.\n`
+        : '') +
+      'A file that a spreadsheet or an editor has saved again proves nothing. Give the original file, ' +
+      'and unpack it first if it is compressed.\n'
+    );
+  const lines: string[] = [];
+  for (const { line, what } of report.faults) lines.push(style.red(printable(`${path}:${line}: ${what}`)));
+  if (report.faultCount > report.faults.length)
+    lines.push(`... and ${report.faultCount - report.faults.length} more.`);
+  if (lines.length > 0) lines.push('');
+  const count = `${counted(report.events, 'event')}${report.context > 0 ? `, ${report.context} for context` : ''}${report.leftOut > 0 ? `, ${report.leftOut} left out as hashes` : ''}`;
+  if (header !== undefined)
+    lines.push(
+      printable(
+        `Exported ${header.exported_at} by ${header.exporter}: ${count}, ${counted(report.signatures, 'signature')}.`,
+      ),
+      filterText(header),
+    );
+  for (const { origin, publicKey, trust, contradictedBy } of report.keys) {
+    const why = {
+      pinned: pinned ? 'given as a root key' : "the exporter's own, trusted on first use",
+      admitted: 'stated by a member whose key is trusted',
+      exporter: 'stated by the exporter, under its seal',
+      unvouched: 'stated only by the file',
+    }[trust];
+    lines.push(printable(`  key of ${origin}: ${publicKey} (${why})`));
+    if (contradictedBy.length > 0)
+      lines.push(
+        style.yellow(printable(`    another key was stated for it by ${contradictedBy.join(', ')}`)),
+      );
+  }
+  if (report.report !== undefined) lines.push(...reportLines(report.report, report, style.yellow));
+  const extent = extentOf(report);
+  if (extent !== undefined) lines.push(...extentLines(extent));
+  if (!report.sound) {
+    lines.push(
+      style.red(`${path} does not verify: ${report.faultCount} fault${report.faultCount === 1 ? '' : 's'}.`),
+    );
+    return `${lines.join('\n')}\n`;
+  }
+  if (!report.sealed)
+    lines.push(
+      style.yellow(
+        'Not sealed: each event is proven, but completeness, positions and times of arrival are not.',
+      ),
+    );
+  if (!report.changesRecomputed)
+    lines.push(
+      report.sealed
+        ? "The before and after values rest on the exporter's seal: they cannot be recomputed from this file."
+        : style.yellow('The before and after values are not proven.'),
+    );
+  if (!pinned) {
+    const doubted = report.keys.some(
+      ({ origin, contradictedBy }) => origin === header?.exporter && contradictedBy.length > 0,
+    );
+    const compare = "ompare the exporter's key with the key that host shows, or give it as --root-key.";
+    lines.push(
+      doubted
+        ? style.yellow(
+            `Members state another key for the exporter: all of it may be forged. First c${compare}`,
+          )
+        : `C${compare}`,
+    );
+  }
+  const lacksRows = report.report?.complete === false && report.report.absent.length > 0;
+  lines.push(
+    lacksRows
+      ? style.yellow(`${path} verifies. It lacks rows of its period, as listed above.`)
+      : style.green(`${path} verifies.`),
+  );
+  return `${lines.join('\n')}\n`;
+}

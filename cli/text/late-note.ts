@@ -1,0 +1,41 @@
+/** The flag --effective, and the note on changes whose two times lie on different sides of an asked time. */
+
+import { type LateChanges, lateLines } from '../../events/text/late-text.ts';
+import { isPosition } from '../../events/time/moment.ts';
+import type { Context } from '../context.ts';
+import { Failure, Refusal } from '../failure.ts';
+import { printable } from '../output/terminal.ts';
+import type { Input } from '../parse/input.ts';
+
+/** As the API takes it. An older agent refuses the parameter, so it is absent unless it is wanted. */
+export const readEffective = (input: Input): true | undefined => input.flag('effective') || undefined;
+
+/** Whether an agent refused a request because it does not know this query parameter. */
+export const lacksParameter = (error: unknown, name: string): error is Refusal =>
+  error instanceof Refusal &&
+  error.status === 400 &&
+  error.details.some(({ pointer }) => pointer.endsWith(`/${name}`));
+
+export function explainOlderAgent(error: unknown): never {
+  if (!lacksParameter(error, 'effective')) throw error;
+  throw new Failure(
+    error.exit,
+    '--effective needs an agent of version 1.6 or later. Upgrade the agent, or give a position of its log instead of a time.',
+  );
+}
+
+/** An older agent's answer has no field `late`. */
+export function noteUndated(context: Context, answer: object, moment: string | undefined): void {
+  if (moment !== undefined && !isPosition(moment) && !('late' in answer))
+    context.terminal.note(
+      'Note: an agent before 1.6 answers by when changes were made, even if they reached it later.',
+    );
+}
+
+export function noteLate(context: Context, late: LateChanges | undefined, effective: true | undefined): void {
+  if (late === undefined) return;
+  const head = effective
+    ? `times select by when a change took effect on ${late.host}. Without --effective the answer differs in:`
+    : `times select by when a change was made. With --effective, by when it took effect on ${late.host}, the answer differs in:`;
+  context.terminal.note([`Note: ${head}`, ...lateLines(late)].map(printable).join('\n  '));
+}

@@ -1,0 +1,92 @@
+/** Notes on routes that cover a network of their entry. A note never fails a command. */
+
+import { coverageOf, type LocalNetwork, type Prefixes } from '../../projections/desired/local-networks.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
+import type { Client } from '../client/client.ts';
+import { Failure, Refusal } from '../failure.ts';
+import { shellWord } from '../output/shell-word.ts';
+
+/** `old`: the agent runs v1.4. Undefined: it could not be asked. */
+export async function askNetworks(
+  client: Client,
+  peerId?: string,
+): Promise<readonly LocalNetwork[] | 'old' | undefined> {
+  try {
+    const headers = peerId === undefined ? {} : { 'x-arctic-peer': peerId };
+    return (await client.get('/v1/networks', { headers })).networks;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return error instanceof Refusal && error.status === 404 ? 'old' : undefined;
+  }
+}
+
+/** Whether the agent that is asked knows `include_local`. */
+export const knowsLocalNetworks = async (client: Client): Promise<boolean> =>
+  (await askNetworks(client)) !== 'old';
+
+export interface NotedRoute extends Prefixes {
+  /** Absent for a new route with the default. */
+  readonly include_local?: boolean | null | undefined;
+  /** Ids of the exits of its service. */
+  readonly exits: readonly string[];
+}
+
+const MOST_NOTES = 10;
+
+/** @param include how the operator says `include_local` in this command */
+export async function localNotes(
+  client: Client,
+  entry: { readonly id: string; readonly name: string },
+  routes: readonly NotedRoute[],
+  include: string,
+): Promise<readonly string[]> {
+  const [networks, known] = await Promise.all([askNetworks(client, entry.id), knowsLocalNetworks(client)]);
+  if (networks === 'old')
+    return [
+      `Note: ${entry.name} runs v1.4, so its routes also capture any of its own networks that they cover.`,
+    ];
+  const coverage = coverageOf(networks ?? []);
+  const notes = routes.flatMap(({ include_local = known ? false : null, exits, ...route }) => {
+    const covered = coverage(route, exits);
+    if (covered.length === 0) return [];
+    const subject = `Note: the route ${route.dest_cidr === null ? `from ${route.source_cidr}` : `to ${route.dest_cidr}`}`;
+    const list = covered.map((one) => `${one.cidr} on ${one.interface}`).join(', ');
+    const own = `${entry.name}'s own network${covered.length === 1 ? '' : 's'} ${list}`;
+    if (include_local !== false) return [`${subject} captures ${own}.`];
+    const effect = covered.some(({ cidr }) => cidr === route.dest_cidr)
+      ? `carries nothing, because it excludes ${own}`
+      : `excludes ${own}`;
+    return [`${subject} ${effect}. To capture that traffic, use ${include}.`];
+  });
+  const more = notes.length - MOST_NOTES;
+  return more > 1
+    ? [...notes.slice(0, MOST_NOTES), `Note: ${more} more routes cover networks of ${entry.name}.`]
+    : notes;
+}
+
+/** The notes on routes that are stored. */
+export async function routeNotes(
+  client: Client,
+  serviceId: string,
+  numbers: readonly number[],
+): Promise<readonly string[]> {
+  try {
+    const path = `/v1/services/${encodeURIComponent(serviceId)}` as const;
+    const service = await client.get(path, { query: { routes: false } });
+    const entry = await client.get(`/v1/peers/${service.source_peer_id}`);
+    if (entry.state !== 'active')
+      return [`Note: ${entry.name} is ${entry.state}, so the route was not compared with its own networks.`];
+    const routes: NotedRoute[] = [];
+    for (const number of numbers)
+      routes.push({ ...(await client.get(`${path}/routes/${String(number)}`)), exits: namedExits(service) });
+    return await localNotes(
+      client,
+      entry,
+      routes,
+      `'arctic routes update ${numbers.length > 1 ? 'ROUTE' : numbers[0]} --service ${shellWord(service.name)} --include-local'`,
+    );
+  } catch (error) {
+    if (error instanceof Failure) return [];
+    throw error;
+  }
+}

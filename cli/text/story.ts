@@ -1,0 +1,83 @@
+/** The lines that `status`, `which`, `history` and `drift` share. */
+
+import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { amountText, HEADLINES, isDrift } from '../../events/text/deviation-text.ts';
+import { type LateChanges, lateLines } from '../../events/text/late-text.ts';
+import { utcText } from '../../events/time/moment.ts';
+import { lengthText } from '../../events/time/period.ts';
+import type { Answer, BriefService, ItemOf } from '../answers.ts';
+import { fold } from '../output/output.ts';
+import { printable } from '../output/terminal.ts';
+import { remarksText } from './event-line.ts';
+import { readStatus } from './service-status.ts';
+
+type History = Answer<'GET /v1/history'>;
+type LifeEvent = ItemOf<History['events']>;
+type Path = Omit<ItemOf<History['access']>, 'opened' | 'closed'>;
+type Period = ItemOf<History['periods']>;
+type Repair = ItemOf<Answer<'GET /v1/activity'>['repaired']>;
+
+/** One entry of a list, safe for a terminal and folded under itself. Nothing is folded in a pipe. */
+export function entry(text: string, columns: number | undefined, indent = '  '): string {
+  const safe = printable(text).replaceAll('\n', ' ');
+  return columns === undefined ? `${indent}${safe}` : fold(safe, columns, `${indent}  `).slice(2);
+}
+
+/** `network-team on london, from 192.0.2.7`. */
+export const authorText = ({ actor, actor_name, origin_name }: LifeEvent): string =>
+  `${actor_name} on ${origin_name}${actor.address === null ? '' : `, from ${actor.address}`}`;
+
+export const lifeLine = (event: LifeEvent): string =>
+  `${utcText(event.time)}  ${event.text} (by ${authorText(event)})${remarksText(event)}`;
+
+/** The section on changes whose two times lie on different sides of an asked time. */
+export const lateSection = (
+  late: LateChanges | null,
+  title: string,
+  columns: number | undefined,
+): readonly string[] =>
+  late ? [entry(title, columns, ''), ...lateLines(late).map((line) => entry(line, columns))] : [];
+
+/** `2026-03-01 12:00:07 UTC for 36 s`. */
+export const periodSpan = ({ from, until }: Pick<Period, 'from' | 'until'>, now: number): string =>
+  until === null
+    ? `${utcText(from)} and ongoing, ${lengthText(now - Date.parse(from))}`
+    : `${utcText(from)} for ${lengthText(Date.parse(until) - Date.parse(from))}`;
+
+/** `london or rome`. */
+export const exitsText = ({ target_peer, fallback_peers = [] }: Path): string =>
+  [target_peer, ...fallback_peers].join(' or ');
+
+/** `route 1 of web: anywhere -> 10.2.0.0/16, from sydney to london`. */
+export const pathText = (path: Path): string =>
+  `route ${path.route_id} of ${path.service}: ${path.source_cidr ?? 'anywhere'} -> ${path.dest_cidr ?? 'anywhere'}${choiceSuffix(path)}, from ${path.source_peer} to ${exitsText(path)}`;
+
+/** `nft (pid 4711)`. */
+export const programText = (by: Repair['by']): string =>
+  printable(`${by?.program ?? 'an unknown program'}${by?.pid == null ? '' : ` (pid ${by.pid})`}`);
+
+/** `ip rule 92 removed by an unknown program (3 times)`. */
+export function repairText({ item, desired, observed, by, times, clock_ahead }: Repair): string {
+  const change = observed === null ? 'removed' : desired === null ? 'added' : `changed to ${observed}`;
+  return `${item} ${change}${times === 1 ? '' : ` ${times} times, last`} by ${programText(by)}${clock_ahead ? ' (dated by a clock that was ahead)' : ''}`;
+}
+
+/** The way that new connections of a service take, as its source peer reports it. */
+export function carriageText(service: BriefService): string {
+  const { unreachable, carried_by: carriage } = service;
+  const fate = service.on_failure === 'reject' ? 'refused' : 'direct and NOT encrypted';
+  const outage = ({ since, reason }: NonNullable<typeof unreachable>) =>
+    `${fate} since ${utcText(since)}: ${reason}`;
+  if (unreachable) return outage(unreachable);
+  const { deviations = [] } = service;
+  const counted = deviations
+    .map((one) => `${HEADLINES[one.outcome]} since ${utcText(one.since)} (${amountText(one)})`)
+    .join('; ');
+  if (deviations.some(isDrift)) return counted;
+  const tunnel = service.tunnel?.unreachable;
+  const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
+  if (stuck !== undefined && !(tunnel && stuck.reconciler === 'iptun'))
+    return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}${service.on_failure === 'reject' ? '; on_failure is reject' : ''}`;
+  const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
+  return `${counted && `${counted}; new connections of its clients are `}encrypted over ${carriage?.transport ?? service.transport_type}${carriage?.skipped ? ' to a fallback exit' : ''}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
+}

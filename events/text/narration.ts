@@ -1,0 +1,100 @@
+/** Events in words for readers who do not know the fields: `arctic history`, `arctic status` and the audit report. */
+
+import type { AnyEvent } from '../envelope.ts';
+import { addsRoute } from '../log/outline.ts';
+import { choiceSuffix } from '../net/route-choice.ts';
+import { describeEvent, type NameOf, printable } from './describe.ts';
+
+/** The fields of a thing that an event changed; null where the thing did not exist. */
+export interface FieldChange {
+  readonly before: object | null;
+  readonly after: object | null;
+}
+
+const LABELS: Readonly<Record<string, string>> = {
+  dest_cidr: 'destination',
+  transport_type: 'transport',
+  bandwidth_limit_mbps: 'bandwidth limit',
+  desired_ipv4_cidr: 'IPv4 address',
+  desired_ipv6_cidr: 'IPv6 address',
+  api_access: 'API access',
+};
+/** Bookkeeping and key material. Without its signature a license is worthless. */
+const UNTOLD = new Set([
+  'id',
+  'key',
+  'client_id',
+  'created_at',
+  'signature',
+  'public_key',
+  'stated_keys',
+  'departures',
+  'last_fence',
+  'last_seq',
+]);
+
+export const labelOf = (field: string): string =>
+  LABELS[field] ??
+  field
+    .replace(/_(id|cidr)$/, '')
+    .replace(/_ids$/, 's')
+    .replaceAll('_', ' ');
+
+export function valueText(field: string, value: unknown, nameOf: NameOf): string {
+  if (value == null) return field === 'source_cidr' || field === 'dest_cidr' ? 'anywhere' : 'none';
+  if (Array.isArray(value)) return value.map((one) => valueText(field, one, nameOf)).join(', ') || 'none';
+  if (typeof value === 'object') return `(${fieldsText(value, nameOf)})`;
+  if (typeof value === 'boolean') return value ? 'yes' : 'no';
+  if (field === 'bandwidth_limit_mbps') return value === 0 ? 'unlimited' : `${value} Mbit/s`;
+  return (/_(ids?|by)$/.test(field) ? nameOf(String(value)) : undefined) ?? String(value);
+}
+
+const toldFields = (row: object | null): ReadonlyMap<string, unknown> =>
+  new Map(Object.entries(row ?? {}).filter(([field]) => !UNTOLD.has(field)));
+
+/** `target peer: london, bandwidth limit: 50 Mbit/s`. */
+export const fieldsText = (row: object | null, nameOf: NameOf): string =>
+  printable(
+    [...toldFields(row)]
+      .map(([field, value]) => `${labelOf(field)}: ${valueText(field, value, nameOf)}`)
+      .join(', '),
+  );
+
+/** The sentence of an event with the values it replaced: `service web changed: target peer from london to paris`. */
+export function narrate(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {
+  const plain = describeEvent(event, nameOf);
+  const before = toldFields(change.before);
+  const after = toldFields(change.after);
+  const was = (field: string): string => valueText(field, before.get(field), nameOf);
+  if (event.type === 'route.deleted' && before.size > 0)
+    return `${plain}: ${was('source_cidr')} -> ${was('dest_cidr')}`;
+  const subject = subjectOf(event, (id) => nameOf(id) ?? id);
+  if (subject === undefined || after.size === 0) return plain;
+  const changes = [...after].map(
+    ([field, value]) => `${labelOf(field)} from ${was(field)} to ${valueText(field, value, nameOf)}`,
+  );
+  return printable(`${subject} changed: ${changes.join(', ')}`);
+}
+
+/**
+ * The same for today's reader: a route that lost its number to a concurrent one is told under the number that it has now. A report
+ * uses `narrate`, because released reports are verified against those sentences.
+ */
+export function tellEvent(
+  event: AnyEvent,
+  nameOf: NameOf,
+  change: FieldChange = { before: null, after: null },
+): string {
+  if (event.type === 'route.deleted')
+    return narrate(event, change, nameOf) + choiceSuffix(change.before ?? {});
+  const number = addsRoute(event) ? Number(nameOf(event.entity)) : 0;
+  if (!addsRoute(event) || !(number > event.data.number)) return narrate(event, change, nameOf);
+  const text = describeEvent({ ...event, data: { ...event.data, number } } as AnyEvent, nameOf);
+  return `${text} (renumbered from ${event.data.number}: another host gave that number to an earlier route)`;
+}
+
+function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
+  if (type === 'service.updated') return `service ${name(entity)}`;
+  if (type === 'peer.updated' || type === 'peer.ports_set') return `peer ${name(entity)}`;
+  return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;
+}

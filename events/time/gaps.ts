@@ -1,0 +1,72 @@
+/** The stretches of time about which a host's log says nothing reliable. */
+import type { Position } from '../brand.ts';
+import type { AnyEvent } from '../envelope.ts';
+import type { Log, LogReader } from '../log/contract.ts';
+import { type DampedLog, openSummary } from './flapping.ts';
+
+/** Only the log of a running agent has `writes`. The end of any other log is the end of its record. */
+export type RunLog = DampedLog & Pick<LogReader, 'head'> & Partial<Pick<Log, 'writes'>>;
+
+export interface Gap {
+  readonly cause: 'agent_crashed' | 'log_restored' | 'log_stalled' | 'log_ended';
+  /** The last moment on record, ms since the epoch. */
+  readonly from: number;
+  /** The event that ends the gap; undefined at the end of a log without an agent. */
+  readonly end: AnyEvent | undefined;
+}
+
+/** The events that begin or end a run of the agent, or a gap. */
+export const BOUNDARIES = ['agent.started', 'agent.stopped', 'log.restored', 'log.stalled'] as const;
+
+export const lastBoundary = (log: RunLog, until: Position): AnyEvent | undefined =>
+  log.pages({ types: BOUNDARIES, until, limit: 1 }, { reverse: true }).next().value?.[0];
+
+export const nextBoundary = (log: RunLog, after: Position): AnyEvent | undefined =>
+  log.pages({ types: BOUNDARIES, after, limit: 1 }).next().value?.[0];
+
+export const isRunning = (boundary: AnyEvent | undefined): boolean =>
+  boundary?.type === 'agent.started' || boundary?.type === 'log.stalled';
+
+/** The last time at which the events up to a position prove a running agent. */
+export function lastSignOfLife(log: RunLog, until: Position): number {
+  let damped = (until === log.head && openSummary(log)?.data.occurrences.at(-1)?.at_ms) || 0;
+  for (const page of log.pages({ until, limit: 2 }, { reverse: true }))
+    for (const event of page) {
+      // The next start appends the summary that a crash left open, and the guard is lifted without an agent.
+      if (event.type === 'flapping.summarised') damped ||= event.data.occurrences.at(-1)?.at_ms ?? 0;
+      else if (event.type !== 'guard.lifted') return Math.max(damped, log.recordedAt(event.position) ?? 0);
+    }
+  return damped;
+}
+
+/** The gap between two consecutive boundaries, if there is one. */
+export function gapBetween(
+  log: RunLog,
+  begin: AnyEvent | undefined,
+  end: AnyEvent | undefined,
+): Gap | undefined {
+  if (begin?.type === 'log.restored')
+    return { cause: 'log_restored', from: Date.parse(begin.data.backup_created_at), end };
+  if (end?.type === 'log.restored')
+    return { cause: 'log_restored', from: Date.parse(end.data.backup_created_at), end };
+  if (!isRunning(begin) || end?.type === 'agent.stopped') return undefined;
+  if (end === undefined)
+    return log.writes ? undefined : { cause: 'log_ended', from: lastSignOfLife(log, log.head), end };
+  if (end.type === 'log.stalled') return { cause: 'log_stalled', from: Date.parse(end.data.since), end };
+  // Agents before 1.6 record no crash: their logs only have two starts in a row.
+  const note = log.pages({ after: end.position, limit: 1 }).next().value?.[0];
+  const from =
+    note?.type === 'agent.crashed'
+      ? Date.parse(note.data.last_alive_at)
+      : lastSignOfLife(log, (end.position - 1) as Position);
+  return { cause: 'agent_crashed', from, end };
+}
+
+/** The gap that holds a moment. `position` is the one that the log had reached by `ms`. */
+export function gapAt(
+  log: RunLog,
+  { position, ms }: { readonly position: Position; readonly ms: number },
+): Gap | undefined {
+  const gap = gapBetween(log, lastBoundary(log, position), nextBoundary(log, position));
+  return gap && gap.from < ms ? gap : undefined;
+}

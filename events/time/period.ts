@@ -1,0 +1,103 @@
+/** A period in which the traffic of a service was not carried, and the words for it. */
+
+import { OUTCOMES } from '../deviation.ts';
+import { printable } from '../text/describe.ts';
+import { isDrift, type Measure, measureText } from '../text/deviation-text.ts';
+
+export const CAUSES = {
+  exit_down: 'exit down',
+  tunnel_blocked: 'tunnel blocked',
+  exit_removed: 'no exit is a member',
+  entry_removed: 'the entry is not a member',
+  license_suspended: 'license suspended',
+  agent_stopped: 'agent stopped',
+  agent_starting: 'agent started, rules not applied yet',
+  agent_crashed: 'agent crashed',
+  guard_lifted: 'guard lifted',
+  pass_failed: 'a reconciler failed',
+  log_restored: 'log restored from a backup',
+  log_stalled: 'the log could not be written',
+  log_ended: 'the log ends',
+  no_route: 'no route covered the network',
+  unencrypted: 'packets left in the clear',
+  dropped: 'the host dropped packets',
+  failed: 'connections did not open, or were reset',
+  lingering: 'older direct connections continued',
+  exempt: 'the agent left connections alone',
+  far_side: 'the far site began connections',
+  bypassed: 'the service was bypassed',
+} as const;
+export type Cause = keyof typeof CAUSES;
+
+export const FATES = {
+  direct: 'direct and NOT encrypted',
+  refused: 'refused',
+  failed: 'failed',
+  unknown: 'unknown',
+} as const;
+
+/** The fate of the traffic that a service does not carry. */
+export interface Lapse {
+  /** `direct` traffic is not encrypted. */
+  readonly traffic: keyof typeof FATES;
+  /** `non_tcp`: TCP was still carried. */
+  readonly protocols: 'all' | 'non_tcp';
+  readonly cause: Cause;
+  /** The recorded reason, or the names of the peers concerned. */
+  readonly detail: string | null;
+  /** The service's setting at that time. */
+  readonly on_failure: 'direct' | 'reject';
+  /** Set if the host counted this traffic. The rest of the service's traffic may have been carried. */
+  readonly counted?: Measure;
+}
+
+export interface Period extends Lapse {
+  readonly service_id: string;
+  /** By the clock of the host that recorded it. */
+  readonly from: string;
+  /** Null while the period lasts. */
+  readonly until: string | null;
+}
+
+export const countedLapse = (counted: Measure, on_failure: Lapse['on_failure'], more = ''): Lapse => ({
+  traffic: counted.outcome === 'dropped' || counted.outcome === 'failed' ? 'failed' : 'direct',
+  protocols: 'all',
+  cause: counted.outcome,
+  detail: `${more}${measureText(counted)}`,
+  on_failure,
+  counted,
+});
+
+/** New connections of the service's clients are still carried. */
+export const isPartial = ({ counted }: Lapse): boolean => counted !== undefined && !isDrift(counted);
+
+/** The lapse that says most about a moment at which several last. */
+export function gravest<One extends Lapse>(lapses: readonly One[]): One | undefined {
+  // A fault of the tunnel ranks behind drift, and before the other outcomes.
+  const rank = ({ counted, protocols }: Lapse): number =>
+    counted ? OUTCOMES.indexOf(counted.outcome) : protocols === 'all' ? -1 : OUTCOMES.indexOf('failed') + 0.5;
+  return lapses.toSorted((a, b) => rank(a) - rank(b))[0];
+}
+
+/** A crash removes the agent's rules and leaves the guard, but no agent saw the host afterwards. */
+const AFTER_A_CRASH = { direct: ', probably NOT encrypted', reject: ', probably refused' } as const;
+
+/** `direct and NOT encrypted: exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
+export const lapseText = (lapse: Lapse): string => {
+  const { traffic, protocols, cause, detail, on_failure } = lapse;
+  return printable(
+    `${protocols === 'non_tcp' ? 'non-TCP traffic ' : isPartial(lapse) ? 'partly ' : ''}${FATES[traffic] ?? traffic}` +
+      `${cause === 'agent_crashed' ? AFTER_A_CRASH[on_failure] : ''}: ` +
+      `${CAUSES[cause] ?? cause}${detail === null ? '' : ` (${detail})`}`,
+  );
+};
+
+/** `0.4 s`, `36 s`, `2 min 5 s`, `3 h 10 min`, `2 d 4 h`. */
+export function lengthText(ms: number): string {
+  if (ms < 9_950) return `${Math.max(0.1, ms / 1_000).toFixed(1)} s`;
+  const s = Math.round(ms / 1_000);
+  if (s < 60) return `${s} s`;
+  if (s < 3_600) return `${Math.floor(s / 60)} min ${s % 60} s`;
+  if (s < 86_400) return `${Math.floor(s / 3_600)} h ${Math.floor(s / 60) % 60} min`;
+  return `${Math.floor(s / 86_400)} d ${Math.floor(s / 3_600) % 24} h`;
+}

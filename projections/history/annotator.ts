@@ -1,0 +1,55 @@
+/** The lost writes and the periods of traffic, for an annotated report. */
+import type { Annotator } from '../../events/audit/contract.ts';
+import type { Position } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { labelOf } from '../../events/text/narration.ts';
+import { momentOf, utcText } from '../../events/time/moment.ts';
+import { upcast } from '../../events/upcast.ts';
+import { Fold } from '../fold.ts';
+import { contestedFields } from './explain.ts';
+import { type PeriodLog, periodsOf } from './periods.ts';
+import { type Contested, createRemarks, type RemarkedLog, type ToldOutcome } from './remarks.ts';
+import { endsEver } from './service-ends.ts';
+
+/** @param contested in the state at the end of the log */
+export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contested): Annotator {
+  let remarks: ReturnType<typeof createRemarks> | undefined;
+  return {
+    conflictsOf(body, position: Position, nameOf) {
+      if (body.stream === 'local') return [];
+      const data = upcast(body.type, body.version, body.data) ?? body.data;
+      const event = { ...body, data, position } as AnyEvent;
+      remarks ??= createRemarks(log, nameOf);
+      const { lost = [], overridden = [] } = remarks.inStory(event, contested(event));
+      const winnerText = ({ reason, winning_event: winner }: ToldOutcome): string => {
+        if (winner === null || reason === 'past a fork of its origin') return 'a fork of its host';
+        const origin = log.get(winner.id)?.origin ?? '';
+        const by = `${winner.actor_name} on ${nameOf(origin) ?? origin}`;
+        return `the ${reason === 'written later' ? 'change' : 'deletion'} of ${utcText(winner.time)} by ${by}`;
+      };
+      const told = (outcomes: readonly ToldOutcome[], verb: string): string[] =>
+        [...groupBy(outcomes, winnerText)].map(
+          ([winner, fields]) => `${fields.map(({ field }) => labelOf(field)).join(', ')} ${verb} ${winner}`,
+        );
+      return [...told(lost, 'lost a conflict to'), ...told(overridden, 'overridden by')];
+    },
+    *periodsIn(range) {
+      const [since, until] = [range.since, range.until].map((text) =>
+        text === null ? undefined : momentOf(text, 0),
+      );
+      return (yield* periodsOf(log, { since, until })).periods;
+    },
+    *otherEnds() {
+      const { entries, exits } = yield* endsEver(log);
+      return [...new Set([...entries, ...exits])].filter((id) => id !== log.origin);
+    },
+  };
+}
+
+/** The same for a log without an agent. */
+export function annotatorOf(log: RemarkedLog & PeriodLog): Annotator {
+  const fold = new Fold(log.forks());
+  for (const page of log.pages({ stream: 'config' })) for (const event of page) fold.apply(event);
+  return createAnnotator(log, (event) => contestedFields(fold, event));
+}

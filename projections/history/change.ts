@@ -1,0 +1,149 @@
+import type { ChangeReader } from '../../events/audit/format.ts';
+import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import type { Forks } from '../../events/log/contract.ts';
+import { upcast } from '../../events/upcast.ts';
+import { FOLD_VERSION, Fold } from '../fold.ts';
+import { namesIn } from '../names.ts';
+
+type Row = Readonly<Record<string, unknown>>;
+
+/** What an event changed of the thing it is about: only the fields that are not the same; null for nothing there. */
+export interface Change {
+  readonly before: Row | null;
+  readonly after: Row | null;
+}
+
+/** An event with its data as written. */
+export type WrittenEvent = Pick<
+  AnyEvent,
+  'id' | 'origin' | 'stream' | 'seq' | 'hlc' | 'version' | 'entity'
+> & {
+  readonly type: string;
+  readonly data: Readonly<Record<string, unknown>>;
+};
+
+export interface Changes extends ChangeReader {
+  take(event: WrittenEvent): Change;
+}
+
+const NOTHING: Change = { before: null, after: null };
+/** Counters that move with every event; what a person asks for is not among them. Hashes of secrets are nobody's business. */
+const HIDDEN = new Set([
+  'version',
+  'updated_at',
+  'secret_hash',
+  'previous',
+  'bootstrap_of',
+  'created_hlc',
+  'joined_hlc',
+  'revoked_hlc',
+]);
+
+/** The fold of version 1.4.0 and the fields of its views. Later folds only add fields, so its exports can still be recomputed. */
+const FOLD_OF_1_4 = 231_531_901;
+const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
+  lic: 'license_id customer_id issued_at expires_at max_nodes max_services features signature',
+  clu: 'cluster_id customer_id name description created_at lock last_fence',
+  rte: 'key id service_id priority source_cidr dest_cidr created_at',
+  svc: 'id name source_peer_id target_peer_id transport_type requires_interface desired_ipv4_cidr desired_ipv6_cidr fully_transparent bandwidth_limit_mbps on_failure created_at',
+  peer: 'id name public_key stated_keys address endpoints api_access membership registered last_seq forked_at departures agent_version created_at',
+  cli: 'client_id made_by scopes license_id shared revoked created_at',
+};
+
+/** The fold of version 1.5.0. It has today's fields, but did not know the types that add these things. */
+const FOLD_OF_1_5 = 168_654_803;
+const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
+/** The fold of version 1.6.0. Only types that change nothing were added since. */
+const FOLD_OF_1_6 = 19_873_633;
+
+function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
+  const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
+  const fields = FIELDS_OF_1_4[kind]?.split(' ');
+  if (fields === undefined) return NOTHING;
+  const known = (key: string): boolean => fields.includes(key);
+  return { before: shown(before ?? undefined, known), after: shown(after ?? undefined, known) };
+}
+
+/** Folds one event and returns its effect on the thing it is about. */
+export function applyChange(fold: Fold, event: AnyEvent): Change {
+  if (event.stream !== 'config') return NOTHING;
+  const before = viewOf(fold, event);
+  fold.apply(event);
+  return differing(before, viewOf(fold, event));
+}
+
+/**
+ * Folds events in the order of a log and tells of each what it changed. An event that lost a conflict changed nothing, and
+ * one that brings a number or a set-aside peer into play shows that; so both sides are read from the views. Memory is that
+ * of the folded state, whatever the length of the history.
+ *
+ * What an origin signed past a fork cannot be taken out of a fold again, so the forks are to be known before: then it changes
+ * nothing here either, and what follows has before it what the views had.
+ */
+export function createChanges(): Changes {
+  const fold = new Fold();
+  let excluded: Forks = new Map();
+  let followed = FOLD_VERSION;
+  return {
+    get version() {
+      return excluded.size === 0 ? FOLD_VERSION : FOLD_VERSION + 1;
+    },
+    get forks() {
+      return fold.forks;
+    },
+    exclude(forks) {
+      excluded = forks;
+    },
+    follow(version) {
+      followed = version - (this.version - FOLD_VERSION);
+      return [FOLD_OF_1_4, FOLD_OF_1_5, FOLD_OF_1_6, FOLD_VERSION].includes(followed);
+    },
+    nameOf: namesIn(fold),
+    members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
+    take(written) {
+      if (written.stream !== 'config') return NOTHING;
+      if ([FOLD_OF_1_4, FOLD_OF_1_5].includes(followed) && ADDED_SINCE_1_5.includes(written.type))
+        return NOTHING;
+      // That a peer forked counts whoever says it.
+      const counts =
+        written.type === 'peer.forked' ||
+        written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
+      if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
+      const data = upcast(written.type, written.version, written.data) ?? written.data;
+      const change = applyChange(fold, { ...written, data } as unknown as AnyEvent);
+      return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
+    },
+  };
+}
+
+function viewOf(fold: Fold, { type, entity }: Pick<WrittenEvent, 'type' | 'entity'>): Row | undefined {
+  let row: object | undefined;
+  if (type.startsWith('license.')) row = fold.license();
+  else if (type.startsWith('cluster.')) row = fold.cluster();
+  else if (entity.startsWith('rte_')) row = fold.routes.get(entity as RouteKey);
+  else if (entity.startsWith('svc_')) row = fold.services.get(entity as ServiceId);
+  else if (entity.startsWith('peer_')) row = fold.peers.get(entity as PeerId);
+  else if (entity.startsWith('cli_')) row = fold.credentials.get(entity as ClientId);
+  return row as Row | undefined;
+}
+
+function differing(before: Row | undefined, after: Row | undefined): Change {
+  if (before === after) return before === undefined ? NOTHING : { before: {}, after: {} };
+  if (before === undefined || after === undefined)
+    return { before: shown(before, () => true), after: shown(after, () => true) };
+  const other = (key: string): boolean => {
+    const a = before[key];
+    const b = after[key];
+    return a !== b && JSON.stringify(a) !== JSON.stringify(b);
+  };
+  return { before: shown(before, other), after: shown(after, other) };
+}
+
+function shown(row: Row | undefined, wanted: (key: string) => boolean): Row | null {
+  if (row === undefined) return null;
+  const out: Record<string, unknown> = {};
+  for (const key of Object.keys(row))
+    if (!HIDDEN.has(key) && row[key] !== undefined && wanted(key)) out[key] = row[key];
+  return out;
+}

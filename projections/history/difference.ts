@@ -1,0 +1,268 @@
+import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
+import type { Fold } from '../fold.ts';
+import { numberClass } from '../folds/routes.ts';
+import { compareStamps } from '../folds/stamp.ts';
+import { PROJECTION_NAMES } from '../projection-names.ts';
+import { type EventMark, markOf } from './event-mark.ts';
+import { type ComparedItem, itemsOf, meaningful } from './items.ts';
+import { type EventSource, eachBetween, type Moment, type Past, pastAt } from './past.ts';
+import { type ProjectionName, stateOf } from './replay.ts';
+
+export interface FieldChange {
+  readonly field: string;
+  readonly before: unknown;
+  readonly after: unknown;
+  /** The event that wrote it; null when no event between the two moments did. */
+  readonly event: EventMark | null;
+}
+
+/** One thing that is not the same at both moments. */
+export interface ItemChange {
+  readonly projection: ProjectionName;
+  readonly kind: 'added' | 'removed' | 'changed';
+  /** Id within the projection. */
+  readonly item: string;
+  /** What people call it. */
+  readonly label: string;
+  readonly before: Readonly<Record<string, unknown>> | null;
+  readonly after: Readonly<Record<string, unknown>> | null;
+  /** Of a thing that is there at one moment only: what another event wrote than the one that made it. */
+  readonly fields: readonly FieldChange[];
+  /** The event that made it or took it away; of what is there at both moments the last about it. */
+  readonly event: EventMark | null;
+}
+
+export interface MomentSummary {
+  /** The last row of the log up to the moment; 0 when there was none. */
+  readonly position: Position;
+  /** Newest clock reading of a config event by then. */
+  readonly hlc: Hlc | null;
+  /** The last config event by then, in the order of the log. */
+  readonly last_change: EventMark | null;
+  readonly digest: string;
+}
+
+export interface StateDifference {
+  readonly from: MomentSummary;
+  readonly to: MomentSummary;
+  readonly changes: readonly ItemChange[];
+}
+
+/**
+ * What differs between two moments of one log, thing by thing and field by field, each with the event that made it. Either
+ * moment may be the later one: the answer reads from the first to the second. Needs memory for two states.
+ */
+export async function compareMoments(
+  log: EventSource,
+  local: PeerId,
+  moments: {
+    readonly from: Moment;
+    readonly to: Moment;
+    readonly projection?: ProjectionName | readonly ProjectionName[] | undefined;
+  },
+): Promise<StateDifference> {
+  const from = await pastAt(log, moments.from);
+  const to = await pastAt(log, moments.to);
+  const between = new Authors();
+  let ahead = 0;
+  const note = (direction: number) => (event: AnyEvent) => {
+    between.note(event);
+    ahead += direction;
+  };
+  await inSlices(eachBetween(log, from, to, note(1)), log.signal);
+  await inSlices(eachBetween(log, to, from, note(-1)), log.signal);
+  const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
+  /** A route is renumbered by the arrival of an earlier one that proposed the same number. */
+  const renumberer = (key: string): EventMark | null => {
+    const route = to.fold.routes.get(key as RouteKey);
+    const rivals = [to, from].flatMap(({ fold }) =>
+      route ? fold.routes.meaningsOf(route.service_id, numberClass(route.id)) : [],
+    );
+    return between.behind(
+      rivals.filter((rival) => rival !== key),
+      'first',
+    );
+  };
+  const wanted = [moments.projection ?? PROJECTION_NAMES].flat();
+  function* comparing(): Work<StateDifference> {
+    yield* from.fold.digesting();
+    yield* to.fold.digesting();
+    let changes: readonly ItemChange[] = [];
+    for (const name of PROJECTION_NAMES.filter((one) => wanted.includes(one))) {
+      const before = itemsOf(yield* stateOf(from.fold, local, name), nameOf);
+      const after = itemsOf(yield* stateOf(to.fold, local, name), nameOf);
+      changes = changes.concat(
+        yield* changesOf(before, after, between, renumberer, ahead < 0 ? 'removed' : 'added'),
+      );
+    }
+    return { from: summaryOf(from), to: summaryOf(to), changes };
+  }
+  return inSlices(comparing(), log.signal);
+}
+
+const nameIn = (fold: Fold, id: string): string | undefined =>
+  fold.services.get(id as ServiceId)?.name ?? fold.peers.get(id as PeerId)?.name;
+
+const summaryOf = ({ position, hlc, last_change, fold }: Past): MomentSummary => ({
+  position,
+  hlc,
+  last_change,
+  digest: fold.digest(),
+});
+
+/** Small, because one or two are kept for each of 50,000 routes. */
+type Author = Parameters<typeof markOf>[0];
+
+interface Authorship {
+  first: Author;
+  last: Author;
+  readonly byField: Record<string, Author>;
+}
+
+/** For each entity the first and the last event between the moments, and the last for each field it wrote. */
+class Authors {
+  readonly #byEntity = new Map<string, Authorship>();
+  /** Consecutive events share its texts. */
+  #like: AnyEvent | undefined;
+
+  note(event: AnyEvent): void {
+    const like = this.#like;
+    if (like?.type !== event.type || like.origin !== event.origin || !isSame(like.actor, event.actor))
+      this.#like = event;
+    const { type, origin, actor } = this.#like ?? event;
+    const author: Author = { id: event.id, position: event.position, hlc: event.hlc, type, origin, actor };
+    const data = event.data as Readonly<Record<string, unknown>>;
+    this.#note(event.entity, author, data);
+    if (event.type === 'route.include_local_set')
+      for (const route of event.data.routes) this.#note(`include_local of ${route}`, author, data);
+    // What is derived from a service's routes is found under the service too.
+    const service = data['service_id'];
+    if (typeof service === 'string') this.#note(`routes of ${service}`, author, data);
+    const [noun] = event.type.split('.');
+    this.#note(`any ${noun}`, author, data);
+  }
+
+  #note(key: string, author: Author, data: Readonly<Record<string, unknown>>): void {
+    let held = this.#byEntity.get(key);
+    if (held === undefined) {
+      held = { first: author, last: author, byField: {} };
+      this.#byEntity.set(key, held);
+    }
+    if (latest(held.first, author) === held.first) held.first = author;
+    held.last = latest(held.last, author);
+    for (const field of Object.keys(data)) {
+      const known = Object.hasOwn(held.byField, field) ? held.byField[field] : undefined;
+      held.byField[field] = known === undefined ? author : latest(known, author);
+    }
+  }
+
+  /** The last event that wrote the field of the first of these of which any did. */
+  writer(keys: readonly string[], field: string): EventMark | undefined {
+    for (const key of keys) {
+      const byField = this.#byEntity.get(key)?.byField ?? {};
+      const author = Object.hasOwn(byField, field) ? byField[field] : undefined;
+      if (author !== undefined) return markOf(author);
+    }
+    return undefined;
+  }
+
+  /** The first or last event about the first of these that has any. */
+  behind(keys: readonly string[], which: 'first' | 'last'): EventMark | null {
+    for (const key of keys) {
+      const held = this.#byEntity.get(key);
+      if (held !== undefined) return markOf(held[which]);
+    }
+    return null;
+  }
+}
+
+const latest = (a: Author, b: Author): Author => (compareStamps(b, a) > 0 ? b : a);
+
+/** A quick test: rows with equal lists or objects in them count as different. */
+function isSame<Row extends object>(a: Row, b: Row): boolean {
+  for (const field in a) if (a[field] !== b[field]) return false;
+  return Object.keys(a).length === Object.keys(b).length;
+}
+
+function* changesOf(
+  before: Iterator<ComparedItem, undefined>,
+  after: Iterator<ComparedItem, undefined>,
+  authors: Authors,
+  renumberer: (route: string) => EventMark | null,
+  /** What becomes of a thing, read from the first moment to the second, that was made between them. */
+  made: 'added' | 'removed',
+): Work<readonly ItemChange[]> {
+  const changeOf = (
+    item: ComparedItem,
+    held?: ComparedItem,
+    wanted?: ComparedItem,
+  ): ItemChange | undefined => {
+    const kind = held === undefined ? 'added' : wanted === undefined ? 'removed' : 'changed';
+    const event = authors.behind(item.behind, kind === made ? 'first' : 'last');
+    // Of what is made anew only its own events say more; what it hangs on has fields of the same names.
+    const keys = kind === 'changed' ? item.behind : item.behind.slice(0, 1);
+    const [was, is] = [held && meaningful(held.row), wanted && meaningful(wanted.row)];
+    const isNumber = (field: string) => kind === 'changed' && (field === 'id' || field === 'number');
+    const written = fieldChanges(
+      was ?? {},
+      is ?? {},
+      (field) => (isNumber(field) ? renumberer(item.id) : null) ?? authors.writer(keys, field) ?? event,
+    );
+    const fields =
+      kind === 'changed' ? written : written.filter((one) => kind === made && one.event?.id !== event?.id);
+    if (kind === 'changed' && fields.length === 0) return undefined;
+    return {
+      projection: item.projection,
+      kind,
+      item: item.id,
+      label: item.label,
+      before: was ?? null,
+      after: is ?? null,
+      fields,
+      event,
+    };
+  };
+  // Both lists have nearly the same order, so reading them in step leaves few items waiting for their twin.
+  const held = new Map<string, ComparedItem | ItemChange>();
+  const wanted = new Map<string, ComparedItem>();
+  const pair = ({ id }: ComparedItem): void => {
+    const [was, is] = [held.get(id), wanted.get(id)];
+    if (was === undefined || is === undefined || 'kind' in was) return;
+    const change = isSame(was.row, is.row) ? undefined : changeOf(is, was, is);
+    wanted.delete(id);
+    if (change === undefined) held.delete(id);
+    else held.set(id, change);
+  };
+  for (let count = 1; ; count += 1) {
+    const [a, b] = [before.next().value, after.next().value];
+    if (a === undefined && b === undefined) break;
+    if (a !== undefined) held.set(a.id, a);
+    if (b !== undefined) wanted.set(b.id, b);
+    for (const item of [a, b]) if (item !== undefined) pair(item);
+    if (count % 64 === 0) yield;
+  }
+  const changes: (ItemChange | undefined)[] = [];
+  yield* forEachOf(held.values(), (one) => changes.push('kind' in one ? one : changeOf(one, one)));
+  yield* forEachOf(wanted.values(), (one) => changes.push(changeOf(one, undefined, one)));
+  return changes.filter((change) => change !== undefined);
+}
+
+function fieldChanges(
+  held: ComparedItem['row'],
+  wanted: ComparedItem['row'],
+  writerOf: (field: string) => EventMark | null,
+): readonly FieldChange[] {
+  return [...new Set([...Object.keys(held), ...Object.keys(wanted)])]
+    .filter(
+      (field) =>
+        held[field] !== wanted[field] && JSON.stringify(held[field]) !== JSON.stringify(wanted[field]),
+    )
+    .map((field) => ({
+      field,
+      before: held[field] ?? null,
+      after: wanted[field] ?? null,
+      event: writerOf(field),
+    }));
+}

@@ -1,0 +1,103 @@
+/** The conditions that a host has recorded (src/agent/condition-record.ts), each from its beginning to its end. */
+import type { Position } from '../../events/brand.ts';
+import type { EventData } from '../../events/catalogue.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import type { Work } from '../../events/slices.ts';
+import { gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Moment } from '../../events/time/moment.ts';
+
+export type EpisodeLog = RunLog & Pick<LogReader, 'positionAt'>;
+
+export type Episode = Omit<EventData['condition.ended'], 'until'> & {
+  readonly entity: string;
+  /** Null while it lasts. */
+  readonly until: string | null;
+};
+
+export interface EpisodeQuestion {
+  readonly entity?: string;
+  readonly since?: Moment | undefined;
+  readonly until?: Moment | undefined;
+}
+
+/** A place in the log, with its time. */
+export interface Point {
+  readonly position: Position;
+  readonly ms: number;
+}
+
+const TYPES = ['condition.began', 'condition.ended', 'drift.traffic_began', 'drift.traffic_ended'];
+const RUN_ENDS = ['agent.started', 'agent.stopped', 'log.restored'];
+
+export function pointOf(log: EpisodeLog, moment: Moment, edge: 'first' | 'last'): Point {
+  if (!('position' in moment)) return { position: log.positionAt(moment[edge]), ms: moment[edge] };
+  const position = Math.min(moment.position, log.head) as Position;
+  return { position, ms: log.recordedAt(position) ?? 0 };
+}
+
+export const lastStart = (log: EpisodeLog, until: Position): AnyEvent | undefined =>
+  log.pages({ types: ['agent.started'], until, limit: 1 }, { reverse: true }).next().value?.[0];
+
+const runEndAfter = (log: EpisodeLog, after: Position): AnyEvent | undefined =>
+  log.pages({ types: RUN_ENDS, after, limit: 1 }).next().value?.[0];
+
+/** After a crash, the last moment on record. */
+const timeOfEnd = (log: EpisodeLog, end: AnyEvent): number =>
+  gapBetween(log, lastBoundary(log, (end.position - 1) as Position), end)?.from ??
+  log.recordedAt(end.position) ??
+  0;
+
+/**
+ * Passes on each episode that overlaps the range, in no particular order. An episode lies within one run of the agent, and its
+ * events come later than the times that they state. So whole runs are read.
+ */
+export function* eachEpisode(
+  log: EpisodeLog,
+  question: EpisodeQuestion,
+  take: (episode: Episode) => void,
+): Work<void> {
+  const since = question.since && pointOf(log, question.since, 'first');
+  const until = question.until && pointOf(log, question.until, 'last');
+  const filter = {
+    ...(question.entity !== undefined && { entity: question.entity }),
+    types: TYPES,
+    after: (since && lastStart(log, since.position)?.position) ?? (0 as Position),
+    until: (until && runEndAfter(log, until.position)?.position) ?? log.head,
+  };
+  const offer = (episode: Episode): void => {
+    const isLater = until !== undefined && Date.parse(episode.since) > until.ms;
+    const isEarlier = since !== undefined && episode.until !== null && Date.parse(episode.until) < since.ms;
+    if (!isLater && !isEarlier) take(episode);
+  };
+  const open = new Map<string, Episode>();
+  /** Of the run that holds the open episodes. */
+  let end: AnyEvent | undefined;
+  function endRun(): void {
+    const ms = end && timeOfEnd(log, end);
+    for (const one of open.values())
+      offer(ms === undefined ? one : { ...one, until: isoTime(Math.max(ms, Date.parse(one.since))) });
+    open.clear();
+  }
+
+  let isInRun = false;
+  for (const page of log.pages(filter)) {
+    for (const { entity, position, data } of page) {
+      if (!isInRun || (end !== undefined && position > end.position)) {
+        endRun();
+        end = runEndAfter(log, position);
+        isInRun = true;
+      }
+      const episode = { entity, until: null, times: 1, ...(data as EventData['condition.began']) } as Episode;
+      const key = `${entity} ${episode.code} ${episode.traffic?.side ?? episode.subject}`;
+      if (episode.until === null) open.set(key, episode);
+      else {
+        open.delete(key);
+        offer(episode);
+      }
+    }
+    yield;
+  }
+  endRun();
+}

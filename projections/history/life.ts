@@ -1,0 +1,383 @@
+/** The life of a thing or a network: its events in the order of time, each with the values it replaced. */
+
+import ipaddr from 'ipaddr.js';
+import type { Cidr, Position, RouteKey, ServiceId } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
+import { ADDS_ROUTE } from '../../events/log/outline.ts';
+import { familyOf, isCidr } from '../../events/net/cidr.ts';
+import { type Choice, choiceOf, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
+import { forEachOf, mapping, sorting, type Work } from '../../events/slices.ts';
+import { actorName, type NameOf } from '../../events/text/describe.ts';
+import type { LateChanges } from '../../events/text/late-text.ts';
+import { type FieldChange, tellEvent } from '../../events/text/narration.ts';
+import { happenedAt } from '../../events/time/event-time.ts';
+import { type DampedLog, dampedOf, withoutRepeats } from '../../events/time/flapping.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import { tellLate } from '../../events/time/late-changes.ts';
+import type { Moment } from '../../events/time/moment.ts';
+import type { Period as Lapsed } from '../../events/time/period.ts';
+import {
+  endOf,
+  inForceFrom,
+  joinedAt,
+  lateAround,
+  lateIn,
+  startOf,
+  timesOf,
+} from '../../events/time/two-times.ts';
+import { matchesTraffic } from '../desired/precedence.ts';
+import { isCarried, namedExits } from '../desired/relevant.ts';
+import { Fold } from '../fold.ts';
+import type { RouteView, ServiceView, Views } from '../views.ts';
+import { applyChange } from './change.ts';
+import type { Thing } from './directory.ts';
+import type { EventSummary } from './drift-history.ts';
+import { contestedFields } from './explain.ts';
+import { lossesOf } from './losses.ts';
+import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
+import { crashesAsExit } from './service-ends.ts';
+
+export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'forks'>;
+
+export type LifeEvent = EventSummary & StoryRemarks & { readonly origin_name: string };
+
+/** A route with the path that it opens, by names. */
+export interface RoutePath extends Partial<Choice<string>> {
+  readonly service_id: string;
+  readonly service: string;
+  readonly route_id: number;
+  readonly source_cidr: string | null;
+  readonly dest_cidr: string | null;
+  readonly source_peer: string;
+  readonly target_peer: string;
+  readonly fallback_peers?: readonly string[];
+}
+
+/** A period in which a route led to a network. */
+export interface Access extends RoutePath {
+  readonly opened: LifeEvent;
+  readonly closed: LifeEvent | null;
+}
+
+export interface LifeQuestion {
+  readonly of: readonly Pick<Thing, 'kind' | 'id'>[] | Cidr;
+  readonly since?: Moment | undefined;
+  readonly until?: Moment | undefined;
+  /** Of the events, and of the periods of access, the newest so many. */
+  readonly limit: number;
+}
+
+export interface Life {
+  readonly events: readonly LifeEvent[];
+  readonly event_count: number;
+  readonly access: readonly Access[];
+  readonly access_count: number;
+  /** Ids of the services that led to the network at any time. */
+  readonly leading: readonly string[];
+  /** For a network: the periods in which this host had no route to it, after it had had one. */
+  readonly unrouted: readonly Lapsed[];
+  readonly late: LateChanges | null;
+}
+
+/** Routine that would bury the changes. */
+const ROUTINE = new Set(['credential.used', 'handshake.succeeded']);
+/** These decide whether the ends of a service are members. */
+const MEMBERSHIP = [
+  'cluster.created',
+  'license.installed',
+  'peer.registered',
+  'peer.admitted',
+  'peer.left',
+  'peer.removed',
+];
+/** Looking one entity up in the index takes about as long as reading so many rows in sequence. */
+const ROWS_A_LOOKUP = 20;
+/** A clock reading has 48 bits of milliseconds. */
+const AFTER_ANY_TIME = 2 ** 48;
+
+export const lifeEvent = (
+  log: History,
+  event: AnyEvent,
+  nameOf: NameOf,
+  change: FieldChange = { before: null, after: null },
+): LifeEvent => ({
+  id: event.id,
+  position: Math.floor(event.position) as Position,
+  time: isoTime(happenedAt(log, event)),
+  type: event.type,
+  actor: event.actor,
+  actor_name: actorName(event.actor, nameOf),
+  origin_name: nameOf(event.origin) ?? event.origin,
+  text: tellEvent(event, nameOf, change),
+});
+
+/** New routes get their default in an event of its own, which nobody chose. */
+export function isDefaultOfNewRoutes(log: History, { type, data, correlation_id }: AnyEvent): boolean {
+  if (type !== 'route.include_local_set' || data.include_local !== false) return false;
+  const [added] = log.read({ entity: data.routes[0] ?? '', limit: 1 });
+  return added?.correlation_id === correlation_id;
+}
+
+/** Undefined unless the route exists and can match. */
+function pathOf(views: Views, key: RouteKey, nameOf: NameOf): RoutePath | undefined {
+  const route = views.routes.get(key);
+  const service = route && views.services.get(route.service_id);
+  return route && service && matchesTraffic(route) ? pathThrough(route, service, nameOf) : undefined;
+}
+
+export function pathThrough(route: RouteView, service: ServiceView, nameOf: NameOf): RoutePath {
+  const name = (id: string): string => nameOf(id) ?? id;
+  return {
+    service_id: service.id,
+    service: name(service.id),
+    route_id: Number(nameOf(route.key) ?? route.id),
+    source_cidr: route.source_cidr,
+    dest_cidr: route.dest_cidr,
+    ...choiceOf(route),
+    source_peer: name(service.source_peer_id),
+    target_peer: name(service.target_peer_id),
+    ...(service.fallback_peer_ids && { fallback_peers: service.fallback_peer_ids.map(name) }),
+  };
+}
+
+/** An event with its time. Only those that reach the answer are put into words. */
+interface Entry {
+  readonly event: AnyEvent;
+  readonly ms: number;
+  readonly change?: FieldChange;
+}
+
+/** A period of access. Its ends are dated by when they took effect. */
+interface Period {
+  readonly path: RoutePath;
+  readonly service: ServiceView;
+  readonly opened: Entry;
+  closed?: Entry;
+}
+
+const inOrder = (a: Entry, b: Entry): number => a.ms - b.ms || a.event.position - b.event.position;
+
+/** Folds only the events that concern the question: those of a thing as they were made, those of a network as they took effect. */
+export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: LifeQuestion): Work<Life> {
+  const { of, since, until, limit } = question;
+  const { entities, routesOf, losses } = yield* concerned(log, of);
+  const isTold = (event: AnyEvent): boolean =>
+    event.type === 'route.include_local_set'
+      ? event.data.routes.some((key) => entities.has(key)) && !isDefaultOfNewRoutes(log, event)
+      : event.stream === 'config' && (entities.has(event.entity) || losses.has(event.position));
+  const matters = (event: AnyEvent): boolean => MEMBERSHIP.includes(event.type) || isTold(event);
+  const filters: readonly ReadFilter[] =
+    entities.size * ROWS_A_LOOKUP > log.head
+      ? [{}]
+      : [
+          { types: MEMBERSHIP },
+          ...[...routesOf.keys()].map((service) => ({ entity: `routes:${service}`, limit: 16 })),
+          ...[...entities].map((entity) => ({ entity, stream: 'config' as const })),
+        ];
+  const fold = new Fold(log.forks());
+  const joined = joinedAt(log);
+  const periods: Period[] = [];
+  const open = new Map<RouteKey, { readonly path: string; readonly period: Period }>();
+  let newest: Entry[] = [];
+  let count = 0;
+
+  const keep = (entry: Entry): void => {
+    if (isBefore(entry, since) || isAfter(entry, until)) return;
+    count += 1;
+    if (newest.push(entry) >= 2 * limit) newest = newest.sort(inOrder).slice(-limit);
+  };
+
+  const review = (key: RouteKey, network: Cidr, cause: Entry): void => {
+    const path = pathOf(fold, key, nameOf);
+    const service = path && fold.services.get(path.service_id as ServiceId);
+    const now = service && isCarried(fold, service) && leadsTo(path, network) ? path : undefined;
+    const before = open.get(key);
+    if (before?.path === JSON.stringify(now)) return;
+    if (before !== undefined) before.period.closed = cause;
+    open.delete(key);
+    if (now === undefined || service === undefined) return;
+    const period = { path: now, service, opened: cause };
+    open.set(key, { path: JSON.stringify(now), period });
+    periods.push(period);
+  };
+
+  const rankOf = (event: AnyEvent): number => {
+    const made = happenedAt(log, event);
+    return typeof of === 'string' && made >= joined ? AFTER_ANY_TIME + event.position : made;
+  };
+  for (const position of yield* ranked(log, filters, matters, rankOf)) {
+    const [event] = log.read({ after: (position - 1) as Position, limit: 1 });
+    if (event === undefined) continue;
+    const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
+    if (isTold(event)) keep(entry);
+    yield;
+    if (typeof of !== 'string' || event.type === 'route.include_local_set') continue;
+    const affected = entities.has(event.entity)
+      ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
+      : routesOf.values();
+    const cause = { ...entry, ms: inForceFrom(timesOf(log, event), joined) };
+    for (const keys of affected)
+      for (const key of keys) {
+        review(key, of, cause);
+        yield;
+      }
+  }
+  // The outages of a service belong to its own life, not to that of its routes and networks.
+  for (const { id: entity } of typeof of === 'string' ? [] : of)
+    for (const pages of [withoutRepeats(log, log.pages({ entity, stream: 'local' })), dampedOf(log, entity)])
+      for (const page of pages) {
+        for (const event of page) if (!ROUTINE.has(event.type)) keep({ event, ms: happenedAt(log, event) });
+        yield;
+      }
+  for (const { kind, id } of typeof of === 'string' ? [] : of)
+    if (kind === 'service')
+      for (const event of yield* crashesAsExit(log, id)) keep({ event, ms: happenedAt(log, event) });
+  const { inStory } = createRemarks(log, nameOf);
+  const tell = ({ event, change }: Entry): LifeEvent => ({
+    ...lifeEvent(log, event, nameOf, change),
+    ...inStory(event, contestedFields(fold, event)),
+  });
+  const isAsked = ({ opened, closed }: Period): boolean =>
+    !isAfter(opened, until) && !(closed && hasEnded(closed, since));
+  const asked: Period[] = [];
+  yield* forEachOf(periods, (period) => {
+    if (isAsked(period)) asked.push(period);
+  });
+  const entering = periods.filter(({ service }) => service.source_peer_id === log.origin);
+  const ends = new Set<string>(
+    [...routesOf.keys()].flatMap((id) => endsOf(fold.services.get(id as ServiceId))),
+  );
+  const late = (typeof of === 'string' ? lateAround : lateIn)(log, startOf(since), endOf(until));
+  const concerns = (event: AnyEvent): boolean =>
+    isTold(event) || (typeof of === 'string' && MEMBERSHIP.includes(event.type) && ends.has(event.entity));
+  return {
+    leading: [...new Set(periods.map(({ path }) => path.service_id))],
+    events: yield* mapping(newest.sort(inOrder).slice(-limit), tell),
+    event_count: count,
+    access: yield* mapping(asked.slice(-limit), ({ path, opened, closed }) => ({
+      ...path,
+      opened: tell(opened),
+      closed: closed ? tell(closed) : null,
+    })),
+    access_count: asked.length,
+    unrouted: gapsBetween(entering)
+      .filter(isAsked)
+      .map(({ service, opened, closed }) => ({
+        service_id: service.id,
+        traffic: 'direct',
+        protocols: 'all',
+        cause: 'no_route',
+        detail: tell(opened).text,
+        on_failure: service.on_failure,
+        from: isoTime(opened.ms),
+        until: closed ? isoTime(closed.ms) : null,
+      })),
+    late: (yield* tellLate(log, late, nameOf, concerns)) ?? null,
+  };
+}
+
+/**
+ * The times between periods of access, each with the service of the period before it. A service that has lost a peer still has its
+ * routes, and has a period of its own for that.
+ */
+function gapsBetween(periods: readonly Period[]): readonly Period[] {
+  const gaps: Period[] = [];
+  let latest: Period | undefined;
+  const gapUntil = (closed: Entry | undefined): void => {
+    const opened = latest?.closed;
+    if (!latest || !opened || MEMBERSHIP.includes(opened.event.type) || (closed && closed.ms <= opened.ms))
+      return;
+    gaps.push({ path: latest.path, service: latest.service, opened, ...(closed && { closed }) });
+  };
+  const endOfAccess = ({ closed }: Period): number => closed?.ms ?? Number.POSITIVE_INFINITY;
+  for (const period of periods) {
+    gapUntil(period.opened);
+    if (latest === undefined || endOfAccess(period) >= endOfAccess(latest)) latest = period;
+  }
+  gapUntil(undefined);
+  return gaps;
+}
+
+/** The entry and the exits of a service. */
+export const endsOf = (service: ServiceView | undefined): readonly string[] =>
+  service ? [service.source_peer_id, ...namedExits(service)] : [];
+
+/** A damped event lies between two positions. */
+const placeOf = ({ event }: Entry): number => Math.floor(event.position);
+const isBefore = (entry: Entry, since: Moment | undefined): boolean =>
+  since !== undefined && ('position' in since ? placeOf(entry) < since.position : entry.ms < since.first);
+const isAfter = (entry: Entry, until: Moment | undefined): boolean =>
+  until !== undefined && ('position' in until ? placeOf(entry) > until.position : entry.ms > until.last);
+/** The state at a moment includes the event at that moment. */
+const hasEnded = (entry: Entry, since: Moment | undefined): boolean =>
+  since !== undefined && ('position' in since ? placeOf(entry) <= since.position : entry.ms <= since.first);
+
+/** A service comes with its routes and the loss of its peers, and a route with its service. A network comes with every route that ever touched it. */
+function* concerned(log: History, of: LifeQuestion['of']) {
+  const entities = new Set(typeof of === 'string' ? [] : of.map(({ id }) => id));
+  const routesOf = new Map<string, Set<RouteKey>>();
+  const types = ADDS_ROUTE;
+  const filters: readonly ReadFilter[] =
+    typeof of === 'string'
+      ? [{ types }, { types: ['route.updated'], setsNetwork: true }]
+      : of.map(({ kind, id }) => (kind === 'service' ? { types, service: id } : { types, entity: id }));
+  for (const filter of filters)
+    for (const page of log.pages(filter)) {
+      for (const { type, entity, data } of page) {
+        if (type !== 'route.added' && type !== 'route.narrow_added' && type !== 'route.updated') continue;
+        const wanted =
+          typeof of !== 'string' ||
+          data.dest_cidr === null ||
+          overlaps(data.dest_cidr, of) ||
+          overlaps(data.source_cidr, of);
+        if (!wanted) continue;
+        entities.add(entity).add(data.service_id);
+        routesOf.set(
+          data.service_id,
+          (routesOf.get(data.service_id) ?? new Set<RouteKey>()).add(entity as RouteKey),
+        );
+      }
+      yield;
+    }
+  const losses = new Set<number>();
+  for (const { kind, id } of typeof of === 'string' ? [] : of)
+    if (kind === 'service') for (const { position } of yield* lossesOf(log, id)) losses.add(position);
+  return { entities, routesOf, losses };
+}
+
+/** Positions, not events: a long life must fit into memory. */
+function* ranked(
+  log: History,
+  filters: readonly ReadFilter[],
+  matters: (event: AnyEvent) => boolean,
+  rankOf: (event: AnyEvent) => number,
+): Work<readonly number[]> {
+  const until = log.head;
+  const positions: number[] = [];
+  // The kernel maps only the pages that are written.
+  const times = new Float64Array(until + 1);
+  for (const filter of filters)
+    for (const page of log.pages({ ...filter, until })) {
+      for (const event of page) {
+        if (times[event.position] !== 0 || !matters(event)) continue;
+        times[event.position] = rankOf(event);
+        positions.push(event.position);
+      }
+      yield;
+    }
+  return yield* sorting(positions, (a, b) => (times[a] ?? 0) - (times[b] ?? 0) || a - b);
+}
+
+/** A route without a destination leads to every network of its address family. */
+const leadsTo = (path: RoutePath, network: Cidr): boolean =>
+  overlaps(destinationOf(path), network) && !isExcepted(path, network);
+
+function overlaps(cidr: string | null | undefined, network: Cidr): boolean {
+  if (cidr == null || !isCidr(cidr) || familyOf(cidr as Cidr) !== familyOf(network)) return false;
+  // The parser for both families throws and catches an error for every IPv4 network.
+  const family = familyOf(network) === 'ipv4' ? ipaddr.IPv4 : ipaddr.IPv6;
+  const [one, length] = family.parseCIDR(cidr);
+  const [other, otherLength] = family.parseCIDR(network);
+  return one.match(other, Math.min(length, otherLength));
+}

@@ -1,0 +1,295 @@
+/** The periods in which a host did not carry the services that enter there, or counted traffic on another way. Reads only the few events that bear on them. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Position } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import { sorting, type Work } from '../../events/slices.ts';
+import {
+  type DampedLog,
+  summariesAfter,
+  surroundings,
+  unpackSummary,
+  withoutRepeats,
+} from '../../events/time/flapping.ts';
+import { BOUNDARIES, type Gap, gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Moment } from '../../events/time/moment.ts';
+import { countedLapse, gravest, type Lapse, type Period } from '../../events/time/period.ts';
+import { timesOf } from '../../events/time/two-times.ts';
+import { Carriage } from './carriage.ts';
+import { PASSES } from './drift-history.ts';
+import { eachEpisode, type Point, pointOf } from './episodes.ts';
+
+export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'forks' | 'positionAt'>;
+
+export interface PeriodQuestion {
+  /** Ids; by default every service. */
+  readonly services?: readonly string[] | undefined;
+  readonly since?: Moment | undefined;
+  readonly until?: Moment | undefined;
+  /** Leaves out the periods that fail this test. */
+  readonly counts?: (period: Period) => boolean;
+  /** The newest so many; by default all. */
+  readonly limit?: number | undefined;
+}
+
+export interface Periods {
+  /** Those that overlap the range, each whole, oldest first. */
+  readonly periods: readonly Period[];
+  readonly period_count: number;
+}
+
+const NONE: Periods = { periods: [], period_count: 0 };
+
+const MEMBERSHIP = [
+  ...['cluster.created', 'cluster.initialised', 'license.installed'],
+  ...['peer.registered', 'peer.admitted', 'peer.left', 'peer.removed'],
+];
+const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set', 'service.deleted'];
+/** Each list is one state, which its last event sets. */
+const OF_SERVICE = [
+  ['service.unreachable', 'service.reachable'],
+  ['service.tunnel_down', 'service.tunnel_up'],
+  ['service.exit_changed'],
+];
+const OF_TUNNEL = ['tunnel.passed_by', 'tunnel.resumed'];
+const OF_HOST = ['license.state_changed', 'guard.lifted'];
+const FAILED = 'reconcile.failed';
+const FIREWALL = 'reconciler:firewall';
+const RECONCILERS = [FIREWALL, 'reconciler:tproxy', 'reconciler:iptun', 'reconciler:network'];
+
+/** An event, or the beginning of a gap. */
+type Step = AnyEvent | (Point & { readonly gap: Gap });
+
+/** Steps in order of position. A page may be empty. */
+type Pages = Iterable<readonly Step[]>;
+
+/** The boundaries after a position, each behind the gap that it ends. */
+function* runs(log: PeriodLog, after: Position): Pages {
+  let begin = lastBoundary(log, after);
+  const gapBefore = (end: AnyEvent | undefined): Step[] => {
+    const gap = gapBetween(log, begin, end);
+    if (gap === undefined) return [];
+    const last = (end === undefined ? log.head : end.position - 1) as Position;
+    // Most gaps hold no event, which spares the search.
+    const reached = (log.recordedAt(last) ?? 0) <= gap.from ? last : Math.min(last, log.positionAt(gap.from));
+    // Behind the damped events of that position.
+    const position = (Math.max(reached, begin?.position ?? 0) + 0.9999) as Position;
+    return [{ position, ms: gap.from, gap }];
+  };
+  for (const page of log.pages({ types: BOUNDARIES, after, limit: 16 }))
+    for (const end of page) {
+      yield [...gapBefore(end), end];
+      begin = end;
+    }
+  yield gapBefore(undefined);
+}
+
+/** The earlier local events that decide the state at a point. */
+function* seeds(
+  log: PeriodLog,
+  point: Point,
+  services: readonly string[],
+  exits: Iterable<string>,
+): Work<Step[]> {
+  const around = surroundings(log, point);
+  const last = (types: readonly string[], more = {}) => around.before({ types, ...more }).next().value ?? [];
+  const found = BOUNDARIES.flatMap((type) => last([type]));
+  const after = found.find(({ type }) => type === 'agent.started')?.position ?? (0 as Position);
+  const states = [
+    ...RECONCILERS.flatMap((entity) => [PASSES, [FAILED]].map((types) => ({ entity, types }))),
+    ...services.flatMap((entity) => OF_SERVICE.map((types) => ({ entity, types }))),
+    ...[...exits].map((entity) => ({ entity, types: OF_TUNNEL })),
+  ];
+  for (const { types, entity } of states) {
+    found.push(...[last(types, { entity, after })].flat());
+    yield;
+  }
+  return yield* sorting(found, (a, b) => a.position - b.position);
+}
+
+/** Merges lists of steps. `add` takes another list while the merge runs. */
+function createMerge() {
+  const sources = new Set<{ readonly pages: Iterator<readonly Step[]>; page: readonly Step[]; at: number }>();
+  return {
+    add: (pages: Pages) => void sources.add({ pages: pages[Symbol.iterator](), page: [], at: 0 }),
+    *next(): Work<Step | undefined> {
+      let first: { step: Step; source: { at: number } } | undefined;
+      for (const source of sources) {
+        while (source.at === source.page.length && sources.has(source)) {
+          const { done, value } = source.pages.next();
+          if (done) sources.delete(source);
+          else Object.assign(source, { page: value, at: 0 });
+          yield;
+        }
+        const step = source.page[source.at];
+        if (step && (first === undefined || step.position < first.step.position)) first = { step, source };
+      }
+      if (first) first.source.at += 1;
+      return first?.step;
+    },
+  };
+}
+
+/** The ids of the services, and every exit that they ever named. */
+function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, scope: { entity?: string }) {
+  const [entering, exits] = [new Set<string>(), new Set<string>()];
+  const wanted = services && new Set(services);
+  for (const page of log.pages({ ...scope, types: SETTINGS })) {
+    for (const { entity, data } of page) {
+      if (wanted?.has(entity) === false) continue;
+      if ('source_peer_id' in data && data.source_peer_id === log.origin) entering.add(entity);
+      if ('target_peer_id' in data && data.target_peer_id) exits.add(data.target_peer_id);
+      if ('fallback_peer_ids' in data) for (const exit of data.fallback_peer_ids) exits.add(exit);
+    }
+    yield;
+  }
+  return { entering, exits };
+}
+
+const oldestFirst = (a: Period, b: Period) => (a.from < b.from ? -1 : Number(a.from > b.from));
+
+/** `followsToEnd`: reads past the range until its periods have ended. Otherwise those have no `until`. */
+function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean): Work<Periods> {
+  const { services, limit = Number.POSITIVE_INFINITY } = question;
+  const scope = services?.length === 1 ? { entity: services[0] as string } : {};
+  if (services?.length === 0) return NONE;
+  const { entering, exits } = yield* partiesOf(log, services, scope);
+  if (entering.size === 0) return NONE;
+  const since = question.since && pointOf(log, question.since, 'first');
+  const until = question.until && pointOf(log, question.until, 'last');
+  const after = since?.position ?? (0 as Position);
+
+  const merge = createMerge();
+  const faults = OF_SERVICE.flat();
+  function* damped(): Pages {
+    const filter = { ...scope, types: faults, after };
+    for (const summary of summariesAfter(log, after))
+      yield [filter, { types: [...OF_TUNNEL, FAILED, ...PASSES], after }]
+        .flatMap((one) => unpackSummary(log, summary, one))
+        .sort((a, b) => a.position - b.position);
+  }
+  merge.add(log.pages({ types: [...MEMBERSHIP, ...OF_HOST] }));
+  merge.add(log.pages({ ...scope, types: SETTINGS }));
+  if (since) merge.add([yield* seeds(log, { position: after, ms: -1 }, [...entering], exits)]);
+  merge.add(runs(log, after));
+  merge.add(withoutRepeats(log, log.pages({ ...scope, types: faults, after })));
+  merge.add(withoutRepeats(log, log.pages({ types: [...OF_TUNNEL, FAILED], after })));
+  merge.add(damped());
+  const awaited = new Map<string, Position>();
+  /** Passes are many, and only the first after a start or a failure matters. */
+  const awaitPass = (entity: string, { position }: Step) => {
+    const filter = { entity, types: PASSES, after: Math.floor(position) as Position, limit: 1 };
+    const [pass] = log.pages(filter).next().value ?? [];
+    if (pass === undefined || awaited.get(entity) === pass.position) return;
+    awaited.set(entity, pass.position);
+    merge.add([[pass]]);
+  };
+
+  const carriage = new Carriage(log.origin, log.forks());
+  const open = new Map<string, { readonly lapse: Lapse; readonly from: number }>();
+  let periods: Period[] = [];
+  let count = 0;
+  function close(service_id: string, end: number | undefined): void {
+    const { lapse, from = 0 } = open.get(service_id) ?? {};
+    open.delete(service_id);
+    if (lapse === undefined || (end !== undefined && end <= Math.max(from, since?.ms ?? 0))) return;
+    const period = {
+      service_id,
+      ...lapse,
+      from: isoTime(from),
+      until: end === undefined ? null : isoTime(end),
+    };
+    if (question.counts?.(period) === false) return;
+    count += 1;
+    periods.push(period);
+    if (periods.length >= 2 * limit) periods = periods.sort(oldestFirst).slice(-limit);
+  }
+
+  for (let step = yield* merge.next(); step !== undefined; step = yield* merge.next()) {
+    const ms = 'gap' in step ? step.ms : timesOf(log, step).effect;
+    // Damped events and gaps lie between two positions.
+    const isPast =
+      until !== undefined &&
+      (step.position >= until.position + 1 ||
+        (step.position > until.position && ms > until.ms - Number('gap' in step)));
+    if (isPast && (!followsToEnd || open.size === 0)) break;
+    if ('gap' in step) carriage.enterGap(step.gap);
+    else carriage.apply(step);
+    const { type, entity } = 'gap' in step ? { type: 'gap', entity: '' } : step;
+    if (type === 'agent.started') awaitPass(FIREWALL, step);
+    if (type === FAILED) awaitPass(entity, step);
+    // The seeds leave out the gap that these end.
+    if (type === 'agent.started' || type === 'log.stalled') for (const id of open.keys()) close(id, ms);
+    for (const id of entity.startsWith('svc_') ? [entity].filter((one) => entering.has(one)) : entering) {
+      const lapse = carriage.lapseOf(id);
+      if (isDeepStrictEqual(lapse, open.get(id)?.lapse)) continue;
+      close(id, ms);
+      if (lapse !== undefined && !isPast) open.set(id, { lapse, from: ms });
+      yield;
+    }
+    yield;
+  }
+  for (const id of open.keys()) close(id, undefined);
+  return { periods: (yield* sorting(periods, oldestFirst)).slice(-limit), period_count: count };
+}
+
+/** The periods of counted traffic. They may overlap each other, and those of the fold. */
+function* countedPeriods(log: PeriodLog, question: PeriodQuestion): Work<Periods> {
+  const { services, since, until, limit = Number.POSITIVE_INFINITY } = question;
+  if (services?.length === 0) return NONE;
+  const scope = services?.length === 1 ? { entity: services[0] as string } : {};
+  const wanted = services && new Set(services);
+  let periods: Period[] = [];
+  let count = 0;
+  yield* eachEpisode(log, { ...scope, since, until }, ({ entity, traffic, times, ...episode }) => {
+    if (traffic === undefined || wanted?.has(entity) === false) return;
+    const { on_failure, ...counted } = traffic;
+    const more = episode.until === null ? 'at least ' : times > 1 ? `${times} times, in all ` : '';
+    const period = {
+      service_id: entity,
+      ...countedLapse(counted, on_failure, more),
+      from: episode.since,
+      until: episode.until,
+    };
+    if (question.counts?.(period) === false) return;
+    count += 1;
+    if (periods.push(period) >= 2 * limit) periods = periods.sort(oldestFirst).slice(-limit);
+  });
+  return { periods, period_count: count };
+}
+
+/** `more`: periods that the caller has found in the range. */
+export function* periodsOf(
+  log: PeriodLog,
+  question: PeriodQuestion,
+  more: readonly Period[] = [],
+): Work<Periods> {
+  const [folded, counted] = [yield* fold(log, question, true), yield* countedPeriods(log, question)];
+  const all = yield* sorting([...folded.periods, ...counted.periods, ...more], oldestFirst);
+  return {
+    periods: all.slice(-(question.limit ?? all.length)),
+    period_count: folded.period_count + counted.period_count + more.length,
+  };
+}
+
+/** The range of the last millisecond of a moment. */
+export function instant(moment: Moment): Pick<PeriodQuestion, 'since' | 'until'> {
+  const at = 'position' in moment ? moment : { first: moment.last, last: moment.last };
+  return { since: at, until: at };
+}
+
+/** By service: the gravest period at the end of a moment. A carried service has none. */
+export function* lapsesAt(
+  log: PeriodLog,
+  services: readonly string[],
+  moment: Moment,
+): Work<ReadonlyMap<string, Period>> {
+  const question = { services, ...instant(moment) };
+  const lasting = (yield* fold(log, question, false)).periods.filter(({ until }) => until === null);
+  const all = [...lasting, ...(yield* countedPeriods(log, question)).periods];
+  return new Map(
+    [...groupBy(all, ({ service_id }) => service_id)].map(([id, own]) => [id, gravest(own) as Period]),
+  );
+}

@@ -1,0 +1,65 @@
+/** The problems of one host at a past moment, and its drift of traffic, as it recorded them. */
+
+import { supports } from '../../events/features.ts';
+import type { NameOf } from '../../events/text/describe.ts';
+import { isDrift } from '../../events/text/deviation-text.ts';
+import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import type { Moment } from '../../events/time/moment.ts';
+import { CAUSES } from '../../events/time/period.ts';
+import {
+  type Episode,
+  type EpisodeLog,
+  type EpisodeQuestion,
+  eachEpisode,
+  lastStart,
+  type Point,
+  pointOf,
+} from './episodes.ts';
+import { namedPeriod } from './history-periods.ts';
+import { instant, type PeriodLog, periodsOf } from './periods.ts';
+
+const WORST_FIRST = ['critical', 'warning', 'info'];
+
+function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
+  const gap = gapAt(log, point);
+  if (gap !== undefined) return CAUSES[gap.cause];
+  const start = lastStart(log, point.position);
+  if (start?.type !== 'agent.started' || lastBoundary(log, point.position)?.type === 'agent.stopped')
+    return 'the agent was not running';
+  return supports(start.data.version, 'outcomes')
+    ? null
+    : `agent ${start.data.version} did not record its problems`;
+}
+
+export function* problemsAt(log: PeriodLog, nameOf: NameOf, moment: Moment) {
+  const point = pointOf(log, moment, 'last');
+  const episodes: Episode[] = [];
+  yield* eachEpisode(log, instant(moment), (episode) => episodes.push(episode));
+  const { periods } = yield* periodsOf(log, instant(moment));
+  return {
+    at: isoTime(point.ms),
+    unrecorded: whyUnrecorded(log, point),
+    conditions: episodes
+      .sort((a, b) => WORST_FIRST.indexOf(a.severity) - WORST_FIRST.indexOf(b.severity))
+      .map(({ entity: _entity, traffic: _traffic, ...condition }) => condition),
+    periods: periods.map((period) => namedPeriod(log, nameOf, period)),
+  };
+}
+
+/** Newest first. */
+export function* trafficDrift(log: EpisodeLog, nameOf: NameOf, range: EpisodeQuestion) {
+  const episodes: Episode[] = [];
+  yield* eachEpisode(
+    log,
+    range,
+    (episode) => episode.traffic && isDrift(episode.traffic) && episodes.push(episode),
+  );
+  return episodes
+    .sort((a, b) => Date.parse(b.since) - Date.parse(a.since))
+    .flatMap(({ entity, traffic, since, until }) => {
+      if (traffic === undefined) return [];
+      const { on_failure: _, ...counted } = traffic;
+      return [{ service_id: entity, service: nameOf(entity) ?? entity, ...counted, since, until }];
+    });
+}

@@ -1,0 +1,63 @@
+/** The answers of `replay`, for an agent and for a copied log: a state or a difference, with the late changes that bear on it. */
+
+import { inSlices } from '../../events/slices.ts';
+import type { NameOf } from '../../events/text/describe.ts';
+import type { LateChanges } from '../../events/text/late-text.ts';
+import { tellLate } from '../../events/time/late-changes.ts';
+import type { Moment } from '../../events/time/moment.ts';
+import { type Basis, endOf, lateIn, type TimedLog, upTo } from '../../events/time/two-times.ts';
+import { compareMoments } from './difference.ts';
+import type { EventSource } from './past.ts';
+import { type ProjectionName, replay } from './replay.ts';
+
+export interface PastSource<Log = TimedLog> {
+  readonly log: Log;
+  /** The same log, with its waypoints if it has any. */
+  readonly history: EventSource;
+  readonly nameOf: NameOf;
+}
+
+interface Question {
+  /** Default: now. */
+  readonly until: Moment | undefined;
+  readonly basis: Basis;
+  readonly projection: ProjectionName | undefined;
+}
+
+/** The events that a view is made of. The desired state is made of peers, services and routes. */
+const TYPES: Readonly<Partial<Record<ProjectionName, RegExp>>> = {
+  peers: /^peer\./,
+  services: /^service\./,
+  routes: /^(route\.|service\.(created|deleted))/,
+  credentials: /^credential\./,
+  license: /^license\./,
+  cluster: /^cluster\./,
+};
+
+async function lateFor(
+  { log, nameOf }: PastSource,
+  from: Moment | undefined,
+  { until, projection }: Question,
+): Promise<{ readonly late?: LateChanges }> {
+  const types = projection && (TYPES[projection] ?? /^(peer|service|route)\./);
+  const runs = lateIn(log, endOf(from), endOf(until));
+  const late = await inSlices(tellLate(log, runs, nameOf, ({ type }) => types?.test(type) ?? true));
+  return late ? { late } : {};
+}
+
+export async function stateAt(source: PastSource, question: Question) {
+  const { log, history } = source;
+  const { until, basis, projection } = question;
+  const state = await replay(history, log.origin, until && upTo(log, until, basis), projection);
+  return { ...state, ...(await lateFor(source, undefined, question)) };
+}
+
+export async function differenceAt(source: PastSource, from: Moment | undefined, question: Question) {
+  const { log, history } = source;
+  const { until, basis, projection } = question;
+  const moments = { from: from && upTo(log, from, basis), to: until && upTo(log, until, basis), projection };
+  return {
+    ...(await compareMoments(history, log.origin, moments)),
+    ...(await lateFor(source, from, question)),
+  };
+}

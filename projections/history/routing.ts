@@ -1,0 +1,84 @@
+/** The answer of `which`: the route that takes some traffic on this host, now or by the state in force at a past moment. */
+import type { Position } from '../../events/brand.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import { inSlices } from '../../events/slices.ts';
+import { tellLate } from '../../events/time/late-changes.ts';
+import type { Moment } from '../../events/time/moment.ts';
+import { endOf, joinedAt, lateIn, sinceJoining, upTo } from '../../events/time/two-times.ts';
+import { compareStamps } from '../folds/stamp.ts';
+import type { Lookup } from '../lookup.ts';
+import type { Views } from '../views.ts';
+import { tellChange } from './activity.ts';
+import { contestedFields } from './explain.ts';
+import { endsOf, type History, pathThrough } from './life.ts';
+import { pastAt } from './past.ts';
+import { type Contested, createRemarks } from './remarks.ts';
+import type { PastSource } from './replay-question.ts';
+
+/** Last events of a thing that are searched for its newest change. */
+const LOOK_BACK = 16;
+
+export function routingOf(
+  { log, nameOf }: PastSource<History>,
+  { winner, others, otherCount }: Lookup,
+  until: Position,
+  contested: Contested,
+) {
+  const { inStory } = createRemarks(log, nameOf);
+  /** The creation and the last change. The change that arrived last may be an older one, and may have lost. */
+  const firstAndLast = (entity: string): readonly AnyEvent[] => {
+    const filter = { entity, stream: 'config', until } as const;
+    const [last = []] = log.pages({ ...filter, limit: LOOK_BACK }, { reverse: true });
+    const winners = last
+      .slice(0, 1)
+      .flatMap((event) => contested(event).flatMap((one) => log.get(one.winner) ?? []));
+    return [
+      ...log.read({ ...filter, limit: 1 }),
+      ...last.slice(0, 1),
+      ...last.toSorted(compareStamps).slice(-1),
+      ...winners,
+    ];
+  };
+  const events = (winner === undefined ? [] : [winner.service.id, winner.route.key].flatMap(firstAndLast))
+    .sort(compareStamps)
+    .filter((event, at, all) => event.id !== all[at - 1]?.id)
+    .map((event) => ({ ...tellChange(log, event, nameOf), ...inStory(event, contested(event)) }));
+  return {
+    route: winner
+      ? { ...pathThrough(winner.route, winner.service, nameOf), priority: winner.route.priority, events }
+      : null,
+    others: others.map(({ route, service, reason }) => ({ ...pathThrough(route, service, nameOf), reason })),
+    other_count: otherCount,
+  };
+}
+
+/** The ids of the routes and services of a lookup, and of their peers. */
+const thingsOf = ({ winner, others }: Lookup): readonly string[] =>
+  [...(winner ? [winner] : []), ...others].flatMap(({ route, service }) => [
+    route.key,
+    service.id,
+    ...endsOf(service),
+  ]);
+
+/** With the late changes of the routes and services that either of the two times would show. */
+export async function routingAt(
+  source: PastSource<History>,
+  at: Moment,
+  lookUpIn: (state: Views) => Promise<Lookup>,
+) {
+  const { log, history, nameOf } = source;
+  const { fold, position } = await pastAt(history, upTo(log, at, 'effect'));
+  const found = await lookUpIn(fold);
+  const past = routingOf(source, found, position, (event) => contestedFields(fold, event));
+  const runs = lateIn(log, undefined, endOf(at));
+  const differs = runs.length > 0 && sinceJoining(log, runs, joinedAt(log)).length > 0;
+  const byMaking = differs
+    ? thingsOf(await lookUpIn((await pastAt(history, upTo(log, at, 'made'))).fold))
+    : [];
+  const things = new Set([...thingsOf(found), ...byMaking]);
+  const concerns = ({ type, entity, data }: AnyEvent): boolean =>
+    type === 'route.include_local_set'
+      ? data.routes.some((key) => things.has(key))
+      : things.has(entity) && !/^peer\.(updated|moved|address_adopted|ports_)/.test(type);
+  return { past, late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null };
+}

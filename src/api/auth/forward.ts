@@ -1,0 +1,180 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { type Dispatcher, errors, request as send } from 'undici';
+import { ArcticError } from '../../../events/errors.ts';
+import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
+import type { PeerView } from '../../../projections/views.ts';
+import type { Way } from '../../gossip/contract.ts';
+import { networkOf } from '../../identity/network.ts';
+import type { ApiContext } from '../context.ts';
+import { clientGone } from '../http/client-gone.ts';
+import { PROXY_HEADERS } from '../http/proxy.ts';
+import type { Holding } from '../limits/held-bytes.ts';
+import { HOP_HEADER, writeHop } from './hop.ts';
+
+/** Headers that belong to one connection (RFC 9110 7.6.1), or that we set anew. */
+const NOT_FORWARDED = new Set([
+  'connection',
+  'keep-alive',
+  'proxy-authenticate',
+  'proxy-authorization',
+  'te',
+  'trailer',
+  'transfer-encoding',
+  'upgrade',
+  'expect',
+  'host',
+  'content-length',
+  'x-request-id',
+  HOP_HEADER,
+  ...PROXY_HEADERS,
+]);
+const ANSWER_TIMEOUT_MS = 60_000;
+const WAY_TEXT: Partial<Record<Way['by'], string>> = {
+  held: 'over the connection that it holds',
+  member: 'through another member',
+};
+
+/** Sends the request on to a member, as the caller, and streams its answer back. */
+export async function forwardTo(
+  context: ApiContext,
+  peer: PeerView,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  address: string,
+): Promise<FastifyReply> {
+  // Whether a recovery token or a client's secret is right only the other member can tell.
+  const holding =
+    request.caller.kind === 'anonymous'
+      ? context.heldBytes.begin({ key: networkOf(address), stranger: true })
+      : undefined;
+  try {
+    const answer = await answerOf(context, peer, reply, address, await readBody(request, holding));
+    reply.code(answer.statusCode).headers(endToEnd(answer.headers));
+    reply.raw.once('close', () => answer.body.destroy());
+    return reply.send(answer.body);
+  } finally {
+    holding?.end();
+  }
+}
+
+async function answerOf(
+  context: ApiContext,
+  peer: PeerView,
+  reply: FastifyReply,
+  address: string,
+  body: Buffer,
+): Promise<Dispatcher.ResponseData> {
+  const { request } = reply;
+  const signal = clientGone(reply);
+  const way = await context.peerSide.findWay(peer.id);
+  const endpoints = endpointsOf(peer, way);
+  const unreachable = (reason: string, cause?: unknown) =>
+    new ArcticError(
+      'UNAVAILABLE',
+      `peer ${peer.id} (${peer.name}) could not be reached ${WAY_TEXT[way.by] ?? `at ${endpoints.join(', ')}`}: ${reason}.`,
+      [],
+      { cause },
+    );
+  // Another host may have the peer's private address, and must not get the caller's token.
+  if (way.by === 'none')
+    throw unreachable(way.fault === 'invalid signature' ? 'its address leads to another agent' : way.fault);
+  const headers = endToEnd(request.headers);
+  if (way.by === 'held' || way.by === 'member') headers['host'] = peer.address;
+  headers['x-request-id'] = request.id;
+  headers[HOP_HEADER] = writeHop(context.identity, {
+    to: peer.id,
+    at: Math.floor(context.clock.now()),
+    address,
+    method: request.method,
+    url: request.url,
+    requestId: request.id,
+  });
+  let failure: unknown;
+  for (const endpoint of endpoints) {
+    try {
+      return await send(`${endpoint}${request.url}`, {
+        method: request.method as Dispatcher.HttpMethod,
+        headers,
+        body: body.length > 0 ? body : null,
+        dispatcher: context.dispatcher,
+        signal,
+        headersTimeout: ANSWER_TIMEOUT_MS,
+        // Event streams are silent for as long as nothing happens.
+        bodyTimeout: 0,
+      });
+    } catch (error) {
+      signal.throwIfAborted();
+      // Only a request that never left may be tried elsewhere; what kept it from the first endpoint says most.
+      failure ??= error;
+      if (neverSent(error)) continue;
+      failure = error;
+      break;
+    }
+  }
+  throw unreachable(reasonOf(failure), failure);
+}
+
+function endpointsOf(peer: PeerView, way: Way): readonly string[] {
+  if (way.by === 'held' || way.by === 'member') return way.endpoints;
+  const scheme = schemeOf(peer.endpoints);
+  // The address may have been changed since the endpoints were given.
+  const recorded = [...new Set([...peer.endpoints, `${scheme}://${peer.address}`])];
+  if (way.by !== 'direct') return recorded;
+  // Gossip tries both schemes, but a token needs the recorded one.
+  const authority = authorityOf(way.endpoint);
+  const proven = recorded.filter((endpoint) => authorityOf(endpoint) === authority);
+  return proven.length > 0 ? proven : [`${scheme}://${authority}`];
+}
+
+/** The whole of it, because a request that finds no peer at one endpoint is sent to the next. */
+async function readBody(request: FastifyRequest, holding: Holding | undefined): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  const limit = request.routeOptions.bodyLimit;
+  let size = 0;
+  try {
+    // One that comes with a GET means nothing here either.
+    if (request.method === 'GET' || request.method === 'HEAD') return Buffer.alloc(0);
+    for await (const chunk of request.raw.iterator({ destroyOnReturn: false })) {
+      size += (chunk as Buffer).length;
+      if (size > limit)
+        throw new ArcticError('TOO_LARGE', `the request body is larger than ${limit / 1_024} KiB.`);
+      holding?.grow(size);
+      chunks.push(chunk as Buffer);
+    }
+    return Buffer.concat(chunks);
+  } finally {
+    // What is not read passes by and is stored nowhere, so that the sender gets to read its answer.
+    request.raw.resume();
+  }
+}
+
+const endToEnd = (
+  headers: Readonly<Record<string, string | string[] | undefined>>,
+): Record<string, string | string[]> =>
+  Object.fromEntries(
+    Object.entries(headers).filter(
+      (entry): entry is [string, string | string[]] => entry[1] !== undefined && !NOT_FORWARDED.has(entry[0]),
+    ),
+  );
+
+const NEVER_SENT = new Set([
+  'ECONNREFUSED',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+  'ERR_TLS_CERT_ALTNAME_INVALID',
+]);
+
+const neverSent = (error: unknown): boolean =>
+  error instanceof errors.ConnectTimeoutError || NEVER_SENT.has(codeOf(error));
+
+const codeOf = (error: unknown): string =>
+  error instanceof Error && 'code' in error ? String(error.code) : '';
+
+function reasonOf(error: unknown): string {
+  if (error instanceof errors.ConnectTimeoutError) return 'connection timeout';
+  if (error instanceof errors.HeadersTimeoutError) return 'it did not answer in time';
+  if (codeOf(error) === 'ECONNREFUSED') return 'connection refused';
+  return error instanceof Error ? error.message : String(error);
+}

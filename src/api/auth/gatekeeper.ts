@@ -1,0 +1,204 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { ArcticError } from '../../../events/errors.ts';
+import { parsePeerId } from '../../../events/ids.ts';
+import { calling } from '../../../events/slices.ts';
+import { notBootstrapped, revokedCredential, suspended } from '../../commands/gate.ts';
+import { licenseStateAt } from '../../commands/license-state.ts';
+import { isMember } from '../../commands/peers.ts';
+import { covers, knownScopes } from '../../commands/scopes.ts';
+import type { ApiContext, Caller } from '../context.ts';
+import { clientAddress, isLocal } from '../http/proxy.ts';
+import { badHeader, challenge, HttpRefusal } from '../http/refusal.ts';
+import { answerUnrouted } from '../http/unrouted.ts';
+import type { Access } from '../schemas/operation.ts';
+import { operationOf } from '../schemas/operations.ts';
+import { forwardTo } from './forward.ts';
+import { HOP_HEADER, readHop } from './hop.ts';
+
+/** Decides, before a body is read, whether this agent answers the request, who is asking, and whether it is for another. */
+export function createGatekeeper(context: ApiContext) {
+  const { views, identity, clock, logger } = context;
+  const localPeer = identity.peerId;
+
+  return async function admit(
+    request: FastifyRequest,
+    reply: FastifyReply,
+  ): Promise<FastifyReply | undefined> {
+    const hop = single(request, HOP_HEADER);
+    const direct = clientAddress(request);
+    request.caller = anonymous(direct);
+    if (request.is404) return answerUnrouted(request, reply);
+    single(request, 'authorization');
+    const access = operationOf(request.method, request.routeOptions.url ?? '');
+    if (access === undefined)
+      throw new Error(`no row in schemas/operations.ts for ${request.routeOptions.url}`);
+    const bootstrapped = views.cluster().cluster_id !== undefined;
+    if (!bootstrapped && access.bare === undefined) throw notBootstrapped();
+    if (hop !== undefined) refuseMisdirected(request);
+    const address =
+      hop === undefined
+        ? direct
+        : readHop(
+            hop,
+            { method: request.method, url: request.url, id: request.id },
+            { views, clock, localPeer },
+          );
+    request.caller = anonymous(address);
+    if (access.scope === 'peer') return undefined;
+    if (hop === undefined && context.isHeld?.(request.socket))
+      throw new ArcticError('FORBIDDEN', 'a connection between members takes only forwarded requests.');
+
+    const target = otherMember(request);
+    const recovery = single(request, 'x-arctic-recovery');
+    if (target === undefined && recovery !== undefined) {
+      request.caller = await recover(request, recovery, address);
+      return undefined;
+    }
+    const isInternal = views.peers.get(localPeer)?.api_access === 'internal';
+    if (isInternal && (target !== undefined || access.internal === undefined)) {
+      throw new ArcticError(
+        'FORBIDDEN',
+        'this peer is internal (api_access): it accepts only its own recovery token and forwards nothing; ask another member.',
+      );
+    }
+    if (target !== undefined) {
+      // A recovery token belongs to the host it is for; only that host can tell whether it is right.
+      if (access.scope !== 'none' && recovery === undefined) await authenticate(request, access, address);
+      return forwardTo(context, target, request, reply, address);
+    }
+
+    const license = views.license();
+    if (
+      access.suspended === undefined &&
+      license !== undefined &&
+      licenseStateAt(license.expires_at, clock.now()) === 'suspended'
+    ) {
+      throw suspended(license);
+    }
+    if (access.scope === 'none') return undefined;
+    if (access.loopbackOpen && hop === undefined && isLocal(request)) return undefined;
+    if (!bootstrapped) throw notBootstrapped();
+    await authenticate(request, access, address);
+    return undefined;
+  };
+
+  /** A forwarded request is never sent on. Its signature is for another member, so checking it here would blame the wrong cause. */
+  function refuseMisdirected(request: FastifyRequest): void {
+    const id = parsePeerId(single(request, 'x-arctic-peer'));
+    if (id === undefined || id === localPeer) return;
+    throw new ArcticError(
+      'UNAVAILABLE',
+      `the request did not reach peer ${id}: from the forwarding member, its address leads to another agent. ` +
+        `Run the command on that peer's host, or set an address that members reach: arctic peers update ${id} --address HOST:PORT`,
+    );
+  }
+
+  /** The member the request names, when it is not this one. */
+  function otherMember(request: FastifyRequest) {
+    const named = single(request, 'x-arctic-peer');
+    if (named === undefined || named === localPeer) return undefined;
+    const id = parsePeerId(named);
+    if (id === undefined) {
+      throw badHeader('X-Arctic-Peer', 'must be a peer id');
+    }
+    const peer = views.peers.get(id);
+    if (peer === undefined || !isMember(peer)) {
+      throw new ArcticError('NOT_FOUND', `${id} is not a member of this cluster; see: arctic peers list`);
+    }
+    return peer;
+  }
+
+  async function recover(request: FastifyRequest, token: string, address: string): Promise<Caller> {
+    if (!context.recovery.matches(token)) {
+      logger.warn(
+        { address, method: request.method, path: pathOf(request) },
+        'a wrong recovery token was refused',
+      );
+      throw new ArcticError(
+        'UNAUTHORIZED',
+        'the recovery token is wrong or outdated; the agent writes a new one at every start.',
+      );
+    }
+    const caller: Caller = { kind: 'recovery', clientId: null, scopes: ['admin'], expiresAt: null, address };
+    request.caller = caller;
+    const path = pathOf(request);
+    logger.warn(
+      { address, method: request.method, path, request_id: request.id },
+      'the recovery token was used',
+    );
+    try {
+      await context.executor.executeInSlices(
+        { actor: { kind: 'recovery', id: null, address }, correlationId: request.id },
+        () =>
+          calling(() => ({
+            events: [
+              {
+                type: 'recovery.used',
+                entity: localPeer,
+                data: { method: request.method, path: path.slice(0, 500) },
+              },
+            ],
+            result: null,
+          })),
+      );
+    } catch (error) {
+      // A full disk must not block the reads that diagnose it; the warning above remains as their record.
+      if (request.method !== 'GET' && request.method !== 'HEAD') throw error;
+      logger.warn({ err: error }, 'the use of the recovery token was not recorded as an event');
+    }
+    return caller;
+  }
+
+  /** Sets the caller before the scope is checked, so that a refusal names its credential. */
+  async function authenticate(request: FastifyRequest, access: Access, address: string): Promise<void> {
+    const header = request.headers.authorization;
+    const token = header === undefined ? undefined : /^Bearer ([^\s]+)$/i.exec(header)?.[1];
+    if (token === undefined) {
+      throw new ArcticError(
+        'UNAUTHORIZED',
+        'this request needs an access token (Authorization: Bearer ...); get one from /v1/oauth/token.',
+      );
+    }
+    const claims = await context.tokens.verify(token);
+    const credential = views.credentials.get(claims.clientId);
+    if (credential?.revoked) context.refusals.noteFailedSignIn(request, claims.clientId, 'revoked');
+    if (credential === undefined || credential.revoked)
+      throw revokedCredential(views, localPeer, claims.clientId);
+    const held = knownScopes(claims.scopes).filter((scope) => covers(credential.scopes, scope));
+    const { clientId, expiresAt } = claims;
+    request.caller = { kind: 'client', clientId, scopes: held, expiresAt, address };
+    if (
+      access.scope !== 'any' &&
+      access.scope !== 'none' &&
+      access.scope !== 'peer' &&
+      !covers(held, access.scope)
+    ) {
+      const text = `this needs the scope ${access.scope}; the token of ${claims.clientId} has ${held.join(', ') || 'none'}.`;
+      const asked = challenge('Bearer', {
+        error: 'insufficient_scope',
+        error_description: text,
+        scope: access.scope,
+      });
+      throw new HttpRefusal(new ArcticError('FORBIDDEN', text), { headers: { 'www-authenticate': asked } });
+    }
+    context.credentialUse.note(claims.clientId, { address, correlationId: request.id });
+  }
+}
+
+const anonymous = (address: string): Caller => ({
+  kind: 'anonymous',
+  clientId: null,
+  scopes: [],
+  expiresAt: null,
+  address,
+});
+
+/** Refuses a repeated header. Only the raw list shows one: Node drops or joins the others. */
+function single({ headers, raw }: FastifyRequest, name: string): string | undefined {
+  if (headers[name] === undefined) return undefined;
+  if (raw.rawHeaders.filter((one, at) => at % 2 === 0 && one.toLowerCase() === name).length > 1)
+    throw badHeader(name, 'must be sent only once');
+  return String(headers[name]);
+}
+
+const pathOf = (request: FastifyRequest): string => request.url.split('?')[0] ?? request.url;

@@ -1,0 +1,144 @@
+import { Readable } from 'node:stream';
+import type { FastifyReply } from 'fastify';
+import { type Static, Type } from 'typebox';
+import type { AuditOptions } from '../../../events/audit/contract.ts';
+import { exportAudit } from '../../../events/audit/export.ts';
+import type { AuditFilter, ChainEnd } from '../../../events/audit/format.ts';
+import { boundMs } from '../../../events/audit/selection.ts';
+import { expectSameCluster } from '../../../events/audit/series.ts';
+import { HlcField, PeerIdField } from '../../../events/catalogue/fields.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { GENESIS_HASH } from '../../../events/proof/chain.ts';
+import { nextSlice } from '../../../events/slices.ts';
+import { momentText, type Span } from '../../../events/time/moment.ts';
+import { expectTypes } from '../../../events/wanted-types.ts';
+import { createAnnotator } from '../../../projections/history/annotator.ts';
+import { createChanges } from '../../../projections/history/change.ts';
+import { covers } from '../../commands/scopes.ts';
+import type { ApiContext, App } from '../context.ts';
+import { Moment, momentIn } from '../http/moment.ts';
+
+const AuditQuery = Type.Object(
+  {
+    since: Type.Optional(Moment),
+    until: Type.Optional(Moment),
+    type: Type.Optional(Type.String({ maxLength: 500, description: 'One or several, separated by commas.' })),
+    actor: Type.Optional(
+      Type.String({
+        maxLength: 100,
+        description: 'Name or id of a credential or peer, or `system` or `recovery`.',
+      }),
+    ),
+    format: Type.Optional(Type.Union([Type.Literal('jsonl'), Type.Literal('csv'), Type.Literal('report')])),
+    annotate: Type.Optional(
+      Type.Boolean({
+        description:
+          'A report also has its period, the periods of traffic and lost writes. Default without `admin`, and for POST.',
+      }),
+    ),
+    without_license: Type.Optional(
+      Type.Boolean({
+        description:
+          'Replace the events that contain the license by their hashes. Always so without `admin`.',
+      }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
+const ContinueBody = Type.Object(
+  {
+    after: Type.Array(
+      Type.Object(
+        {
+          origin: PeerIdField,
+          stream: Type.Union([Type.Literal('config'), Type.Literal('local')]),
+          last_seq: Type.Integer({ minimum: 0 }),
+          last_hash: Type.String({ pattern: '^[0-9a-f]{64}$', examples: [GENESIS_HASH] }),
+          last_hlc: HlcField,
+        },
+        { additionalProperties: false },
+      ),
+      {
+        minItems: 1,
+        description: "From `extent.covers` of the earlier export's trailer. `since` is the time of its end.",
+      },
+    ),
+  },
+  { additionalProperties: false },
+);
+
+const CONTENT_TYPES = {
+  jsonl: 'application/x-ndjson; charset=utf-8',
+  csv: 'text/csv; charset=utf-8; header=present',
+};
+
+/** The history with its proof, streamed: a page of the log is read when the one before it is on its way. */
+export function auditEndpoints(app: App, context: ApiContext): void {
+  const { log, identity, clock, directory, peerSide, projections } = context;
+
+  const contact: AuditOptions['contact'] = (member) => {
+    const seen = peerSide.observed(member);
+    return { heardAt: Date.parse(seen?.last_seen_at ?? '') || 0, reachable: seen?.state === 'active' };
+  };
+
+  async function* pieces(asked: Omit<AuditOptions, 'exportedAtMs'>): AsyncGenerator<string> {
+    await log.indexed();
+    for (const piece of exportAudit(log, createChanges(), { ...asked, exportedAtMs: clock.now() })) {
+      if (piece !== '') yield piece;
+      await nextSlice();
+    }
+  }
+
+  async function answer(query: Static<typeof AuditQuery>, reply: FastifyReply, after?: readonly ChainEnd[]) {
+    const { caller, method } = reply.request;
+    const bound = (name: 'since' | 'until', edge: keyof Span): string | null => {
+      const text = query[name];
+      return text === undefined ? null : momentText(momentIn(text, name, clock.now()), edge);
+    };
+    const isAdmin = covers(caller.scopes, 'admin');
+    if (!isAdmin && query.without_license === false)
+      throw new ArcticError(
+        'FORBIDDEN',
+        'an export with the license needs the scope admin; leave without_license out.',
+      );
+    const types = query.type?.split(',') ?? null;
+    // In full, for it stands in the export and is read there without this API.
+    const filter: AuditFilter = {
+      since: bound('since', 'first'),
+      until: bound('until', 'last'),
+      types,
+      actor: query.actor === undefined ? null : await directory.idOf(query.actor, 'actor'),
+      ...((query.without_license || !isAdmin) && { without_license: true }),
+      ...(after && { continued: true }),
+    };
+    if (types !== null) expectTypes(types, log);
+    if (after !== undefined && boundMs(filter.since) === undefined)
+      throw new ArcticError('INVALID_REQUEST', 'since must be the time at which the earlier export ended.');
+    if (after !== undefined) expectSameCluster(log, after);
+    const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
+    if (query.annotate && format !== 'report')
+      throw new ArcticError('INVALID_REQUEST', `annotate applies to the format report, not to ${format}.`);
+    const annotates = query.annotate ?? (!isAdmin || after !== undefined);
+    const annotator = annotates
+      ? createAnnotator(log, (event) => projections.contestedFields(event))
+      : undefined;
+    const text =
+      method === 'HEAD' ? [] : pieces({ format, filter, after, annotator, contact, seal: identity });
+    const extension = format === 'jsonl' ? format : 'csv';
+    const day = new Date(clock.now()).toISOString().slice(0, 10);
+    return reply
+      .header('content-type', CONTENT_TYPES[extension])
+      .header('content-disposition', `attachment; filename="arctic-audit-${day}.${extension}"`)
+      .header('cache-control', 'no-store')
+      .send(Readable.from(text, { objectMode: false }));
+  }
+
+  app.get('/v1/audit', { schema: { querystring: AuditQuery } }, ({ query }, reply) => answer(query, reply));
+  // The ends of a large cluster's chains do not fit into a URL.
+  app.post(
+    '/v1/audit',
+    { schema: { querystring: AuditQuery, body: ContinueBody } },
+    ({ query, body }, reply) => answer(query, reply, body.after as ChainEnd[]),
+  );
+}

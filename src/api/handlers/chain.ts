@@ -1,0 +1,38 @@
+/** The part of `which` that concerns hubs: this host's decision as one, and whether the exit is one. */
+
+import type { Cidr } from '../../../events/brand.ts';
+import { supports } from '../../../events/features.ts';
+import { familyOf } from '../../../events/net/cidr.ts';
+import { protocolNumber } from '../../../events/net/route-choice.ts';
+import { addressesOf } from '../../../projections/desired/route-table.ts';
+import { type Lookup, lookUpRoute } from '../../../projections/lookup.ts';
+import type { ApiContext } from '../context.ts';
+
+type Traffic = Parameters<typeof lookUpRoute>[2];
+
+/** Only a route for every protocol takes it. */
+const UNNAMED_PROTOCOL = 255;
+
+const hexOf = (address: Cidr): string => addressesOf({ source_cidr: null, dest_cidr: address });
+
+export function* chainOf(context: ApiContext, traffic: Traffic, { winner }: Lookup, via: string | undefined) {
+  const { views, identity } = context;
+  const destination = hexOf(traffic.destination);
+  const client = traffic.source ? hexOf(traffic.source) : '0'.repeat(destination.length);
+  const protocol = traffic.protocol
+    ? protocolNumber(traffic.protocol, familyOf(traffic.destination))
+    : UNNAMED_PROTOCOL;
+  const onward =
+    via === undefined
+      ? null
+      : (context.hub?.()?.onward(via, client, destination, { protocol, port: traffic.port }).way ??
+        'delivered');
+  if (winner === undefined) return { onward, next: null };
+  const path = context.serviceState(winner.service).paths?.tcp;
+  const exit = path && !path.fault ? views.peers.get(path.exit) : undefined;
+  if (exit === undefined || !supports(exit.agent_version, 'chains')) return { onward, next: null };
+  const hasRoute =
+    views.services.list().some(({ source_peer_id }) => source_peer_id === exit.id) &&
+    (yield* lookUpRoute(views, exit.id, traffic)).winner !== undefined;
+  return { onward, next: hasRoute ? { hub: exit.name, hub_id: exit.id, via: identity.peerId } : null };
+}

@@ -1,0 +1,109 @@
+import { Type } from 'typebox';
+import { ArcticError } from '../../../events/errors.ts';
+import { isoTime, timeText } from '../../../events/time/hlc.ts';
+import { namesIn } from '../../../projections/names.ts';
+import type { InvitationView } from '../../../projections/views.ts';
+import { requireLicense } from '../../commands/gate.ts';
+import { invitationState } from '../../commands/invitation-state.ts';
+import {
+  decideAdmission,
+  decideCreateInvitation,
+  decideRevokeInvitation,
+  isClosed,
+  requireInvitation,
+  requireValidInvitation,
+} from '../../commands/invitations.ts';
+import { requirePeer } from '../../commands/peers.ts';
+import { createInvitationSecret } from '../../identity/invitation.ts';
+import { hashSecret } from '../../identity/secrets.ts';
+import { createWelcomeDesk } from '../../identity/welcome.ts';
+import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
+import { PagingQuery, pageOf } from '../http/paging.ts';
+import { Admission, CreateInvitationBody, InvitationParams, WelcomeBody } from '../schemas/invitations.ts';
+
+const DEFAULT_TTL_SECONDS = 86_400;
+/** A key and a sealed secret; the sender has proved nothing yet. */
+const WELCOME_BODY_BYTES = 1_024;
+const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
+
+export function invitationEndpoints(
+  app: App,
+  { views, executor, identity, random, clock, logger, trustRoots }: ApiContext,
+): void {
+  const resource = (invitation: InvitationView) => ({
+    id: invitation.id,
+    state: invitationState(views, invitation, clock.now()),
+    issued_by: invitation.issuer,
+    client_id: invitation.credential,
+    client_name: (invitation.credential && namesIn(views)(invitation.credential)) ?? null,
+    used_by: invitation.used_by ?? null,
+    created_at: timeText(invitation.created_hlc),
+    expires_at: isoTime(invitation.expires_at_ms),
+  });
+
+  app.get('/v1/cluster/admission', () => ({ invitation_required: isClosed(views) }));
+
+  app.put('/v1/cluster/admission', { schema: { body: Admission } }, (request) => {
+    executor.execute(commandOf(request), (now, at) =>
+      decideAdmission(now, request.body.invitation_required, at),
+    );
+    return { invitation_required: isClosed(views) };
+  });
+
+  app.get('/v1/invitations', { schema: { querystring: ListQuery } }, (request) => {
+    const { items, next_cursor } = pageOf(views.admission().invitations, request.query, (one) => ({
+      hlc: one.created_hlc,
+      id: one.id,
+    }));
+    return { invitations: items.map(resource), next_cursor };
+  });
+
+  app.post(
+    '/v1/invitations',
+    { preValidation: emptyBody, schema: { body: CreateInvitationBody } },
+    (request, reply) => {
+      const secret = createInvitationSecret(identity.publicKey, random);
+      const lifetimeMs = (request.body.ttl_seconds ?? DEFAULT_TTL_SECONDS) * 1_000;
+      const { result } = executor.execute(commandOf(request), (now, at) =>
+        decideCreateInvitation(now, { secretHash: hashSecret(secret), lifetimeMs }, at),
+      );
+      if (result === undefined)
+        throw new ArcticError(
+          'ALREADY_EXISTS',
+          'an earlier request with this Idempotency-Key received the token, which is shown only once; use a new key.',
+        );
+      const token = `${secret}@${requirePeer(views, identity.peerId).address}`;
+      return reply.code(201).send({ ...resource(requireInvitation(views, result)), token });
+    },
+  );
+
+  app.delete('/v1/invitations/:id', { schema: { params: InvitationParams } }, (request) => {
+    const { id } = request.params;
+    executor.execute(commandOf(request, id), (now, at) => decideRevokeInvitation(now, id, at));
+    return resource(requireInvitation(views, id));
+  });
+
+  const desk = createWelcomeDesk(identity, random);
+
+  app.get('/v1/welcome', () => desk.key);
+
+  app.post('/v1/welcome', { bodyLimit: WELCOME_BODY_BYTES, schema: { body: WelcomeBody } }, (request) => {
+    const guest = desk.open(request.body);
+    if (guest === undefined)
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        "the request is not encrypted to this agent's key, which changes at every start; try again.",
+      );
+    const localPeer = identity.peerId;
+    const { id } = requireValidInvitation(views, hashSecret(guest.secret), { localPeer, now: clock.now() });
+    const { address } = request.caller;
+    const sealed = guest.seal({
+      license: requireLicense(views),
+      roots: trustRoots().map(({ publicKey }) => Buffer.from(publicKey).toString('base64')),
+      name: requirePeer(views, localPeer).name,
+      seen: address,
+    });
+    logger.info({ invitation: id, address }, 'gave the license to an invited host');
+    return { sealed };
+  });
+}

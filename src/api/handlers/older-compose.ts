@@ -1,0 +1,41 @@
+/**
+ * The compose commands of 1.4 and 1.5 read a narrowed route without its choice. Their rollback or export would bring it back as a
+ * plain route, which is wider.
+ */
+import { ArcticError } from '../../../events/errors.ts';
+import { FEATURES, supports } from '../../../events/features.ts';
+import type { Log } from '../../../events/log/contract.ts';
+import { isNarrowed } from '../../../events/net/route-choice.ts';
+import { forEachOf, type Work } from '../../../events/slices.ts';
+import type { Change } from '../../commands/changes.ts';
+
+/** Refuses such a command line a plain route with networks that a narrowed route has had. */
+export function* refuseLostChoices(
+  log: Pick<Log, 'pages'>,
+  userAgent: string | undefined,
+  changes: readonly Change[],
+): Work {
+  const version = /^arctic-cli\/(v\d\S*)/.exec(userAgent ?? '')?.[1];
+  const added = changes.flatMap((change) => ('routes' in change ? change.routes : []));
+  if (version === undefined || supports(version, 'narrowedRoutes') || added.length === 0) return;
+  const networks = new Set<string>();
+  for (const page of log.pages({ types: ['route.narrow_added'] }))
+    yield* forEachOf(page, ({ entity }) => {
+      let ends: { readonly source_cidr?: string | null; readonly dest_cidr?: string | null } = {};
+      for (const events of log.pages({ entity }))
+        for (const { data } of events) {
+          ends = { ...ends, ...data };
+          networks.add(`${ends.source_cidr ?? 'any'} -> ${ends.dest_cidr ?? 'any'}`);
+        }
+    });
+  for (const route of added) {
+    const pair = `${route.source_cidr ?? 'any'} -> ${route.dest_cidr ?? 'any'}`;
+    if (isNarrowed(route) || !networks.has(pair)) continue;
+    const { title, since } = FEATURES.narrowedRoutes;
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `cannot add the route ${pair}: it was narrowed, and the command line ${version} does not know ${title}. ` +
+        `Nothing was changed. Use the command line of v${since} or later.`,
+    );
+  }
+}

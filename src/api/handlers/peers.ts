@@ -1,0 +1,142 @@
+import { Type } from 'typebox';
+import type { PeerId } from '../../../events/brand.ts';
+import type { AnyEvent } from '../../../events/envelope.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import type { PeerView } from '../../../projections/views.ts';
+import type { Withdrawal } from '../../commands/credentials.ts';
+import type { CommandRequest } from '../../commands/execute.ts';
+import {
+  addressTaken,
+  decideInvitePeer,
+  decideLeave,
+  decideRemovePeer,
+  decideUpdatePeer,
+  memberAt,
+  requirePeer,
+} from '../../commands/peers.ts';
+import { decideReplacePeer } from '../../commands/replace.ts';
+import { covers } from '../../commands/scopes.ts';
+import { type ApiContext, type App, actorOf, commandOf, etag } from '../context.ts';
+import { PagingQuery, pageOf } from '../http/paging.ts';
+import { peerResource } from '../resources.ts';
+import {
+  AddPeerBody,
+  PeerParams,
+  PreviewPeerBody,
+  ReplacePeerBody,
+  UpdatePeerBody,
+} from '../schemas/peers.ts';
+import { lineOf } from '../traffic/traffic.ts';
+
+const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
+
+const removal = (id: PeerId, events: readonly AnyEvent[], withdrawal: Withdrawal | undefined) => ({
+  deleted: id,
+  revoked_credentials: events.filter(({ type }) => type === 'credential.revoked').map(({ entity }) => entity),
+  kept_credential: withdrawal?.kept ?? null,
+});
+
+export function peerEndpoints(app: App, context: ApiContext): void {
+  const { views, executor, log, peerSide } = context;
+  const withLine = (peer: PeerView) => {
+    const line = context.traffic.stats().lines[peer.id];
+    return { ...peerResource(context, peer), ...(line && { line: lineOf(line) }) };
+  };
+
+  app.get('/v1/peers', { schema: { querystring: ListQuery } }, (request) => {
+    const { items, next_cursor } = pageOf(views.peers.list(), request.query, (peer) => ({
+      hlc: peer.joined_hlc,
+      id: peer.id,
+    }));
+    return { peers: items.map((peer) => peerResource(context, peer)), next_cursor };
+  });
+
+  /** The address of a silent member is tried, because its host may have a new identity. Without an answer it stays that member's. */
+  async function invite<T>(
+    command: CommandRequest,
+    { address, name }: { readonly address: string; readonly name?: string },
+    handshake: () => Promise<T>,
+  ): Promise<T> {
+    const { peerId } = context.identity;
+    const known = memberAt(views, address);
+    const silent =
+      known && known.id !== peerId && peerSide.observed(known.id).state !== 'active' ? known : undefined;
+    executor.execute(command, (now, at) => decideInvitePeer(now, { address, name, silent: silent?.id }, at));
+    return handshake().catch((error: unknown) => {
+      const isUnanswered =
+        error instanceof ArcticError && /connection (refused|timeout)$/.test(error.message);
+      throw silent && isUnanswered ? addressTaken(silent, peerId) : error;
+    });
+  }
+
+  app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
+    const { address, name, invitation_secret, approved } = request.body;
+    const command = commandOf(request);
+    const by = { actor: actorOf(request.caller), correlationId: command.correlationId };
+    const id = await invite(command, request.body, () =>
+      peerSide.addPeer(address, name, by, invitation_secret, approved),
+    );
+    const peer = requirePeer(views, id);
+    return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
+  });
+
+  app.post('/v1/peers/preview', { schema: { body: PreviewPeerBody } }, (request) => {
+    const { address, invitation_secret } = request.body;
+    const command = commandOf(request);
+    return invite(command, request.body, () => peerSide.previewPeer(address, command, invitation_secret));
+  });
+
+  app.post(
+    '/v1/peers/:id/replace',
+    { schema: { params: PeerParams, body: ReplacePeerBody } },
+    async (request) => {
+      if (!covers(request.caller.scopes, 'services.write'))
+        throw new ArcticError(
+          'FORBIDDEN',
+          'replacing a peer changes its services, and needs the scope services.write too.',
+        );
+      const id = request.params.id as PeerId;
+      const successor = request.body.successor_id as PeerId;
+      const { events, result } = await executor.executeInSlices(commandOf(request, id), (now, at) =>
+        decideReplacePeer(now, id, { successor, name: request.body.name }, log.versionVector()[id] ?? 0, at),
+      );
+      const moved = new Set(
+        events.flatMap(({ type, entity }) => (type.startsWith('service.') ? entity : [])),
+      );
+      return {
+        ...removal(id, events, result),
+        successor: peerResource(context, requirePeer(views, successor)),
+        services: views.services.list().flatMap(({ id, name }) => (moved.has(id) ? [{ id, name }] : [])),
+      };
+    },
+  );
+
+  app.get('/v1/peers/:id', { schema: { params: PeerParams } }, (request, reply) => {
+    const peer = requirePeer(views, request.params.id as PeerId);
+    return reply.header('etag', etag(peer.version)).send(withLine(peer));
+  });
+
+  app.put('/v1/peers/:id', { schema: { params: PeerParams, body: UpdatePeerBody } }, (request, reply) => {
+    const id = request.params.id as PeerId;
+    executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, request.body, at));
+    const peer = requirePeer(views, id);
+    return reply.header('etag', etag(peer.version)).send(withLine(peer));
+  });
+
+  app.delete('/v1/peers/:id', { schema: { params: PeerParams } }, (request) => {
+    const id = request.params.id as PeerId;
+    const { events, result } = executor.execute(commandOf(request, id), (now, at) =>
+      decideRemovePeer(now, id, log.versionVector()[id] ?? 0, at),
+    );
+    return removal(id, events, result);
+  });
+
+  app.delete('/v1/peers/self', async (request, reply) => {
+    executor.execute(commandOf(request, context.identity.peerId), (now, at) => decideLeave(now, at));
+    // The others should hear it from us while we still speak to them; the event stands whether they do or not.
+    await peerSide.sync(5_000).catch((error: unknown) => {
+      context.logger.warn({ err: error }, 'could not notify the other peers that this peer left');
+    });
+    return reply.code(204).send();
+  });
+}

@@ -1,0 +1,186 @@
+import { isIP } from 'node:net';
+import { Type } from 'typebox';
+import type { Cidr, PeerId } from '../../../events/brand.ts';
+import { ProtocolField } from '../../../events/catalogue/route.ts';
+import { ArcticError } from '../../../events/errors.ts';
+import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
+import { inSlices } from '../../../events/slices.ts';
+import { momentText } from '../../../events/time/moment.ts';
+import { gravest } from '../../../events/time/period.ts';
+import { createRecentChanges } from '../../../projections/history/activity.ts';
+import { historyPeriods, namedPeriod } from '../../../projections/history/history-periods.ts';
+import { lifeOf } from '../../../projections/history/life.ts';
+import { instant, periodsOf } from '../../../projections/history/periods.ts';
+import { problemsAt } from '../../../projections/history/problems.ts';
+import type { Contested } from '../../../projections/history/remarks.ts';
+import { recentRepairs } from '../../../projections/history/repairs.ts';
+import { routingAt, routingOf } from '../../../projections/history/routing.ts';
+import { lookUpRoute } from '../../../projections/lookup.ts';
+import type { Views } from '../../../projections/views.ts';
+import { isMember } from '../../commands/peers.ts';
+import type { ApiContext, App, LogContext } from '../context.ts';
+import { clientGone } from '../http/client-gone.ts';
+import { Moment, momentIn, recentIn } from '../http/moment.ts';
+import { serviceResource } from '../resources.ts';
+import { strict } from '../schemas/fields.ts';
+import { chainOf } from './chain.ts';
+
+const text = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
+const DEFAULT_EVENTS = 200;
+
+const NamesQuery = Type.Object(
+  {
+    name: text('A name or an id. A route is SERVICE/NUMBER.'),
+    as: Type.Optional(Type.Union([Type.Literal('entity'), Type.Literal('actor'), Type.Literal('origin')])),
+  },
+  strict,
+);
+const HistoryQuery = Type.Object(
+  {
+    of: text('A service, route (SERVICE/NUMBER), peer or credential by name or id, or a network or address.'),
+    since: Type.Optional(Moment),
+    until: Type.Optional(Moment),
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 10_000,
+        description: `The newest so many; default ${DEFAULT_EVENTS}.`,
+      }),
+    ),
+  },
+  strict,
+);
+const WhichQuery = Type.Object(
+  {
+    address: text('Destination IP address.'),
+    from: Type.Optional(text('Source IP address.')),
+    protocol: Type.Optional(ProtocolField),
+    port: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 65_535,
+        description: 'Destination port; of TCP unless a protocol is given.',
+      }),
+    ),
+    at: Type.Optional(Moment),
+    via: Type.Optional(text('The id of a peer that carries the traffic to this host. It sets `onward`.')),
+  },
+  strict,
+);
+const ProblemsQuery = Type.Object({ at: Moment }, strict);
+const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
+
+/** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
+export function questionEndpoints(app: App, context: LogContext, agent?: ApiContext): void {
+  const { log, views, directory, clock, projections } = context;
+  const { nameOf } = directory;
+  const host = () => nameOf(log.origin) ?? log.origin;
+  const contested: Contested = (event) => projections.contestedFields(event);
+  const moment = (given: string | undefined, parameter: string) =>
+    given === undefined ? undefined : momentIn(given, parameter, clock.now());
+
+  app.get('/v1/names', { schema: { querystring: NamesQuery } }, ({ query }) =>
+    directory.find(query.name, query.as),
+  );
+
+  const recentChanges = createRecentChanges(log, nameOf, contested);
+  app.get('/v1/activity', { schema: { querystring: ActivityQuery } }, async ({ query }, reply) => {
+    const { since, range } = recentIn(query.since, log, clock.now());
+    const untilNow = { ...range, until: log.head };
+    return {
+      since,
+      ...(await inSlices(recentChanges(untilNow), clientGone(reply))),
+      ...(await inSlices(recentRepairs(log, untilNow, context.clock.now()), clientGone(reply))),
+    };
+  });
+
+  app.get('/v1/problems', { schema: { querystring: ProblemsQuery } }, async ({ query }, reply) => {
+    await log.indexed();
+    const given = momentIn(query.at, 'at', clock.now());
+    const at = 'position' in given ? given : { ...given, last: Math.min(given.last, clock.now()) };
+    return { host: host(), ...(await inSlices(problemsAt(log, nameOf, at), clientGone(reply))) };
+  });
+
+  app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }, reply) => {
+    await log.indexed();
+    const range = { since: moment(query.since, 'since'), until: moment(query.until, 'until') };
+    const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
+    const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
+    const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
+    const { leading, unrouted, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
+    const services = [...leading, ...found.matches.flatMap(({ kind, id }) => (kind === 'service' ? id : []))];
+    const routes = network ? { access: life.access, unrouted } : undefined;
+    const periods = await inSlices(
+      historyPeriods(log, nameOf, { ...question, services }, routes),
+      clientGone(reply),
+    );
+    return {
+      ...found,
+      host: host(),
+      network,
+      ...life,
+      ...periods,
+      exits: periods.exits.filter(({ peer_id }) => isMember(views.peers.get(peer_id as PeerId))),
+    };
+  });
+
+  app.get('/v1/which', { schema: { querystring: WhichQuery } }, async ({ query }, reply) => {
+    const destination = addressIn(query.address, 'address');
+    const client = query.from === undefined ? undefined : addressIn(query.from, 'from');
+    if (client !== undefined && familyOf(client) !== familyOf(destination))
+      throw invalid('from', `${query.from} and ${query.address} must both be IPv4 or both IPv6`);
+    const { port, protocol = port === undefined ? undefined : 'tcp' } = query;
+    if (protocol === 'icmp' && port !== undefined)
+      throw invalid('port', 'ICMP has no ports; ask without a port');
+    const chosen = { ...(protocol && { protocol }), ...(port && { port }) };
+    const traffic = { destination, source: client, ...chosen };
+    const at = moment(query.at, 'at') ?? (agent ? undefined : { position: log.head });
+    const until = at && momentText(at, 'last');
+    const source = { log, history: { ...projections.history, signal: clientGone(reply) }, nameOf };
+    const lookUpIn = (state: Views) =>
+      inSlices(lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []), source.history.signal);
+    if (at !== undefined) await log.indexed();
+    const then = at ? await routingAt(source, at, lookUpIn) : { past: null, late: null };
+    const services = then.past?.route ? [then.past.route.service_id] : [];
+    const period =
+      at &&
+      gravest((await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods);
+    const { head } = log;
+    const found = await lookUpIn(views);
+    const chain = agent
+      ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
+      : { onward: null, next: null };
+    const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
+    return {
+      host: host(),
+      address: query.address,
+      from: query.from ?? null,
+      ...chosen,
+      at: until ?? null,
+      ...then,
+      period: period ? namedPeriod(log, nameOf, period) : null,
+      now: routingOf(source, found, head, contested),
+      service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
+      local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,
+      ...chain,
+    };
+  });
+}
+
+const invalid = (parameter: string, message: string) =>
+  new ArcticError('INVALID_REQUEST', `${message}.`, [{ pointer: `querystring/${parameter}`, message }]);
+
+/** A single address is a network of one. */
+function networkIn(given: string, parameter: string): Cidr {
+  const checked = checkNetwork(given.includes('/') ? given : `${given}/${isIP(given) === 4 ? 32 : 128}`);
+  if ('fault' in checked) throw invalid(parameter, checked.fault);
+  return checked.cidr;
+}
+
+function addressIn(given: string, parameter: string): Cidr {
+  if (isIP(given) !== 0) return networkIn(given, parameter);
+  throw invalid(
+    parameter,
+    `'${given}' is not an IP address; give one such as 10.2.0.10, without a prefix length or port`,
+  );
+}

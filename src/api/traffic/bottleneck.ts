@@ -1,0 +1,44 @@
+/** Names the limit of one direction of a service, as one of its ends sees it. Pure. Rates are bits a second. */
+import type { Limit } from '../../../events/text/throughput.ts';
+import type { Line } from '../../engines/line/contract.ts';
+
+export interface Observed {
+  /** `out`: this host sends. */
+  readonly way: keyof Line;
+  readonly bits: number;
+  /** The bandwidth limit; 0 for none. */
+  readonly limitBits: number;
+  /** Seconds a second that its connections waited for that limit. Only the sender counts them. */
+  readonly waiting: number;
+  /** Some of its connections have lost their link. */
+  readonly suspended: boolean;
+  readonly line: Line;
+  /** All services and the tunnel to that peer, in this direction: their sum, and the best mean rate of a connection. */
+  readonly peer: { readonly bits: number; readonly flowBits: number };
+  /** The busiest relay thread's share of time, and the best mean rate of a connection to any peer in any direction. */
+  readonly host: { readonly busy: number; readonly flowBits: number };
+}
+
+/** TCP links on a shorter path measure nothing: `kLocalUs` of src/native/line/feedback.h. */
+const LOCAL_RTT_MS = 2;
+const NEAR_LIMIT = 0.9;
+const SATURATED = 0.9;
+/** A saturated thread carries far more than this, so a slower service has another limit. */
+const LEAST_CPU_BITS = 10e6;
+/** Payload fills at least this share of a full line, after headers, parity and retransmissions. Bursts alone fill less. */
+const LEAST_FILL = 0.4;
+/** Connections that always have data get equal shares of a line or a thread. A service under this part of one share has no more data. */
+const QUIET = 0.25;
+
+export function limitOf({ way, bits, limitBits, waiting, suspended, line, peer, host }: Observed): Limit {
+  if (bits === 0) return suspended ? 'line' : 'idle';
+  if (limitBits > 0 && bits >= limitBits * (waiting >= 0.5 ? 0.5 : NEAR_LIMIT)) return 'bandwidth_limit';
+  if (bits < QUIET * peer.flowBits) return 'application';
+  const busy = host.busy >= SATURATED || line.in?.cpuBound === true;
+  // Before the line: a receiver without CPU time looks like a full line to the sender.
+  if (busy && bits >= Math.max(LEAST_CPU_BITS, QUIET * host.flowBits)) return 'cpu';
+  const model = line[way];
+  if (model?.full && peer.bits >= LEAST_FILL * model.rateBits) return 'line';
+  // The application remains only if the peer reports, and a full line would have shown.
+  return line.in?.fresh && line.in.baseRttMs >= LOCAL_RTT_MS ? 'application' : 'unknown';
+}

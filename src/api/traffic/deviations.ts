@@ -1,0 +1,35 @@
+/** The deviations that last now, in the forms that the answers need. */
+import type { ServiceId } from '../../../events/brand.ts';
+import { type Deviation, OUTCOMES } from '../../../events/deviation.ts';
+import { groupBy } from '../../../events/group-by.ts';
+import type { Measure } from '../../../events/text/deviation-text.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
+import type { DeviationFacts } from '../../health/facts.ts';
+import type { ApiContext } from '../context.ts';
+
+/** The gravest first. A deleted service has none. */
+export const deviationFacts = ({ outcomes, views }: ApiContext): readonly DeviationFacts[] =>
+  outcomes
+    .deviations()
+    .flatMap((one) => {
+      const service = views.services.get(one.service_id as ServiceId);
+      return service ? [{ ...one, name: service.name, onFailure: service.on_failure }] : [];
+    })
+    .sort((a, b) => OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome));
+
+export const measureOf = ({ side, outcome, count, sample, suspect }: Measure): Measure => ({
+  side,
+  outcome,
+  count,
+  sample,
+  suspect,
+});
+
+export const deviationResource = (one: Deviation) => ({ ...measureOf(one), since: isoTime(one.since) });
+
+/** By service. A bypass is left out, because the service's own state tells of it. */
+export const deviationsByService = (context: ApiContext): ReadonlyMap<string, readonly DeviationFacts[]> =>
+  groupBy(
+    deviationFacts(context).filter(({ outcome }) => outcome !== 'bypassed'),
+    ({ service_id }) => service_id,
+  );

@@ -1,0 +1,18 @@
+import type { PeerId } from '../../../events/brand.ts';
+import type { DataEndpoint, DataPort, DataPorts } from '../../../events/net/data-ports.ts';
+
+/** One try of the ways between this host and a peer. It ends with `end`. */
+export interface DataPlaneTry {
+  /** Ports at which nobody proved to be the peer; undefined while they are being tried. */
+  closed(): readonly DataPort[] | undefined;
+  /** What the peer sent to the tunnel port of this host has come in. */
+  heard(): boolean;
+  end(): void;
+}
+
+/** The sockets of it are not this machine's affair. */
+export interface DataPlane {
+  /** The ports on which this host listens. */
+  readonly ports: DataPorts;
+  try(peer: PeerId, at: DataEndpoint, token: string): DataPlaneTry;
+}

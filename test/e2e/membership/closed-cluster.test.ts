@@ -1,0 +1,90 @@
+import t from 'tap';
+import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { namespacePath } from '../../../ops/lab/namespaces.ts';
+import { callerOf, createCluster, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
+import { operator } from '../scenes/operator.ts';
+import { sit } from '../scenes/terminal.ts';
+
+const post = async (by: Member, path: string, body?: unknown) =>
+  JSON.parse(await callerOf(by)('POST', path, body));
+
+t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
+  const cluster = await createCluster({
+    agents: ['hub', 'visited', 'other', 'clean'],
+    join: false,
+    env: { HEARTBEAT_SECONDS: '1' },
+  });
+  const { lab, member } = cluster;
+  t.teardown(() => lab.destroy());
+  const [hub, visited, other, clean] = [member(0), member(1), member(2), member(3)];
+  const call = callerOf(hub);
+  const arctic = operator(cluster, 0);
+  await call('PUT', '/v1/cluster/admission', { invitation_required: true });
+  const visitor = await post(other, '/v1/credentials', { name: 'visitor' });
+  const visit = () => obtainToken(hub.agent, visitor.client_id, visitor.client_secret);
+  const atHub = async ({ client_id, client_secret }: Member['identity']) => ({
+    ...hub,
+    token: await obtainToken(hub.agent, client_id, client_secret),
+  });
+  const revocations = () => call('GET', '/v1/events?type=invitation.revoked');
+
+  await t.test('refuses the token of a host that a stranger has visited', async (t) => {
+    await post(other, '/v1/peers', { address: visited.agent.address });
+    await post(other, '/v1/services', { name: 'left-behind', target_peer_id: visited.identity.peer_id });
+    await callerOf(other)('DELETE', '/v1/peers/self');
+    await eventually('the stranger has left', async () =>
+      /"left"/.test(await callerOf(visited)('GET', '/v1/peers')),
+    );
+    const { token } = await post(hub, '/v1/invitations');
+    t.match((await operator(cluster, 1)('peers', 'add', token)).stderr, other.identity.peer_id);
+    await t.rejects(visit(), /401/);
+  });
+
+  await t.test('names the contents of a merge, and asks at a terminal', async (t) => {
+    const { host } = hub.agent;
+    const answer = async (word: string) => {
+      const argv = [...arcticCommand(), 'peers', 'add', visited.agent.address];
+      const person = sit(
+        namespacePath(host.namespace),
+        argv,
+        { ...operatorEnvironment(host), ARCTIC_TOKEN: hub.token },
+        host.directory,
+      );
+      t.match(
+        await person.sees(/\[y\/N\]/),
+        /peer other .*left.*credential visitor .*admin.*service left-behind/s,
+      );
+      person.type(`${word}\r`);
+      return person.leaves();
+    };
+    t.equal(await answer('n'), 1);
+    await t.rejects(visit(), /401/);
+    t.notMatch(await callerOf(visited)('GET', '/v1/peers'), hub.identity.peer_id);
+    t.equal(await answer('y'), 0);
+    await t.resolves(visit());
+  });
+
+  await t.test('ends an invitation with its credential', async (t) => {
+    const author = await post(hub, '/v1/credentials', { name: 'ann', scopes: ['peers.write'] });
+    const { id, token } = await post(await atHub(author), '/v1/invitations');
+    await call('DELETE', `/v1/credentials/${author.client_id}`);
+    t.match((await operator(cluster, 3)('peers', 'add', token)).stderr, /was\s+revoked/);
+    t.match((await arctic('peers', 'invitations')).stdout, /revoked .* ann$/m);
+    t.match(await revocations(), id);
+  });
+
+  await t.test('gives a script a note, and ends the invitations of a removed peer', async (t) => {
+    await post(clean, '/v1/credentials', { name: 'monitor' });
+    t.match(await arctic('peers', 'add', clean.agent.address), { code: 0, stderr: /credential monitor/ });
+    const { id } = await post(await atHub(clean.identity), '/v1/invitations');
+    await call('DELETE', `/v1/peers/${clean.identity.peer_id}`);
+    t.match(await revocations(), id);
+  });
+
+  await t.test('revokes an invitation under the cluster lock', async (t) => {
+    const { id } = await post(hub, '/v1/invitations');
+    await post(hub, '/v1/cluster/lock', {});
+    await t.rejects(post(hub, '/v1/invitations'), /CLUSTER_LOCKED/);
+    t.match(await call('DELETE', `/v1/invitations/${id}`), '"revoked"');
+  });
+});

@@ -1,0 +1,96 @@
+/** The wizard in a terminal, for each placement. The server tells which address it sees: the exit's if the client is carried. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import type { Placement } from '../../../cli/setup/placement.ts';
+import { createLab } from '../../../ops/lab/lab.ts';
+import { namespacePath } from '../../../ops/lab/namespaces.ts';
+import { dial, outcome, serve } from '../../kernel/tcp-ends.ts';
+import { hostOf } from '../scenes/bare-hosts.ts';
+import { eventually } from '../scenes/cluster.ts';
+import { FAR, makeOneArmed, NEAR } from '../scenes/one-armed.ts';
+import { joinAndRoute, placeAndTest, setUpFirst } from './usual-way.ts';
+
+const INLINE = { network: '10.91.3.0/24', exit: '10.91.3.1', server: '10.91.3.2', client: '10.91.1.2' };
+
+async function throughWizard(t: Test, placement: Placement, ...flags: string[]) {
+  const isInline = placement === 'gateway';
+  const lab = await createLab(isInline ? { sites: true } : { agents: ['entry', 'exit', 'spare'] });
+  t.teardown(() => lab.destroy());
+  if (!isInline) await makeOneArmed(lab);
+  const at = isInline ? INLINE : { ...NEAR, ...FAR };
+  const path = (host: string) => namespacePath(lab.host(host).namespace);
+  const server = await serve(path('server'), '0.0.0.0', 80, (socket) =>
+    socket.end(`${socket.remoteAddress}`),
+  );
+  t.teardown(() => void server.close());
+  const [entry, exit] = [hostOf(t, lab, 'entry'), hostOf(t, lab, 'exit')];
+
+  const person = await joinAndRoute(entry, (await setUpFirst(exit)).token, at.network, ...flags);
+  const offered = /^> (.*)/m.exec(
+    (await person.sees(/stand\?\n[\s\S]*arrow keys/, 90_000)).split('stand?')[1] ?? '',
+  );
+  const screen = await placeAndTest(person, placement);
+  const [, step = ''] = /\n\n((?:.+\n)+)\nReady: /.exec(screen) ?? [];
+  const seenAs = (host: string) => outcome(dial(path(host), at.server, 80), 10_000);
+  return {
+    at,
+    person,
+    step,
+    seenAs,
+    offered: offered?.[1],
+    async runStep() {
+      const script = step.split('\n').filter((line) => line.startsWith('  '));
+      return (await lab.exec('client', ['sh', '-ec', script.join('\n')])).stdout;
+    },
+    /** Stops the exit, and gives the service's line of `status` once it tells of the outage. */
+    async loseExit() {
+      process.kill(Number(readFileSync(join(exit.directory, 'data', 'agent.pid'), 'utf8')), 'SIGTERM');
+      const status = async () =>
+        (await lab.cli('entry', ['status'], { env: entry.env, check: false })).stdout;
+      return eventually(
+        'status tells',
+        async () => /^ {2}entry-exit: (?!.*older direct).* since .*/m.exec(await status())?.[0],
+        60_000,
+      );
+    },
+    settlesOn: (host: string, wanted: string) =>
+      eventually(`${host} gets ${wanted}`, async () => (await seenAs(host)) === wanted, 60_000),
+  };
+}
+
+t.test('beside the router', { timeout: 400_000 }, async (t) => {
+  const { at, person, offered, seenAs, runStep, loseExit, settlesOn } = await throughWizard(t, 'beside');
+  t.match(offered, 'beside');
+  t.equal(await seenAs('client'), at.client, 'before the step, the client goes directly');
+  t.equal(await seenAs('entry'), at.exit);
+  await person.sees(/Waiting for the first client/);
+  await runStep();
+  t.equal(await seenAs('client'), at.exit);
+  t.equal(await person.leaves(), 0);
+  t.match(person.screen(), `has carried its first client, ${at.client}.`);
+  t.match(await loseExit(), 'direct and NOT encrypted');
+  await settlesOn('client', at.client);
+});
+
+t.test('as the gateway', { timeout: 400_000 }, async (t) => {
+  const way = await throughWizard(t, 'gateway', '--on-failure', 'reject');
+  t.match(way.offered, 'gateway');
+  t.match(await way.runStep(), /prints "([^"]+)"/.exec(way.step)?.[1]);
+  await way.person.sees(/Waiting for the first client/);
+  way.person.press('enter');
+  t.equal(await way.person.leaves(), 0);
+  t.match(way.person.screen(), 'No client has been carried yet');
+  t.equal(await way.seenAs('client'), way.at.exit);
+  t.match(await way.loseExit(), 'refused since');
+  await way.settlesOn('client', 'ECONNREFUSED');
+});
+
+t.test('for itself', { timeout: 400_000 }, async (t) => {
+  const { at, person, step, seenAs, loseExit, settlesOn } = await throughWizard(t, 'self');
+  t.equal(await person.leaves(), 0, 'it waits for no client');
+  t.match(step, 'Only programs on this host are carried');
+  t.same([await seenAs('entry'), await seenAs('client')], [at.exit, at.client]);
+  t.match(await loseExit(), 'direct and NOT encrypted');
+  await settlesOn('entry', NEAR.entry);
+});

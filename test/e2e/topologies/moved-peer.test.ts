@@ -1,0 +1,72 @@
+import { join } from 'node:path';
+import t from 'tap';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+
+const certificate = (kind: 'crt' | 'key') => join(import.meta.dirname, `../../unit/api/tls/test.${kind}`);
+
+t.test(
+  'an agent that is started with another ADVERTISE_ADDRESS, or with a certificate, tells the others',
+  { timeout: 120_000 },
+  async (t) => {
+    const env = { HEARTBEAT_SECONDS: '1' };
+    const { lab, member } = await createCluster({ env });
+    t.teardown(() => lab.destroy());
+    const [entry, exit] = [member(0), member(1)];
+    const { peer_id } = exit.identity;
+    const row = async () =>
+      (await entry.agent.request('GET', `/v1/peers/${peer_id}`, { token: entry.token })).json<{
+        address: string;
+        endpoints: string[];
+        state: string;
+        version: number;
+      }>();
+    const before = await row();
+    await exit.agent.stop();
+    const again = await lab.startAgent('exit', { env });
+    await eventually('it is back', async () => (await row()).state === 'active');
+    await again.stop();
+    await lab.startAgent('exit', {
+      env: {
+        ...env,
+        ADVERTISE_ADDRESS: 'exit.example:8080',
+        API_TLS_CERT: certificate('crt'),
+        API_TLS_KEY: certificate('key'),
+      },
+      // That asks over plain HTTP.
+      wait: false,
+    });
+    const after = await eventually('entry has it', async () => {
+      const now = await row();
+      return now.address === 'exit.example:8080' && now;
+    });
+    t.equal(after.version, before.version + 1, 'a start with nothing new tells nothing');
+    t.same(after.endpoints, ['https://exit.example:8080', `https://${exit.agent.address}`]);
+    const through = await entry.agent.request('GET', '/v1/cluster/identity', {
+      headers: { 'x-arctic-peer': peer_id },
+    });
+    t.match(
+      through.json(),
+      { peer_id },
+      'by the way it was reached before, and with a certificate that no authority signed',
+    );
+  },
+);
+
+t.test(
+  'an address that an operator has set stands when another peer joins',
+  { timeout: 120_000 },
+  async (t) => {
+    const { lab, member } = await createCluster({ join: false });
+    t.teardown(() => lab.destroy());
+    const [entry, exit] = [member(0), member(1)];
+    const path = `/v1/peers/${entry.identity.peer_id}`;
+    const address = 'entry.example:8080';
+    await callerOf(entry)('PUT', path, { address });
+    await callerOf(entry)('POST', '/v1/peers', { address: exit.agent.address });
+    for (const one of [entry, exit])
+      await eventually('it is known by that address', async () => {
+        const rows = JSON.parse(await callerOf(one)('GET', '/v1/peers')) as { peers: { address: string }[] };
+        return rows.peers.length === 2 && rows.peers.some((row) => row.address === address);
+      });
+  },
+);
