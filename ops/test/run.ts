@@ -6,6 +6,7 @@
  *   npm run test:long               both, and fault, fuzz, the long simulations, every *.long.test.ts, and at the end the end-to-end tests
  *                                   once more with the native parts under sanitizers (ops/lab/asan.ts), and the kernel suites on
  *                                   Debian's kernels in an emulator (ops/lab/kernels)
+ *   npm run test:long -- --continue skips the files and stages that passed in the last run
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- test/unit/events    the quick and slow files whose path begins so
  *
@@ -22,6 +23,7 @@ import { startTimeOf, sweepDeadLabs } from '../lab/namespaces.ts';
 import { CHECKS, ROOT } from './checks.ts';
 import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from './compile.ts';
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
+import { openProgress } from './progress.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 import { tierOf } from './tiers.ts';
 
@@ -49,6 +51,10 @@ const begun = Date.now();
 const running = new Set<ChildProcess>();
 const started = new Set<number>();
 let stopped = false;
+mkdirSync(SCRATCH, { recursive: true });
+const progress = long
+  ? openProgress(join(SCRATCH, 'long-passed.txt'), options.includes('--continue'))
+  : undefined;
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -174,7 +180,10 @@ async function runNode(
 
 /** As tap nests a file that it starts itself. */
 async function runFile(file: string, compiled: string, environment: NodeJS.ProcessEnv): Promise<void> {
-  const reader = createTapReader(reportFile);
+  const reader = createTapReader((report) => {
+    reportFile(report);
+    if (report.failed === 0 && !stopped) progress?.notePassed(file);
+  });
   const at = Date.now();
   reader.line(`# Subtest: ${file}`);
   const take = (line: string): void => reader.line(`    ${line}`);
@@ -250,6 +259,14 @@ async function runEmulated(
   say(`FAIL  the emulator of Linux ${version} ended with ${end} before its last test`);
 }
 
+/** Stages run one at a time, so every failure meanwhile is this stage's. */
+async function runStage(name: string, run: () => Promise<void>): Promise<void> {
+  if (progress?.hasPassed(name)) return say(`ok    ${name} passed in the last run`);
+  const before = total.failed;
+  await run();
+  if (total.failed === before && !stopped) progress?.notePassed(name);
+}
+
 /** Removes the directories of runs that were killed. */
 function sweepRuns(): void {
   for (const place of [tmpdir(), SCRATCH]) {
@@ -265,7 +282,6 @@ function sweepRuns(): void {
 async function main(): Promise<void> {
   stopOnSignals();
   sweepDeadLabs();
-  mkdirSync(SCRATCH, { recursive: true });
   sweepRuns();
   const directory = mkdtempSync(join(tmpdir(), `arctic-run-${process.pid}-`));
   // An agent that is tested without privileges has its program below it.
@@ -279,11 +295,15 @@ async function main(): Promise<void> {
     TAP_TIMEOUT: String(LIMIT_S),
     ...(long ? { ARCTIC_LONG: '1' } : {}),
   };
+  let earlier = 0;
   try {
     const everything = wanted.length === 0 && kernel === undefined;
     if (everything && !slow) await runChecks();
     if (everything && (slow || long)) await buildOthers(environment);
-    let files = testFiles();
+    const chosen = testFiles();
+    let files = chosen.filter((file) => !progress?.hasPassed(file));
+    earlier = chosen.length - files.length;
+    if (earlier > 0) say(`ok    ${earlier} files passed in the last run`);
     if (process.env['ARCTIC_WITHOUT_NAMESPACES'] === '1') {
       const possible = files.filter((file) => !NEED_NAMESPACES.includes(file.split('/')[1] ?? ''));
       total.skipped += files.length - possible.length;
@@ -295,8 +315,9 @@ async function main(): Promise<void> {
     else if (files.length > 0) await runFiles(files, environment);
     const namespaces = process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1';
     if (long && everything && namespaces) {
-      await runSanitized(environment);
-      for (const version of Object.keys(KERNELS)) await runEmulated(version, KERNEL_SUITES, environment);
+      await runStage('the sanitizers', () => runSanitized(environment));
+      for (const version of Object.keys(KERNELS))
+        await runStage(`Linux ${version}`, () => runEmulated(version, KERNEL_SUITES, environment));
     }
     const left = await removeLeftovers(run, directory, started);
     countOne(left.length === 0);
@@ -307,7 +328,7 @@ async function main(): Promise<void> {
     rmSync(directory, { recursive: true, force: true });
   }
 
-  if (total.assertions === 0) {
+  if (total.assertions === 0 && earlier === 0) {
     countOne(false);
     say('FAIL  no test was executed');
   }
