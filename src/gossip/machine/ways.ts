@@ -11,7 +11,8 @@ import { endpointsOf, type Link } from './links.ts';
 
 /**
  * Chooses the way to a peer's API: a dial while dials are answered, else the connections that the peer holds (holding.ts), else
- * a third member (hearsay.ts). Gossip itself uses only the first two.
+ * a third member (hearsay.ts). Gossip itself uses only the first two, so a hub's connections grow with the number of its spokes, and
+ * not with its square.
  */
 export interface Ways {
   /**
