@@ -1,4 +1,5 @@
 /** Recorded problems beside a release: its command line, its verifier, and its agent on a log that holds them. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
@@ -47,6 +48,9 @@ for (const release of ['1.5.0', '1.6.0'] as const)
       t.equal((await run('released', 'drift')).code, release === '1.5.0' ? 0 : 7);
       t.match(await run('released', 'history', 'web'), { code: 0, stdout: /connections fail since/ });
       t.equal((await run('released', 'services', 'list')).code, 0);
+      const yaml = join(lab.directory, 'cluster.yaml');
+      writeFileSync(yaml, (await run('released', 'compose', 'export')).stdout);
+      t.match(await run('released', 'compose', 'apply', yaml, '--yes'), { code: 0 });
       t.match(
         (await run('current', 'history', 'web')).stdout,
         /side of the exit exit is unknown: its agent is older/,
