@@ -1,4 +1,5 @@
 /** The changes, partitions, stops and kills from which a seed makes its schedule. */
+import { eventually } from '../scenes/cluster.ts';
 import type { Fate, Host, Service, Site } from './site.ts';
 
 /** An answer may differ from the witness this close to a change of the witness's notes: the entry reviews its exits once a second. */
@@ -41,6 +42,15 @@ async function outage(
   end: () => unknown,
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
+  // The entry commits the guard a moment after the capture, so carried traffic does not prove that the guard is there.
+  await eventually(
+    'the entry has applied its rules',
+    async () =>
+      (await scene.call('sydney', 'GET', '/v1/services')).services.every(
+        ({ status }: { status: { firewall: { state: string } } }) => status.firewall.state === 'applied',
+      ),
+    60_000,
+  );
   const from = Date.now();
   await begin();
   await scene.settles(whenDown, STEADY_MS);
