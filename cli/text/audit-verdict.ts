@@ -176,7 +176,7 @@ export function verdictText(report: Verdict, pinned: boolean, context: Context):
   if (!report.changesRecomputed)
     lines.push(
       report.sealed
-        ? "The before and after values rest on the exporter's seal: they cannot be recomputed from this file."
+        ? "Only the exporter's seal proves the before and after values. They cannot be recomputed from this file."
         : style.yellow('The before and after values are not proven.'),
     );
   if (!pinned) {

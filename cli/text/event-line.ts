@@ -66,7 +66,7 @@ function lostText(row: Remarks): string {
   return parts.length === 0 ? '' : ` (${parts.join('; ')})`;
 }
 
-/** ` (priority overridden by event 15, route 1 of web updated: priority=9)`, or ` (overrides priority of event 12, ...)` beside that one. */
+/** ` (priority changed again by event 15, route 1 of web updated: priority=9)`, or ` (overrides priority of event 12, ...)` beside that one. */
 function overrideText(row: Remarks): string {
   const grouped = <One extends { readonly field: string }>(
     list: readonly One[] | undefined,
@@ -83,7 +83,7 @@ function overrideText(row: Remarks): string {
   };
   const parts = [
     ...[...grouped(row.overridden, (one) => one.winning_event)].map(
-      ([which, fields]) => `${fields.join(', ')} overridden by ${which}`,
+      ([which, fields]) => `${fields.join(', ')} changed again by ${which}`,
     ),
     ...[...grouped(row.overrides, (one) => one.event)].map(
       ([which, fields]) => `overrides ${fields.join(', ')} of ${which}`,

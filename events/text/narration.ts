@@ -87,6 +87,12 @@ export function tellEvent(
 ): string {
   if (event.type === 'route.deleted')
     return narrate(event, change, nameOf) + choiceSuffix(change.before ?? {});
+  // Audit reports keep the released sentence.
+  if (event.type === 'peer.removed')
+    return narrate(event, change, nameOf).replace(
+      /its history stands up to event (\d+)(?:, which had been received before)?$/,
+      'its events up to number $1 stay valid',
+    );
   const number = addsRoute(event) ? Number(nameOf(event.entity)) : 0;
   if (!addsRoute(event) || !(number > event.data.number)) return narrate(event, change, nameOf);
   const text = describeEvent({ ...event, data: { ...event.data, number } } as AnyEvent, nameOf);

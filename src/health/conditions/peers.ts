@@ -129,7 +129,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const successor = isOtherKey(why) && !mayBeAlive(peer, facts) ? successorOf(peer, facts) : undefined;
       if (successor !== undefined)
         return {
-          text: `peer ${name} (${address}) is gone: ${successor} answers there now.`,
+          text: `peer ${name} (${address}) no longer exists: its address now belongs to ${successor === name ? 'a new peer with the same name' : successor}.`,
           remedy: `'arctic peers replace ${id}' moves its services to ${successor}, and removes the old peer.`,
         };
       return {

@@ -120,7 +120,7 @@ t.test('the write in force is named, and the loser is marked', async (t) => {
   }
   t.match(
     await arctic(ROME, 'history', 'web'),
-    `to 10 Mbit/s (by rome-admin on rome) (bandwidth_limit_mbps overridden by ${winner})`,
+    `to 10 Mbit/s (by rome-admin on rome) (bandwidth_limit_mbps changed again by ${winner})`,
   );
   for (const host of [SYDNEY, ROME])
     t.match(

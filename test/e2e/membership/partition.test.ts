@@ -115,7 +115,7 @@ t.test('three agents heal after everything that goes wrong', { timeout: 400_000 
       const { stdout, stderr } = await onNorth('events', ...args);
       t.match(
         stdout,
-        /name=of-north \(name overridden by event \d+, service of-west updated: name=of-west\)/,
+        /name=of-north \(name changed again by event \d+, service of-west updated: name=of-west\)/,
         `where the loser was first, its line names the winner: ${stderr}`,
       );
       t.match(

@@ -56,7 +56,7 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
     const arctic = operator(cluster, 1);
     const doctor = (await arctic('doctor', '--json')).stdout;
     t.match(doctor, /reaches west only through hub/);
-    t.notMatch(doctor, /peers delete|is gone/);
+    t.notMatch(doctor, /peers delete|no longer exists/);
     t.match((await arctic('cluster', 'identity', '--peer', 'west')).stdout, west.identity.peer_id);
 
     await arctic('routes', 'add', '--service', 'from-west', '--priority', '1', '--dest-cidr', '192.0.2.0/24');
@@ -78,7 +78,7 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
     });
     const doctor = (await operator(cluster, 1)('doctor')).stdout.replace(/\s+/g, ' ');
     t.match(doctor, /west .* is unreachable: .*same private address/);
-    t.notMatch(doctor, /signature|is gone|bootstrap it/);
+    t.notMatch(doctor, /signature|no longer exists|bootstrap it/);
     await lab.exec('west', ['nft', 'delete table inet cut']);
   });
 

@@ -55,7 +55,10 @@ t.test('events are a line each; a reader that hangs up ends the command quietly'
     /^ +498 {2}2025-\d\d-\d\d \d\d:\d\d:\d\d UTC {2}london\/client {2}service web created \(name, transport_type lost to event 12, service web deleted with its routes: concurrent delete wins\)\n/,
   );
   t.match(tail.stdout, /^ +499 {2}2025-01-02 03:04:05 /m, 'an event is shown by when it happened');
-  t.match(tail.stdout, /web created \(name overridden by event 12, service web deleted with its routes\)\n/);
+  t.match(
+    tail.stdout,
+    /web created \(name changed again by event 12, service web deleted with its routes\)\n/,
+  );
   t.match(tail.stdout, /web created \(overrides name of event 499, service web deleted with its routes\)\n/);
   t.match(
     (await home.run(['events', 'tail', '--after', '5', '-n', '3'])).stderr,

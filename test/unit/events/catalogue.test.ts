@@ -3,6 +3,7 @@ import { CATALOGUE, type EventType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { dataFaults, envelopeFaults, MAX_DATA_BYTES, streamOf } from '../../../events/schema-check.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
+import { tellEvent } from '../../../events/text/narration.ts';
 import { createUpcast, upcast } from '../../../events/upcast.ts';
 import { exactly } from '../../patterns.ts';
 import { routeAdded } from './given-log.ts';
@@ -80,6 +81,11 @@ t.test('an event is one line for a person', async (t) => {
   const names = (id: string) => (id.startsWith('svc_') ? 'sydney-london' : undefined);
   const { data, entity } = routeAdded(3);
   const route = { ...data, source_cidr: '10.0.0.0/8', dest_cidr: '192.168.100.0/24' };
+  const removed = asEvent('peer.removed', 'peer_1', { peer_id: 'peer_1', last_seq: 9 });
+  t.equal(
+    tellEvent(removed, () => 'paris'),
+    'peer paris removed; its events up to number 9 stay valid',
+  );
   t.equal(
     describeEvent(asEvent('route.added', entity, route), names),
     'route 3 added to sydney-london: 10.0.0.0/8 -> 192.168.100.0/24, priority 100',

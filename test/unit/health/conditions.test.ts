@@ -464,10 +464,11 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
   const remedyOf = (peers: NonNullable<Facts['peers']>) =>
     evaluate({ ...WELL, peers }).findings.find(({ code }) => code === 'peer-unreachable');
   t.match(remedyOf([old, PEER]), {
-    text: /is gone: New York answers there now/,
+    text: /no longer exists: its address now belongs to New York/,
     remedy: /^'arctic peers replace peer_old'/,
   });
-  t.match(remedyOf([{ ...old, address: '10.0.0.1:8080' }]), { text: /is gone: this host answers there now/ });
+  t.match(remedyOf([{ ...old, address: '10.0.0.1:8080' }]), { text: /its address now belongs to this host/ });
+  t.match(remedyOf([{ ...old, name: PEER.name }, PEER]), { text: /to a new peer with the same name/ });
   t.match(remedyOf([old]), {
     remedy: /If it was bootstrapped again, run 'arctic peers add \S+ --replace peer_old'/,
   });
@@ -488,7 +489,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
           evaluate({ ...WELL, peers: [{ ...old, state, reason, heardBy }, PEER] }).findings,
         );
         t.match(said, heardBy ? /heard by New York/ : /may still hear/);
-        t.notMatch(said, /peers delete|replace|is gone/);
+        t.notMatch(said, /peers delete|replace|no longer exists/);
       }
 });
 
