@@ -85,7 +85,7 @@ const TABLE = {
     placeholder: 'TYPE',
     key: 'transport_type',
     title: 'Transport',
-    help: 'Transport between the peers. auto takes kcp (UDP) on long or slow lines, and else tcp.',
+    help: 'Transport between the peers. auto uses kcp (UDP) on long or slow lines, otherwise tcp.',
   },
   fully_transparent: {
     kind: 'boolean',
@@ -144,7 +144,7 @@ const TABLE = {
     placeholder: 'ACTION',
     key: 'on_failure',
     title: 'On Failure',
-    help: 'Traffic while the source agent is stopped or no exit is reachable: direct (not encrypted) or reject.',
+    help: 'Action while the source agent is stopped or no exit is reachable: direct (not encrypted) or reject.',
   },
 } as const satisfies Record<string, Description>;
 

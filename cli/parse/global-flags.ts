@@ -14,7 +14,7 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
     name: 'peer',
     type: 'text',
     value: 'PEER',
-    summary: 'Member the request is forwarded to, by id or name.',
+    summary: 'Forward the request to this member (id or name).',
     completes: 'peer',
   },
   {
@@ -26,7 +26,7 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
     choices: ['table', 'json', 'yaml'],
   },
   { name: 'json', type: 'boolean', summary: 'Short for --output json.' },
-  { name: 'token', type: 'text', value: 'TOKEN', summary: 'Access token to use as it is.' },
+  { name: 'token', type: 'text', value: 'TOKEN', summary: 'Use this access token.' },
   {
     name: 'timeout',
     type: 'text',
@@ -40,7 +40,7 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
     name: 'recovery-token',
     type: 'text',
     value: 'TOKEN',
-    summary: 'Break-glass access with the recovery token of the agent.',
+    summary: 'Emergency access with the recovery token of the agent.',
   },
   {
     name: 'recovery-token-file',

@@ -5,7 +5,7 @@ const ROOT: Flag = {
   name: 'root',
   type: 'text',
   value: 'DIR',
-  summary: 'Write below this directory, for an image; systemd is left alone.',
+  summary: 'Write below this directory, for an image. Does not call systemd.',
   completes: 'directory',
 };
 
@@ -29,12 +29,12 @@ export const AGENT: Group = {
         {
           name: 'load-guard',
           type: 'boolean',
-          summary: 'Load the last guard of services with on_failure reject and exit, as the boot does.',
+          summary: 'Load the saved guard of services with on_failure reject, then exit.',
         },
         {
           name: 'lift-guard',
           type: 'boolean',
-          summary: 'Remove that guard until the agent starts, and exit. Stop the agent first.',
+          summary: 'Remove that guard until the agent starts again. Stop the agent first.',
         },
         {
           name: 'observe-only',
@@ -44,9 +44,7 @@ export const AGENT: Group = {
         {
           name: 'verify-full',
           type: 'boolean',
-          summary:
-            'Verify every event and the whole file before starting, not only the newest thousand, the end of every chain, and ' +
-            'the pages of a file up to 64 MiB (512 MiB after a crash).',
+          summary: 'Verify the whole event log before starting, not only its newest events.',
         },
       ],
       examples: [
@@ -63,10 +61,10 @@ export const AGENT: Group = {
       actsOn: 'this host',
       summary: 'Install the systemd unit and start the agent.',
       description:
-        'Writes the unit, the directories, the settings file arctic.env, the manual page and the command in /usr/local/bin, then enables and ' +
-        'starts the unit. A second run changes nothing. Invalid settings are refused. A running agent keeps ' +
-        'its old settings until it restarts. Without systemd the command writes the files, lists the skipped ' +
-        'steps and exits with code 6.',
+        'Installs the unit, the settings file arctic.env, the manual page and the command in /usr/local/bin. ' +
+        'Then it enables and starts the unit. A second run changes nothing. A running agent keeps its old ' +
+        'settings until it restarts. Without systemd the command writes the files, lists the skipped steps and ' +
+        'exits with code 6.',
       flags: [
         ROOT,
         {
@@ -106,7 +104,7 @@ export const AGENT: Group = {
           name: 'check-version',
           type: 'text',
           value: 'VERSION',
-          summary: 'Only check that this version knows all routes of this host.',
+          summary: 'Only check that this version supports all routes of this host.',
         },
       ],
       examples: [
@@ -126,7 +124,7 @@ export const AGENT: Group = {
         {
           name: 'purge',
           type: 'boolean',
-          summary: 'Also remove the event log, the keys and the settings. They cannot be brought back.',
+          summary: 'Also remove the event log, the keys and the settings. This cannot be undone.',
         },
       ],
       examples: [
@@ -152,8 +150,8 @@ export const BOOTSTRAP: Group = {
       refuses: ['peer'],
       summary: 'Make a fresh agent the first peer of a cluster.',
       description:
-        'Gives a fresh agent its license and creates a cluster with it as the only peer. The client credentials that the ' +
-        'agent answers with are saved to the configuration, and the cluster becomes the current one.',
+        'Installs the license on a fresh agent, which becomes the only peer of a new cluster. The command saves ' +
+        'the first credential to the configuration, and makes this cluster the current one.',
       flags: [
         {
           name: 'license-file',

@@ -13,7 +13,7 @@ export const CLUSTER: Group = {
     },
     {
       name: 'cluster status',
-      summary: 'Show how far each peer has followed the log.',
+      summary: 'Show the replication state of each peer.',
       examples: [{ line: 'arctic cluster status', says: 'state, lag, log head and digest of every peer' }],
       json: { api: 'ClusterStatus' },
       load: async () => (await import('../commands/cluster.ts')).status,
@@ -29,8 +29,8 @@ export const CLUSTER: Group = {
       name: 'cluster close',
       summary: 'Require an invitation from new hosts.',
       description:
-        "The license alone no longer admits a host: it needs a token from 'arctic peers invite', or an operator adds it on " +
-        'a member. Members and traffic are not affected. All members must run v1.5.0 or later.',
+        "A new host then needs a token from 'arctic peers invite', or an operator must add it on a member. " +
+        'Members and traffic are not affected. All members must run v1.5.0 or later.',
       examples: [{ line: 'arctic cluster close', says: 'before you hand out an audit export' }],
       json: { api: 'Admission' },
       load: async () => (await import('../commands/invitations.ts')).close,
@@ -53,8 +53,8 @@ export const CLUSTER: Group = {
       name: 'cluster unlock',
       summary: 'Break the cluster lock.',
       description:
-        'Breaks the cluster lock. Use it only when the holder is gone: the lease expires by itself, and the ' +
-        'further changes of a running holder are refused.',
+        'Breaks the cluster lock. Use it only when the holder has stopped. If the holder still runs, its further ' +
+        'changes are refused. The lock also expires by itself.',
       examples: [{ line: 'arctic cluster unlock --yes', says: 'break a stuck lock' }],
       json: { schema: async () => (await import('../json/deletions.ts')).UNLOCKED },
       load: async () => (await import('../commands/cluster.ts')).unlock,
@@ -63,8 +63,8 @@ export const CLUSTER: Group = {
       name: 'cluster resume',
       summary: 'Let a restored host accept changes when no member is left.',
       description:
-        'A restored host refuses changes until a member has returned the events that it wrote after the backup. Use this ' +
-        'command only when all other members are lost for good: if one returns with such events, the history forks.',
+        'A restored host refuses changes until it has fetched its newer events from a member. Use this command ' +
+        'only if all other members are permanently lost. If a member returns with such events, the history forks.',
       examples: [{ line: 'arctic cluster resume', says: 'after restoring the last host of a cluster' }],
       json: { api: 'Resumed' },
       load: async () => (await import('../commands/cluster.ts')).resume,

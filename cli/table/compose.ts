@@ -20,7 +20,7 @@ const ENV_FILE: Flag = {
   type: 'text',
   value: 'FILE',
   // biome-ignore lint/suspicious/noTemplateCurlyInString: the notation of the file
-  summary: 'NAME=value lines for ${NAME} in the file; the environment wins over them.',
+  summary: 'NAME=value lines for ${NAME} in the file; the environment takes precedence.',
   completes: 'file',
 };
 const PRUNE: Flag = {
@@ -38,8 +38,7 @@ const CREDENTIALS: Flag = {
   name: 'credentials-file',
   type: 'text',
   value: 'FILE',
-  summary:
-    'JSON with client_id and client_secret to use instead of the configuration; written when a new cluster is made.',
+  summary: 'Use the client_id and client_secret in this JSON file. For a new cluster, the file is written.',
   completes: 'file',
 };
 const DRY_RUN: Flag = { name: 'dry-run', type: 'boolean', summary: 'Show the plan and change nothing.' };
@@ -64,9 +63,7 @@ export const COMPOSE: Group = {
       name: 'compose export',
       summary: 'Print the cluster as a compose file.',
       description:
-        "Prints the cluster as a compose file in which 'compose diff' finds no difference. Services that " +
-        'carry nothing are omitted with a warning, and so is the former peer of a host that was bootstrapped ' +
-        'again.',
+        'Prints the cluster as a compose file. It omits services that carry nothing, with a warning.',
       flags: [
         {
           name: 'file',
@@ -89,12 +86,15 @@ export const COMPOSE: Group = {
       actsOn: 'files',
       summary: 'Reformat a compose file.',
       description:
-        'Reformats a compose file with two spaces of indentation and no folded lines. Comments, blank lines ' +
-        'and the meaning stay.',
+        'Reformats a compose file with two spaces of indentation and no folded lines. It keeps comments and blank lines.',
       args: [FILE],
       flags: [
         FILE_FLAG,
-        { name: 'check', type: 'boolean', summary: 'Change nothing; exit code 7 when it would be changed.' },
+        {
+          name: 'check',
+          type: 'boolean',
+          summary: 'Change nothing; exit code 7 if the file needs reformatting.',
+        },
       ],
       examples: [
         { line: 'arctic compose fmt', says: 'cluster.yaml in place' },
@@ -109,14 +109,15 @@ export const COMPOSE: Group = {
       actsOn: 'files',
       summary: 'Check a compose file without asking any agent.',
       description:
-        'Checks a compose file: its shape, unique names, references, CIDRs. Every fault is shown with file, line and column; exit code 3 when there is one.',
+        'Checks the structure, names, references and CIDRs of a compose file. Shows each error with its line and ' +
+        'column. Exit code 3 if the file has an error.',
       args: [FILE],
       flags: [FILE_FLAG, ENV_FILE],
       examples: [
         { line: 'arctic compose validate', says: 'check cluster.yaml' },
         {
           line: 'arctic compose validate prod.yaml --env-file prod.env --json',
-          says: 'the faults for an editor',
+          says: 'the errors as JSON, for an editor',
         },
       ],
       standalone: true,
@@ -145,9 +146,9 @@ export const COMPOSE: Group = {
       aliases: ['compose up'],
       summary: 'Make the cluster match a compose file.',
       description:
-        'Shows the plan, asks for confirmation, takes the cluster lock, bootstraps and joins new peers, ' +
-        'changes services and routes, and waits until every affected peer has applied the change. After an ' +
-        'interruption, run it again to continue. A second apply changes nothing.',
+        'Shows the plan and asks for confirmation. Then it takes the cluster lock, adds new peers, and changes ' +
+        'services and routes. It waits until every affected peer has applied the change. After an interruption, ' +
+        'run it again to continue. A second apply changes nothing.',
       args: [FILE],
       flags: [
         FILE_FLAG,
@@ -158,7 +159,7 @@ export const COMPOSE: Group = {
           name: 'license-file',
           type: 'text',
           value: 'FILE',
-          summary: "License to bootstrap new peers with, instead of the file's own.",
+          summary: 'License for new peers (default: the one in the compose file).',
           completes: 'file',
         },
         CREDENTIALS,
@@ -187,11 +188,9 @@ export const COMPOSE: Group = {
       summary: 'Undo the last change, or return to a position of the log.',
       description:
         'Restores earlier services, routes and peer settings. Without --to it undoes the newest change by an ' +
-        "operator, whether made by 'compose apply' or by hand; a second run undoes the rollback. Peers that " +
-        'joined since then stay and keep their addresses. If the newest change added or removed a peer, the ' +
-        'rollback changes nothing and names the command that undoes it. Positions refer to the log of the ' +
-        "queried agent ('arctic events list'), or of --peer. A time selects the changes that were made by then, and a note " +
-        'names those that took effect later.',
+        'operator. A second run undoes the rollback. A rollback never adds or removes a peer. Positions refer to ' +
+        "the log of the queried agent ('arctic events list'), or of --peer. With a time, it keeps the changes " +
+        'made up to that time.',
       flags: [
         {
           name: 'to',

@@ -8,8 +8,8 @@ export const CONSOLE: Group = {
       name: 'console',
       summary: 'Print a link that signs a browser in to the console.',
       description:
-        'The link works once, within five minutes. It gives the read scopes of your credential for an hour, and ends ' +
-        "with that credential. With --peer the console shows that host's log.",
+        'The link works once, within five minutes. The browser gets the read scopes of your credential for one ' +
+        "hour, or until you revoke the credential. With --peer the console shows that host's log.",
       examples: [
         { line: 'arctic console', says: 'the console of the default peer' },
         { line: 'arctic console --url https://10.0.0.2:8080', says: 'the console of another agent' },

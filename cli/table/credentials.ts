@@ -37,7 +37,7 @@ export const CREDENTIALS: Group = {
         {
           name: 'update-config',
           type: 'boolean',
-          summary: 'Save it to the configuration and use it from now on, instead of showing the secret.',
+          summary: 'Save it to the configuration as the current credential. The secret is not shown.',
         },
       ],
       examples: [
@@ -64,7 +64,7 @@ export const CREDENTIALS: Group = {
       examples: [
         {
           line: 'arctic credentials rename london-admin network-team',
-          says: 'rename the credential of a bootstrap',
+          says: 'rename the first credential',
         },
       ],
       json: { api: 'Credential' },

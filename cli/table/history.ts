@@ -5,14 +5,14 @@ export const DB: Flag = {
   name: 'db',
   type: 'text',
   value: 'FILE',
-  summary:
-    'Read this backup, or this copy of arctic.db with arctic.db-wal beside it, instead of asking an agent.',
+  summary: 'Read a backup or a copy of arctic.db (with its arctic.db-wal). Needs no agent.',
   completes: 'file',
 };
 
 export const TIMES =
-  'WHEN is a position in the log, or a time: 10m, 2h, yesterday, 08:31, 2026-03-01, 2026-03-01T12:00:00+01:00. ' +
-  'A time without a zone is UTC. A day, minute or second is included whole.';
+  'WHEN is a position in the log, or a time: 10m, 2h, yesterday, 08:31, 2026-03-01, ' +
+  '2026-03-01T12:00:00+01:00. A time without a zone is UTC. A range includes the whole day or minute that ' +
+  'you name.';
 export const SINCE: Flag = {
   name: 'since',
   type: 'text',
@@ -28,7 +28,7 @@ export const UNTIL: Flag = {
 export const EFFECTIVE: Flag = {
   name: 'effective',
   type: 'boolean',
-  summary: 'Select changes by when they took effect on the asked host, not by when they were made.',
+  summary: 'Use the time when a change took effect on the queried host, not when it was made.',
 };
 export const ALL_MEMBERS: Flag = {
   name: 'all',
@@ -59,7 +59,7 @@ const FILTERS: readonly Flag[] = [
     type: 'text',
     value: 'NAME',
     summary:
-      'Only events about this service, route (SERVICE/NUMBER), peer or credential; name or id. A service includes its routes and the loss of its peers.',
+      'Only events about this service, route (SERVICE/NUMBER), peer or credential; name or id. A service includes its routes.',
   },
 ];
 
@@ -73,8 +73,8 @@ export const EVENTS: Group = {
       aliases: ['events ls'],
       summary: 'List events, oldest first.',
       description:
-        'Lists the events in the log of one host, in the order of their arrival. A time selects by when a change was made, and a ' +
-        `note names the changes that took effect across it. ${TIMES}`,
+        'Lists the events in the log of one host, in the order of their arrival. --since and --until use the ' +
+        `time when a change was made. ${TIMES}`,
       flags: [
         { name: 'after', type: 'integer', value: 'POSITION', summary: 'Only events after this position.' },
         SINCE,
@@ -143,12 +143,13 @@ export const EVENTS: Group = {
           value: 'FILE',
           completes: 'file',
           summary:
-            'Continue after the event recorded in FILE, and record the progress there. Once FILE has a cursor, --after and --lines have no effect.',
+            'Continue after the event recorded in FILE, and record the progress there. A recorded event overrides ' +
+            '--after and --lines.',
         },
         {
           name: 'without-license',
           type: 'boolean',
-          summary: 'Withhold the data of events that contain the license.',
+          summary: 'Omit the data of events that contain the license.',
         },
         ...FILTERS,
       ],
@@ -175,9 +176,8 @@ export const REPLAY: Group = {
       name: 'replay',
       summary: 'Show the desired state as it was at a position or time.',
       description:
-        'Asks a running agent, or with --db reads a copy of its database, which needs no agent. A time selects the ' +
-        'changes that were made by then, and a note names those that took effect later. Positions refer to the log ' +
-        `that is read. ${TIMES}`,
+        'Asks a running agent, or reads a copy of its database with --db. With a time, it shows the result of ' +
+        `all changes made up to that time. Positions refer to that host's log. ${TIMES}`,
       flags: [
         {
           name: 'until',
@@ -214,7 +214,7 @@ export const REPLAY: Group = {
       examples: [
         {
           line: 'arctic replay --until 2026-03-01T12:00:00Z --projection routes',
-          says: 'the routes back then',
+          says: 'the routes at that time',
         },
         { line: 'arctic replay --diff-with 10m', says: 'the changes of the last ten minutes' },
         { line: 'arctic replay --until 08:30 --effective', says: 'the state that this host had then' },
@@ -244,30 +244,29 @@ export const DRIFT: Group = {
       name: 'drift',
       summary: 'Compare kernel and engines with the desired state; exit code 7 when they differ.',
       description:
-        'Shows each difference, its start, its author if the kernel names one, and the last event of its route or ' +
-        'service. Then lists the repairs of the last hour. With --at it reads from the log whether everything matched ' +
-        `at a past time. ${TIMES}`,
+        'Shows each difference, when it began, and which program caused it, if known. Then it lists the repairs ' +
+        `of the last hour. With --at it reads the differences at a past time from the log. ${TIMES}`,
       flags: [
         ALL_MEMBERS,
         RECENT,
-        { name: 'watch', type: 'boolean', summary: 'Look again every two seconds until interrupted.' },
+        { name: 'watch', type: 'boolean', summary: 'Check again every two seconds until interrupted.' },
         {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Whether kernel and engines matched at this position or time.',
+          summary: 'Show the differences at this position or time.',
         },
         DB,
       ],
       examples: [
-        { line: 'arctic drift', says: 'look once' },
+        { line: 'arctic drift', says: 'check once' },
         {
           line: 'arctic drift --all',
-          says: 'on every member; a difference outranks a silent member in the exit code',
+          says: 'on every member; any difference gives exit code 7',
         },
         {
           line: 'arctic drift --at 2026-03-01T12:00:00Z',
-          says: 'did the kernel match back then, and who changed it',
+          says: 'the differences at that time, and their authors',
         },
         { line: 'arctic drift --json', says: 'for a monitoring script' },
       ],
@@ -287,10 +286,10 @@ export const AUDIT: Group = {
       name: 'audit export',
       summary: 'Write the history with actor, address, before, after and proof.',
       description:
-        'Asks a running agent, which seals the export with its key, or with --db reads a copy of its database. Events ' +
-        'that a filter excludes appear as hashes. The formats jsonl and csv contain the license unless you give ' +
-        '--without-license or lack the scope admin; a report never contains it. A period also has the earlier changes ' +
-        `that arrived in it. For a series in which each change appears exactly once, use --after. ${TIMES}`,
+        'Asks a running agent, which seals the export with its key. Filtered events appear as hashes. The ' +
+        'formats jsonl and csv contain the license, unless you give --without-license or lack the scope admin. A ' +
+        'report never contains it. --since also includes older changes that arrived late. Use --after for a ' +
+        `series that contains each change exactly once. ${TIMES}`,
       flags: [
         SINCE,
         {
@@ -313,8 +312,7 @@ export const AUDIT: Group = {
         {
           name: 'annotate',
           type: 'boolean',
-          summary:
-            'Write a report that also has its period, unencrypted and refused traffic, and lost writes.',
+          summary: 'Write a report that also lists its period, traffic that was not carried, and conflicts.',
         },
         {
           name: 'without-license',
@@ -333,7 +331,7 @@ export const AUDIT: Group = {
           name: 'key',
           type: 'text',
           value: 'FILE',
-          summary: 'With --db: seal with this peer.key. A backup brings its own.',
+          summary: 'With --db: seal with this peer.key. A backup contains the key.',
           completes: 'file',
         },
       ],
@@ -344,7 +342,7 @@ export const AUDIT: Group = {
         },
         {
           line: 'arctic audit export --after march.jsonl --until 2026-04-30 --file april.jsonl',
-          says: 'all that March lacks, up to the end of April',
+          says: 'the next file of the series, up to 30 April',
         },
         {
           line: 'arctic audit export --annotate --since 2026-03-01 --until 2026-03-31 --file march.csv',
@@ -363,10 +361,10 @@ export const AUDIT: Group = {
       actsOn: 'files',
       summary: 'Check an export or a series, without an agent; names every bad line.',
       description:
-        'Exit code 1 when a line is missing, added, moved, altered or forged. Without --root-key the key in the file is ' +
-        'trusted: compare it with `arctic cluster identity` on the exporting host. With --root-key, an export without ' +
-        'a seal is a fault too. Several files are a series, in any order: a gap or an overlap is a fault. A report is ' +
-        'checked against a full export of the same host, for altered and for missing rows.',
+        'Exit code 1 if a line is missing, added, moved, altered or forged. With --root-key, the export must be ' +
+        "sealed. Without it, the command trusts the key in the file: compare that key with 'arctic cluster " +
+        "identity' on the exporting host. Several files must form a series without gaps or overlaps, in any " +
+        'order. To check a report, give a full export of the same host with --against.',
       args: [
         {
           name: 'FILE',

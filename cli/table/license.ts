@@ -3,14 +3,14 @@ import type { Group } from '../command.ts';
 export const LICENSE: Group = {
   name: 'license',
   aliases: ['licence'],
-  summary: 'The license in force, and the tool that issues licenses.',
+  summary: 'Show, install and issue licenses.',
   commands: [
     {
       name: 'license status',
       aliases: ['license show', 'license get'],
       summary: 'Show the license of an agent.',
       examples: [
-        { line: 'arctic license status', says: 'customer, caps and expiry' },
+        { line: 'arctic license status', says: 'customer, limits and expiry' },
         { line: 'arctic license status --url http://10.0.0.2:8080', says: 'the license of another agent' },
       ],
       json: {
@@ -44,8 +44,8 @@ export const LICENSE: Group = {
       actsOn: 'files',
       summary: 'Make a license root: the key pair that signs licenses.',
       description:
-        'Makes a license root, so that an organisation issues its own licenses. root.key signs them and stays secret; ' +
-        'root.pub goes into trust-roots/ in the configuration directory of every host. Needs no agent.',
+        'Makes a license root, so that you can issue your own licenses. Keep root.key secret: it signs them. ' +
+        'Copy root.pub to trust-roots/ in the configuration directory of every host. Needs no agent.',
       flags: [
         {
           name: 'out',
@@ -90,7 +90,7 @@ export const LICENSE: Group = {
           value: 'N',
           summary: 'Maximum number of services (default 100).',
         },
-        { name: 'features', type: 'list', value: 'A,B', summary: 'Features to name in it.' },
+        { name: 'features', type: 'list', value: 'A,B', summary: 'Features that the license lists.' },
         {
           name: 'expires',
           type: 'text',

@@ -15,16 +15,19 @@ export const HEALTH: Group = {
       name: 'health',
       summary: 'Check that an agent is alive; exit code 0 if it is.',
       flags: [
-        { name: 'readyz', type: 'boolean', summary: 'Ask whether it is ready, check by check.' },
+        { name: 'readyz', type: 'boolean', summary: 'Show each readiness check.' },
         {
           name: 'exits',
           type: 'boolean',
-          summary: 'As --readyz, and fail while a service that enters there reaches no exit.',
+          summary: 'Like --readyz, but also fail if a service of this entry reaches no exit.',
         },
       ],
       examples: [
-        { line: 'arctic health', says: 'does it answer' },
-        { line: 'arctic health --readyz --url http://10.0.0.2:8080', says: 'is another agent ready' },
+        { line: 'arctic health', says: 'check that the agent answers' },
+        {
+          line: 'arctic health --readyz --url http://10.0.0.2:8080',
+          says: 'check that another agent is ready',
+        },
       ],
       json: { anyOf: [{ api: 'Health' }, { api: 'Readiness' }] },
       load: async () => (await import('../commands/health.ts')).health,
@@ -47,7 +50,7 @@ export const DOCTOR: Group = {
         { name: 'full', type: 'boolean', summary: 'Verify every event of the log, not only the newest.' },
       ],
       examples: [
-        { line: 'arctic doctor', says: 'look at everything' },
+        { line: 'arctic doctor', says: 'run all checks' },
         { line: 'arctic doctor --json', says: 'for a monitoring script' },
         { line: 'arctic doctor --url http://10.0.0.2:8080', says: 'ask another agent' },
       ],
@@ -74,7 +77,7 @@ export const CONFIG: Group = {
       actsOn: 'files',
       summary: 'Make a cluster the current one.',
       args: [CLUSTER],
-      examples: [{ line: 'arctic config use production', says: 'commands go there from now on' }],
+      examples: [{ line: 'arctic config use production', says: 'later commands use this cluster' }],
       json: { schema: async () => (await import('../json/deletions.ts')).CURRENT },
       load: async () => (await import('../commands/config.ts')).use,
     },
@@ -95,7 +98,7 @@ export const CONFIG: Group = {
     {
       name: 'config delete-peer',
       actsOn: 'this host',
-      summary: 'Forget a peer here; the cluster keeps it.',
+      summary: 'Remove a peer from this configuration, but not from the cluster.',
       args: [
         {
           name: 'PEER',
@@ -105,7 +108,7 @@ export const CONFIG: Group = {
         },
       ],
       examples: [
-        { line: 'arctic config delete-peer paris --yes', says: 'its endpoints are not tried any more' },
+        { line: 'arctic config delete-peer paris --yes', says: 'commands no longer try its addresses' },
       ],
       json: { schema: async () => (await import('../json/deletions.ts')).DELETED_PEER },
       load: async () => (await import('../commands/config.ts')).deletePeer,

@@ -7,13 +7,12 @@ export const LOG: Group = {
     {
       name: 'log verify',
       actsOn: 'this host',
-      summary: 'Check that the event log is whole and was not altered.',
+      summary: 'Check that the event log is complete and unaltered.',
       description:
-        "Reads the agent's database on this host, or another with --db. The agent may be running or stopped. " +
-        "Without --full it makes the agent's start-up checks: the newest thousand events, the end of every " +
-        'chain and the signed checkpoints. With --full it checks every event, link, signature and cosigned ' +
-        'checkpoint, and the file itself, in constant memory. The first fault is reported with its position ' +
-        'and remedy, and exit code 3.',
+        "Reads the agent's database on this host, or another with --db. The agent may be running or stopped. By " +
+        'default it checks the newest thousand events, the end of every chain and the signed checkpoints. --full ' +
+        'checks every event, every signature and the file itself. Exit code 3 for a fault; the message gives its ' +
+        'position and remedy.',
       flags: [
         {
           name: 'db',

@@ -9,10 +9,10 @@ export const LOGIN: Group = {
       refuses: ['url', 'peer', 'token', 'recovery-token', 'recovery-token-file'],
       summary: 'Check a credential with an agent, and save it here.',
       description:
-        "Needs no root and no agent on this machine. 'arctic credentials create' on a member prints the whole command. " +
-        'A certificate that the system does not trust is shown, confirmed and pinned before the secret is sent. The ' +
-        'secret is read from a hidden prompt, from stdin or from a file. Without --client-id a saved credential is ' +
-        'kept, so that a new certificate needs only the URL.',
+        "Needs no root and no agent on this machine. 'arctic credentials create' on a member prints the whole " +
+        "command. If the system does not trust the agent's certificate, you must confirm it before the secret is " +
+        'sent. The command then pins it. It reads the secret from a hidden prompt, stdin or a file. Without ' +
+        '--client-id it keeps the saved credential.',
       args: [{ name: 'URL', required: true, summary: 'The agent: HOST, HOST:PORT or a URL.' }],
       flags: [
         { name: 'client-id', type: 'text', value: 'ID', summary: 'The credential (cli_...).' },
@@ -27,14 +27,14 @@ export const LOGIN: Group = {
           name: 'credentials-file',
           type: 'text',
           value: 'FILE',
-          summary: "Read both from the output of 'credentials create --json'.",
+          summary: "Read id and secret from the output of 'credentials create --json'.",
           completes: 'file',
         },
         {
           name: 'fingerprint',
           type: 'text',
           value: 'SHA256',
-          summary: 'Accept only this certificate, without a question. --yes accepts no certificate.',
+          summary: 'Accept only this certificate, without a question. --yes does not replace this flag.',
         },
       ],
       examples: [
@@ -62,8 +62,8 @@ export const LOGOUT: Group = {
       actsOn: 'this host',
       summary: 'Forget a cluster and its credential on this machine.',
       description:
-        'Deletes the secret, its token and the pins, and the backups of the configuration that hold the credential. The ' +
-        "credential stays valid until 'arctic credentials revoke'.",
+        'Deletes the secret, its token and the pinned certificates. It also deletes backups of the configuration ' +
+        "that contain the credential. The credential stays valid until 'arctic credentials revoke'.",
       args: [
         {
           name: 'CLUSTER',

@@ -27,8 +27,7 @@ export const PEERS: Group = {
       aliases: ['peers show'],
       summary: 'Show one peer.',
       description:
-        'Shows a peer, the model of the line between it and the asked host, and the present limit of each service ' +
-        'that moves data between the two.',
+        'Shows a peer and the measured line to it. It also shows the current limit of each active service on that line.',
       args: [PEER],
       examples: [{ line: 'arctic peers get london', says: 'everything known about one member' }],
       json: { api: 'PeerWithServices' },
@@ -39,11 +38,9 @@ export const PEERS: Group = {
       summary: 'Handshake with another agent and admit it.',
       description:
         'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
-        'with licenses of one customer. TCP 8080, TCP and UDP 61000, and UDP 51840 must be open in both directions. ' +
-        "The data ports are probed: a closed port and its direction appear under Reason, here and in 'cluster " +
-        "status', until it is open. If the other agent brings more than itself, the command lists its peers, credentials, " +
-        'services and invitations first, and asks at a terminal. There it also offers to replace an old peer that ' +
-        'had the same address or name.',
+        'with licenses of one customer. TCP 8080, TCP and UDP 61000, and UDP 51840 must be open in both ' +
+        'directions. The output names closed ports under Reason. If the other agent already has peers, ' +
+        'credentials, services or invitations, the command lists them first and asks at a terminal.',
       args: [
         { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
       ],
@@ -53,7 +50,7 @@ export const PEERS: Group = {
           name: 'replace',
           type: 'text',
           value: 'PEER',
-          summary: "The host takes the place of this old peer, as with 'arctic peers replace'.",
+          summary: "Replace this old peer, as with 'arctic peers replace'.",
           completes: 'peer',
         },
       ],
@@ -105,28 +102,26 @@ export const PEERS: Group = {
           name: 'address',
           type: 'text',
           value: 'HOST:PORT',
-          summary:
-            'Address at which other members reach it; valid until ADVERTISE_ADDRESS changes on its host.',
+          summary: 'Address that other members dial; valid until ADVERTISE_ADDRESS changes on its host.',
         },
         {
           name: 'tproxy-port',
           type: 'integer',
           value: 'PORT',
-          summary:
-            'Port, TCP and UDP, that leads to its TPROXY_PORT; valid until the port settings change on its host.',
+          summary: 'Outside port (TCP and UDP) of its TPROXY_PORT; valid until its port settings change.',
         },
         {
           name: 'tunnel-port',
           type: 'integer',
           value: 'PORT',
-          summary: 'UDP port that leads to its TUNNEL_PORT; valid equally long.',
+          summary: 'Outside UDP port of its TUNNEL_PORT; valid until its port settings change.',
         },
         {
           name: 'api-access',
           type: 'text',
           value: 'ACCESS',
           choices: ['open', 'internal'],
-          summary: 'Whether ordinary clients may use its API; internal leaves only the recovery token.',
+          summary: 'open accepts all clients; internal accepts only the recovery token.',
         },
       ],
       examples: [
@@ -143,8 +138,8 @@ export const PEERS: Group = {
       aliases: ['peers rm', 'peers remove'],
       summary: 'Remove a peer from the cluster.',
       description:
-        'Removes a peer from the cluster. The peer cannot rejoin until a member adds it. The credentials ' +
-        'created on its host are revoked and listed, except the one that this command uses.',
+        'Removes a peer from the cluster. The peer cannot rejoin until a member adds it. The command revokes the ' +
+        'credentials created on that host, except the one that you are using.',
       args: [PEER],
       examples: [{ line: 'arctic peers delete paris --yes', says: 'remove it without being asked' }],
       json: { api: 'RemovedPeer' },
@@ -154,9 +149,9 @@ export const PEERS: Group = {
       name: 'peers replace',
       summary: 'Move the services of an old peer to a new one, and remove the old peer.',
       description:
-        'A host that was reinstalled or bootstrapped again is a new peer. This command makes it the source, target or ' +
-        "fallback of every service that names the old peer, and removes the old peer as 'peers delete' does, in one " +
-        "change. It also works after the old peer was removed. A new peer at the old address gets the old peer's name.",
+        'A host that was reinstalled or bootstrapped again is a new peer. This command puts the new peer in ' +
+        'place of the old one in every service. It also removes the old peer, if that is still a member. A new ' +
+        "peer at the old address gets the old peer's name.",
       args: [
         { ...PEER, name: 'OLD', summary: 'Id or name of the old peer.' },
         {

@@ -9,9 +9,9 @@ export const STATUS: Group = {
       name: 'status',
       summary: 'Show problems, peers, services, recent changes and repaired drift.',
       description:
-        'The first command of an incident: problems, peers, services, the changes of the last hour with their authors, ' +
-        "and repaired drift. At a terminal the answer fits one screen; a pipe gets more. 'arctic doctor' adds checks " +
-        `of the host and the remedies. ${TIMES}`,
+        'Run this first in an incident. It shows problems, peers, services, and the changes and repairs of the ' +
+        "last hour. At a terminal the output is cut to one screen. 'arctic doctor' adds checks of the host and " +
+        `the remedies. ${TIMES}`,
       flags: [
         ALL_MEMBERS,
         RECENT,
@@ -39,14 +39,14 @@ export const STATUS: Group = {
 
 export const WHICH: Group = {
   name: 'which',
-  summary: 'The service and route that take an address.',
+  summary: 'The service and route for an address.',
   commands: [
     {
       name: 'which',
       summary: 'Show the route for an address, its authors, and where the traffic goes now.',
       description:
-        'Shows the service and route that take traffic to an address on this host, who made them and when, and where ' +
-        `the traffic goes now, also through hubs. Nothing is sent to the address. ${TIMES}`,
+        'Shows the service and route that match an address on this host, and their authors. It also shows where ' +
+        `the traffic goes now, including hubs. Nothing is sent to the address. ${TIMES}`,
       args: [{ name: 'ADDRESS', required: true, summary: 'Destination, IPv4 or IPv6.' }],
       flags: [
         {
@@ -60,14 +60,14 @@ export const WHICH: Group = {
           type: 'text',
           value: 'NAME',
           choices: ['tcp', 'udp', 'icmp'],
-          summary: 'Protocol, for routes that choose by it. Default with --port: tcp.',
+          summary: 'Protocol, for narrowed routes (default with --port: tcp).',
         },
         { name: 'port', type: 'integer', value: 'N', summary: 'Destination port, for routes with ports.' },
         {
           name: 'at',
           type: 'text',
           value: 'WHEN',
-          summary: 'Use the routes that were in force on the host at this position or time.',
+          summary: 'Use the routes that the host had at this position or time.',
         },
         DB,
       ],
@@ -84,15 +84,15 @@ export const WHICH: Group = {
 
 export const HISTORY: Group = {
   name: 'history',
-  summary: 'The life of a service, route, peer or network.',
+  summary: 'The changes of a service, route, peer or network.',
   commands: [
     {
       name: 'history',
-      summary: 'Tell who changed a service, route, peer, credential or network, and when.',
+      summary: 'Show who changed a service, route, peer, credential or network, and when.',
       description:
-        'Tells the changes of one thing in sentences, also after its deletion. For a network it first lists who could ' +
-        'reach it through Arctic, and who allowed that. For a service or network it asks the entries and exits, and lists each ' +
-        `period in which traffic went unencrypted, failed, was refused or was not observed. ${TIMES}`,
+        'Lists the changes of one object, even a deleted one. For a network it first lists the clients that ' +
+        'could reach it, and who allowed that. For a service or network it also queries the entry and exit ' +
+        `hosts. They report when traffic was unencrypted, failed, refused or not observed. ${TIMES}`,
       args: [
         {
           name: 'THING',
@@ -111,7 +111,7 @@ export const HISTORY: Group = {
           short: 'n',
           type: 'integer',
           value: 'N',
-          summary: 'Only the newest N entries (default 200).',
+          summary: 'Only the newest N items (default 200).',
         },
         DB,
       ],

@@ -28,9 +28,9 @@ export const RESTORE: Group = {
       actsOn: 'this host',
       summary: 'Replace the event log of this host with a backup.',
       description:
-        'Verifies the whole backup, then moves the existing files aside. A running systemd unit is stopped ' +
-        'and restarted; stop any other agent yourself. The agent fetches the events that it wrote after the ' +
-        "backup from a member, and refuses changes until then. If no member is left, run 'arctic cluster resume'.",
+        'Verifies the whole backup, then moves the existing files aside. It stops and restarts the systemd unit; ' +
+        'stop any other agent yourself. The agent then refuses changes until it has fetched its newer events ' +
+        "from a member. If no member is left, run 'arctic cluster resume'.",
       args: [{ name: 'FILE', required: true, summary: "Archive of 'arctic backup'.", completes: 'file' }],
       examples: [{ line: 'arctic restore /var/backups/arctic.tar.gz', says: 'after a damaged database' }],
       json: { schema: async () => (await import('../json/host.ts')).RESTORED },
@@ -45,7 +45,7 @@ export const DEBUG: Group = {
   commands: [
     {
       name: 'debug bundle',
-      summary: 'Write one archive with everything a support ticket needs, secrets removed.',
+      summary: 'Write an archive of diagnostics for a support ticket, without secrets.',
       description:
         'Collects versions, unit, log, addresses, kernel routes, tables, peers, services, routes, events, ' +
         'metrics and the findings of doctor. Works while the agent is down.',

@@ -11,15 +11,15 @@ const SERVICE: Flag = {
 const ROUTE: Argument = {
   name: 'ROUTE',
   required: true,
-  summary: 'Number of the route in its service, or its id (rte_...) if the number is refused as ambiguous.',
+  summary: 'Number of the route in its service, or its id (rte_...).',
 };
 const SOURCE: Flag = {
   name: 'source-cidr',
   type: 'networks',
   value: 'CIDR',
-  summary: 'Where traffic comes from.',
+  summary: 'Source network.',
 };
-const DEST: Flag = { name: 'dest-cidr', type: 'networks', value: 'CIDR', summary: 'Where traffic goes to.' };
+const DEST: Flag = { name: 'dest-cidr', type: 'networks', value: 'CIDR', summary: 'Destination network.' };
 const PRIORITY: Flag = {
   name: 'priority',
   type: 'integer',
@@ -50,7 +50,7 @@ const CHOICE: readonly Flag[] = [
     name: 'except',
     type: 'networks',
     value: 'CIDR',
-    summary: 'Not to these networks inside the destination.',
+    summary: 'Exclude these networks from the destination.',
   },
 ];
 
@@ -63,7 +63,7 @@ export const RESET_FLOWS: Flag = {
 export const ROUTES: Group = {
   name: 'routes',
   aliases: ['route'],
-  summary: 'Which traffic a service carries.',
+  summary: 'Rules that select the traffic of a service.',
   commands: [
     {
       name: 'routes list',
@@ -82,10 +82,10 @@ export const ROUTES: Group = {
       aliases: ['routes create'],
       summary: 'Add a route to a service.',
       description:
-        'Adds a route to a service: a source CIDR, a destination CIDR, or both, of one address family, without host bits. ' +
-        'Repeat a flag, or use commas, to add a route for each network, or for each source and destination of one family. ' +
-        'With --protocol, --ports or --except the route is narrowed: other traffic takes the next route, or goes directly. ' +
-        "The route excludes the entry's directly connected networks, unless its destination is narrower than the network, or equal to it on the link to the exit.",
+        'Adds a route with a source network, a destination network, or both. Repeat a flag, or use commas, to ' +
+        'add several routes. --protocol, --ports and --except narrow the route: other traffic takes the next ' +
+        "route, or goes directly. A route excludes the entry's directly connected networks that lie inside its " +
+        'destination. The command names them; --include-local captures them too.',
       flags: [SERVICE, { ...PRIORITY, required: true }, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL],
       examples: [
         {
@@ -98,7 +98,7 @@ export const ROUTES: Group = {
         },
         {
           line: 'arctic routes add --service web --priority 100 --dest-cidr 10.2.0.0/16 --except 10.2.9.0/24',
-          says: 'a network without its telephones',
+          says: 'a network except one subnet',
         },
         {
           line: 'arctic routes add --service web --priority 100 --dest-cidr 10.3.0.0/16 --protocol tcp --ports 445,22',
@@ -112,8 +112,9 @@ export const ROUTES: Group = {
       name: 'routes update',
       summary: 'Change a route.',
       description:
-        "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''), the ports or the exceptions. --no-include-local excludes the entry's own networks. " +
-        '--ports and --except replace the whole list. A route gets a new number when it becomes narrowed or plain.',
+        "Changes only the given fields. An empty value removes a CIDR (--source-cidr ''), the ports or the " +
+        "exceptions. --no-include-local excludes the entry's own networks. --ports and --except replace the " +
+        'whole list. The route gets a new number if it changes between plain and narrowed.',
       args: [ROUTE],
       flags: [SERVICE, PRIORITY, SOURCE, DEST, ...CHOICE, INCLUDE_LOCAL, RESET_FLOWS],
       examples: [{ line: 'arctic routes update 1 --service web --priority 300', says: 'a new priority' }],

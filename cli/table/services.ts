@@ -53,25 +53,28 @@ export const SERVICES: Group = {
           name: 'source-peer',
           type: 'text',
           value: 'PEER',
-          summary: 'Only those from this peer.',
+          summary: 'Only services from this peer.',
           completes: 'peer',
         },
         {
           name: 'target-peer',
           type: 'text',
           value: 'PEER',
-          summary: 'Only those to this peer.',
+          summary: 'Only services to this peer.',
           completes: 'peer',
         },
         {
           name: 'requires-interface',
           type: 'boolean',
-          summary: 'Only those with an interface of their own.',
+          summary: 'Only services with their own interface.',
         },
       ],
       examples: [
         { line: 'arctic services list', says: 'all services' },
-        { line: 'arctic services list --source-peer london --json', says: 'those that start in London' },
+        {
+          line: 'arctic services list --source-peer london --json',
+          says: 'the services that start in London',
+        },
       ],
       json: { api: 'CheckedService', list: true },
       load: async () => (await import('../commands/services.ts')).list,
@@ -112,8 +115,8 @@ export const SERVICES: Group = {
       summary: 'Change settings of a service.',
       description:
         "Changes only the given settings. '--no-NAME' switches a boolean off, and an empty value removes an " +
-        "address (--desired-ipv4 ''). Established connections continue, unless the source or target peer " +
-        'changes, transparency is switched off, or --reset-flows is given.',
+        "address (--desired-ipv4 ''). Established connections continue by default. A new source or target peer " +
+        'resets them, and so does switching transparency off.',
       args: [SERVICE],
       flags: [...SETTING_FLAGS, RESET_FLOWS],
       examples: [
@@ -127,10 +130,10 @@ export const SERVICES: Group = {
       name: 'services reverse',
       summary: 'Make the service for the other direction.',
       description:
-        'A service carries the traffic that its clients begin. Its reverse carries the traffic that the far site ' +
-        'begins, such as a call or active FTP. It gets the same transport, limit, transparency and on_failure, and ' +
-        'each route with source and destination swapped and without ports. Run the command again after adding ' +
-        'routes: it adds only the missing ones.',
+        'A service carries the traffic that its clients begin. The reverse service carries the traffic that the ' +
+        'far site begins, such as a call or active FTP. It copies the transport, limit, transparency and ' +
+        'on_failure. It also copies each route without its ports, and swaps source and destination. Run the ' +
+        'command again after adding routes: it adds only the missing ones.',
       args: [SERVICE],
       flags: [
         {
@@ -138,7 +141,7 @@ export const SERVICES: Group = {
           type: 'networks',
           value: 'CIDR',
           summary:
-            "The clients' networks (default: the source of each route, else the entry's inner networks).",
+            "The clients' networks (default: the source of each route, else the entry's local networks).",
         },
         {
           name: 'name',
@@ -161,10 +164,10 @@ export const SERVICES: Group = {
       name: 'services top',
       summary: 'Show the traffic of the services, like top.',
       description:
-        'Shows connections, rates, open latency and limits of the services on the queried agent, busiest ' +
-        'first. It also shows round trip and loss of the links to other peers (for KCP, only links that this ' +
-        'agent dials). The display refreshes on a terminal and prints once otherwise. IN is read from clients ' +
-        '(entry) or destinations (exit), OUT is written to them.',
+        'Shows connections, rates, connect time and limits of the services on the queried agent, busiest first. ' +
+        'It also shows round trip and loss to other peers. The display refreshes on a terminal and prints once ' +
+        'otherwise. IN is data read from clients (on an entry) or servers (on an exit). OUT is data written to ' +
+        'them.',
       flags: [
         {
           name: 'interval',
@@ -205,10 +208,10 @@ export const SERVICES: Group = {
       name: 'services test',
       summary: 'Measure the line of a service, with and without Arctic.',
       description:
-        'Measures round trip and loss between the entry and the exit in use. Then it fills the line four ' +
-        'times: a download and an upload with ordinary TCP, and both through the service. Ordinary TCP is one ' +
-        'direct connection with cubic and default buffers. The two agents need no other program or port. ' +
-        "'arctic history SERVICE' lists the results. The exit code is 6 if a transfer failed.",
+        'Measures round trip and loss between the entry and the exit in use. Then it runs a download and an ' +
+        'upload, each with ordinary TCP and through the service. Ordinary TCP is one direct connection with ' +
+        "cubic and default buffers. The two agents need no other program or port. 'arctic history SERVICE' lists " +
+        'the results. The exit code is 6 if a transfer failed.',
       args: [SERVICE],
       flags: [
         {

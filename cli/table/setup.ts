@@ -9,11 +9,11 @@ export const SETUP: Group = {
       actsOn: 'this host',
       summary: 'Set up this host as a peer, step by step.',
       description:
-        'Checks the host, asks whether it is the first or joins, and shows a summary in which each default can be ' +
-        'changed. An invitation brings the license. Setup then starts the agent, makes a service, and ends with its ' +
-        'verdict and the next step. Esc returns to the previous question, and an interrupted setup resumes. Every ' +
-        'answer has a flag; with --yes nothing is asked. Exit code 6 if the host is set up but the service does not ' +
-        'work; with --yes only if a test that a flag asked for failed.',
+        'Checks the host, and asks whether it starts a cluster or joins one. You can change each default in a ' +
+        'summary. Setup then starts the agent, creates a service and checks it. Esc returns to the previous ' +
+        'question, and an interrupted setup resumes. Every question has a flag, and --yes asks nothing. Exit ' +
+        'code 6 if the host is set up but the service does not work. With --yes, only a test that you requested ' +
+        'gives that code.',
       flags: [
         {
           name: 'license-file',
@@ -26,7 +26,8 @@ export const SETUP: Group = {
           name: 'trust-root',
           type: 'text',
           value: 'FILE',
-          summary: 'Public key of its issuer (default: root.pub beside it), if it is not trusted here yet.',
+          summary:
+            "Public key of the license's issuer, to trust on this host (default: root.pub beside the license).",
           completes: 'file',
         },
         {
@@ -47,7 +48,7 @@ export const SETUP: Group = {
           name: 'license-expires',
           type: 'text',
           value: 'WHEN',
-          summary: 'End of a license that is issued here: a date, or a time from now (default 20 years).',
+          summary: 'Expiry of a license that setup issues: a date, or a time from now (default 20 years).',
         },
         {
           name: 'advertise-address',
@@ -87,14 +88,13 @@ export const SETUP: Group = {
           name: 'join',
           type: 'text',
           value: 'TOKEN',
-          summary:
-            "Join with a token of 'arctic peers invite', which brings the license; or through the member at HOST:PORT.",
+          summary: "Token from 'arctic peers invite' (no license file is needed), or HOST:PORT of a member.",
         },
         {
           name: 'replace',
           type: 'text',
           value: 'PEER',
-          summary: "This host takes the place of an old peer, as with 'arctic peers replace'.",
+          summary: "Replace this old peer, as with 'arctic peers replace'.",
           completes: 'peer',
         },
         {
@@ -141,7 +141,7 @@ export const SETUP: Group = {
           name: 'prove',
           type: 'text',
           value: 'ADDRESS:PORT',
-          summary: 'Prove the service with a connection to this address.',
+          summary: 'Test the service with a connection to this address.',
         },
         {
           name: 'placement',
@@ -149,7 +149,7 @@ export const SETUP: Group = {
           value: 'PLACE',
           choices: ['gateway', 'beside', 'self'],
           summary:
-            "This host is the clients' gateway, stands beside the router, or serves only itself (default: a guess).",
+            "gateway: the clients' gateway; beside: next to their router; self: no other clients (default: detected).",
         },
         {
           name: 'line-test',
@@ -160,20 +160,19 @@ export const SETUP: Group = {
           name: 'wait-for-client',
           type: 'boolean',
           summary:
-            "Wait up to ten minutes for another host's first connection; --no-wait-for-client does not wait on a terminal either.",
+            "Wait up to ten minutes for another host's first connection; --no-wait-for-client never waits.",
         },
         {
           name: 'unit',
           negated: true,
           type: 'boolean',
-          summary:
-            'Start the agent in the background instead of by a systemd unit (default where systemd does not run).',
+          summary: 'Start the agent in the background, without a unit (default on a host without systemd).',
         },
         {
           name: 'restart',
           type: 'boolean',
           summary:
-            'Forget the answers of an interrupted setup. A host without peers also starts over if the cluster that it joins refuses its license.',
+            'Discard the answers of an interrupted setup. A host without peers also starts over if the cluster refuses its license.',
         },
       ],
       examples: [
