@@ -38,9 +38,10 @@ export const PEERS: Group = {
       summary: 'Handshake with another agent and admit it.',
       description:
         'Makes the agent handshake with another agent and admit it to the cluster. Both must be bootstrapped ' +
-        'with licenses of one customer. TCP 8080, TCP and UDP 61000, and UDP 51840 must be open in both ' +
-        'directions. The output names closed ports under Reason. If the other agent already has peers, ' +
-        'credentials, services or invitations, the command lists them first and asks at a terminal.',
+        "with licenses of one customer. This agent must reach the other's API port. Traffic needs TCP and UDP " +
+        '61000 and UDP 51840, open on at least one of the two hosts. The output names closed ports under Reason. ' +
+        'If the other agent already has peers, credentials, services or invitations, the command lists them ' +
+        'first and asks at a terminal.',
       args: [
         { name: 'HOST:PORT', required: true, summary: 'API address of the other agent, or its invitation.' },
       ],

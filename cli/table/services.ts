@@ -37,17 +37,18 @@ const rangeText = ({ minimum, maximum, default: usual }: (typeof BOUNDS)[keyof t
 export const SERVICES: Group = {
   name: 'services',
   aliases: ['service'],
-  summary: 'Directed paths from a source peer to a target peer.',
+  summary: 'Carry traffic from a source peer to a target peer.',
   commands: [
     {
       name: 'services list',
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        'Lists the services. FLAGS: F fallback exits, I own interface, T fully transparent, Q bandwidth limit. STATUS comes ' +
-        "from the service's entry: applied, pending or failed; while the target is unreachable, direct (not " +
-        "encrypted) or refused; unknown if the entry does not answer. 'services get' gives the reason. A narrow terminal shows names without ids; " +
-        'every command accepts names.',
+        'Lists the services. FLAGS: F fallback exits, I own interface, T fully transparent, Q bandwidth limit. ' +
+        "The service's entry reports STATUS: applied, pending or failed. It shows fallback while a fallback exit " +
+        'is in use, and tcp-only while the tunnel is down. With no reachable exit, it shows direct (not ' +
+        'encrypted) or refused. Faults in the traffic appear as unencrypted, dropped or failing. STATUS is ' +
+        "unknown if the entry does not answer. 'services get' gives the reason.",
       flags: [
         {
           name: 'source-peer',
@@ -191,11 +192,11 @@ export const SERVICES: Group = {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        'Lists up to 1,000 connections of a service on the queried agent, largest first. An agent that does not carry the service asks its entry. OPEN is the time ' +
-        "taken to connect to the destination. RTT and LOSS describe the connection's link in this agent's " +
-        'sending direction; over KCP all connections to a peer share one link. STATE gives the time that a ' +
-        'connection has waited since it lost its link, or says that it has resumed. RETAINED is the data kept ' +
-        "for that; '-' marks a connection that would be reset with its link. A narrow terminal shows fewer columns.",
+        'Lists up to 1,000 connections of a service, largest first. An agent that does not carry the service ' +
+        "asks the entry. OPEN is the time to connect to the destination. RTT and LOSS describe this agent's " +
+        'sending direction. Over KCP they are measured per peer, not per connection. STATE shows whether a ' +
+        "connection waits for a new link, or has resumed. RETAINED is the data kept for resuming; '-' means that " +
+        'the connection cannot resume.',
       args: [SERVICE],
       examples: [
         { line: 'arctic services flows web', says: 'clients, destinations and link quality' },

@@ -117,7 +117,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
         ? undefined
         : {
             text: `UDP ${kcpSilent} of ${name} (TPROXY_PORT) does not answer this host; its services over KCP are carried over TCP until it does.`,
-            remedy: `Open UDP ${kcpSilent} between the hosts, in both directions.`,
+            remedy: `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,
           },
     ),
   },

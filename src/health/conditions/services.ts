@@ -170,7 +170,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             text:
               `service ${name} carries only TCP: ${fault.reason}. Other protocols ` +
               `${fault.onFailure === 'reject' ? 'are blocked' : 'go directly, not encrypted'}.`,
-            remedy: `Open UDP ${fault.port} (TUNNEL_PORT) between the hosts, in both directions. A firewall that drops it leaves no other trace.`,
+            remedy: `Open UDP ${fault.port} (TUNNEL_PORT) between the hosts. One direction is enough if both run v1.6.0 or later.`,
           },
     ),
   },
