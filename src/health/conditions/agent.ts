@@ -57,7 +57,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
               text: `no agent answers at ${agent.url}: ${agent.silence}.`,
               remedy: ports?.some(({ setting, holder }) => setting === 'API_PORT' && holder === 'arctic')
                 ? "The agent runs and holds its port. Correct the findings about the host first; then read 'journalctl -u arctic -n 50'."
-                : "Start it with 'systemctl start arctic'; 'journalctl -u arctic -n 50' says why it stopped. A new host: 'arctic setup'.",
+                : "Start it with 'systemctl start arctic'; 'journalctl -u arctic -n 50' says why it stopped. On a new host, run 'arctic setup'.",
             },
           ]),
   },
@@ -135,7 +135,8 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
           : [
               {
                 text: `${lock.holder} holds the cluster lock (${lock.purpose}) until ${lock.expiresAt}.`,
-                remedy: "The lock expires by itself. If its holder is gone: 'arctic cluster unlock --yes'.",
+                remedy:
+                  "The lock expires by itself. If its holder has stopped, run 'arctic cluster unlock --yes'.",
               },
             ],
   },
@@ -154,7 +155,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
             {
               text: `the API listens on ${api.bind} without TLS: client secrets and tokens travel unencrypted (messages between peers are always encrypted).`,
               remedy:
-                'Set API_TLS_CERT and API_TLS_KEY, or keep the operator API on a network of its own; API_BIND=127.0.0.1 would shut peers out too.',
+                'Set API_TLS_CERT and API_TLS_KEY, or keep the API on a separate network. API_BIND=127.0.0.1 would also block the peers.',
             },
           ]),
   },
@@ -202,7 +203,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
         ? {
             text: 'the certificate of the API is self-signed: HTTPS clients must be configured to trust it.',
             remedy:
-              "On other machines, 'arctic login HOST' pins it. Give other clients the certificate, or use one of an authority they trust. Members trust it automatically.",
+              "On other machines, 'arctic login HOST' pins it. Give other clients the certificate, or use a certificate from an authority that they trust. Members trust it automatically.",
           }
         : undefined,
     ),
@@ -236,7 +237,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
       install?.exposed?.map(({ path, mode }) => ({
         subject: path,
         text: `${path} has mode ${mode}, so others on this host can read it.`,
-        remedy: `'chmod 600 ${path}'; if somebody has read it, replace the secret in it.`,
+        remedy: `Run 'chmod 600 ${path}'. If somebody has read the file, replace its secret.`,
       })),
   },
   {
@@ -254,8 +255,8 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
             {
               text: database.fault,
               remedy:
-                `Restore a backup: 'arctic restore FILE'. Without one: 'systemctl stop arctic', ` +
-                `'mv ${database.path} ${database.path}.damaged', start it, and bootstrap or join it again.`,
+                `Restore a backup: 'arctic restore FILE'. Without a backup, run 'systemctl stop arctic' and ` +
+                `'mv ${database.path} ${database.path}.damaged'. Then start the agent, and bootstrap or join it again.`,
             },
           ]),
   },
@@ -274,8 +275,8 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
             {
               text: `the newest change made on this host is dated ${new Date(database.newestEvent).toISOString()}, ${Math.round((database.newestEvent - now) / 1000)} s after its clock.`,
               remedy:
-                "If the clock is wrong, set it ('timedatectl', 'chronyc tracking') and synchronise it with NTP. If it was wrong then, " +
-                'peers hold back changes from this host until that time: make changes on another member.',
+                "If the clock is wrong, set it ('timedatectl', 'chronyc tracking') and synchronise it with NTP. If the clock is right now, " +
+                'make changes on another member: peers delay changes from this host until that date.',
             },
           ]),
   },
@@ -369,7 +370,7 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
       install?.remnants.map(({ path, what }) => ({
         subject: path,
         text: `${path} is left over from an earlier installation (${what}).`,
-        remedy: `Look at it, then remove it: 'rm ${path}'; a unit first needs 'systemctl disable --now'.`,
+        remedy: `Check the file, then remove it: 'rm ${path}'. If it is a unit, first run 'systemctl disable --now' on it.`,
       })),
   },
   {
@@ -382,8 +383,8 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     detect: ({ install }) =>
       install?.savedTables.map((path) => ({
         subject: path,
-        text: `${path} holds the agent's tables. nft cannot parse its own listing of them and refuses the whole file: this host would start without a firewall.`,
-        remedy: `Delete the tables whose names begin with 'arctic' from it, and try it: 'nft -c -f ${path}'.`,
+        text: `${path} holds the agent's tables. nft cannot load them and refuses the whole file, so this host would start without a firewall.`,
+        remedy: `Delete the tables whose names begin with 'arctic' from the file, then check it: 'nft -c -f ${path}'.`,
       })),
   },
 ];

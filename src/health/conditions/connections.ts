@@ -68,7 +68,7 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     dependsOn: [],
     detect: ofConnections(({ name, loop }) => {
       if (loop === undefined || loop.agoMs > NOTICE_MS) return undefined;
-      const ring = `'arctic which ${loop.destination}' shows the way through the hubs; remove or narrow one of its routes.`;
+      const ring = `'arctic which ${loop.destination}' lists the hubs. Remove or narrow one of their routes.`;
       const back = `The exit must reach ${loop.destination} without passing the entry. Correct its route, or swap source and target of the service.`;
       const [why, remedy] =
         loop.kind === 'hubs'
@@ -86,7 +86,7 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     code: 'resume-memory-exceeded',
     severity: 'info',
     area: 'services',
-    summary: 'Connections needed more memory than they may use to outlive an outage.',
+    summary: 'The data kept for resuming connections exceeded its memory limit.',
     symptoms: [],
     dependsOn: [],
     detect: ({ retained }) =>

@@ -40,7 +40,7 @@ export const FAILOVER_CONDITIONS: readonly Condition[] = [
               : {
                   subject: name,
                   text: `every recent dial of service ${name} failed at its exit for lack of a route (${lost.count} in a row); the last was to ${lost.destination}, ${Math.round(lost.agoMs / 1_000)} s ago.`,
-                  remedy: `Check the exit's link and routes to that network. The service does not switch exits for this; 'arctic services update ${id} --target-peer PEER' moves it.`,
+                  remedy: `Check the exit's interfaces and its routes to that network. This fault causes no failover. To use another exit, run 'arctic services update ${id} --target-peer PEER'.`,
                 },
           )
         : undefined,

@@ -36,7 +36,7 @@ export const FORWARD_RULES_BYPASSED: Condition = {
     bypassedRules &&
     byChain(bypassedRules, ({ table, chain, listing }, names, routes) => ({
       text: `TCP on ${routes} bypasses ${names} in the forward chain ${chain} of table ${table}. Ports that the chain refuses are open through Arctic.`,
-      remedy: `Read the rules with '${listing}'. If they must hold, move them to a prerouting chain on the entry, or narrow the route.`,
+      remedy: `Read the rules with '${listing}'. If they must apply to this traffic, move them to a prerouting chain on the entry, or narrow the route.`,
     })),
 };
 

@@ -24,7 +24,8 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     'guard-kept',
     'The guard of `reject` is newer than the event log.',
     ({ kept }) =>
-      kept && "the event log is older than this host's guard, so the guard follows no change of a service.",
+      kept &&
+      "the event log is older than this host's guard, so changes of services do not update the guard.",
     "Let the host catch up with a member. If the events are lost, run 'arctic cluster resume' and change a service or route on this host.",
   ),
   condition(
@@ -38,7 +39,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     'The guard has little room for further clients.',
     ({ full }) =>
       full &&
-      "the guard knows nearly 65,535 clients of this exit's own programs and transparent services, and drops further ones.",
+      "the guard tracks nearly 65,535 clients of this exit's own programs and transparent services. At that limit it drops new clients.",
     "Look for forged addresses in 'nft list table inet arctic_guard', and give the routes a source network.",
   ),
 ];

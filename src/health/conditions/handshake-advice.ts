@@ -21,7 +21,7 @@ export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): s
       ? "Other members may still hear the peer: check 'arctic peers list' on each."
       : `Keep the peer: it was recently heard by ${names.join(', ')}.`;
   return (
-    `${evidence} From this host its address leads to another agent. ` +
+    `${evidence} This host reaches another agent at that address. ` +
     `If the two need a direct path, run 'arctic peers update ${id} --address HOST:PORT'.`
   );
 }
@@ -47,13 +47,13 @@ export function handshakeRemedy(reason: string, peer: PeerFacts, facts: Facts): 
     );
   if (reason.includes('is not bootstrapped'))
     return (
-      `The host there was reinstalled, or its database is gone. Restore a backup there ('arctic restore FILE'), or join it again: ` +
+      `The host there was reinstalled, or its database was lost. Restore a backup there ('arctic restore FILE'), or join it again: ` +
       `'arctic peers invite' prints the command, and setup offers to replace the old peer (--replace ${id}).`
     );
   if (reason.includes('has removed this host'))
     return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";
   if (reason.includes('node limit'))
-    return "Remove peers that are not used ('arctic peers list'), or install a license with a higher cap.";
+    return "Remove peers that are not used ('arctic peers list'), or install a license with a higher limit.";
   if (reason.includes('timeout'))
     return `Look for a firewall or NAT between the hosts, in both directions: '${curlOf(peer)}'.`;
   if (reason.includes('refused') || reason.includes('it stops'))

@@ -74,7 +74,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       const mib = Math.floor(host.freeBytes / 1024 / 1024);
       return [
         {
-          text: `the file system of ${host.dataDir} has ${mib} MiB left; a change that cannot be written is refused.`,
+          text: `the file system of ${host.dataDir} has ${mib} MiB left; the agent refuses changes when the disk is full.`,
           remedy: `Free some space there: 'df -h ${host.dataDir}', 'du -xh ${host.dataDir} | sort -h | tail'.`,
         },
       ];
@@ -95,8 +95,8 @@ export const HOST_CONDITIONS: readonly Condition[] = [
             {
               text: `the kernel tracks ${host.tracked.count} connections of at most ${host.tracked.limit}; at the limit it drops all new connections.`,
               remedy:
-                `Raise the limit: 'sysctl -w net.netfilter.nf_conntrack_max=${host.tracked.limit * 4}', and in /etc/sysctl.d; or exempt ` +
-                'traffic that needs no tracking, such as queries to a DNS server, with notrack.',
+                `Raise the limit: 'sysctl -w net.netfilter.nf_conntrack_max=${host.tracked.limit * 4}', and save it in /etc/sysctl.d. Or use notrack for ` +
+                'traffic that needs no tracking, such as queries to a DNS server.',
             },
           ]),
   },
@@ -185,7 +185,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege', 'kernel-no-nftables', 'kernel-no-macvlan'],
     detect: lacks(
       'arpTables',
-      'the kernel has no nf_tables for ARP, so the parent of a service interface answers for its address too, and clients that use that answer are not captured.',
+      'the kernel has no nf_tables for ARP, so the parent interface also answers ARP for the address of a service. Clients that use that answer bypass the service.',
       "Use a kernel with CONFIG_NF_TABLES_ARP, or 'sysctl net.ipv4.conf.PARENT.arp_filter=1', which affects the parent's ARP answers for all addresses.",
     ),
   },
@@ -211,7 +211,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     dependsOn: ['host-no-privilege'],
     detect: lacks(
       'bbr',
-      'the kernel cannot load BBR, so carriers over a lossy link are slower than they could be.',
+      'the kernel cannot load BBR, so TCP links are slower on a lossy line.',
       "Load the module: 'modprobe tcp_bbr' (CONFIG_TCP_CONG_BBR).",
     ),
   },
@@ -258,7 +258,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     code: 'host-xtables',
     severity: 'critical',
     area: 'kernel',
-    summary: 'Rules of iptables-legacy mark packets where Arctic does.',
+    summary: 'Rules of iptables-legacy may conflict with the packet marks of Arctic.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
@@ -282,9 +282,9 @@ export const HOST_CONDITIONS: readonly Condition[] = [
         ? []
         : [
             {
-              text: 'the interface in PARENT_INTERFACE, or that of the default route, does not exist; service interfaces cannot be made and the agent cannot determine its own address.',
+              text: 'the interface in PARENT_INTERFACE, or that of the default route, does not exist. The agent cannot create service interfaces or determine its own address.',
               remedy:
-                "Name one of 'ip link show' in PARENT_INTERFACE, or give the host a default route, and restart the agent.",
+                "Set PARENT_INTERFACE to an interface from 'ip link show', or add a default route. Then restart the agent.",
             },
           ]),
   },

@@ -124,7 +124,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
                   `${license.inForce} stays in force here.`,
                 remedy:
                   (license.otherCustomer === null
-                    ? `If its issuer is yours, copy that root.pub to ${trust?.directory ?? 'trust-roots/'} on this host; it takes effect within seconds. `
+                    ? `If you trust its issuer, copy that root.pub to ${trust?.directory ?? 'trust-roots/'} on this host; it takes effect within seconds. `
                     : '') +
                   "If the license is unexpected, remove the peer that installed it: 'arctic peers delete PEER_ID --yes'.",
               },
@@ -134,7 +134,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     code: 'license-nodes-used',
     severity: 'info',
     area: 'license',
-    summary: 'The cluster is at the node cap of its license.',
+    summary: 'The cluster is at the node limit of its license.',
     symptoms: ['Node limit exceeded'],
     dependsOn: ['peer-set-aside'],
     detect: ({ license }) =>
@@ -146,7 +146,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
               {
                 text: `${license.nodes} of ${license.maxNodes} nodes are in use; another peer gets 'node limit exceeded'.`,
                 remedy:
-                  "Remove peers that are not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher cap.",
+                  "Remove peers that are not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher limit.",
               },
             ],
   },
@@ -154,7 +154,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     code: 'license-services-used',
     severity: 'info',
     area: 'license',
-    summary: 'The cluster is at the service cap of its license.',
+    summary: 'The cluster is at the service limit of its license.',
     symptoms: [],
     dependsOn: [],
     detect: ({ license }) =>
@@ -165,7 +165,7 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
           : [
               {
                 text: `${license.services} of ${license.maxServices} services are in use; another one is refused.`,
-                remedy: 'Delete a service that is not used, or install a license with a higher cap.',
+                remedy: 'Delete a service that is not used, or install a license with a higher limit.',
               },
             ],
   },

@@ -11,7 +11,7 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
     detect: ({ ownPorts }) =>
       ownPorts?.undecided.map(({ rule, ports, listing }) => ({
         subject: rule,
-        text: `Arctic cannot evaluate ${rule}. Clients of a route that meet this rule cannot reach ${ports.join(', ')} of this host.`,
+        text: `Arctic cannot evaluate ${rule}. If this rule applies to clients of a route, they cannot reach ${ports.join(', ')} of this host.`,
         remedy: `Read it with '${listing}'. If those clients need a port, accept their connections to it before that rule.`,
       })),
   },
@@ -24,7 +24,7 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
       ownPorts?.tunnelled.map(({ rule, ports, listing }) => ({
         subject: rule,
         text: `clients of a route reach ${ports.join(', ')} of this host, because ${rule} does not apply to the tunnel's interfaces.`,
-        remedy: `Read it with '${listing}'. If it must hold, apply it to arctun* too. With firewalld, give arctun+ a zone of its own.`,
+        remedy: `Read it with '${listing}'. To block these clients, apply it to arctun* too. With firewalld, give arctun+ a zone of its own.`,
       })),
   },
   {
@@ -37,7 +37,7 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
         subject: address,
         text: `firewalld accepts every TCP port of this host's address ${address}, by a rule for that destination.`,
         remedy:
-          "Find the rich rule with 'firewall-cmd --list-all-zones', and remove it. An exit needs none; on an entry, 'arctic doctor' then gives narrower ones.",
+          "Find the rich rule with 'firewall-cmd --list-all-zones', and remove it. An exit needs no such rule. On an entry, 'arctic doctor' then suggests narrower rules.",
       })),
   },
 ];

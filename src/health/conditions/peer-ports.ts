@@ -16,7 +16,7 @@ const dialsIn = ({ tried, version, state, isMissed, closedPorts }: PeerFacts): b
 
 const portsAdvice = ({ name, version }: PeerFacts): string =>
   typeof version === 'string' && !supports(version, 'announcedPorts')
-    ? `${name} runs v${version}, which needs both directions, and dials its own port numbers whatever this host announces.`
+    ? `${name} runs v${version}, which needs both directions open. It ignores announced ports and dials its own port numbers.`
     : "One direction is enough. If a NAT forwards other numbers, give them with 'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT'.";
 
 export const PEER_PORT_CONDITIONS: readonly Condition[] = [
@@ -35,8 +35,8 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
         : {
             text: `peer ${name} (${address}): ${closed}.`,
             remedy:
-              'Open these ports in the stated direction, or forward them on the NAT. TCP and UDP of TPROXY_PORT carry connections ' +
-              `(UDP over KCP), UDP of TUNNEL_PORT other protocols. ${portsAdvice(peer)} The agent probes them again every six heartbeats.`,
+              'Open these ports in the stated direction, or forward them on the NAT. TPROXY_PORT carries TCP connections, ' +
+              `over TCP or KCP (UDP). TUNNEL_PORT (UDP) carries other protocols. ${portsAdvice(peer)} The agent probes the ports again every six heartbeats.`,
           };
     }),
   },
@@ -84,7 +84,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
         ? {
             text: `TCP ${peer.tried?.carrierPort} of ${peer.name} (TPROXY_PORT) cannot be reached: ${peer.tried?.carrier}; links between the two hosts must come from ${peer.name}.`,
             remedy:
-              'Nothing, while the ports of this host are open. If neither can be dialed, chain two services through a hub.',
+              'No action is needed while the ports of this host are open. If neither host can be dialed, chain two services through a hub.',
           }
         : undefined,
     ),

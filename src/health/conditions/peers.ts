@@ -73,7 +73,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     code: 'peer-set-aside',
     severity: 'critical',
     area: 'peers',
-    summary: 'The cluster has more peers than its license has nodes; the last to join is set aside.',
+    summary: 'The cluster has more peers than its license allows; the newest peer is set aside.',
     symptoms: ['Node limit exceeded'],
     dependsOn: [],
     detect: ({ membership }) =>
@@ -81,7 +81,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         subject: name,
         text: `${local ? 'this host' : `peer ${name}`} is ${reason}.`,
         remedy:
-          "Remove a peer that is not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher cap.",
+          "Remove a peer that is not used ('arctic peers delete PEER_ID --yes'), or install a license with a higher limit.",
       })),
   },
   {
@@ -228,7 +228,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         {
           text: `this host reaches ${names.join(', ')}${more} only through ${hubs}.`,
           remedy:
-            'Changes and --peer need nothing more. For traffic between the sites, chain two services through a hub (topologies.md).',
+            'Configuration changes and --peer still work. For traffic between the sites, chain two services through a hub (topologies.md).',
         },
       ];
     },

@@ -12,7 +12,7 @@ const ofServices =
     });
 
 const loopRemedy = ({ gateway }: Way): string =>
-  `Remove the route to this host from ${gateway}. Put it on the clients, or use a policy route that excepts this host; see ${PAGE}.`;
+  `Remove the route to this host from ${gateway}. Put it on the clients, or use a policy route that excludes this host; see ${PAGE}.`;
 
 /** The way of the clients' packets to this host, and onwards. Only doctor has these facts. */
 export const PLACEMENT_CONDITIONS: readonly Condition[] = [
@@ -69,7 +69,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
           : "The clients' UDP may fail";
       return {
         text: `this host has no route to ${way.network}, the far network of service ${name}. ${effect}.`,
-        remedy: `Any route will do, such as 'ip route add ${way.network} dev ${device ?? 'INTERFACE'}'. Add it to the host's network configuration too.`,
+        remedy: `Add any route, such as 'ip route add ${way.network} dev ${device ?? 'INTERFACE'}'. Add it to the host's network configuration too.`,
       };
     }),
   },
@@ -84,7 +84,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
       const way = ways.find(({ bridgePorts }) => bridgePorts.length > 1);
       return way && side === 'entry' && hasClient !== true
         ? {
-            text: `service ${name} does not capture traffic that crosses the bridge ${way.device} (${way.bridgePorts.slice(0, 4).join(', ')}). That traffic is not encrypted, also with on_failure reject.`,
+            text: `service ${name} does not capture traffic that crosses the bridge ${way.device} (${way.bridgePorts.slice(0, 4).join(', ')}). That traffic is not encrypted, even with on_failure reject.`,
             remedy: `Give the clients behind the bridge a route to ${way.network} via this host's address; see ${PAGE}.`,
           }
         : undefined;
@@ -101,7 +101,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
       hasClient === false
         ? {
             text: `no other host has made a TCP connection through service ${name} since the agent started.`,
-            remedy: `Clients are carried only if their packets reach this host: it is their gateway, or they have a route to it. See ${PAGE}.`,
+            remedy: `The clients' packets must reach this host. Make it their gateway, or give them a route to it. See ${PAGE}.`,
           }
         : undefined,
     ),

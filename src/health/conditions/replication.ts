@@ -72,7 +72,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
       clockSkewMs === null || Math.abs(clockSkewMs) <= MAX_SKEW_MS
         ? undefined
         : {
-            text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's; changes from the one ahead are held back.`,
+            text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's; changes from the host that is ahead are held back.`,
             remedy:
               "Correct the wrong clock ('timedatectl', 'chronyc tracking') and synchronise both with NTP.",
           },

@@ -115,7 +115,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         : {
             text: `service ${name} refuses new connections, because on_failure is reject: ${unreachable.reason}.`,
             remedy:
-              'Start the agent on the exit, or open the port between the hosts. To let them go directly meanwhile, not encrypted: ' +
+              'Start the agent on the exit, or open the port between the hosts. To send the connections directly until then, not encrypted: ' +
               `'arctic services update ${id} --on-failure direct'.`,
           },
     ),
@@ -151,7 +151,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       return (
         first && {
           text: `service ${name} captures traffic to this host's own networks: ${shown.join(', ')}${neighbours.length > shown.length ? ', ...' : ''}.`,
-          remedy: `To leave them alone: 'arctic routes update ${first.route} --service ${id} --no-include-local'. If the capture is intended, use --include-local.`,
+          remedy: `To exclude these networks: 'arctic routes update ${first.route} --service ${id} --no-include-local'. If the capture is intended, use --include-local.`,
         }
       );
     }),
@@ -189,7 +189,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             remedy: `${
               peer.hasSuccessor
                 ? `'arctic peers replace ${peer.id}' moves its services to the new peer on that host.`
-                : `'arctic peers add HOST:PORT' brings ${peer.name} back; for a new host add '--replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
+                : `'arctic peers add HOST:PORT' adds ${peer.name} again. For a new host, append '--replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
             } Until then, a service with on_failure reject blocks the traffic of its routes.`,
           },
     ),

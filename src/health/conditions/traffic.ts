@@ -23,7 +23,7 @@ const ofOutcome = (
 const lookAtRules = ({ suspect }: DeviationFacts, wanted: string): string =>
   suspect === null
     ? `Look in 'nft list ruleset' and 'ip rule' on this host for a rule of another program that ${wanted}.`
-    : "Change the suspected rule so that it leaves this traffic alone. 'arctic drift' shows when the fault began.";
+    : "Change the suspected rule so that it does not match this traffic. 'arctic drift' shows when the fault began.";
 
 /** Traffic that this host has counted on another way than intended. */
 export const TRAFFIC_CONDITIONS: readonly Condition[] = [
@@ -58,7 +58,7 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
   {
     code: 'traffic-lingering',
     severity: 'info',
-    summary: 'Connections that began directly, before their route or during a bypass, are still unencrypted.',
+    summary: 'Connections that began before their route existed, or during a bypass, are still unencrypted.',
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('lingering', ({ service_id }) => ({
       remedy: `They stay direct until they end. To stop them: 'arctic services update ${service_id} --on-failure reject'.`,
@@ -71,14 +71,14 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('exempt', () => ({
       remedy:
-        'The agent does not carry connections that this host redirects by NAT, sends without conntrack, or that are signed. Leave them out of the route, or change the rule.',
+        'The agent does not carry connections that are redirected by NAT, untracked (notrack), or signed (TCP-MD5, TCP-AO). Exclude them from the route, or change the rule.',
     })),
   },
   {
     code: 'traffic-far-side',
     severity: 'warning',
     summary:
-      'The far site begins connections, which no service carries. Only a note unless on_failure is reject.',
+      'No service carries the connections that the far site begins. This is a warning only if on_failure is reject.',
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('far_side', ({ service_id, onFailure }) => ({
       remedy: `'arctic services reverse ${service_id}' makes the service for that direction.`,
