@@ -69,51 +69,64 @@ export const strikeOut: readonly NftRule[] = FAMILIES.map((family) => ({
   ],
 }));
 
+const hasNote = (family: IpFamily) => [
+  ...loadKey(family),
+  lookupMap(notesMap(family).name, behindKey(family)),
+];
+
+/** Nearly every packet ends in the first chain: it is long, or its sender has had a probe that passed. */
+const chainsOf = (family: IpFamily): readonly NftChain[] => [
+  {
+    name: `probe_${family}`,
+    rules: [
+      {
+        comment: 'may be too long',
+        expressions: [
+          ...matchFamily(family),
+          loadPayload('network', FIELDS[family].length, 2),
+          compare('>', portBytes(SURE_LENGTH)),
+          accept,
+        ],
+      },
+      { comment: 'an earlier one has not passed', expressions: [...hasNote(family), goTo(`note_${family}`)] },
+      {
+        comment: 'a probe',
+        expressions: [
+          ...loadKey(family),
+          notInSet(probedSet(family).name),
+          addToSet(probedSet(family).name),
+          goTo(`note_${family}`),
+        ],
+      },
+    ],
+  },
+  {
+    name: `note_${family}`,
+    rules: [
+      {
+        comment: 'its last hop',
+        expressions: [
+          ...matchFamily(family),
+          loadPayload('network', FIELDS[family].hops, 1),
+          compare('<=', '01'),
+          accept,
+        ],
+      },
+      ...ifIcmpError(family, [accept]),
+      { comment: 'count it', expressions: [...loadKey(family), ...note(family)] },
+    ],
+  },
+];
+
 export const probeChains: readonly NftChain[] = [
   {
     name: 'probe',
-    rules: [
-      ...FAMILIES.flatMap((family) => [
-        {
-          comment: `may be too long, ${family}`,
-          expressions: [
-            ...matchFamily(family),
-            loadPayload('network', FIELDS[family].length, 2),
-            compare('>', portBytes(SURE_LENGTH)),
-            accept,
-          ],
-        },
-        {
-          comment: `its last hop, ${family}`,
-          expressions: [
-            ...matchFamily(family),
-            loadPayload('network', FIELDS[family].hops, 1),
-            compare('<=', '01'),
-            accept,
-          ],
-        },
-        ...ifIcmpError(family, [accept]),
-        {
-          comment: `an earlier one has not passed, ${family}`,
-          expressions: [
-            ...loadKey(family),
-            lookupMap(notesMap(family).name, behindKey(family)),
-            ...note(family),
-            accept,
-          ],
-        },
-        {
-          comment: `a probe, ${family}`,
-          expressions: [
-            ...loadKey(family),
-            notInSet(probedSet(family).name),
-            addToSet(probedSet(family).name),
-            ...note(family),
-          ],
-        },
-      ]),
-    ],
+    rules: FAMILIES.map((family) => ({
+      comment: family,
+      expressions: [...matchFamily(family), goTo(`probe_${family}`)],
+    })),
   },
+  ...FAMILIES.flatMap(chainsOf),
   {
     name: 'withhold',
     rules: [

@@ -258,6 +258,7 @@ export const wayBackChains = (isExit: boolean, hasZones: boolean): readonly NftC
             ...key('answer'),
             loadReplyZone(VALUE),
             renewInMap(`zone_${family}`, VALUE),
+            accept,
           ])
         : []),
     ],
