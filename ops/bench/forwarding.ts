@@ -27,6 +27,13 @@ try {
     const { lab, member } = await createCluster({ programOf: async () => program });
     labs.push(lab);
     await siteOf(lab, member(0), member(1)).route(['10.99.0.0/16', 'fd99::/64']);
+    // Otherwise the client runs out of ports.
+    await lab.exec('client', [
+      'sysctl',
+      '-w',
+      'net.ipv4.ip_local_port_range=10240 60999',
+      'net.ipv4.tcp_tw_reuse=1',
+    ]);
     lab.spawn('server', [tcp, 'serve', '80']);
     lab.spawn('server', [udp, 'serve', '7700']);
     await eventually('the server answers', () => lab.exec('client', [tcp, 'get', FAR, '80', '1', '1']));
