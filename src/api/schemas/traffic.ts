@@ -230,8 +230,8 @@ export const FlowNow = Type.Object(
       ),
       {
         description:
-          "The connection's link in this host's sending direction, since the link was opened. Over KCP all connections " +
-          'to a peer share one.',
+          "The connection's link in this host's sending direction, since the link was opened. Over KCP the figures " +
+          'cover all connections to the peer.',
       },
     ),
   },
