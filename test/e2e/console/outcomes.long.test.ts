@@ -51,6 +51,9 @@ t.test(
     await sees(/trafficdriftedService web: connections fail since/);
 
     const at = new Date().toISOString();
+    // A period ends with its last failure, so one must follow that moment.
+    await ask('tcp');
+    await sleep(2_000);
     isFailing = false;
     await sees(/trafficmatched.*traffic-failed ended/);
     await open('Health');
