@@ -1,6 +1,9 @@
 import { Counter, Gauge, Histogram } from 'prom-client';
 import type { ServiceId } from '../../../events/brand.ts';
+import { OUTCOMES } from '../../../events/deviation.ts';
 import { inSlices, nextSlice } from '../../../events/slices.ts';
+import { isDrift } from '../../../events/text/deviation-text.ts';
+import { relevantServices } from '../../../projections/desired/relevant.ts';
 import { nameOfService } from '../../../projections/names.ts';
 import { isMember } from '../../commands/peers.ts';
 import { evaluate } from '../../health/evaluate.ts';
@@ -11,6 +14,8 @@ import { clientGone } from '../http/client-gone.ts';
 import { largeBody } from '../http/large-body.ts';
 import { peerResource } from '../resources.ts';
 import { exposition } from './exposition.ts';
+
+const FAULTS = OUTCOMES.filter((outcome) => isDrift({ outcome }));
 
 /** Seconds; API answers are expected within 20 ms. */
 const BUCKETS = [0.001, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 5];
@@ -118,6 +123,14 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     registers,
     collect() {
       this.reset();
+      // Prometheus sees no increase in the first sample of a series, so the faults begin at 0.
+      const { entries, exits } = relevantServices(views, context.log.origin);
+      for (const [side, services] of [
+        ['entry', entries],
+        ['exit', exits],
+      ] as const)
+        for (const { id: service, name } of services)
+          for (const outcome of FAULTS) this.inc({ service, name, side, outcome }, 0);
       for (const { service_id: service, side, outcome, count } of context.outcomes.totals())
         if (views.services.get(service as ServiceId))
           this.inc({ service, name: nameOfService(views, service), side, outcome }, count);
