@@ -47,7 +47,8 @@ for (const transport of ['tcp', 'kcp'])
     member(1).agent.kill();
     await leavesBy(SECOND, 'agent killed');
     t.match(await prints('services get web'), /Exit: spare \(fallback\); exit failed at .*cannot be reached/);
-    t.match(await prints('services list'), /web .* fallback/);
+    // The list shows the connections that failed before the switch for another 10 s.
+    await eventually('the list', async () => /web .* fallback/.test(await prints('services list')), 60_000);
     t.match(await prints('doctor'), 'service web uses its fallback exit spare');
     t.match(await prints('which 10.91.3.2'), /to exit or spare.*to a fallback exit.*service web to spare/);
     t.match(await prints('drift'), /no difference/i);
