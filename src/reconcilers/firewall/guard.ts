@@ -21,6 +21,7 @@ import {
   jumpTo,
   loadMeta,
   loadPayload,
+  loadSocket,
   lookupSet,
   matchCtState,
   matchCtStatus,
@@ -193,6 +194,20 @@ const decideRules: readonly NftRule[] = [
   { comment: 'no route', expressions: [accept] },
 ];
 
+/** With tcp_fwmark_accept the server's socket would inherit the mark, and the guard would let its answers pass as the agent's. */
+const unmarkDial: NftRule = {
+  comment: 'a dial to a server on this host',
+  expressions: [
+    ...matchLoopback('=='),
+    ...tcp,
+    ...matchMark(MARK.arrived, MARK.ownMask),
+    ...matchSyn('=='),
+    loadSocket('transparent'),
+    compare('==', '00'),
+    ...unmark,
+  ],
+};
+
 /** These chains note how each end of a connection speaks. */
 const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
   {
@@ -224,6 +239,7 @@ const evidenceChains = ({ hasLabels, isExit }: Shape): readonly NftChain[] => [
           renewInSet(UNTRACKED),
         ],
       },
+      ...(isExit ? [unmarkDial] : []),
     ],
   },
   { name: 'from_tunnel', rules: [...(hasLabels ? labelSender : []), ...(isExit ? [noteUntracked] : [])] },

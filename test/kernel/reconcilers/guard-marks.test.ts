@@ -1,9 +1,10 @@
 /** The guard beside firewalls that use packet marks. */
 import { once } from 'node:events';
-import { Socket } from 'node:net';
+import { createServer, Socket } from 'node:net';
 import t, { type Test } from 'tap';
+import { MARK } from '../../../projections/desired/contract.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
-import { openDialer } from '../../../src/native/transparent.ts';
+import { openDialer, openListener } from '../../../src/native/transparent.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab } from './lab.ts';
 
@@ -52,4 +53,31 @@ t.test("the guard leaves another program's mark on traffic that goes directly", 
   t.equal(await ask('172.16.5.9'), 'direct', 'a narrower route keeps its precedence');
   t.equal(await ask('172.16.9.9'), 'ECONNREFUSED');
   t.match(await lab.router.exec('nft', 'list ruleset'), 'arctic_guard', 'nft can list the rules');
+});
+
+t.test("a server on the exit does not inherit the agent's mark from a transparent dial", async (t) => {
+  const lab = await makeLab(t);
+  // As just after a start: the engine dials already, and only the guard is loaded.
+  const { pass } = firewallOf(lab);
+  const exit = { ...desiredOf([]), guarded_exit: true };
+  await pass({ ...exit, guard_only: true });
+  await lab.kernel.sysctl.write('net.ipv4.tcp_fwmark_accept', '1');
+  const netnsPath = lab.router.path;
+  const listener = openListener(loadAddon(), { address: '10.2.0.1', port: 7001, netnsPath });
+  const server = createServer().listen({ fd: listener });
+  const fd = openDialer(loadAddon(), {
+    sourceAddress: '10.1.0.2',
+    transparent: true,
+    mark: MARK.own,
+    netnsPath,
+  });
+  const dial = new Socket({ fd, ...{ manualStart: true } }).connect(7001, '10.2.0.1');
+  t.teardown(() => {
+    dial.destroy();
+    server.close();
+  });
+  await Promise.all([once(dial, 'connect'), pass({ ...exit, transparent_exit: true })]);
+  const accepted = await lab.router.exec('ss', '-Htne', 'sport = 7001');
+  t.match(accepted, '10.1.0.2');
+  t.notMatch(accepted, `fwmark:0x${MARK.own.toString(16)}`, 'the guard would let its answers pass');
 });
