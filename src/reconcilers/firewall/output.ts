@@ -39,21 +39,18 @@ import { byFamily } from './select.ts';
 
 const hasOwnMark = matchMark(MARK.arrived, MARK.ownMask);
 
+const dialsAsClient = [...matchSyn('=='), ...fromAgentSocket, ...matchLocalSource('!=')];
 /**
  * A connection that speaks as the client to a server on this very host: both ends are here, so the answers must not leave for
  * the client. They do not come in anywhere either: nothing but conntrack knows them in output.
  */
-const dialsThisHost = [
-  ...matchSyn('=='),
-  ...fromAgentSocket,
-  ...matchLocalSource('!='),
-  ...matchLocalDestination(),
-];
+const dialsThisHost = [...dialsAsClient, ...matchLocalDestination()];
 const toEngineSocket = setMark(MARK.divert | MARK.sent);
-const toThisHost: readonly NftRule[] = [
+const transparentDials: readonly NftRule[] = [
   {
-    comment: 'the client of a server on this host',
-    expressions: [...dialsThisHost, ...setCtLabel(LABEL.opener)],
+    // The tunnel's table withholds an answer that misses the engine's socket (iptun/way-back.ts).
+    comment: 'a dial with the address of a client',
+    expressions: [...dialsAsClient, ...setCtLabel(LABEL.opener)],
   },
   {
     comment: 'as a client to a server on this host',
@@ -76,7 +73,7 @@ export const openInOutput = (transparentExit: boolean): readonly NftRule[] => [
     comment: 'replies of the engine keep their mark',
     expressions: [...matchAccepted(...loadSocketMark), loadSocket('mark'), storeMeta('mark'), accept],
   },
-  ...(transparentExit ? [...toThisHost, ...answersFromThisHost] : []),
+  ...(transparentExit ? [...transparentDials, ...answersFromThisHost] : []),
   {
     comment: 'replies of the engine without a full socket',
     expressions: [...isReply, ...hasOwnMark, accept],

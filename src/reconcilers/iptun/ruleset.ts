@@ -50,7 +50,6 @@ import {
   pairsSet,
   redirected,
   restingSet,
-  sentByThisHost,
   toAnotherHost,
 } from '../firewall/packets.ts';
 import {
@@ -388,11 +387,7 @@ const lateChains: readonly NftChain[] = [
           accept,
         ],
       },
-      {
-        comment: 'other protocols',
-        expressions: [loadMeta('l4proto'), compare('!=', '06'), jumpTo('answers_only')],
-      },
-      { comment: 'servers of this host', expressions: [...sentByThisHost, ...tcp, jumpTo('answers_only')] },
+      { comment: 'may be an answer', expressions: [jumpTo('answers_only')] },
       ...strikeOut,
     ],
   },
