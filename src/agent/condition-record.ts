@@ -16,7 +16,7 @@ const CONFIRM_MS = 5_000;
 /** After its start an agent waits for its peers, which may take a heartbeat or two. */
 const SETTLE_MS = 30_000;
 /** For each condition and subject: so many episodes at once, and then one in each interval. An episode is two events. */
-const BURST = 20;
+const BURST = { condition: 6, deviation: 20 };
 const INTERVAL_MS = 600_000;
 /** One lost exit is a finding for each of its services. Further subjects of a condition share one episode. */
 const MOST_SUBJECTS = 10;
@@ -79,9 +79,10 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
     };
   }
 
-  function mayEnd(key: string, now: number): boolean {
+  function mayEnd(key: string, { finding }: Episode, now: number): boolean {
     const spent = Math.max(now, spentUntil.get(key) ?? 0);
-    if (spent - now > (BURST - 1) * INTERVAL_MS) return false;
+    const burst = finding.deviation ? BURST.deviation : BURST.condition;
+    if (spent - now > (burst - 1) * INTERVAL_MS) return false;
     spentUntil.set(key, spent + INTERVAL_MS);
     return true;
   }
@@ -109,7 +110,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
         const { deviation } = episode.finding;
         const lasts = present.has(key) && present.get(key)?.deviation?.since === deviation?.since;
         if (!lasts) episode.until ??= deviation?.last ?? clock.now();
-        if (episode.until === undefined || (episode.isRecorded && !mayEnd(key, now))) continue;
+        if (episode.until === undefined || (episode.isRecorded && !mayEnd(key, episode, now))) continue;
         if (episode.isRecorded) events.push(ended(episode, episode.until));
         episodes.delete(key);
       }
@@ -129,6 +130,8 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
           episode.until = undefined;
           episode.times += 1;
           episode.earlierCount += episode.finding.deviation?.count ?? 0;
+          // One flapping exit has dozens of conditions, so each stays one episode until it is calm. The outages have their own events.
+          if (!finding.deviation) spentUntil.set(key, now + BURST.condition * INTERVAL_MS);
         }
         episode.finding = finding;
         if (

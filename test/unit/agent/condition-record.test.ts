@@ -113,6 +113,16 @@ t.test('a day of flapping costs 40 events and two in ten minutes, and loses no p
   t.equal(ends.at(-1)?.until, second(86_400 - 11), 'a delayed end has its real time');
 });
 
+t.test('a condition that flaps for a day is seven episodes', async (t) => {
+  const { pass } = scene();
+  const events = [
+    ...pass(86_400, (ms) => (ms % 60_000 > 30_000 ? [warning('a')] : [])),
+    ...pass(600, () => []),
+  ];
+  t.equal(events.length, 14);
+  t.match(events.at(-1), { type: 'condition.ended', data: { times: 1_440 - 6, until: second(86_400) } });
+});
+
 t.test('thousands of subjects of one condition are eleven events', async (t) => {
   const { pass } = scene();
   const all = Array.from({ length: 2_000 }, (_, n) => warning(`service-${n}`));
