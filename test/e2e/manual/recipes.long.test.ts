@@ -56,7 +56,9 @@ t.test('tutorial.md', LIMIT, async (t) => {
   /** The screen has every line of the block, apart from dates, measured figures and the parts that are left out. */
   const shows = (screen: string, block: string) => {
     const plain = (text: string) =>
-      text.replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\S+(?=\/arctic-root)/g, '').replace(/\s+/g, '');
+      text
+        .replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '')
+        .replace(/(?<=Rootkey).*?(?=\/arctic-root)/, '');
     for (const line of block.replace(/^\w+[#$] (.*\\\n)*.*/gm, '').split('\n'))
       if (line !== '' && !/\.\.\.|times as fast/.test(line)) t.match(plain(screen), plain(line), line);
   };

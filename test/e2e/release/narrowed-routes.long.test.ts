@@ -87,12 +87,15 @@ for (const release of RELEASES_BEFORE_1_6)
     t.ok(await gives(EXIT, 'udp'), 'the narrowed route carries');
     t.ok(await gives(CLIENT, 'tcp'), 'and only its protocol');
 
-    for (const format of release === '1.5.0' ? ['jsonl', 'csv', 'report'] : ['jsonl', 'csv']) {
-      const file = join(lab.directory, `audit.${format}`);
-      t.match(await run(`audit export --format ${format} --file ${file}`), { code: 0 });
+    // The report comes first: its export must not be older.
+    const formats = [...(release === '1.5.0' ? ['report'] : []), 'jsonl', 'csv'];
+    const fileOf = (format: string) => join(lab.directory, `audit.${format}`);
+    for (const format of formats)
+      t.match(await run(`audit export --format ${format} --file ${fileOf(format)}`), { code: 0 });
+    for (const format of formats) {
       for (const program of [current, released]) {
         const { code, stdout, stderr } = await run(
-          `audit verify ${file}${format === 'report' ? ` --against ${join(lab.directory, 'audit.jsonl')}` : ''}`,
+          `audit verify ${fileOf(format)}${format === 'report' ? ` --against ${fileOf('jsonl')}` : ''}`,
           program,
         );
         t.equal(code, 0, `${format} verifies`, { stdout, stderr });

@@ -41,7 +41,9 @@ for (const release of RELEASES)
     t.match(configOf('server'), `https://${far}`);
     t.notMatch(configOf('server'), 'http://');
     const status = release === '1.4.0' ? 'cluster status' : 'status';
-    t.match(await old('server', `${status} --url http://${far}`), { code: 0, stderr: /speaks TLS now/ });
+    // 1.6.0 has noted that the cluster speaks TLS, and tries no plain HTTP.
+    const stderr = release === '1.6.0' ? /^$/ : /speaks TLS now/;
+    t.match(await old('server', `${status} --url http://${far}`), { code: 0, stderr });
 
     await start('entry', { plain: true, program });
     const { dataDir, configDir } =
