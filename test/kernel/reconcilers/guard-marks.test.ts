@@ -59,7 +59,7 @@ t.test("a server on the exit does not inherit the agent's mark from a transparen
   const lab = await makeLab(t);
   // As just after a start: the engine dials already, and only the guard is loaded.
   const { pass } = firewallOf(lab);
-  const exit = { ...desiredOf([]), guarded_exit: true };
+  const exit = { ...desiredOf([]), guarded_exit: true as const };
   await pass({ ...exit, guard_only: true });
   await lab.kernel.sysctl.write('net.ipv4.tcp_fwmark_accept', '1');
   const netnsPath = lab.router.path;
