@@ -3,9 +3,9 @@
  *
  *   npm test                        the checks, the quick tests of every room, and the main job on real agents
  *   npm run test:slow               the other unit, simulation, kernel and end-to-end tests
- *   npm run test:long               both, and fault, fuzz, the long simulations, every *.long.test.ts, and at the end the end-to-end tests
- *                                   once more with the native parts under sanitizers (ops/lab/asan.ts), and the kernel suites on
- *                                   Debian's kernels in an emulator (ops/lab/kernels)
+ *   npm run test:long               fault, fuzz and *.long.test.ts, with a few seeds
+ *   npm run test:long -- --all      every file with all its seeds, and at the end the end-to-end tests once more with the native parts under
+ *                                   sanitizers (ops/lab/asan.ts), and the kernel suites on Debian's kernels in an emulator (ops/lab/kernels)
  *   npm run test:long -- --continue skips the files and stages that passed in the last run
  *   npm test -- --kernel=6.1        the kernel suites, or the files given, on that kernel
  *   npm test -- test/unit/events    the quick and slow files whose path begins so
@@ -36,6 +36,7 @@ const SHOWN_FAILURES = 10;
 
 const options = process.argv.slice(2);
 const long = options.includes('--long');
+const all = long && options.includes('--all');
 const slow = options.includes('--slow');
 const kernel = options.findLast((option) => option.startsWith('--kernel='))?.split('=')[1];
 const wanted = options
@@ -74,8 +75,8 @@ function countOne(passed: boolean): void {
 
 function isChosen(file: string): boolean {
   const tier = tierOf(file);
-  if (wanted.length === 0) return long || tier === (slow ? 'slow' : 'quick');
-  return (long || tier !== 'long') && wanted.some((path) => file.startsWith(path));
+  if (wanted.length === 0) return all || tier === (long ? 'long' : slow ? 'slow' : 'quick');
+  return (long || tier === 'quick' || tier === 'slow') && wanted.some((path) => file.startsWith(path));
 }
 
 function testFiles(): string[] {
@@ -293,12 +294,12 @@ async function main(): Promise<void> {
     [RUN_VARIABLE]: run,
     ARCTIC_LAB_RUNTIME: 'dist',
     TAP_TIMEOUT: String(LIMIT_S),
-    ...(long ? { ARCTIC_LONG: '1' } : {}),
+    ...(all ? { ARCTIC_LONG: '1' } : {}),
   };
   let earlier = 0;
   try {
     const everything = wanted.length === 0 && kernel === undefined;
-    if (everything && !slow) await runChecks();
+    if (everything && (all || !(slow || long))) await runChecks();
     if (everything && (slow || long)) await buildOthers(environment);
     const chosen = testFiles();
     let files = chosen.filter((file) => !progress?.hasPassed(file));
@@ -314,7 +315,7 @@ async function main(): Promise<void> {
       await runEmulated(kernel, wanted.length > 0 ? files : KERNEL_SUITES, environment);
     else if (files.length > 0) await runFiles(files, environment);
     const namespaces = process.env['ARCTIC_WITHOUT_NAMESPACES'] !== '1';
-    if (long && everything && namespaces) {
+    if (all && everything && namespaces) {
       await runStage('the sanitizers', () => runSanitized(environment));
       for (const version of Object.keys(KERNELS))
         await runStage(`Linux ${version}`, () => runEmulated(version, KERNEL_SUITES, environment));

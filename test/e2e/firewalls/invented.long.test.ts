@@ -8,5 +8,5 @@ t.test('the first seeds find the ports that 1.5.0 opens', { timeout: 1_200_000 }
 });
 
 t.test('no route opens a port that the kernel closes', { timeout: 1_200_000 }, async (t) => {
-  t.strictSame(await openedPorts(t, 200), []);
+  t.strictSame(await openedPorts(t, process.env['ARCTIC_LONG'] === '1' ? 200 : 20), []);
 });

@@ -12,4 +12,4 @@ t.test('the witness contradicts 1.5.0', { timeout: 900_000 }, async (t) => {
   ])
     t.match(wrong.join('\n'), fault);
 });
-testSeeds(t, [2, 3, 4, 5, 6], ALL_STEPS);
+testSeeds(t, process.env['ARCTIC_LONG'] === '1' ? [2, 3, 4, 5, 6] : [2], ALL_STEPS);
