@@ -150,13 +150,14 @@ export async function startLabAgent(
   };
   if (options.wait === false) return agent;
 
-  const deadline = Date.now() + 30_000;
+  // Thirty agents that start at once on two busy cores take a minute.
+  const deadline = Date.now() + 120_000;
   for (;;) {
     const alive = await agent.request('GET', '/livez', { timeout: 2_000 }).catch(() => undefined);
     if (alive?.status === 200) return agent;
     const end = process.running
       ? Date.now() > deadline
-        ? 'did not answer /livez in 30 s'
+        ? 'did not answer /livez in 120 s'
         : undefined
       : 'ended';
     if (end !== undefined) {

@@ -1,5 +1,6 @@
 /** The exit of 50 services goes down again and again. The agents' clock skips the waits between the outages. */
 import t from 'tap';
+import { groupBy } from '../../../events/group-by.ts';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
@@ -49,7 +50,18 @@ t.test(
       await becomes('up');
       pass(50_000);
     }
-    const written = (seen.at(-1)?.position ?? 0) - (seen[2 * ONSET - 1]?.position ?? 0);
+    // A condition is recorded only if it lasts, so its damping may begin later than that of the outages.
+    const conditions: { position: number; data: { code: string; subject: string } }[] = [];
+    for (const type of ['condition.began', 'condition.ended'])
+      conditions.push(...(await get(`/events?type=${type}&limit=500`)).events);
+    const most = Math.max(
+      ...[...groupBy(conditions, ({ data }) => data.code + data.subject).values()].map(
+        ({ length }) => length,
+      ),
+    );
+    t.ok(most <= 20, `at most ${most} events for one condition`);
+    const [from = 0, to = 0] = [seen[2 * ONSET - 1]?.position, seen.at(-1)?.position];
+    const written = to - from - conditions.filter(({ position }) => position > from && position <= to).length;
     t.ok(written <= 2.2 * COUNTED, `${written} events for ${COUNTED} outages`);
 
     async function expectHistory() {

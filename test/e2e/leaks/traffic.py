@@ -52,7 +52,8 @@ def serve(words):
                 if peer[0].removeprefix('::ffff:') not in others: peers[answering, peer] = tick
         peers = {key: heard for key, heard in peers.items() if tick - heard < 100}
         if signals and signals.pop(): peers = {key: heard for key, heard in peers.items() if key[0] in asked}
-        for s, peer in peers: attempt(s.sendto, MARKER * (4, 120, 270)[tick % 3], peer)
+        # The newest first: on a busy machine its client would give up before the older ones are served, and ask from a new port.
+        for s, peer in reversed(peers): attempt(s.sendto, MARKER * (4, 120, 270)[tick % 3], peer)
         time.sleep(TICK)
 
 

@@ -58,7 +58,7 @@ t.test('tutorial.md', LIMIT, async (t) => {
     const plain = (text: string) =>
       text
         .replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '')
-        .replace(/(?<=Rootkey).*?(?=\/arctic-root)/, '');
+        .replace(/(?<=Rootkey|offline:).*?(?=\/arctic-root)/g, '');
     for (const line of block.replace(/^\w+[#$] (.*\\\n)*.*/gm, '').split('\n'))
       if (line !== '' && !/\.\.\.|times as fast/.test(line)) t.match(plain(screen), plain(line), line);
   };
