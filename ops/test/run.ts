@@ -25,7 +25,7 @@ import { COMPILED_VARIABLE, compile, compiledPath, withSourcePositions } from '.
 import { RUN_VARIABLE, removeLeftovers } from './leftovers.ts';
 import { openProgress } from './progress.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
-import { tierOf } from './tiers.ts';
+import { runsAlone, tierOf } from './tiers.ts';
 
 /** Rooms of test/ that make network namespaces. */
 const NEED_NAMESPACES = ['kernel', 'e2e', 'fault'];
@@ -202,15 +202,16 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
   try {
     await compile(ROOT, [...files, ...testPrograms()], directory);
     const own = { ...environment, [COMPILED_VARIABLE]: directory };
-    const waiting = files.values();
-    const worker = async (): Promise<void> => {
+    const worker = async (waiting: Iterable<string>): Promise<void> => {
       for (const file of waiting) {
         if (stopped) return;
         await runFile(file, compiledPath(directory, file), own);
       }
     };
+    const shared = files.filter((file) => !runsAlone(file)).values();
     // Tests with real agents wait more than they compute, so two more than there are cores keep these busy.
-    await Promise.all(Array.from({ length: availableParallelism() + 2 }, worker));
+    await Promise.all(Array.from({ length: availableParallelism() + 2 }, () => worker(shared)));
+    await worker(files.filter(runsAlone));
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

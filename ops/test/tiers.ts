@@ -66,9 +66,14 @@ const ONLY_WITH_ALL = [
   'kernel/engines/resume-storm.long',
 ];
 
+/** These need every core, and would starve the tests beside them. */
+const ALONE = ['e2e/membership/convergence-crowd.long'];
+
 const pathOf = (name: string): string => `test/${name}.test.ts`;
 
-export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...ONLY_WITH_ALL].map(pathOf);
+export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...ONLY_WITH_ALL, ...ALONE].map(pathOf);
+
+export const runsAlone = (file: string): boolean => ALONE.map(pathOf).includes(file);
 
 /** `file`: a path from the root. */
 export function tierOf(file: string): Tier {

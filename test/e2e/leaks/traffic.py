@@ -52,8 +52,7 @@ def serve(words):
                 if peer[0].removeprefix('::ffff:') not in others: peers[answering, peer] = tick
         peers = {key: heard for key, heard in peers.items() if tick - heard < 100}
         if signals and signals.pop(): peers = {key: heard for key, heard in peers.items() if key[0] in asked}
-        # The newest first: on a busy machine its client would give up before the older ones are served, and ask from a new port.
-        for s, peer in reversed(peers): attempt(s.sendto, MARKER * (4, 120, 270)[tick % 3], peer)
+        for s, peer in peers: attempt(s.sendto, MARKER * (4, 120, 270)[tick % 3], peer)
         time.sleep(TICK)
 
 
@@ -63,21 +62,23 @@ def echo_request(six):
 
 
 def flow(source, destination, name):
-    """Yields whether an answer came. A silent socket is replaced, and keeps sending for a while."""
+    """Yields whether an answer came. A silent socket is replaced, and keeps sending for a while.
+    Each further socket waits longer, because an answer takes seconds on a starved machine."""
     six = ':' in destination
     kind, protocol, port = {
         'tcp': (socket.SOCK_STREAM, 0, STREAM), 'udp': (socket.SOCK_DGRAM, 0, STREAM),
         'ping': (socket.SOCK_RAW, 58 if six else 1, 0), 'portless': (socket.SOCK_RAW, EXPERIMENT, 0),
         'any-address': (socket.SOCK_DGRAM, 0, ANY_ADDRESS), 'other-port': (socket.SOCK_DGRAM, 0, OTHER_PORT),
     }[name]
-    sockets, silent = [], 0
+    sockets, silent, patience = [], 0, 20
     for tick in range(10**9):
-        if not sockets or silent > 20:
+        if not sockets or silent > patience:
+            if sockets: patience = min(patience + 10, 120)
             sockets, silent = sockets[-1:] + [make(source, kind, protocol)], 0
             sockets[-1].connect_ex((destination, port))
         for s in sockets: attempt(s.send, echo_request(six) if name == 'ping' else MARKER * (4, 120, 270)[tick % 3])
         answered = any(MARKER in data for data, _ in drain(sockets[-1].recvfrom, 1 << 16))
-        silent = 0 if answered else silent + 1
+        silent, patience = (0, 20) if answered else (silent + 1, patience)
         yield answered
 
 
