@@ -2,8 +2,8 @@
 import t from 'tap';
 import { createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
-/** As many as two cores bear. */
-const AGENTS = 30;
+/** Two slow cores bear 16. */
+const AGENTS = process.env['ARCTIC_LONG'] === '1' ? 30 : 16;
 const WRITES = 200;
 
 t.test(`${WRITES} writes over ${AGENTS} agents`, { timeout: 600_000 }, async (t) => {
