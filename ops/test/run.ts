@@ -54,7 +54,7 @@ const started = new Set<number>();
 let stopped = false;
 mkdirSync(SCRATCH, { recursive: true });
 const progress = long
-  ? openProgress(join(SCRATCH, 'long-passed.txt'), options.includes('--continue'))
+  ? openProgress(join(SCRATCH, all ? 'all-passed.txt' : 'long-passed.txt'), options.includes('--continue'))
   : undefined;
 
 function say(text: string): void {
