@@ -5,6 +5,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { deadExports } from './dead-exports.ts';
 import { idleAssertions } from './idle-assertions.ts';
+import { wrongIncludes } from './includes.ts';
 import { checkOtherLanguages } from './other-languages.ts';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -202,6 +203,7 @@ const dependencies: Check = {
       }),
       ...cliReachesNative(root, cruise),
       ...strayLoaders(root),
+      ...wrongIncludes(root),
     ];
     const passed = problems.length === 0;
     return { passed, report: passed ? `${sources.length} modules, ${imports} imports` : problems.join('\n') };

@@ -3,7 +3,7 @@ import { type AnyChoice, portRanges, protocolNumber } from '../../events/net/rou
 
 const hex = (value: number, bytes = 1): string => value.toString(16).padStart(2 * bytes, '0');
 
-/** The choice of a narrowed route in hex, as src/native/route_choice.h reads it. */
+/** The choice of a narrowed route in hex, as src/native/base/route_choice.h reads it. */
 export function encodeChoice({ protocol, ports, except_cidrs = [] }: AnyChoice, family: Family): string {
   const ranges = portRanges(ports);
   // A concurrent change may have moved the route to the other family.

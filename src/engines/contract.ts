@@ -5,7 +5,7 @@ export type LineLogger = Record<'debug' | 'info' | 'warn' | 'error', (fields: ob
 
 export interface EngineRoute extends Addressed {
   readonly service_id: string;
-  /** Of a narrowed route, in hex, as src/native/route_choice.h reads it. */
+  /** Of a narrowed route, in hex, as src/native/base/route_choice.h reads it. */
   readonly engine_choice?: string;
   /** Orders the routes with equal addresses. */
   readonly priority?: number;

@@ -47,7 +47,7 @@ export function bindCarriers(
       mark: carrier.ownMark,
       receiveBuffer: carrier.carrierBuffer,
     });
-    // Accepted links begin as on a short path (src/native/relay/paths.h). A kernel that refuses keeps its default.
+    // Accepted links begin as on a short path (src/native/relay/link/paths.h). A kernel that refuses keeps its default.
     addon.setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, Buffer.from(carrier.shortCongestionControl));
     return fd;
   });

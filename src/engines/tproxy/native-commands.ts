@@ -1,4 +1,4 @@
-/** Commands to the native relay as bytes; `src/native/relay/commands.cc` decodes them. Integers are big-endian. */
+/** Commands to the native relay as bytes; `src/native/relay/config/commands.cc` decodes them. Integers are big-endian. */
 
 import { addressBytes } from '../../native/sockaddr.ts';
 import type { EngineRoute } from '../contract.ts';

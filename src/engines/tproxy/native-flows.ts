@@ -44,7 +44,7 @@ export function createFlowViews(
 
 const STATES: readonly string[] = ['waiting', 'connecting', 'open', 'closing'] satisfies FlowView['state'][];
 
-/** Lines of `DescribeFlow` in src/native/relay/flow_list.cc. */
+/** Lines of `DescribeFlow` in src/native/relay/flow/flow_list.cc. */
 export function parseFlows(text: string): readonly FlowView[] {
   return text
     .split('\n')

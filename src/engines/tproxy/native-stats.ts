@@ -1,4 +1,4 @@
-/** The counters of the native relay: lines of tab-separated fields (`Counters::Stats` in src/native/relay/counters.cc). */
+/** The counters of the native relay: lines of tab-separated fields (`Counters::Stats` in src/native/relay/config/counters.cc). */
 import { type KcpStats, readKcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
 import { readLineDirection } from '../line/stats.ts';

@@ -1,4 +1,4 @@
-/** Answers the relay's question about a destination on this host (src/native/relay/own_host.h). */
+/** Answers the relay's question about a destination on this host (src/native/relay/config/own_host.h). */
 
 import { constants } from 'node:os';
 import type { OwnServices, TproxyConfig } from './contract.ts';

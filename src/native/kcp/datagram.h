@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "../byte_order.h"
+#include "../base/byte_order.h"
 
 namespace arctic::kcp {
 

@@ -11,16 +11,12 @@
 #include <unordered_map>
 #include <vector>
 
-#include "../relay/session.h"
-#include "../relay/timers.h"
-#include "../udp_path.h"
+#include "../base/timers.h"
+#include "../base/udp_path.h"
+#include "../crypto/session.h"
 #include "association.h"
 
 namespace arctic::kcp {
-
-using relay::Session;
-using relay::Timer;
-using relay::Timers;
 
 // Where a peer stands. `kRefused` is for the dialer who got no answer for a while; it goes on trying.
 enum class Standing : uint8_t { kNone = 0, kTrying = 1, kUp = 2, kUnreachable = 3 };

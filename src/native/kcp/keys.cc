@@ -6,7 +6,7 @@
 
 #include <string_view>
 
-#include "../tunnel/aegis128l.h"
+#include "../crypto/aegis128l.h"
 
 namespace arctic::kcp {
 namespace {
@@ -23,7 +23,7 @@ void Mac(const Key& key, const uint8_t* bytes, size_t length, uint8_t* out) {
 }
 
 void Expand(const Key& secret, std::string_view label, uint8_t* out, size_t length) {
-  relay::Hkdf(secret.data(), secret.size(), nullptr, 0, reinterpret_cast<const uint8_t*>(label.data()), label.size(), out, length);
+  Hkdf(secret.data(), secret.size(), nullptr, 0, reinterpret_cast<const uint8_t*>(label.data()), label.size(), out, length);
 }
 
 // label | r | session id
@@ -40,7 +40,7 @@ void LabelledMac(std::string_view label, const Key& carrier_key, bool initiator,
   uint8_t info[64];
   const size_t length = Info(label, initiator, id, info);
   Key key;
-  relay::Hkdf(carrier_key.data(), carrier_key.size(), nullptr, 0, info, length, key.data(), key.size());
+  Hkdf(carrier_key.data(), carrier_key.size(), nullptr, 0, info, length, key.data(), key.size());
   Mac(key, bytes, bytes_length, out);
   OPENSSL_cleanse(key.data(), key.size());
 }
@@ -108,15 +108,15 @@ Secrets::~Secrets() {
 
 void DeriveSecrets(const Key& carrier_key, const SessionId& id, bool initiator, const Nonce& dialer, const Nonce& acceptor,
                    Secrets* secrets) {
-  uint8_t info[64], salt[2 * relay::kNonceLength], out[64];
+  uint8_t info[64], salt[2 * kNonceLength], out[64];
   memcpy(salt, dialer.data(), dialer.size());
   memcpy(salt + dialer.size(), acceptor.data(), acceptor.size());
   size_t length = Info("arctic v1 kcp association", initiator, id, info);
-  relay::Hkdf(carrier_key.data(), carrier_key.size(), salt, sizeof salt, info, length, out, sizeof out);
+  Hkdf(carrier_key.data(), carrier_key.size(), salt, sizeof salt, info, length, out, sizeof out);
   memcpy(secrets->to_acceptor.data(), out, 32);
   memcpy(secrets->to_dialer.data(), out + 32, 32);
   length = Info("arctic v1 kcp confirm", initiator, id, info);
-  relay::Hkdf(carrier_key.data(), carrier_key.size(), salt, sizeof salt, info, length, secrets->confirm.data(), 32);
+  Hkdf(carrier_key.data(), carrier_key.size(), salt, sizeof salt, info, length, secrets->confirm.data(), 32);
   OPENSSL_cleanse(out, sizeof out);
 }
 
@@ -182,7 +182,7 @@ void DatagramKey::NonceOf(uint64_t counter, uint8_t* nonce) const {
 bool DatagramKey::Seal(uint64_t counter, uint8_t* datagram, size_t text) {
   uint8_t nonce[16], *at = datagram + kHeader;
   NonceOf(counter, nonce);
-  return suite_ == Suite::kAegis128L ? tunnel::AegisSeal(aegis_key_, nonce, datagram, kHeader, at, at, text, at + text)
+  return suite_ == Suite::kAegis128L ? AegisSeal(aegis_key_, nonce, datagram, kHeader, at, at, text, at + text)
                                      : SealGcm(nonce, datagram, text);
 }
 
@@ -190,7 +190,7 @@ bool DatagramKey::Open(uint64_t counter, uint8_t* datagram, size_t text) {
   uint8_t nonce[16], *at = datagram + kHeader;
   NonceOf(counter, nonce);
   // Both compare the tag in constant time.
-  return suite_ == Suite::kAegis128L ? tunnel::AegisOpen(aegis_key_, nonce, datagram, kHeader, at, text, at + text)
+  return suite_ == Suite::kAegis128L ? AegisOpen(aegis_key_, nonce, datagram, kHeader, at, text, at + text)
                                      : OpenGcm(nonce, datagram, text);
 }
 
@@ -234,7 +234,7 @@ Opener::Opener(const Key& secret, Suite suite)
 bool Opener::Open(const DatagramHeader& header, uint8_t* datagram, size_t text, int64_t now_us) {
   const bool control = (header.counter & kControlBit) != 0;
   const uint64_t number = header.counter & ~kControlBit;
-  tunnel::ReplayWindow& window = control ? control_ : data_;
+  ReplayWindow& window = control ? control_ : data_;
   if (!window.MayAccept(number)) return false;
   if (previous_ != nullptr && now_us - changed_at_ > kStragglersUs) previous_.reset();
   const uint8_t ahead = static_cast<uint8_t>(header.epoch - epoch_);

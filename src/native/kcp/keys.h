@@ -6,20 +6,15 @@
 
 #include <memory>
 
-#include "../relay/link_keys.h"
-#include "../tunnel/replay.h"
+#include "../crypto/keys.h"
+#include "../crypto/replay_window.h"
 #include "datagram.h"
 
 namespace arctic::kcp {
 
-using relay::Key;
-using relay::Nonce;
-using relay::SessionId;
-using relay::Suite;
-
 constexpr size_t kMac = 16;
-constexpr size_t kHelloLength = 8 + relay::kSessionIdLength + relay::kNonceLength + kMac;
-constexpr size_t kWelcomeLength = 12 + relay::kNonceLength + kMac;
+constexpr size_t kHelloLength = 8 + kSessionIdLength + kNonceLength + kMac;
+constexpr size_t kWelcomeLength = 12 + kNonceLength + kMac;
 
 struct Hello {
   // The dialer's name for the association.
@@ -117,7 +112,7 @@ class Opener {
   std::unique_ptr<DatagramKey> current_, next_, previous_;
   uint8_t epoch_ = 0;
   int64_t changed_at_ = 0;
-  tunnel::ReplayWindow data_, control_;
+  ReplayWindow data_, control_;
 };
 
 }  // namespace arctic::kcp

@@ -8,9 +8,9 @@
 
 #include "../atlas_handle.h"
 #include "../napi.h"
-#include "parcel.h"
+#include "core/parcel.h"
+#include "ends/syn_queue.h"
 #include "relay.h"
-#include "syn_queue.h"
 
 namespace {
 

@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 
-#include "flow_list.h"
-#include "handover.h"
+#include "flow/flow_list.h"
+#include "flow/handover.h"
 
 namespace arctic::relay {
 

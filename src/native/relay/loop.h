@@ -1,15 +1,15 @@
 // One thread of the relay. It wires the parts together, and routes events, letters and orders to them.
 #pragma once
 
-#include "callbacks.h"
-#include "caller.h"
-#include "line_reports.h"
-#include "listeners.h"
-#include "pacing.h"
-#include "pulse.h"
-#include "resumption.h"
+#include "core/listeners.h"
+#include "ends/resumption.h"
+#include "link/line_reports.h"
+#include "link/pacing.h"
+#include "peer/callbacks.h"
+#include "peer/caller.h"
+#include "peer/pulse.h"
+#include "peer/watchdog.h"
 #include "shared.h"
-#include "watchdog.h"
 
 namespace arctic::relay {
 

@@ -7,8 +7,8 @@
 #include <memory>
 #include <vector>
 
-#include "directory.h"
-#include "events.h"
+#include "config/directory.h"
+#include "config/events.h"
 
 namespace arctic::relay {
 

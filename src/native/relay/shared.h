@@ -1,13 +1,13 @@
 // Everything that the threads of a relay share. Each member does its own locking.
 #pragma once
 
-#include "admission.h"
-#include "balancer.h"
-#include "capacity.h"
-#include "junction.h"
-#include "mail.h"
-#include "pool_ledger.h"
-#include "training.h"
+#include "config/capacity.h"
+#include "core/balancer.h"
+#include "core/mail.h"
+#include "ends/admission.h"
+#include "ends/junction.h"
+#include "link/training.h"
+#include "peer/pool_ledger.h"
 
 namespace arctic::relay {
 

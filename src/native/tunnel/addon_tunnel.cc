@@ -6,8 +6,8 @@
 #include <unordered_map>
 
 #include "../atlas_handle.h"
+#include "../crypto/aegis128l.h"
 #include "../napi.h"
-#include "aegis128l.h"
 #include "loop.h"
 
 namespace arctic {
@@ -142,7 +142,7 @@ napi_value PrepareTun(napi_env env, napi_callback_info info) {
 
 napi_value HasAes(napi_env env, napi_callback_info) { return Number(env, tunnel::HasAesInstructions() ? 1 : 0); }
 
-napi_value HasAegis(napi_env env, napi_callback_info) { return Number(env, tunnel::HasAegis() ? 1 : 0); }
+napi_value HasAegis(napi_env env, napi_callback_info) { return Number(env, arctic::HasAegis() ? 1 : 0); }
 
 }  // namespace
 

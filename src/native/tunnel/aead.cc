@@ -7,7 +7,7 @@
 
 #include <array>
 
-#include "aegis128l.h"
+#include "../crypto/aegis128l.h"
 
 #if defined(__aarch64__)
 #include <asm/hwcap.h>

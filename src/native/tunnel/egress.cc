@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "../byte_order.h"
+#include "../base/byte_order.h"
 #include "clock.h"
 #include "loop.h"
 

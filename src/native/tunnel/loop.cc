@@ -17,7 +17,7 @@
 #include <algorithm>
 #include <string>
 
-#include "aegis128l.h"
+#include "../crypto/aegis128l.h"
 
 namespace arctic::tunnel {
 namespace {

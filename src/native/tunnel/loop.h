@@ -15,7 +15,7 @@
 #include <thread>
 #include <vector>
 
-#include "../short_sleeps.h"
+#include "../base/short_sleeps.h"
 #include "datagram.h"
 #include "delivery.h"
 #include "flows.h"

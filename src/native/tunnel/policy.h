@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "../route_choice.h"
+#include "../base/route_choice.h"
 #include "packet.h"
 #include "reader.h"
 

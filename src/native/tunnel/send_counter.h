@@ -8,7 +8,7 @@
 #include <mutex>
 #include <vector>
 
-#include "replay.h"
+#include "../crypto/replay_window.h"
 
 namespace arctic::tunnel {
 

@@ -14,11 +14,11 @@
 #include <utility>
 #include <vector>
 
-#include "../udp_path.h"
+#include "../base/udp_path.h"
+#include "../crypto/replay_window.h"
 #include "aead.h"
 #include "gauge.h"
 #include "policy.h"
-#include "replay.h"
 #include "send_counter.h"
 #include "shaper.h"
 

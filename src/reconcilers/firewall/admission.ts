@@ -1,7 +1,7 @@
 /**
  * The handshake of a captured connection. Pure.
  *
- * A captured SYN waits in a queue until the TCP engine knows the destination's answer (src/native/relay/admission.h). The queue
+ * A captured SYN waits in a queue until the TCP engine knows the destination's answer (src/native/relay/ends/admission.h). The queue
  * comes after the host's own input filters, so a SYN that they drop causes no dial. On a kernel without a queue the engine accepts
  * every SYN, and the kernel remembers for a while which connections the destination then refused.
  */

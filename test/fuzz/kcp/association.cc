@@ -5,6 +5,7 @@
 #include "parts.h"
 #include "virtual_link.h"
 
+using namespace arctic;
 using namespace arctic::kcp;
 using namespace arctic::kcp::test;
 

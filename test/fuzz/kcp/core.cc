@@ -11,6 +11,7 @@
 #include "parts.h"
 #include "virtual_link.h"
 
+using namespace arctic;
 using namespace arctic::kcp;
 using namespace arctic::kcp::test;
 
@@ -86,7 +87,7 @@ void TestCode(std::mt19937_64& random) {
 
 // One of those that this processor has.
 Suite AnySuite(std::mt19937_64& random) {
-  return random() % 2 == 0 && arctic::relay::HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm;
+  return random() % 2 == 0 && arctic::HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm;
 }
 
 // Flows in both directions over a link that loses, reorders and repeats: every byte arrives once and in order.

@@ -25,30 +25,30 @@ const FLAGS = [
 const SANITIZERS = 'address,undefined';
 
 const below = (folder: string, leave: readonly string[] = []): string[] =>
-  readdirSync(join(NATIVE, folder))
+  readdirSync(join(NATIVE, folder), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.cc') && !leave.includes(name))
     .map((name) => join(NATIVE, folder, name));
 
 /** What the decoders alone need. */
 export const DECODERS = [
-  ...['commands', 'frames', 'link_keys', 'replay', 'sockets', 'stored_flow', 'syn_queue'].map((name) =>
+  ...['config/commands', 'core/replay', 'core/stored_flow', 'ends/syn_queue'].map((name) =>
     join(NATIVE, 'relay', `${name}.cc`),
   ),
-  join(NATIVE, 'tunnel', 'aegis128l.cc'),
+  ...below('relay/wire'),
+  ...below('crypto'),
 ];
 /** Associations of KCP, without their sockets. */
 export const ASSOCIATIONS = [
   ...below('kcp', ['endpoint.cc', 'endpoint_sockets.cc']),
   ...below('line'),
-  ...['frames', 'link_keys'].map((name) => join(NATIVE, 'relay', `${name}.cc`)),
-  join(NATIVE, 'tunnel', 'aegis128l.cc'),
+  ...below('crypto'),
 ];
 /** The whole relay. */
 export const RELAY = [
   ...below('relay', ['binding.cc']),
   ...below('kcp'),
   ...below('line'),
-  join(NATIVE, 'tunnel', 'aegis128l.cc'),
+  ...below('crypto'),
 ];
 
 export const hasClang = (): boolean => spawnSync('clang++', ['--version']).status === 0;

@@ -5,14 +5,15 @@
 
 #include <vector>
 
-#include "../../../src/native/relay/commands.h"
-#include "../../../src/native/relay/frames.h"
-#include "../../../src/native/relay/link_keys.h"
-#include "../../../src/native/relay/replay.h"
-#include "../../../src/native/relay/stored_flow.h"
-#include "../../../src/native/relay/syn_queue.h"
+#include "../../../src/native/relay/config/commands.h"
+#include "../../../src/native/relay/core/replay.h"
+#include "../../../src/native/relay/core/stored_flow.h"
+#include "../../../src/native/relay/ends/syn_queue.h"
+#include "../../../src/native/relay/wire/frames.h"
+#include "../../../src/native/relay/wire/link_keys.h"
 #include "routes.h"
 
+using namespace arctic;
 using namespace arctic::relay;
 
 namespace {

@@ -8,7 +8,7 @@
 #include <random>
 #include <vector>
 
-#include "../../../src/native/relay/frames.h"
+#include "../../../src/native/relay/wire/frames.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size);
 

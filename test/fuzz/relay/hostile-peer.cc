@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "../../../src/native/relay/parcel.h"
+#include "../../../src/native/relay/core/parcel.h"
 #include "carrier-end.h"
 #include "routes.h"
 

@@ -4,7 +4,7 @@
 #include <openssl/crypto.h>
 #include <poll.h>
 
-#include "../../../src/native/relay/sockets.h"
+#include "../../../src/native/relay/wire/sockets.h"
 #include "carrier-end.h"
 #include "routes.h"
 

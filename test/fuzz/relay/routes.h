@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "../../../src/native/relay/rules.h"
+#include "../../../src/native/relay/config/rules.h"
 
 namespace arctic::relay {
 

@@ -9,14 +9,15 @@
 #include <random>
 #include <vector>
 
-#include "../../../src/native/tunnel/aegis128l.h"
+#include "../../../src/native/crypto/aegis128l.h"
+#include "../../../src/native/crypto/replay_window.h"
 #include "../../../src/native/tunnel/datagram.h"
 #include "../../../src/native/tunnel/flows.h"
 #include "../../../src/native/tunnel/policy.h"
-#include "../../../src/native/tunnel/replay.h"
 #include "../../../src/native/tunnel/table.h"
 #include "pacing.h"
 
+using namespace arctic;
 using namespace arctic::tunnel;
 
 namespace {

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <map>
 
-#include "../../../src/native/byte_order.h"
+#include "../../../src/native/base/byte_order.h"
 #include "states.h"
 
 namespace arctic::tunnel {

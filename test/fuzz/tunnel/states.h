@@ -10,9 +10,9 @@
 #include <unordered_set>
 #include <vector>
 
+#include "../../../src/native/crypto/replay_window.h"
 #include "../../../src/native/tunnel/datagram.h"
 #include "../../../src/native/tunnel/flows.h"
-#include "../../../src/native/tunnel/replay.h"
 #include "../../../src/native/tunnel/table.h"
 
 namespace arctic::tunnel {

@@ -17,6 +17,7 @@
 #include "../../../src/native/tunnel/loop.h"
 #include "pacing.h"
 
+using namespace arctic;
 using namespace arctic::tunnel;
 
 namespace {

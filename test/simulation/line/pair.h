@@ -26,7 +26,7 @@ class Pair {
 
   // End 0 sends on `there`. The wall clocks differ from the truth by `wall_error`.
   Pair(const int64_t* now, Wire* there, Wire* back, int64_t rtt, int64_t wall_error) : now_(*now) {
-    const arctic::kcp::Key keys[2] = {{1}, {2}};
+    const arctic::Key keys[2] = {{1}, {2}};
     for (int which : {0, 1}) {
       End& end = ends[which];
       end.clock = 1'000'000'000 + which * 7'777'777'777 + wall_error;

@@ -67,6 +67,12 @@ const from = (module: string, name = 'code'): string => `export { ${name} } from
 
 const FAULTS: readonly Planted[] = [
   {
+    what: 'an include that runs upward',
+    check: checkDependencies,
+    files: { 'src/native/kcp/keys.h': '#include "../relay/wire/frames.h"\n' },
+    report: /includes-run-downward: src\/native\/kcp\/keys\.h -> src\/native\/relay\/wire\/frames\.h/,
+  },
+  {
     what: 'a type error',
     check: checkTypes,
     files: { 'events/typed.ts': 'export const code: number = "text";\n' },

@@ -119,7 +119,11 @@ function build(t: Test): (requests: readonly string[]) => readonly string[] {
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   const program = join(directory, 'aead');
   const include = existsSync(HEADERS) ? [`-I${HEADERS}`] : [];
-  const sources = [join(HERE, 'aead-program.cc'), join(CORE, 'aead.cc'), join(CORE, 'aegis128l.cc')];
+  const sources = [
+    join(HERE, 'aead-program.cc'),
+    join(CORE, 'aead.cc'),
+    join(CORE, '../crypto/aegis128l.cc'),
+  ];
   execFileSync('g++', ['-std=c++17', '-O1', ...include, ...sources, '-o', program, '-l:libcrypto.so.3']);
   return (requests) =>
     execFileSync(program, { input: requests.map((one) => `${one}\n`).join('') })

@@ -1,0 +1,27 @@
+// The keys of a session, and the derivation that links and KCP share.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+namespace arctic {
+
+constexpr size_t kSessionIdLength = 16;
+constexpr size_t kNonceLength = 32;
+
+using SessionId = std::array<uint8_t, kSessionIdLength>;
+using Key = std::array<uint8_t, 32>;
+using Nonce = std::array<uint8_t, kNonceLength>;
+
+// RFC 5869 with SHA-256; `info` has at most 128 bytes, `length` at most 64.
+void Hkdf(const uint8_t* ikm, size_t ikm_length, const uint8_t* salt, size_t salt_length, const uint8_t* info, size_t info_length,
+          uint8_t* out, size_t length);
+
+// How frames are sealed. A dialer that has AEGIS offers it in HELLO; the acceptor chooses in WELCOME.
+enum class Suite : uint8_t { kAes256Gcm = 1, kAegis128L = 2 };
+
+// Whether this host can.
+bool HasSuite(Suite suite);
+
+}  // namespace arctic

@@ -1,0 +1,95 @@
+// The relay's counters. All threads write them, and TypeScript reads them as text.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "../../line/ledger.h"
+
+namespace arctic::relay {
+
+// Upper bounds of the buckets of open latency, in microseconds; one more bucket is beyond. OPEN_BOUNDS in contract.ts.
+constexpr uint64_t kOpenBounds[] = {500,    1000,   2500,   5000,   10000,   25000,  50000,
+                                    100000, 250000, 500000, 1000000, 2500000, 5000000};
+constexpr size_t kOpenBuckets = sizeof kOpenBounds / sizeof kOpenBounds[0] + 1;
+
+// Counters of one service on one side.
+struct ServiceCounters {
+  std::atomic<uint64_t> connections{0}, active{0}, bytes_in{0}, bytes_out{0}, refused{0}, failed{0}, reused{0}, timed_out{0},
+      limiter_waits{0}, limiter_wait_us{0}, open_us{0};
+  // Dials that timed out since a destination last answered.
+  std::atomic<uint64_t> unanswered{0};
+  // Hashes of destinations that should be reachable, and the dials to them that failed since a destination last answered.
+  std::atomic<uint32_t> expected[128]{};
+  std::atomic<uint64_t> lost{0};
+  // Flows without a link now, flows that have got another, and flows that were reset instead.
+  std::atomic<uint64_t> suspended{0}, resumed{0}, not_resumed{0};
+  // Flows that were reset for lack of a link, and the time of the last event about one.
+  std::atomic<uint64_t> broken{0};
+  std::atomic<int64_t> told_broken{0};
+  // Another host has connected through the service.
+  std::atomic<bool> has_client{false};
+  std::atomic<uint64_t> opened[kOpenBuckets]{};
+};
+
+// The bytes are those of this side's sending, retransmitted ones counted again; sampled, seconds behind.
+struct PeerCounters {
+  std::atomic<uint64_t> idle{0}, leased{0}, dialed{0}, accepted{0}, reused{0}, failed{0}, rtt_us{0}, sent{0}, retransmitted{0},
+      least_rtt_us{0};
+  // Of the failed links, those for which either host had no room.
+  std::atomic<uint64_t> turned_away{0};
+  // 1 while this entry calls for its links instead of dialing them.
+  std::atomic<uint64_t> called{0};
+};
+
+// One peer over KCP; see src/engines/tproxy/native-stats.ts.
+struct LineCounters {
+  std::atomic<uint64_t> standing{0}, rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
+      sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
+};
+
+// The memory of replays, and how often a flow has dropped data that it might need.
+struct RetainedCounters {
+  std::atomic<uint64_t> bytes{0}, budget{0}, overflows{0};
+};
+
+// Each has a cache line of its own, because its thread writes it in every round.
+struct alignas(64) ThreadCounters {
+  // Time spent outside the wait for events, and the flows that the thread carries now.
+  std::atomic<uint64_t> busy_us{0}, flows{0};
+};
+
+class Counters {
+ public:
+  Counters(size_t count, std::shared_ptr<line::Atlas> lines) : atlas(std::move(lines)), threads(count) {}
+
+  std::shared_ptr<ServiceCounters> Service(const std::string& id, const char* side);
+  void ForgetService(const std::string& id, const char* side);
+  std::shared_ptr<PeerCounters> Peer(const std::string& id);
+  std::shared_ptr<LineCounters> Line(const std::string& peer);
+  void ForgetLine(const std::string& peer);
+  void SetCongestionControl(const std::string& name);
+  // Lines of tab-separated fields; see src/engines/tproxy/native-stats.ts.
+  std::string Stats(int64_t now_us) const;
+
+  std::atomic<uint64_t> stray_connections{0}, refused_carriers{0}, refused_flows{0};
+  // Flows and KCP conversations. Stopping loses nothing when both are 0.
+  std::atomic<uint64_t> flows{0}, streams{0};
+  RetainedCounters retained;
+  const std::shared_ptr<line::Atlas> atlas;
+  std::vector<ThreadCounters> threads;
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::pair<std::string, std::string>, std::shared_ptr<ServiceCounters>> services_;
+  std::map<std::string, std::shared_ptr<PeerCounters>> peers_;
+  std::map<std::string, std::shared_ptr<LineCounters>> lines_;
+  std::string congestion_control_ = "unknown";
+};
+
+}  // namespace arctic::relay

@@ -1,0 +1,96 @@
+// The configuration in force: services, peers and sessions. Each thread has its own directory, and reads it without a lock.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <unordered_map>
+
+#include "../../crypto/session.h"
+#include "commands.h"
+#include "counters.h"
+#include "locked.h"
+#include "presence.h"
+#include "roster.h"
+#include "token_bucket.h"
+
+namespace arctic::relay {
+
+// One side of a service. All threads share the three objects.
+struct ServiceState {
+  std::shared_ptr<const Service> config;
+  std::shared_ptr<ServiceCounters> counters;
+  // Limits the bytes that this side reads from its local connections. Null without a limit; another rate is another bucket.
+  std::shared_ptr<TokenBucket> bucket;
+  // The service is no longer configured, and its flows end.
+  bool removed = false;
+};
+using ServiceTable = std::unordered_map<std::string, ServiceState>;
+
+// The table that follows `before`. A service keeps its counters and its bucket for as long as its flows can continue.
+ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Side side, Counters* counters, int64_t now_us);
+
+// A Configure command as the threads get it.
+struct Configuration {
+  ServiceTable entries, exits;
+  std::vector<PeerAddress> peers;
+};
+
+struct Peer {
+  std::string id;
+  bool configured = false;
+  // It is an exit of a service that enters here.
+  bool warm = false;
+  // It is the entry of a service that exits here.
+  bool served = false;
+  Address address;
+  uint16_t port = 0;
+  // Links are dialed under this session.
+  std::shared_ptr<Session> current;
+  PathKind path = PathKind::kUnknown;
+  // All threads share these.
+  std::shared_ptr<PeerCounters> counters;
+  std::shared_ptr<line::Ledger> ledger;
+  Roster* roster = nullptr;
+  Presence* presence = nullptr;
+};
+
+class Directory {
+ public:
+  using Services = std::unordered_map<std::string, std::shared_ptr<ServiceState>>;
+  struct Changes {
+    // A service was removed, or has another exit or rate.
+    bool affect_flows = false;
+    // Peers with a new address.
+    std::vector<Peer*> moved;
+  };
+
+  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<Presence>& presences)
+      : counters_(counters), rosters_(rosters), presences_(presences) {}
+
+  Changes Apply(const Configuration& config);
+  // Lookups answer null for an unknown name.
+  std::shared_ptr<ServiceState> Find(Side side, const std::string& id) const;
+  std::shared_ptr<ServiceState> FindByMark(uint32_t mark) const;
+  const Services& entries() const { return entries_; }
+
+  // Made on first use, and kept.
+  Peer* PeerOf(const std::string& id);
+  const std::map<std::string, std::unique_ptr<Peer>>& peers() const { return peers_; }
+
+  std::shared_ptr<Session> AddSession(const SetSession& given);
+  std::shared_ptr<Session> FindSession(const SessionId& id) const;
+  std::shared_ptr<Session> RetireSession(const SessionId& id);
+
+ private:
+  Counters& counters_;
+  ByPeer<Roster>& rosters_;
+  ByPeer<Presence>& presences_;
+  Services entries_, exits_;
+  std::unordered_map<uint32_t, std::shared_ptr<ServiceState>> by_mark_;
+  std::map<std::string, std::unique_ptr<Peer>> peers_;
+  std::map<SessionId, std::shared_ptr<Session>> sessions_;
+};
+
+std::string Hex(const SessionId& id);
+
+}  // namespace arctic::relay

@@ -1,0 +1,118 @@
+// The dials that the routes of a service allow at its exit. Rules are immutable, so all threads share them, and a change swaps
+// one pointer.
+#pragma once
+
+#include <string.h>
+
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "../../base/route_choice.h"
+#include "../wire/frames.h"
+
+namespace arctic::relay {
+
+// For loopback, unspecified and multicast addresses the length of their prefix, else -1. A rule has to name these: `0.0.0.0/0`
+// does not include the exit's loopback.
+inline int SpecialPrefix(const Address& address) {
+  const uint8_t first = address.bytes[0];
+  if (address.width == 4) {
+    if (first == 127 || first == 0) return 8;
+    return first >= 224 ? 3 : -1;
+  }
+  if (first == 0xff) return 8;
+  for (int index = 0; index < 15; index += 1) {
+    if (address.bytes[index] != 0) return -1;
+  }
+  return address.bytes[15] <= 1 ? 128 : -1;
+}
+
+// The routes with one address width and one pair of prefix lengths.
+struct RuleClass {
+  // In place of a length: the routes do not look at that side.
+  static constexpr uint8_t kAny = 0xff;
+  // Added to the encoded width: the choices follow the keys.
+  static constexpr uint8_t kNarrowed = 0x80;
+
+  uint8_t width = 4, source = kAny, destination = kAny;
+  // The networks of each route, source first. Sorted.
+  std::vector<uint8_t> keys;
+  // One for each key if the routes are narrowed, else none.
+  std::vector<RouteChoice> choices;
+
+  size_t key_length() const { return (source == kAny ? 0 : width) + (destination == kAny ? 0 : width); }
+
+  bool Allows(const Open& open) const {
+    const size_t length = key_length();
+    if (length == 0 || open.source.width != width || open.destination.width != width) return false;
+    const int special = SpecialPrefix(open.destination);
+    if (special >= 0 && (destination == kAny || destination < special)) return false;
+    uint8_t wanted[32];
+    WriteNetwork(open.destination, destination, WriteNetwork(open.source, source, wanted));
+    const size_t count = keys.size() / length;
+    size_t low = 0;
+    for (size_t high = count; low < high;) {
+      const size_t middle = (low + high) / 2;
+      if (memcmp(keys.data() + middle * length, wanted, length) < 0) {
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
+    }
+    for (; low < count && memcmp(keys.data() + low * length, wanted, length) == 0; low += 1) {
+      if (choices.empty() || choices[low].Takes(open.destination.bytes, IPPROTO_TCP, open.destination_port)) return true;
+    }
+    return false;
+  }
+
+  // Returns the end of the bytes written.
+  static uint8_t* WriteNetwork(const Address& address, uint8_t prefix, uint8_t* out) {
+    if (prefix == kAny) return out;
+    for (int index = 0; index < address.width && index < 16; index += 1) {
+      const int bits = prefix - index * 8;
+      *out++ = static_cast<uint8_t>(address.bytes[index] & (bits >= 8 ? 0xff : bits <= 0 ? 0 : 0xff00 >> bits));
+    }
+    return out;
+  }
+};
+
+using Rules = std::vector<RuleClass>;
+
+// Replaces the rules of these services, by id.
+struct SetRules {
+  std::vector<std::pair<std::string, std::shared_ptr<const Rules>>> services;
+};
+
+// The rules in force on one thread.
+class RuleBook {
+ public:
+  void Set(const SetRules& change) {
+    for (const auto& [id, rules] : change.services) {
+      if (rules->empty()) {
+        services_.erase(id);
+      } else {
+        services_[id] = rules;
+      }
+    }
+  }
+
+  bool Allows(const Open& open) const { return Matches(open.service, open); }
+  // A hub's own routes have the empty id, which no service has.
+  bool MatchesOwnRoute(const Open& open) const { return Matches("", open); }
+
+ private:
+  bool Matches(const std::string& id, const Open& open) const {
+    const auto found = services_.find(id);
+    if (found == services_.end()) return false;
+    for (const RuleClass& one : *found->second) {
+      if (one.Allows(open)) return true;
+    }
+    return false;
+  }
+
+  std::unordered_map<std::string, std::shared_ptr<const Rules>> services_;
+};
+
+}  // namespace arctic::relay

@@ -1,0 +1,145 @@
+// A link: an encrypted connection to a peer, which carries one flow at a time. It belongs to one thread at a time, keys and all.
+#pragma once
+
+#include <optional>
+#include <unordered_set>
+
+#include "../../kcp/endpoint.h"
+#include "../config/directory.h"
+#include "buffer_pool.h"
+#include "thread.h"
+
+namespace arctic::relay {
+
+struct Flow;
+
+// The work of any frame, in bytes of payload that take as long (0.5 us of AES-256-GCM at 2.2 GB/s).
+constexpr size_t kFrameWork = 1024;
+// After a reset or refusal, the peer may send this much, for this long, before its link is closed.
+constexpr uint64_t kMostDiscarded = 32 * 1024 * 1024;
+constexpr int64_t kDiscardUs = 2000 * 1000;
+
+// The notes of Paths on a link.
+struct LinkPath {
+  // Bytes sent since the estimate was checked, by this flow, and by the longest flow since BBR started over.
+  uint64_t taught = 0, in_flow = 0, longest = 0;
+  int64_t sent_at = 0;
+  // Bytes a second of the fastest flow so far, either direction; 1 when only trained.
+  uint64_t worth = 0;
+  // Already added to the peer's counters.
+  uint64_t counted_sent = 0, counted_retransmitted = 0;
+  // When the peer last owed no acknowledgement, or gave one.
+  int64_t answered_at = 0;
+  uint32_t least_rtt_us = 0;
+};
+
+// The notes of Pacing on a link.
+struct LinkShare {
+  // It sends bulk data on a long path, and is sampled.
+  bool bulk = false;
+  // The kernel's totals at the last sample.
+  int64_t looked_at = 0;
+  uint64_t rwnd_limited_us = 0, retransmissions = 0;
+  uint32_t delivered = 0, least_rtt_us = 0;
+  uint64_t cap = 0;
+  // When BBR's estimate last was near the link's share.
+  int64_t kept_up_at = 0;
+};
+
+struct Link : Pollable {
+  enum class Stage { kConnect, kHello, kAwaitSession, kWelcome, kConfirm, kEstablished };
+  // A call link (kCalls) never carries a flow. The other two become carriers when their handshake ends.
+  enum class Use { kCarrier, kCalls, kTurning, kProbe };
+  Link() : Pollable(Kind::kLink) {}
+
+  // This side opens the flows. It has made the connection, unless the link is `turned`.
+  bool dialer = false;
+  Use use = Use::kCarrier;
+  bool turned = false;
+  // It counts among the peer's links at this exit.
+  bool admitted = false;
+  uint8_t dscp = 0;
+  Stage stage = Stage::kHello;
+  Peer* peer = nullptr;
+  std::shared_ptr<Session> session;
+  SessionId wanted_session;
+  Nonce dialer_nonce;
+  Suite offered = Suite::kAes256Gcm;
+  Key transcript;
+  std::unique_ptr<Direction> seal, open;
+  int64_t keyed_at = 0;
+  // Number of the flow on the link or, when idle, of the last one.
+  uint32_t number = 0;
+  Flow* flow = nullptr;
+  // The flow before, until the peer has acknowledged its end.
+  Flow* tail = nullptr;
+  // Leaves before the next frame that is not DATA, or with the next pulse.
+  std::optional<Ack> owed;
+  // A RESUME whose flow is on another thread. Until that is here nothing more is read.
+  std::unique_ptr<Resume> resume;
+  // An OPEN that nothing allows here yet. Until it is decided nothing more is read.
+  std::unique_ptr<Open> early;
+  // The exit has refused the flow and waits for the entry to end it.
+  bool refusing = false;
+  uint64_t discarded = 0;
+  // Its session was renewed: no further flow.
+  bool retiring = false;
+  // As it was when the link began.
+  uint32_t receive_buffer = 0;
+  // Has the congestion control of a short path, as every socket at first.
+  bool short_path = true;
+  // A frame waits in `in` because the local side is blocked.
+  bool stalled = false;
+  int64_t heard_at = 0, idle_since = 0, pinged_at = 0;
+  LinkPath path;
+  LinkShare share;
+  // Recent work in bytes, which Balancer lets decay.
+  uint64_t work = 0;
+  // Bytes of PAD in the round of training under way, 0 when none is; and when the training began.
+  uint32_t training = 0;
+  int64_t training_at = 0;
+  // Address it came from; in the count of handshakes by source until it is established.
+  std::string source;
+  // Has sent since its path was last counted, or had something under way then.
+  bool sending = false;
+  // Since when newer links are known to work while this one is silent (pool.cc).
+  int64_t doubted_at = 0;
+  // When it first sent after it last heard; 0 once that is known to have arrived.
+  int64_t unanswered_at = 0;
+  // When Watchdog first saw it stalled behind the peer's end.
+  int64_t hangup_at = 0;
+  // Silent since another link to its peer died.
+  bool suspect = false;
+  // The kernel would close it with FIN, not RST.
+  bool gentle = false;
+  // PINGs watch it in place of the kernel's keepalives.
+  bool resting = false;
+  // When its dial began, and whether a later dial has made it needless.
+  int64_t begun_at = 0;
+  bool overtaken = false;
+  // Received and not yet taken: in[begin, end). Only there while needed.
+  BufferPool::Buffer in;
+  size_t begin = 0, end = 0;
+  // Bytes of one DATA frame at most; paths.cc keeps it in whole segments of the link's own.
+  size_t record = WholeSegments(kOrdinarySegment);
+  // Sealed and not yet sent: out from sent on.
+  std::vector<uint8_t> out;
+  size_t sent = 0;
+  // Handshake, then discarding after a refusal.
+  Timer timer;
+  // Instead of a connection: a conversation of a KCP association, for one flow, its frames without tags.
+  kcp::Stream* stream = nullptr;
+  kcp::Line* line = nullptr;
+  kcp::Endpoint* endpoint = nullptr;
+  // Bytes of a DATA frame still to come, and the beginning of another frame.
+  uint32_t data_left = 0;
+  std::vector<uint8_t> head;
+
+  bool pooled() const { return dialer && line == nullptr && use == Use::kCarrier; }
+  bool undecided() const { return early != nullptr || resume != nullptr; }
+  bool resumes() const { return stage == Stage::kEstablished && session->resumes; }
+};
+
+using LinkSet = std::unordered_set<Link*>;
+
+}  // namespace arctic::relay

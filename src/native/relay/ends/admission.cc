@@ -1,0 +1,140 @@
+#include "admission.h"
+
+#include <errno.h>
+
+#include "../core/flow.h"
+#include "../wire/sockets.h"
+
+namespace arctic::relay {
+namespace {
+
+// A destination that nobody connects to stays known for this long.
+constexpr int64_t kKnownUs = 600ll * 1000 * 1000;
+// About 10 MB.
+constexpr size_t kMostKnown = 65536;
+constexpr int64_t kPruneEveryUs = 60ll * 1000 * 1000;
+// After a SYN has passed, the destination has this long beyond its usual time to accept. That catches the failures that nobody
+// reports in time: a host that is switched off, and a health check that never completes its handshake.
+constexpr int64_t kProofUs = 500 * 1000;
+// SYNs share a dial younger than this, so a flood makes few connections. An older dial may be backing off (RFC 6298: after 1 s).
+constexpr int64_t kShareUs = 750 * 1000;
+constexpr size_t kMostSharing = 1024;
+// One client may have a quarter of all dials.
+constexpr size_t kClientShare = 4;
+
+std::string ConnectionOf(const Open& open) {
+  return KeyOf(open.source, open.source_port) + KeyOf(open.destination, open.destination_port) + open.service;
+}
+
+// Behind a transparent service the destination sees the client, and may answer each one differently.
+std::string DestinationOf(const Open& open, const Service& service) {
+  return KeyOf(open.destination, open.destination_port) + (service.transparent ? KeyOf(open.source) : "") + service.id + service.peer;
+}
+
+}  // namespace
+
+bool Destinations::Passes(const std::string& destination, int64_t now_us) {
+  in_use_.store(true, std::memory_order_relaxed);
+  const std::lock_guard lock(mutex_);
+  const auto known = known_.find(destination);
+  if (known == known_.end() || now_us >= known->second.until) return false;
+  known->second.until = std::min(known->second.until, now_us + known->second.took_us + kProofUs);
+  return true;
+}
+
+void Destinations::Connected(const Open& open, const Service& service, int64_t begun_at, int64_t now_us) {
+  if (!in_use_) return;
+  const std::string destination = DestinationOf(open, service);
+  const std::lock_guard lock(mutex_);
+  if (now_us - pruned_at_ >= kPruneEveryUs) {
+    pruned_at_ = now_us;
+    for (auto one = known_.begin(); one != known_.end();) one = one->second.until <= now_us ? known_.erase(one) : std::next(one);
+  }
+  if (known_.size() >= kMostKnown) known_.erase(known_.begin());
+  known_[destination] = {now_us + kKnownUs, now_us - begun_at};
+}
+
+void Destinations::Failed(const Open& open, const Service& service) {
+  const std::lock_guard lock(mutex_);
+  known_.erase(DestinationOf(open, service));
+}
+
+void Destinations::AddDial(const Open& open) { dials_.Add(ConnectionOf(open)); }
+
+void Destinations::RemoveDial(const Open& open) { dials_.Remove(ConnectionOf(open)); }
+
+bool Destinations::HasDialFor(const Open& open) const { return !dials_.empty() && dials_.Has(ConnectionOf(open)); }
+
+bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_dials) {
+  const auto pass = [&] {
+    queue_.Accept(syn);
+    return false;
+  };
+  if (const auto own = dials_.empty() ? dials_.end() : dials_.find(ConnectionOf(syn.open)); own != dials_.end()) {
+    std::vector<Syn>& syns = own->second.syns;
+    if (syns.empty()) return pass();
+    // A repeated SYN replaces the first: the kernel empties its queues whenever any program deletes a base chain.
+    queue_.Drop(syns.front());
+    syns.front() = syn;
+    return false;
+  }
+  const std::string destination = DestinationOf(syn.open, service);
+  if (destinations_.Passes(destination, now_us_)) return pass();
+  // Beyond a limit a SYN passes unchecked. It then costs nothing until its handshake completes, so a flood locks nobody out.
+  if (const auto newest = newest_.find(destination); newest != newest_.end() && now_us_ - newest->second->begun_at < kShareUs) {
+    if (newest->second->syns.size() >= kMostSharing) return pass();
+    newest->second->syns.push_back(syn);
+    return false;
+  }
+  const auto client = dials_by_client_.find(KeyOf(syn.open.source));
+  if (dials_.size() >= most_dials || (client != dials_by_client_.end() && client->second >= most_dials / kClientShare)) return pass();
+  return true;
+}
+
+void Admission::Hold(const Syn& syn, const Service& service, Flow* flow) {
+  Dial& dial = dials_[ConnectionOf(syn.open)];
+  dial = {flow, DestinationOf(syn.open, service), now_us_, {syn}};
+  // This SYN may be the earlier dial itself, which a router has led back here. Its TTL lets the exit count the rounds.
+  if (newest_.count(dial.destination) > 0) flow->open.way.ttl = syn.ttl;
+  destinations_.AddDial(syn.open);
+  newest_[dial.destination] = &dial;
+  dials_by_client_[KeyOf(syn.open.source)] += 1;
+}
+
+Flow* Admission::Take(const Open& open) { return dials_.empty() ? nullptr : Remove(open, ECONNABORTED); }
+
+void Admission::Release(const Open& open, int error) { Remove(open, error); }
+
+void Admission::Connected(const Open& open) {
+  if (dials_.empty()) return;
+  if (const auto own = dials_.find(ConnectionOf(open)); own != dials_.end()) Settle(&own->second, 0);
+}
+
+void Admission::Settle(Dial* dial, int error) {
+  for (const Syn& syn : dial->syns) {
+    if (error == 0) {
+      queue_.Accept(syn);
+    } else if (error == EACCES && KeyOf(syn.open.source) != KeyOf(dial->syns.front().open.source)) {
+      // The exit's rules may allow this other client, which will repeat its SYN.
+      queue_.Drop(syn);
+    } else {
+      queue_.Fail(syn, error);
+    }
+  }
+  dial->syns = std::vector<Syn>();
+  if (const auto newest = newest_.find(dial->destination); newest != newest_.end() && newest->second == dial) newest_.erase(newest);
+}
+
+Flow* Admission::Remove(const Open& open, int error) {
+  const auto found = dials_.find(ConnectionOf(open));
+  if (found == dials_.end()) return nullptr;
+  Flow* flow = found->second.flow;
+  Settle(&found->second, error);
+  dials_.erase(found);
+  destinations_.RemoveDial(open);
+  const std::string client = KeyOf(open.source);
+  if (--dials_by_client_[client] == 0) dials_by_client_.erase(client);
+  return flow;
+}
+
+}  // namespace arctic::relay

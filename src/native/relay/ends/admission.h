@@ -1,0 +1,89 @@
+// Decides when the entry answers a captured SYN. A destination that has lately accepted a connection is "known", and its SYNs pass
+// at once. Any other SYN waits while the exit dials, and then gets the destination's own answer.
+#pragma once
+
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "../config/commands.h"
+#include "../config/locked.h"
+#include "syn_queue.h"
+
+namespace arctic::relay {
+
+struct Flow;
+
+// The known destinations and the dials for waiting SYNs, shared by all threads.
+class Destinations {
+ public:
+  // False if the firewall has never sent a SYN to the queue, as on a kernel without a rule for that.
+  bool in_use() const { return in_use_; }
+  // Whether a SYN may pass at once.
+  bool Passes(const std::string& destination, int64_t now_us);
+  // The outcome of every flow's dial, held or not.
+  void Connected(const Open& open, const Service& service, int64_t begun_at, int64_t now_us);
+  void Failed(const Open& open, const Service& service);
+
+  void AddDial(const Open& open);
+  void RemoveDial(const Open& open);
+  // Whether Admission holds a flow for this connection.
+  bool HasDialFor(const Open& open) const;
+
+ private:
+  struct Known {
+    // Moves closer when a SYN passes, and away again when the destination accepts.
+    int64_t until = 0;
+    int64_t took_us = 0;
+  };
+
+  std::atomic<bool> in_use_{false};
+  KeySet dials_;
+  std::mutex mutex_;
+  std::unordered_map<std::string, Known> known_;
+  int64_t pruned_at_ = 0;
+};
+
+// The queue and its waiting SYNs. Belongs to one thread.
+class Admission {
+ public:
+  Admission(int fd, uint16_t number, const int64_t* now_us, Destinations& destinations)
+      : queue_(fd, number), now_us_(*now_us), destinations_(destinations) {}
+
+  SynQueue& queue() { return queue_; }
+
+  // True if the SYN needs a dial of its own: the caller then holds it or fails it. Otherwise it is taken care of.
+  bool NeedsDial(const Syn& syn, const Service& service, size_t most_dials);
+  void Hold(const Syn& syn, const Service& service, Flow* flow);
+  // The client has completed its handshake. Answers the flow that was dialed for it, or nullptr.
+  Flow* Take(const Open& open);
+
+  // The exit has connected a flow.
+  void Connected(const Open& open);
+  // A held flow ends before it was taken.
+  void Release(const Open& open, int error);
+
+ private:
+  struct Dial {
+    Flow* flow = nullptr;
+    std::string destination;
+    int64_t begun_at = 0;
+    // The flow's own SYN, then those that share its outcome. Empty once they have passed.
+    std::vector<Syn> syns;
+  };
+
+  // Gives the verdicts; 0 accepts.
+  void Settle(Dial* dial, int error);
+  Flow* Remove(const Open& open, int error);
+
+  SynQueue queue_;
+  const int64_t& now_us_;
+  Destinations& destinations_;
+  // By connection.
+  std::unordered_map<std::string, Dial> dials_;
+  std::unordered_map<std::string, size_t> dials_by_client_;
+  // By destination: the newest dial without an outcome.
+  std::unordered_map<std::string, Dial*> newest_;
+};
+
+}  // namespace arctic::relay

@@ -1,0 +1,59 @@
+// The exit: decides on each OPEN, and connects to its destination.
+#pragma once
+
+#include "../config/own_host.h"
+#include "../flow/flows.h"
+#include "dialer.h"
+#include "junction.h"
+
+namespace arctic::relay {
+
+class Exit : public FlowOwner {
+ public:
+  // `dialed` has the `ends` of the flows of all threads.
+  Exit(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Flows& flows, OwnHost& own_host, KeySet& dialed,
+       Junction& junction)
+      : thread_(thread), directory_(directory), capacity_(capacity), links_(links), flows_(flows), own_host_(own_host), dialed_(dialed),
+        junction_(junction) {}
+
+  // Both answer false for a frame that the format does not allow.
+  bool HandleOpen(Link* link, const uint8_t* payload, size_t length);
+  bool OnRefusedFrame(Link* link, FrameType type, const uint8_t* payload, size_t length);
+  // Decides again on the OPENs that wait.
+  void ServeEarly();
+  void Set(const SetRules& change);
+  // Ends the wait of the link's OPEN, if it has one.
+  std::unique_ptr<Open> TakeEarly(Link* link);
+  void FinishConnect(Flow* flow);
+  // Events of a flow that waits for its outcome from the junction.
+  void OnJunction(Flow* flow);
+  // Answers an OPEN or RESUME with RESET, and waits for the entry to end its direction.
+  void Refuse(Link* link, int error);
+  void AppendOpened(Link* link);
+
+ private:
+  void OnClosing(Flow* flow, int error) override;
+  void OnEnded(Flow* flow) override;
+  bool Allowed(const Link* link, const Open& open) const;
+  bool ServeOpen(Link* link, Open* open);
+  // Null if the flow is in no loop.
+  const char* LoopOf(const Open& open, const Ruling& ruling);
+  void Opened(Flow* flow);
+  void ServeTest(Link* link, Open open);
+  void RefuseOpen(Link* link, const Open& open);
+  void SendOpened(Flow* flow);
+
+  Thread& thread_;
+  Directory& directory_;
+  Capacity& capacity_;
+  Links& links_;
+  Flows& flows_;
+  OwnHost& own_host_;
+  KeySet& dialed_;
+  Junction& junction_;
+  RuleBook rules_;
+  Dialer dialer_;
+  LinkSet early_;
+};
+
+}  // namespace arctic::relay

@@ -1,0 +1,211 @@
+#include "resumption.h"
+
+#include <errno.h>
+
+#include "../peer/pulse.h"
+
+namespace arctic::relay {
+namespace {
+
+// A RESUME asks again for a flow that was on its way to some thread.
+constexpr int64_t kAskAgainUs = 50 * 1000;
+constexpr int64_t kMissingEveryUs = 1000 * 1000;
+// A flow that has had to leave KCP tries it again after this time, doubled with each return.
+constexpr int64_t kReturnUs = 500 * 1000;
+constexpr uint8_t kMostDoublings = 9;
+// A flow that has stayed on KCP for so long starts again with the least wait.
+constexpr int64_t kSettledUs = 60 * 1000 * 1000;
+
+}  // namespace
+
+bool Resumption::OnFrame(Link* link, FrameType type, const uint8_t* payload) {
+  if (link->dialer != (type == FrameType::kMissing)) return false;
+  Roster& roster = *link->peer->roster;
+  if (type == FrameType::kMissing) {
+    const Missing missing = DecodeMissing(payload);
+    if (const auto place = roster.Find(Side::kEntry, missing.id)) {
+      Route(*place, {FlowNews::Kind::kMissing, link->peer->id, missing.id, missing.attempt});
+    } else {
+      SendLost(link, missing.id);
+    }
+    return true;
+  }
+  if (type == FrameType::kLost) {
+    const uint64_t id = Load64(payload);
+    if (const auto place = roster.Find(Side::kExit, id)) Route(*place, {FlowNews::Kind::kLost, link->peer->id, id});
+    return true;
+  }
+  const Resume resume = DecodeResume(payload);
+  if (link->flow != nullptr || link->refusing || resume.flow != link->number + 1 || resume.id == 0) return false;
+  link->number = resume.flow;
+  link->resume = std::make_unique<Resume>(resume);
+  pending_.emplace(resume.id, link);
+  Serve(link);
+  return true;
+}
+
+void Resumption::Serve(Link* link) {
+  const Resume resume = *link->resume;
+  const FlowNews news{FlowNews::Kind::kWanted, link->peer->id, resume.id, resume.attempt, thread_.index()};
+  const Roster::Found found = link->peer->roster->Look(resume, thread_.now());
+  if (found.error == 0 && (found.place.flow == nullptr || found.place.thread != thread_.index())) {
+    thread_.After(&link->timer, kAskAgainUs, [this, link] { Serve(link); });
+    return Route(found.place, news);
+  }
+  OnClosed(link);
+  link->timer.Cancel();
+  thread_.Queue(link);
+  Flow* flow = found.place.flow;
+  if (flow == nullptr) return exit_.Refuse(link, found.error);
+  if (resume.attempt <= flow->resume.attempt) return exit_.Refuse(link, EALREADY);
+  CloseLinkOf(flow, nullptr);
+  if (flow->dead || !flows_.Rewind(flow, resume.offset)) return exit_.Refuse(link, ECONNRESET);
+  flow->resume.attempt = resume.attempt;
+  flow->open.flow = resume.flow;
+  flows_.Join(flow, link);
+  flows_.Acknowledge(flow, true);
+  if (flow->link == nullptr) return;
+  // The first OPENED may have been lost with the link.
+  if (flow->connected && resume.offset == 0) exit_.AppendOpened(link);
+  if (flow->link != nullptr) links_.Flush(link);
+  if (flow->link != nullptr) flows_.Proceed(flow);
+}
+
+void Resumption::OnClosed(Link* link) {
+  const std::unique_ptr<Resume> resume = std::move(link->resume);
+  if (resume == nullptr) return;
+  const auto [first, last] = pending_.equal_range(resume->id);
+  pending_.erase(std::find_if(first, last, [link](const auto& one) { return one.second == link; }));
+}
+
+void Resumption::CloseLinkOf(Flow* flow, const char* reason) {
+  if (Link* link = flow->link != nullptr ? flow->link : flow->resume.rests_on) links_.Close(link, reason);
+}
+
+// News for a flow between two threads is dropped. Its sender repeats it.
+void Resumption::Route(const Roster::Place& place, FlowNews news) {
+  if (place.flow == nullptr) return;
+  if (place.thread == thread_.index()) return OnNews(news);
+  mail_.Send(place.thread, std::move(news));
+}
+
+Flow* Resumption::FindHere(const FlowNews& news) {
+  const auto place = directory_.PeerOf(news.peer)->roster->Find(news.side(), news.id);
+  return place && place->thread == thread_.index() ? place->flow : nullptr;
+}
+
+void Resumption::OnNews(const FlowNews& news) {
+  Flow* flow = FindHere(news);
+  if (flow == nullptr) return;
+  switch (news.kind) {
+    case FlowNews::Kind::kWanted:
+      if (news.attempt <= flow->resume.attempt) return;
+      CloseLinkOf(flow, nullptr);
+      return leaving_.push_back(news);
+    case FlowNews::Kind::kMissing:
+      if (news.attempt == flow->resume.attempt) CloseLinkOf(flow, "the peer has closed the link");
+      return;
+    case FlowNews::Kind::kLost:
+      // A link may still bring data that came before the reset.
+      flow->resume.given_up = true;
+      if (flow->suspended()) flows_.GiveUp(flow, "the peer no longer has it");
+  }
+}
+
+void Resumption::Exchange() {
+  // An order that prevents a move also causes another round.
+  while (!leaving_.empty()) {
+    const FlowNews& news = leaving_.back();
+    Flow* flow = FindHere(news);
+    const bool leaves = flow != nullptr && flow->suspended();
+    if (leaves && !mail_.Move(MovedFlow{flow, news.peer}, thread_.index(), news.to, [&] { flows_.Detach(flow); })) return;
+    leaving_.pop_back();
+  }
+}
+
+void Resumption::OnArrived(Flow* flow) {
+  const auto [first, last] = pending_.equal_range(flow->open.id);
+  std::vector<Link*> links;
+  for (auto one = first; one != last; ++one) links.push_back(one->second);
+  for (Link* link : links) {
+    if (link->resume != nullptr) Serve(link);
+  }
+}
+
+void Resumption::AskForMissing(Link* link) {
+  Peer* peer = link->peer;
+  if (!peer->roster->has_missing() || !link->resumes() || links_.IsBackedUp(link)) return;
+  if (!peer->presence->asked.Due(thread_.now(), kMissingEveryUs)) return;
+  for (const Missing& missing : peer->roster->NextMissing()) {
+    uint8_t payload[kMissingLength];
+    EncodeMissing(missing, payload);
+    links_.Append(link, FrameType::kMissing, payload, sizeof payload);
+  }
+  links_.Flush(link);
+}
+
+void Resumption::SendLost(Link* link, uint64_t id) {
+  if (links_.IsBackedUp(link)) return;
+  uint8_t payload[kLostLength];
+  Store64(payload, id);
+  links_.Append(link, FrameType::kLost, payload, sizeof payload);
+  links_.Flush(link);
+}
+
+void Resumption::Review() {
+  for (Flow* flow : flows_.Snapshot()) {
+    if (flow->dead) continue;
+    if (flow->suspended()) {
+      ReviewWaiting(flow);
+    } else if (flow->resume.attempt > 0 && flow->side == Side::kEntry) {
+      ReturnToKcp(flow);
+    }
+  }
+  for (const auto& [id, peer] : directory_.peers()) {
+    if (thread_.now() - peer->presence->awaited <= 2 * Pulse::kEveryUs) {
+      lines_.Hurry(peer.get());
+      entry_.Redirect(peer.get());
+      pool_.Hurry(peer.get());
+    }
+    if (Link* link = peer->roster->has_lost() ? pool_.AnyIdle(peer.get()) : nullptr; link != nullptr && link->resumes()) {
+      for (const uint64_t lost : peer->roster->TakeLost()) SendLost(link, lost);
+    }
+  }
+}
+
+void Resumption::ReviewWaiting(Flow* flow) {
+  Peer* peer = flow->resume.peer;
+  const int64_t waited = thread_.now() - flow->resume.suspended_at;
+  const bool gone = peer->presence->GoneSince(flow->resume.joined_at);
+  const bool entry = flow->side == Side::kEntry;
+  const bool replaced = entry && flow->service->config->peer != peer->id;
+  // No byte has left and none has come, so the flow is as good as a new connection.
+  const bool fresh = entry && !flow->connected && flow->said() == 0;
+  if (fresh && (gone || replaced) && flow->link == nullptr && flow->may_reopen()) return entry_.Reopen(flow);
+  if (gone) return flows_.GiveUp(flow, "the peer's agent has ended");
+  if (waited >= Micros(thread_.limits().resume_timeout)) return flows_.GiveUp(flow, "no link came in time");
+  if ((replaced || fresh) && waited >= Micros(thread_.limits().user_timeout)) {
+    return flows_.GiveUp(flow, replaced ? "another exit has taken over" : "no link came in time");
+  }
+  if (!entry || flow->link != nullptr) return;
+  peer->presence->awaited.Note(thread_.now());
+  // Its client has something to say now.
+  if (flow->waiting() && flow->patient && flow->readable) pool_.Withdraw(flow);
+  if (!flow->waiting()) entry_.Lease(flow);
+}
+
+void Resumption::ReturnToKcp(Flow* flow) {
+  Link* link = flow->link;
+  if (link == nullptr || !flow->service->config->kcp) return;
+  Continuity& resume = flow->resume;
+  const int64_t stayed = thread_.now() - resume.joined_at;
+  if (link->stream != nullptr) {
+    if (stayed >= kSettledUs) resume.returns = 0;
+    return;
+  }
+  if (stayed < kReturnUs << resume.returns || link->stalled || !flows_.CanResume(flow) || !lines_.Reaches(link->peer)) return;
+  resume.returns = std::min<uint8_t>(resume.returns + 1, kMostDoublings);
+  links_.Close(link, nullptr);
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,69 @@
+// KCP: the UDP sockets, and the lines (associations) to peers. All flows to a peer share one line with one congestion control, so
+// only the first thread listens. On the other threads every call does nothing.
+#pragma once
+
+#include "../flow/flows.h"
+
+namespace arctic::relay {
+
+// A UDP socket of the KCP endpoint.
+struct DatagramSocket : Pollable {
+  DatagramSocket() : Pollable(Kind::kDatagrams) {}
+  // When epoll has named it before, and how often in a row that was only just ago.
+  int64_t named_at = 0;
+  int busy = 0;
+  // Not watched: looked at from time to time.
+  bool paused = false;
+  Timer look;
+};
+
+class Lines : private kcp::Owner {
+ public:
+  using KnockAsker = std::function<void(const std::string& peer, uint64_t token)>;
+
+  Lines(Thread& thread, Directory& directory, Links& links, Flows& flows, std::function<void(Peer*)> on_up, KnockAsker ask)
+      : thread_(thread), directory_(directory), links_(links), flows_(flows), on_up_(std::move(on_up)), ask_(std::move(ask)) {}
+  // The endpoint reports the end of its lines while it is destroyed.
+  ~Lines() override { endpoint_.reset(); }
+
+  void Listen(const ListenDatagrams& listen);
+  // Follows the directory.
+  void Want();
+  void Renew(const Peer* peer);
+  // `session` may be null.
+  void Retire(const relay::Retire& retire, const std::shared_ptr<Session>& session);
+  bool Reaches(const Peer* peer) { return LineTo(peer) != nullptr; }
+  // Suspended flows wait for this peer. `at_once`: there is another way to it, too.
+  void Hurry(const Peer* peer, bool at_once = false);
+  void Knock(const Peer* peer, uint64_t token);
+  // A link for one flow, or null if KCP does not reach the peer now.
+  Link* Open(const Peer* peer);
+  void OnDatagrams(DatagramSocket* socket);
+  // Call at the end of each round.
+  void Flush();
+
+ private:
+  std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) override;
+  std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) override { return directory_.PeerOf(peer)->ledger; }
+  void ReadClock() override { thread_.ReadClock(); }
+  void OnLineUp(const std::string& peer) override;
+  void AskForKnock(const std::string& peer, uint64_t token) override { ask_(peer, token); }
+  void OnStanding(const std::string& peer, kcp::Standing standing) override;
+  void OnStreams(kcp::Line* line) override;
+  void OnLineDown(kcp::Line* line, const char* reason) override;
+  kcp::Line* LineTo(const Peer* peer);
+  void Pause(DatagramSocket* socket, int64_t us);
+  void Count();
+
+  Thread& thread_;
+  Directory& directory_;
+  Links& links_;
+  Flows& flows_;
+  const std::function<void(Peer*)> on_up_;
+  const KnockAsker ask_;
+  std::vector<std::unique_ptr<DatagramSocket>> datagram_sockets_;
+  std::unique_ptr<kcp::Endpoint> endpoint_;
+  Timer counting_;
+};
+
+}  // namespace arctic::relay

@@ -1,0 +1,91 @@
+// One thread's part of the warm links to peers, which are dialed ahead of need, and its flows that wait for a link.
+#pragma once
+
+#include <deque>
+
+#include "../core/mail.h"
+#include "../flow/flows.h"
+#include "../link/training.h"
+#include "pool_ledger.h"
+
+namespace arctic::relay {
+
+class Pool {
+ public:
+  Pool(Thread& thread, Links& links, Flows& flows, Training& training, Mail& mail, ByPeer<PoolLedger>& ledgers)
+      : thread_(thread), links_(links), flows_(flows), training_(training), mail_(mail), ledgers_(ledgers) {}
+
+  // Attaches the flow to a link, now or later. Resets a new flow once no link has come for `wait_timeout`.
+  void Lease(Peer* peer, Flow* flow);
+  // The flow stops waiting.
+  void Withdraw(Flow* flow);
+  std::deque<Flow*> Waiting(Peer* peer) { return StockOf(peer).waiting; }
+  bool WasFullSince(Peer* peer, int64_t since) { return StockOf(peer).ledger->full_at >= since; }
+
+  void OnDialed(Link* link);
+  // A link that the pool has not dialed: the answer to a call, or a probe.
+  void OnUnasked(Link* link);
+  // Gives up calls that were made before that time. `full`: the exit has no room for them.
+  void FailCalls(Peer* peer, int64_t before, size_t most, bool full);
+  // Links are called for from now on, or over another call link, or dialed again.
+  void OnSwitched(Peer* peer);
+  void OnReleased(Link* link);
+  // `lost`: this side did not want the end.
+  void OnClosed(Link* link, bool leased, bool lost);
+  // The peer's configuration may have changed.
+  void Review(Peer* peer);
+  // The peer has a new session or address: ends the backoff.
+  void Retry(Peer* peer);
+  // These links carry no further flow.
+  void Retire(const std::function<bool(Link*)>& which);
+  // Suspended flows wait for this peer: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
+  void Hurry(Peer* peer);
+  // Null if this thread has none that is known to work.
+  Link* AnyIdle(Peer* peer);
+  void StopDialing() { dialing_ = false; }
+
+  // Call at the end of each round: sends idle links to other threads, or asks for theirs.
+  void Exchange();
+  void OnWanted(Peer* peer);
+  void OnArrived(Link* link);
+  // Closes the idle links that have been silent since then.
+  void CloseSilent(Peer* peer, int64_t since);
+
+ private:
+  struct Stock {
+    Peer* peer = nullptr;
+    PoolLedger* ledger = nullptr;
+    // The link that was used last is at the end.
+    std::deque<Link*> idle;
+    std::deque<Flow*> waiting;
+    Timer backoff;
+    int64_t backoff_at = 0;
+    bool changed = false;
+  };
+  using Place = std::deque<Link*>::iterator;
+
+  Stock& StockOf(Peer* peer);
+  void Publish(Stock& stock);
+  void Await(Flow* flow, int64_t since);
+  void Offer(Stock& stock, Link* link);
+  void Serve(Stock& stock, Flow* flow);
+  void Refill(Stock& stock);
+  void Dial(Stock& stock);
+  void BackOff(Stock& stock);
+  bool Exchange(Stock& stock);
+  bool Send(Stock& stock, Place place, size_t to);
+  void Doubt();
+
+  Thread& thread_;
+  Links& links_;
+  Flows& flows_;
+  Training& training_;
+  Mail& mail_;
+  ByPeer<PoolLedger>& ledgers_;
+  std::unordered_map<const Peer*, Stock> stocks_;
+  std::vector<Stock*> changed_;
+  Timer doubting_;
+  bool dialing_ = true;
+};
+
+}  // namespace arctic::relay

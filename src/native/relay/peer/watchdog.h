@@ -1,0 +1,29 @@
+// Ends the links and flows of one thread that are dead, or have been idle for too long.
+#pragma once
+
+#include "../flow/flows.h"
+
+namespace arctic::relay {
+
+class Watchdog {
+ public:
+  Watchdog(Thread& thread, Links& links, Flows& flows, Paths& paths) : thread_(thread), links_(links), flows_(flows), paths_(paths) {}
+
+  // Checks now, and from then on at an interval that follows from the limits.
+  void Check();
+
+ private:
+  void CheckFlows();
+  void PingIdle(Peer* peer, const std::vector<Link*>& links);
+  int64_t MovedAt(Flow* flow);
+
+  Thread& thread_;
+  Links& links_;
+  Flows& flows_;
+  Paths& paths_;
+  Timer timer_;
+  // Most flows of all threads since memory was given back.
+  size_t peak_flows_ = 0;
+};
+
+}  // namespace arctic::relay
