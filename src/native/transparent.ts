@@ -17,7 +17,6 @@ const SOL_IP = 0;
 const SOL_SOCKET = 1;
 const SOL_IPV6 = 41;
 const SO_REUSEADDR = 2;
-const SO_RCVBUF = 8;
 const SO_RCVBUFFORCE = 33;
 const SO_MARK = 36;
 const IP_TRANSPARENT = 19;
@@ -29,7 +28,7 @@ const EPERM = 1;
 interface TcpSocketOptions {
   /** SO_MARK, for the policy rules that keep the agent's own traffic out of its own redirection. */
   readonly mark?: number;
-  /** Bytes; past net.core.rmem_max with CAP_NET_ADMIN, else as far as that allows. The kernel doubles it. */
+  /** Bytes; past net.core.rmem_max with CAP_NET_ADMIN, else the kernel chooses. The kernel doubles it. */
   readonly receiveBuffer?: number;
   /** Open the socket inside this network namespace (tests, labs). */
   readonly netnsPath?: string;
@@ -112,8 +111,8 @@ function setTransparent(addon: NativeAddon, fd: number, address: string): void {
 
 function setReceiveBuffer(addon: NativeAddon, fd: number, bytes: number): void {
   const result = addon.setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, hostInt(bytes));
-  if (result === -EPERM) setInt(addon, fd, SOL_SOCKET, SO_RCVBUF, bytes, 'socket buffer');
-  else if (result < 0) throw new SystemCallError('setsockopt', -result, 'socket buffer');
+  // Without that right, net.core.rmem_max would cap the buffer far below the kernel's own choice.
+  if (result < 0 && result !== -EPERM) throw new SystemCallError('setsockopt', -result, 'socket buffer');
 }
 
 function setInt(

@@ -263,6 +263,7 @@ export interface TproxyStats {
         readonly turnedAway: number;
         /** This entry cannot dial the peer, which dials the links instead. */
         readonly calledBack?: boolean;
+        readonly phase?: (typeof PHASES)[number];
         /** This side's sending, sampled: seconds behind. */
         readonly path?: {
           readonly rttMs: number;
@@ -330,3 +331,6 @@ export interface TproxyEngine {
   /** Whether the engine serves the packet queue with the number `listenPort`, in which captured SYNs wait. */
   readonly holdsSyns: boolean;
 }
+
+/** Of the path to a peer over TCP, in the order of `path::Phase` (src/native/path/state.h). */
+export const PHASES = ['probing', 'up', 'suspect', 'down'] as const;

@@ -2,6 +2,7 @@
 
 import { errnoName } from '../../native/addon.ts';
 import type { LineLogger } from '../contract.ts';
+import { PHASES } from './contract.ts';
 import type { WarnSeldom } from './rate-limited-log.ts';
 
 export type LogEvent = (kind: string, subject: string, rest: readonly string[]) => void;
@@ -143,6 +144,9 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
         return;
       case 'descriptors':
         warnSeldom('descriptors', {}, 'new connections are delayed: the process is out of file descriptors');
+        return;
+      case 'phase':
+        logger.debug({ peer: subject, state: PHASES[Number(first)] }, 'the path over TCP has a new state');
         return;
       case 'idle':
         logger.debug({ peer: subject, reason: first }, 'idle carrier link closed');

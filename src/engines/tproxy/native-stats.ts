@@ -2,7 +2,7 @@
 import { type KcpStats, readKcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
 import { readLineDirection } from '../line/stats.ts';
-import { type FlowCounters, OPEN_BOUNDS, type TproxyStats } from './contract.ts';
+import { type FlowCounters, OPEN_BOUNDS, PHASES, type TproxyStats } from './contract.ts';
 
 type Sides = TproxyStats['services'][string];
 
@@ -90,6 +90,7 @@ export function parseStats(text: string): TproxyStats & { readonly flows: number
           failed: number(6),
           turnedAway: number(11),
           calledBack: number(12) === 1,
+          phase: PHASES[number(13)] ?? 'probing',
           path: {
             rttMs: number(7) / 1_000,
             leastRttMs: number(10) / 1_000,

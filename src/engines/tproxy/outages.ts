@@ -1,4 +1,4 @@
-/** Judges whether new connections can be carried to the peers of this host's services: by the links, which carry them. */
+/** Tells which exits cannot take new connections. The relay finds that a path is down; a path that flaps is trusted later each time. */
 
 import type { Clock } from '../../../events/clock.ts';
 import type { TproxyEngine, TproxyService } from './contract.ts';
@@ -17,16 +17,6 @@ export interface Outages {
   answers(peerId: string): boolean;
 }
 
-/**
- * Milliseconds without a link before a peer counts as out of reach: as long as a connection waits for one (`waitTimeout`), so
- * that an agent that starts again in that time is not passed by, and loses no connection either.
- */
-const PATIENCE = 5_000;
-/**
- * Milliseconds after which one failure is forgotten where links are left: longer than it takes to fail again (`handshakeTimeout`
- * and `backoffMost`). Idle links alone prove nothing before: those to a host that has vanished stand until a PING finds out.
- */
-const FORGOTTEN = 10_000;
 /** Milliseconds a peer has to have links again before it is trusted; doubled each time it soon fails again, up to the most. */
 const CALM_LEAST = 5_000;
 const CALM_MOST = 300_000;
@@ -34,12 +24,7 @@ const CALM_MOST = 300_000;
 const LASTING = 10;
 
 interface Standing {
-  dialed: number;
-  failed: number;
-  turnedAway: number;
-  /** When links could first not be had, none having come since; and the same of links that can. */
-  failsSince: number | undefined;
-  failedAt: number;
+  /** Since when the path is up. */
   answersSince: number | undefined;
   isOut: boolean;
   calm: number;
@@ -51,44 +36,17 @@ export const exitsOf = ({ peerId, standbyPeerIds = [] }: TproxyService) => [peer
 export function createOutages({ clock, engine, sessionFault }: OutagesDependencies): Outages {
   const peers = new Map<string, Standing>();
 
-  function judge(
-    peerId: string,
-    links: { idle: number; dialed: number; failed: number; turnedAway: number },
-  ): boolean {
+  function judge(peerId: string, phase: string | undefined): boolean {
     const now = clock.monotonic();
-    let peer = peers.get(peerId);
-    if (peer === undefined) {
-      peer = {
-        dialed: links.dialed,
-        failed: links.failed,
-        turnedAway: links.turnedAway,
-        failsSince: undefined,
-        failedAt: Number.NEGATIVE_INFINITY,
-        answersSince: undefined,
-        isOut: false,
-        calm: CALM_LEAST,
-        backAt: Number.NEGATIVE_INFINITY,
-      };
-      peers.set(peerId, peer);
-    }
-    // Where all links are in use and none is being dialed, nothing is learnt.
-    const wanting = links.failed > peer.failed || sessionFault(peerId) !== undefined;
-    const standing = links.idle > 0 && !wanting && now - peer.failedAt >= FORGOTTEN;
-    // A full host is not down: load must never send traffic past the exit, unencrypted.
-    const answers = links.dialed > peer.dialed || links.turnedAway > peer.turnedAway || standing;
-    const fails = wanting && !answers;
-    peer.dialed = links.dialed;
-    peer.failed = links.failed;
-    peer.turnedAway = links.turnedAway;
-    if (answers) {
-      peer.failsSince = undefined;
-      peer.answersSince ??= now;
-    } else if (fails) {
-      peer.failsSince ??= now;
-      peer.failedAt = now;
-      peer.answersSince = undefined;
-    }
-    if (!peer.isOut && fails && now - (peer.failsSince ?? now) >= PATIENCE) {
+    const peer = peers.get(peerId) ?? {
+      answersSince: undefined,
+      isOut: false,
+      calm: CALM_LEAST,
+      backAt: Number.NEGATIVE_INFINITY,
+    };
+    peers.set(peerId, peer);
+    peer.answersSince = phase === 'up' ? (peer.answersSince ?? now) : undefined;
+    if (!peer.isOut && phase === 'down') {
       peer.isOut = true;
       const soon = now - peer.backAt < LASTING * peer.calm;
       peer.calm = soon ? Math.min(CALM_MOST, 2 * peer.calm) : CALM_LEAST;
@@ -108,7 +66,7 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
       for (const peerId of peers.keys()) if (!served.has(peerId)) peers.delete(peerId);
       const reasons = new Map<string, string | null>();
       for (const peerId of served) {
-        const isOut = judge(peerId, carriers[peerId] ?? { idle: 0, dialed: 0, failed: 0, turnedAway: 0 });
+        const isOut = judge(peerId, carriers[peerId]?.phase);
         const at = known.find((peer) => peer.peerId === peerId);
         const silence = carriers[peerId]?.calledBack ? ', and the exit no longer calls back' : '';
         const reason =

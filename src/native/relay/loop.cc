@@ -214,8 +214,7 @@ void Loop::ReadMail() {
       [this](Captured& captured) { entry_.OnForwarded(std::move(captured)); },
       [this](MovedLink& moved) { Adopt(moved.link); },
       [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PeerOf(wanted.peer)); },
-      [this](LinksDoubted& doubted) { pool_.CloseSilent(directory_.PeerOf(doubted.peer), doubted.since); },
-      [this](LinksSilent& silent) { pulse_.OnSilent(directory_.PeerOf(silent.peer), silent); },
+      [this](LinksSilent& silent) { liveness_.OnSilent(directory_.PeerOf(silent.peer), silent); },
       [this](MovedFlow& moved) {
         thread_.ReadClock();
         Adopt(moved.flow, directory_.PeerOf(moved.peer));
@@ -336,8 +335,8 @@ void Loop::Apply(const SetPath& given) {
 }
 
 void Loop::Beat() {
-  thread_.After(&beating_, Pulse::kEveryUs, [this] { Beat(); });
-  pulse_.Check();
+  thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
+  liveness_.Check();
   resumption_.Review();
   callbacks_.Review();
   caller_.Review();
@@ -345,10 +344,9 @@ void Loop::Beat() {
 }
 
 void Loop::Sample() {
-  thread_.After(&sampling_, 2 * Pulse::kEveryUs, [this] { Sample(); });
+  thread_.After(&sampling_, 2 * path::kBeatUs, [this] { Sample(); });
   paths_.Review(links_.all());
-  // A buffer cannot grow: the window's scale was agreed on when the link began.
-  if (memory_.Review(links_.all())) pool_.Retire([this](const Link* link) { return link->receive_buffer < memory_.receive_buffer(); });
+  memory_.Review(links_.all());
 }
 
 }  // namespace arctic::relay

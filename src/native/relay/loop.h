@@ -3,12 +3,12 @@
 
 #include "core/listeners.h"
 #include "ends/resumption.h"
+#include "flow/watchdog.h"
 #include "link/line_reports.h"
 #include "link/pacing.h"
 #include "peer/callbacks.h"
 #include "peer/caller.h"
-#include "peer/pulse.h"
-#include "peer/watchdog.h"
+#include "peer/liveness.h"
 #include "shared.h"
 
 namespace arctic::relay {
@@ -54,7 +54,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Shared& shared_;
   // Each part uses only those before it.
   Thread thread_;
-  Directory directory_{shared_.counters, shared_.rosters, shared_.presences};
+  Directory directory_{shared_.counters, shared_.rosters};
   OwnHost own_host_{shared_.events};
   Paths paths_{thread_};
   Memory memory_{thread_, shared_.unread};
@@ -70,8 +70,8 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, lines_, shared_.mail, own_host_, shared_.destinations, shared_.junction};
   Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed, shared_.junction};
   Callbacks callbacks_{thread_, directory_, links_, pool_, lines_, shared_.mail, shared_.pools};
-  Caller caller_{thread_, directory_, shared_.capacity, links_, lines_};
-  Pulse pulse_{thread_, links_, flows_, shared_.mail};
+  Caller caller_{thread_, directory_, shared_.capacity, links_, lines_, pool_};
+  Liveness liveness_{thread_, links_, flows_, paths_, shared_.mail};
   Resumption resumption_{thread_, directory_, links_, flows_, pool_, lines_, entry_, exit_, shared_.mail};
   Listeners listeners_;
   Pollable mailbox_{Pollable::Kind::kMail};

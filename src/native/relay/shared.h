@@ -22,7 +22,6 @@ struct Shared {
   Capacity capacity{counters, events};
   ReplayMemory replays{counters.retained};
   ByPeer<Roster> rosters;
-  ByPeer<Presence> presences;
   ByPeer<PoolLedger> pools;
   ByPeer<TrainingQuota> trainings;
   Destinations destinations;

@@ -34,7 +34,8 @@ bool Capacity::AdmitFlow(const ServiceState& service, Side side) {
   {
     const std::lock_guard lock(mutex_);
     Use* from = side == Side::kExit ? &peers_[service.config->peer] : nullptr;
-    if (Descriptors() >= descriptors_) limit = "the process's file descriptors";
+    // A flow over KCP needs its second descriptor when UDP fails.
+    if (std::max<size_t>(Descriptors(), 2 * counters_.flows) >= descriptors_) limit = "the process's file descriptors";
     if (service.counters->active >= limits_.most_service_flows) limit = "one service";
     if (counters_.flows >= limits_.most_flows) limit = "all services together";
     if (from != nullptr && from->flows >= limits_.most_peer_flows) limit = "one peer";
@@ -64,6 +65,11 @@ bool Capacity::AdmitSocket() {
   if (Descriptors() >= link_descriptors_) return false;
   AddSocket();
   return true;
+}
+
+bool Capacity::HasRoomForSocket() {
+  const std::lock_guard lock(mutex_);
+  return Descriptors() < link_descriptors_;
 }
 
 bool Capacity::AdmitHandshake(const std::string& source) {

@@ -22,6 +22,7 @@ class Capacity {
   void EndFlow(const ServiceState& service, Side side);
   // The descriptor of a TCP link, or of a connection on its way to another thread.
   bool AdmitSocket();
+  bool HasRoomForSocket();
   void AddSocket() { sockets_ += 1; }
   void RemoveSocket() { sockets_ -= 1; }
   // An accepted connection, until it is established or closed.

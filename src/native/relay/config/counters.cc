@@ -93,6 +93,7 @@ std::string Counters::Stats(int64_t now_us) const {
           &counters->called}) {
       Field(&text, *value);
     }
+    Field(&text, static_cast<uint64_t>(counters->state.phase()));
     text += '\n';
   }
   for (const auto& [id, counters] : lines_) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "../../line/ledger.h"
+#include "../../path/state.h"
 
 namespace arctic::relay {
 
@@ -45,6 +46,13 @@ struct PeerCounters {
   std::atomic<uint64_t> turned_away{0};
   // 1 while this entry calls for its links instead of dialing them.
   std::atomic<uint64_t> called{0};
+  path::State state;
+  // Watchdog: when an idle link last had its turn, and when one was lost.
+  Latest polled, lost;
+  // When a bulk flow last ended, and when the peer last got a report of the line, or was asked for missing flows.
+  Latest bulk_ended, reported, asked;
+  // The last lines for the log.
+  Latest told_suspended, told_resumed;
 };
 
 // One peer over KCP; see src/engines/tproxy/native-stats.ts.

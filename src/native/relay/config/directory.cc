@@ -1,6 +1,5 @@
 #include "directory.h"
 
-
 #include "../wire/sockets.h"
 
 namespace arctic::relay {
@@ -77,7 +76,7 @@ Directory::Changes Directory::Apply(const Configuration& config) {
   Changes changes;
   changes.affect_flows = Update(&exits_, config.exits);
   changes.affect_flows |= Update(&entries_, config.entries);
-  for (auto& [id, peer] : peers_) peer->configured = peer->warm = peer->served = false;
+  for (auto& [id, peer] : peers_) peer->configured = peer->wanted = peer->warm = peer->served = false;
   for (const PeerAddress& given : config.peers) {
     Peer* peer = PeerOf(given.id);
     if (peer->port != 0 && KeyOf(peer->address, peer->port) != KeyOf(given.address, given.port)) changes.moved.push_back(peer);
@@ -86,7 +85,10 @@ Directory::Changes Directory::Apply(const Configuration& config) {
     peer->port = given.port;
   }
   by_mark_.clear();
-  const auto warm = [](Peer* peer) { peer->warm = peer->configured; };
+  const auto warm = [](Peer* peer) {
+    peer->wanted = true;
+    peer->warm = peer->configured;
+  };
   for (const auto& [id, state] : entries_) {
     by_mark_[state->config->mark & kServiceBits] = state;
     warm(PeerOf(state->config->peer));
@@ -115,7 +117,7 @@ Peer* Directory::PeerOf(const std::string& id) {
     peer->counters = counters_.Peer(id);
     peer->ledger = counters_.atlas->Of(id);
     peer->roster = &rosters_.Of(id);
-    peer->presence = &presences_.Of(id);
+    peer->state = &peer->counters->state;
   }
   return peer.get();
 }

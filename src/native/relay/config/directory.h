@@ -9,7 +9,6 @@
 #include "commands.h"
 #include "counters.h"
 #include "locked.h"
-#include "presence.h"
 #include "roster.h"
 #include "token_bucket.h"
 
@@ -38,10 +37,12 @@ struct Configuration {
 struct Peer {
   std::string id;
   bool configured = false;
-  // It is an exit of a service that enters here.
-  bool warm = false;
+  // It is an exit of a service that enters here; `warm` if it has an address, too.
+  bool wanted = false, warm = false;
   // It is the entry of a service that exits here.
   bool served = false;
+  // First thread: this exit calls it back, and so keeps one idle link of its own (caller.h).
+  bool witnessed = false;
   Address address;
   uint16_t port = 0;
   // Links are dialed under this session.
@@ -51,7 +52,9 @@ struct Peer {
   std::shared_ptr<PeerCounters> counters;
   std::shared_ptr<line::Ledger> ledger;
   Roster* roster = nullptr;
-  Presence* presence = nullptr;
+  path::State* state = nullptr;
+
+  size_t WarmLinks(const Limits& limits) const { return warm ? limits.warm : witnessed ? 1 : 0; }
 };
 
 class Directory {
@@ -64,8 +67,7 @@ class Directory {
     std::vector<Peer*> moved;
   };
 
-  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<Presence>& presences)
-      : counters_(counters), rosters_(rosters), presences_(presences) {}
+  Directory(Counters& counters, ByPeer<Roster>& rosters) : counters_(counters), rosters_(rosters) {}
 
   Changes Apply(const Configuration& config);
   // Lookups answer null for an unknown name.
@@ -84,7 +86,6 @@ class Directory {
  private:
   Counters& counters_;
   ByPeer<Roster>& rosters_;
-  ByPeer<Presence>& presences_;
   Services entries_, exits_;
   std::unordered_map<uint32_t, std::shared_ptr<ServiceState>> by_mark_;
   std::map<std::string, std::unique_ptr<Peer>> peers_;

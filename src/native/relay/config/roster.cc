@@ -40,6 +40,11 @@ void Roster::Remove(Side side, uint64_t id) {
   Of(side).erase(id);
 }
 
+size_t Roster::size() {
+  const std::lock_guard lock(mutex_);
+  return entries_.size() + exits_.size();
+}
+
 void Roster::StrikeOff(uint64_t id, int64_t now_us) {
   const std::lock_guard lock(mutex_);
   exits_.erase(id);

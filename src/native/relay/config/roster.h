@@ -48,6 +48,7 @@ class Roster {
   void Put(Side side, uint64_t id, size_t thread, Flow* flow);
   std::optional<Place> Find(Side side, uint64_t id);
   void Remove(Side side, uint64_t id);
+  size_t size();
 
   // Exit: removes a flow that the entry may still take for unopened.
   void StrikeOff(uint64_t id, int64_t now_us);

@@ -36,9 +36,6 @@ struct Ration {
 
 // The state of a flow with an id, which can outlive its link.
 struct Continuity {
-  // Strikes beyond these count only while the flow makes no progress.
-  static constexpr uint8_t kStrikesWithProgress = 3;
-
   Peer* peer = nullptr;
   Replay replay;
   // Offsets: ours as the peer has acknowledged it, and the peer's as we last reported it without delay.
@@ -51,17 +48,19 @@ struct Continuity {
   bool given_up = false;
   // The number of its last RESUME, and how many have succeeded.
   uint32_t attempt = 0, count = 0;
-  // Its links that died while the line worked (pulse.cc), its moves back to KCP (resumption.cc), and its repeated OPENs.
+  // Its links that died while the line worked (liveness.cc), its moves back to KCP (resumption.cc), and its repeated OPENs.
   uint8_t strikes = 0, returns = 0, reopens = 0;
   // When it last began to work on a link. `suspended_at` is 0 while it does.
   int64_t joined_at = 0, suspended_at = 0;
+  // While it waits: the first sign of life of the exit that has replaced its own.
+  int64_t rival_heard_at = 0;
   SessionId opened_under{};
   // The link whose tail it is.
   Link* rests_on = nullptr;
 
   bool whole() const { return replay.start() <= acknowledged; }
   void NoteAcknowledged(uint64_t offset) {
-    if (offset > acknowledged) strikes = std::min(strikes, kStrikesWithProgress);
+    if (offset > acknowledged) strikes = std::min(strikes, path::kDoublingStrikes);
     acknowledged = offset;
   }
 };

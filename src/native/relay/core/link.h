@@ -28,8 +28,6 @@ struct LinkPath {
   uint64_t worth = 0;
   // Already added to the peer's counters.
   uint64_t counted_sent = 0, counted_retransmitted = 0;
-  // When the peer last owed no acknowledgement, or gave one.
-  int64_t answered_at = 0;
   uint32_t least_rtt_us = 0;
 };
 
@@ -44,6 +42,15 @@ struct LinkShare {
   uint64_t cap = 0;
   // When BBR's estimate last was near the link's share.
   int64_t kept_up_at = 0;
+};
+
+// The notes of Memory on a link.
+struct LinkBuffer {
+  uint32_t size = 0;
+  // Bytes read since the last look, and the kernel's count of segments then.
+  uint64_t read = 0;
+  uint32_t segments = 0;
+  int64_t looked_at = 0;
 };
 
 struct Link : Pollable {
@@ -73,7 +80,7 @@ struct Link : Pollable {
   Flow* flow = nullptr;
   // The flow before, until the peer has acknowledged its end.
   Flow* tail = nullptr;
-  // Leaves before the next frame that is not DATA, or with the next pulse.
+  // Leaves before the next frame that is not DATA, or with the next beat.
   std::optional<Ack> owed;
   // A RESUME whose flow is on another thread. Until that is here nothing more is read.
   std::unique_ptr<Resume> resume;
@@ -82,10 +89,9 @@ struct Link : Pollable {
   // The exit has refused the flow and waits for the entry to end it.
   bool refusing = false;
   uint64_t discarded = 0;
-  // Its session was renewed: no further flow.
+  // It gets no further flow. The end of such a dial is no failure.
   bool retiring = false;
-  // As it was when the link began.
-  uint32_t receive_buffer = 0;
+  LinkBuffer buffer;
   // Has the congestion control of a short path, as every socket at first.
   bool short_path = true;
   // A frame waits in `in` because the local side is blocked.
@@ -102,21 +108,20 @@ struct Link : Pollable {
   std::string source;
   // Has sent since its path was last counted, or had something under way then.
   bool sending = false;
-  // Since when newer links are known to work while this one is silent (pool.cc).
-  int64_t doubted_at = 0;
   // When it first sent after it last heard; 0 once that is known to have arrived.
   int64_t unanswered_at = 0;
+  // Its silence at the last beat.
+  int64_t overdue_us = 0;
   // When Watchdog first saw it stalled behind the peer's end.
   int64_t hangup_at = 0;
   // Silent since another link to its peer died.
   bool suspect = false;
   // The kernel would close it with FIN, not RST.
   bool gentle = false;
-  // PINGs watch it in place of the kernel's keepalives.
-  bool resting = false;
-  // When its dial began, and whether a later dial has made it needless.
+  // Seconds of silence before the kernel's keepalives begin.
+  int keep_idle = 0;
+  // When its dial began.
   int64_t begun_at = 0;
-  bool overtaken = false;
   // Received and not yet taken: in[begin, end). Only there while needed.
   BufferPool::Buffer in;
   size_t begin = 0, end = 0;
@@ -137,6 +142,7 @@ struct Link : Pollable {
 
   bool pooled() const { return dialer && line == nullptr && use == Use::kCarrier; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
+  bool in_use() const { return flow != nullptr || undecided() || refusing; }
   bool resumes() const { return stage == Stage::kEstablished && session->resumes; }
 };
 

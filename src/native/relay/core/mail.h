@@ -34,16 +34,11 @@ struct MovedLink {
 struct LinkWanted {
   std::string peer;
 };
-// Idle links to this peer that have been silent since then are probably dead.
-struct LinksDoubted {
-  std::string peer;
-  int64_t since;
-};
-// A link of a resumable flow has died. `all`: so has the line. Otherwise the links that were silent since then have to be asked.
+// The verdict on one link concerns the others that have been silent since then.
 struct LinksSilent {
   std::string peer;
   int64_t since;
-  bool all;
+  path::Verdict verdict;
 };
 // A suspended flow of the exit that now belongs to the receiver.
 struct MovedFlow {
@@ -68,7 +63,7 @@ struct CallNews {
   Kind kind;
   std::string peer;
 };
-using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksDoubted, LinksSilent, MovedFlow,
+using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksSilent, MovedFlow,
                             FlowNews, CallNews, std::unique_ptr<Inheritance>>;
 
 class Mail {

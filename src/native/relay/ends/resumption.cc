@@ -2,8 +2,6 @@
 
 #include <errno.h>
 
-#include "../peer/pulse.h"
-
 namespace arctic::relay {
 namespace {
 
@@ -135,7 +133,7 @@ void Resumption::OnArrived(Flow* flow) {
 void Resumption::AskForMissing(Link* link) {
   Peer* peer = link->peer;
   if (!peer->roster->has_missing() || !link->resumes() || links_.IsBackedUp(link)) return;
-  if (!peer->presence->asked.Due(thread_.now(), kMissingEveryUs)) return;
+  if (!peer->counters->asked.Due(thread_.now(), kMissingEveryUs)) return;
   for (const Missing& missing : peer->roster->NextMissing()) {
     uint8_t payload[kMissingLength];
     EncodeMissing(missing, payload);
@@ -162,7 +160,8 @@ void Resumption::Review() {
     }
   }
   for (const auto& [id, peer] : directory_.peers()) {
-    if (thread_.now() - peer->presence->awaited <= 2 * Pulse::kEveryUs) {
+    pool_.Beat(peer.get());
+    if (peer->state->Hurried(thread_.now())) {
       lines_.Hurry(peer.get());
       entry_.Redirect(peer.get());
       pool_.Hurry(peer.get());
@@ -176,7 +175,7 @@ void Resumption::Review() {
 void Resumption::ReviewWaiting(Flow* flow) {
   Peer* peer = flow->resume.peer;
   const int64_t waited = thread_.now() - flow->resume.suspended_at;
-  const bool gone = peer->presence->GoneSince(flow->resume.joined_at);
+  const bool gone = peer->state->GoneSince(flow->resume.joined_at);
   const bool entry = flow->side == Side::kEntry;
   const bool replaced = entry && flow->service->config->peer != peer->id;
   // No byte has left and none has come, so the flow is as good as a new connection.
@@ -184,11 +183,18 @@ void Resumption::ReviewWaiting(Flow* flow) {
   if (fresh && (gone || replaced) && flow->link == nullptr && flow->may_reopen()) return entry_.Reopen(flow);
   if (gone) return flows_.GiveUp(flow, "the peer's agent has ended");
   if (waited >= Micros(thread_.limits().resume_timeout)) return flows_.GiveUp(flow, "no link came in time");
-  if ((replaced || fresh) && waited >= Micros(thread_.limits().user_timeout)) {
-    return flows_.GiveUp(flow, replaced ? "another exit has taken over" : "no link came in time");
+  const bool long_enough = waited >= Micros(thread_.limits().user_timeout);
+  if (fresh && long_enough) return flows_.GiveUp(flow, "no link came in time");
+  if (replaced) {
+    // When this host's own line is down, a service also changes its exit. The flow's own exit then returns with the other.
+    path::State& rival = *directory_.PeerOf(flow->service->config->peer)->state;
+    rival.watched.Note(thread_.now());
+    const bool works = rival.WorksSince(flow->resume.suspended_at, &flow->resume.rival_heard_at);
+    if (works && long_enough && peer->state->phase() != path::Phase::kUp)
+      return flows_.GiveUp(flow, "another exit has taken over");
   }
   if (!entry || flow->link != nullptr) return;
-  peer->presence->awaited.Note(thread_.now());
+  peer->state->awaited.Note(thread_.now());
   // Its client has something to say now.
   if (flow->waiting() && flow->patient && flow->readable) pool_.Withdraw(flow);
   if (!flow->waiting()) entry_.Lease(flow);

@@ -30,7 +30,7 @@ class Resumption {
   void OnClosed(Link* link);
   // Call at the end of each round: sends flows to the threads of their new links.
   void Exchange();
-  // Call with each pulse.
+  // Call with each beat.
   void Review();
 
  private:

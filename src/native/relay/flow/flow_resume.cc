@@ -8,7 +8,7 @@
 namespace arctic::relay {
 namespace {
 
-// A bulk flow is acknowledged after so many bytes. Pulse sends the acknowledgements of all others. At 512 KiB the ACKs cost a
+// A bulk flow is acknowledged after so many bytes. Liveness sends the acknowledgements of all others. At 512 KiB the ACKs cost a
 // fast flow a tenth of its rate.
 constexpr uint64_t kAckEvery = 2 * 1024 * 1024;
 // A shorter read would waste too much of its piece, and is copied.
@@ -177,7 +177,7 @@ bool Flows::Suspend(Flow* flow, const char* reason) {
   if (flow->suspended()) return true;
   flow->resume.suspended_at = thread_.now();
   flow->service->counters->suspended += 1;
-  if (reason != nullptr && peer->presence->told_suspended.Due(thread_.now(), kLogEveryUs)) {
+  if (reason != nullptr && peer->counters->told_suspended.Due(thread_.now(), kLogEveryUs)) {
     thread_.Emit("suspended\t" + peer->id + '\t' + reason);
   }
   if (!frozen_) flow->owner->OnSuspended(flow);
@@ -222,7 +222,7 @@ void Flows::Proceed(Flow* flow) {
   if (flow->fd >= 0) {
     resume.count += 1;
     flow->service->counters->resumed += 1;
-    if (resume.peer->presence->told_resumed.Due(thread_.now(), kLogEveryUs)) thread_.Emit("resumed\t" + resume.peer->id);
+    if (resume.peer->counters->told_resumed.Due(thread_.now(), kLogEveryUs)) thread_.Emit("resumed\t" + resume.peer->id);
   }
   thread_.Queue(flow);
   ReleaseWhenDone(flow);

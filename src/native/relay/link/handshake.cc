@@ -22,6 +22,10 @@ int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.
 Suite BestSuite(const Limits& limits) { return limits.aegis != 0 && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm; }
 
 Link* Links::Dial(Peer* peer, Link::Use use) {
+  if (!capacity_.HasRoomForSocket()) {
+    errno = EMFILE;
+    return nullptr;
+  }
   Descriptor dialed(socket(peer->address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (dialed.fd() < 0) return nullptr;
   Tune(dialed.fd());
@@ -58,7 +62,7 @@ Link* Links::Begin(int fd) {
   auto* link = new Link();
   link->fd = fd;
   link->heard_at = link->begun_at = thread_.now();
-  link->receive_buffer = memory_.receive_buffer();
+  link->keep_idle = KeepIdle(thread_.limits());
   links_.insert(link);
   capacity_.AddSocket();
   thread_.Watch(link);
@@ -69,13 +73,12 @@ Link* Links::Begin(int fd) {
 
 void Links::Tune(int fd) {
   SetInt(fd, SOL_SOCKET, SO_MARK, static_cast<int>(thread_.limits().own_mark));
-  SetBuffer(fd, SO_SNDBUFFORCE, SO_SNDBUF, thread_.limits().carrier_buffer);
-  SetBuffer(fd, SO_RCVBUFFORCE, SO_RCVBUF, memory_.receive_buffer());
+  memory_.Prepare(fd);
   SetInt(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   // An end that waits behind data would not get through while the peer's window is shut.
   SetResetOnClose(fd, true);
   // Not TCP_USER_TIMEOUT: it also ends a connection whose window is shut, however well the peer answers, and so cuts a reader
-  // off that pauses. Watchdog checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses much.
+  // off that pauses. Liveness checks a link with data under way. Otherwise the kernel asks, often enough for a path that loses much.
   const int patience = static_cast<int>(thread_.limits().user_timeout / 1000), third = KeepIdle(thread_.limits());
   const int again = std::max(1, patience / 15);
   SetInt(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -87,10 +90,12 @@ void Links::Tune(int fd) {
   paths_.SetCongestion(fd, true);
 }
 
+// PINGs watch an idle link. The keepalives of a crowd are far apart, so that all of them cost no more than those of a few flows.
 // Unlike SO_KEEPALIVE, this option counts the silence so far.
-void Links::SetResting(Link* link, bool resting) {
-  if (std::exchange(link->resting, resting) == resting) return;
-  SetInt(link->fd, IPPROTO_TCP, TCP_KEEPIDLE, resting ? kLongestKeepIdle : KeepIdle(thread_.limits()));
+void Links::ScheduleKeepalive(Link* link, size_t crowd) {
+  int seconds = link->in_use() || link->tail != nullptr ? KeepIdle(thread_.limits()) : kLongestKeepIdle;
+  for (size_t left = crowd; left > path::kCrowd; left /= 2) seconds = std::min(2 * seconds, kLongestKeepIdle);
+  if (std::exchange(link->keep_idle, seconds) != seconds) SetInt(link->fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
 }
 
 void Links::StartHello(Link* link) {
@@ -153,8 +158,9 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   if (type != FrameType::kConfirm && (link->dialer || !link->session->resumes)) return false;
   link->timer.Cancel();
   paths_.OnEstablished(link);
-  link->peer->presence->NoteConnected(thread_.now());
-  link->peer->presence->NoteHeard(thread_.now());
+  memory_.Resize(link, 0);
+  link->peer->state->OnConnected(thread_.now(), link->begun_at);
+  link->peer->state->OnHeard(thread_.now());
   if (link->dialer) {
     type = link->use == Link::Use::kCalls ? FrameType::kCalls : link->use == Link::Use::kTurning ? FrameType::kTurn : FrameType::kConfirm;
     Append(link, type, link->transcript.data(), link->transcript.size());
@@ -162,11 +168,11 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     if (link->dead) return true;
   } else {
     capacity_.EndHandshake(std::exchange(link->source, {}));
-    if (type == FrameType::kConfirm) link->peer->presence->dialed_in.Note(thread_.now());
+    if (type == FrameType::kConfirm) link->peer->state->dialed_in.Note(thread_.now());
   }
   link->stage = Link::Stage::kEstablished;
   if (type == FrameType::kCalls) link->use = Link::Use::kCalls;
-  if (link->dialer == (type != FrameType::kConfirm)) link->peer->presence->opener_heard.Note(thread_.now());
+  if (link->dialer == (type != FrameType::kConfirm)) link->peer->state->opener_heard.Note(thread_.now());
   if (type == FrameType::kTurn) {
     link->turned = true;
     link->use = Link::Use::kCarrier;

@@ -43,7 +43,7 @@ void LineReports::Send() {
     // A host that only receives over TCP has no model, but its CPU may be the limit.
     if (view.at == 0) view.base_rtt_us = link->path.least_rtt_us;
     if ((view.at == 0 && view.base_rtt_us < kLongPathUs) || link->dead || links_.IsBackedUp(link)) continue;
-    if (!peer->presence->reported.Due(now, kEveryUs * 9 / 10)) continue;
+    if (!peer->counters->reported.Due(now, kEveryUs * 9 / 10)) continue;
     uint8_t payload[kLineLength];
     EncodeLine(view, payload);
     links_.Append(link, FrameType::kLine, payload, sizeof payload);

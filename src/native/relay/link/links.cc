@@ -21,14 +21,14 @@ void Links::OnEvents(Link* link) {
     const int error = PendingError(link->fd);
     if (error != 0) {
       if (link->pooled()) {
-        if (error == ECONNREFUSED) link->peer->presence->NoteRefused(thread_.now());
+        if (error == ECONNREFUSED) link->peer->state->OnRefused(thread_.now());
         thread_.Emit("dial\t" + link->peer->id + '\t' + std::to_string(error));
       }
       Close(link, nullptr);
       return;
     }
     // A private address may lead to another host.
-    if (link->pooled()) link->peer->presence->NoteConnected(thread_.now());
+    if (link->pooled()) link->peer->state->OnConnected(thread_.now(), link->begun_at);
     if (link->session != nullptr) {
       StartHello(link);
     } else {
@@ -81,12 +81,13 @@ void Links::Read(Link* link) {
       link->unanswered_at = 0;
       link->suspect = false;
       if (link->stage == Link::Stage::kEstablished && !link->hangup) {
-        link->peer->presence->NoteHeard(thread_.now());
+        link->peer->state->OnHeard(thread_.now());
         // An exit dials its call link.
-        if (link->dialer == (link->use == Link::Use::kCalls)) link->peer->presence->opener_heard.Note(thread_.now());
-        if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->peer->presence->dialed_in.Note(thread_.now());
+        if (link->dialer == (link->use == Link::Use::kCalls)) link->peer->state->opener_heard.Note(thread_.now());
+        if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->peer->state->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
+      memory_.OnRead(link, static_cast<size_t>(got));
       if (static_cast<size_t>(got) < room && !link->hangup) link->readable = false;
       continue;
     }
@@ -100,21 +101,21 @@ void Links::Read(Link* link) {
     Close(link, error == 0 ? "the peer closed the link" : strerror(error));
     return;
   }
-  if (link->flow == nullptr) DropInput(link);
+  DropInput(link);
 }
 
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
   if (link->dialer && !link->pooled()) return;
-  if (link->dialer) return link->peer->presence->NoteEnded(thread_.now());
+  if (link->dialer) return link->peer->state->OnEnded(thread_.now());
   // After an error that a send has taken, recv reports an end, too.
   PathSample path;
   if (orderly && link->resumes() && link->flow == nullptr && SamplePath(link->fd, &path) && path.finished) {
-    link->peer->presence->NoteClosedWithoutBye(thread_.now());
+    link->peer->state->OnClosedWithoutBye(thread_.now());
   }
 }
 
-// Idle links have no buffer.
+// Only a link with unfinished input has a buffer.
 void Links::DropInput(Link* link) {
   if (link->begin != link->end) return;
   link->in.reset();

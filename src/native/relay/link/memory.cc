@@ -1,7 +1,10 @@
 #include "memory.h"
 
 #include <linux/sockios.h>
+#include <netinet/tcp.h>
 #include <sys/ioctl.h>
+
+#include "../wire/path_sample.h"
 
 namespace arctic::relay {
 namespace {
@@ -9,27 +12,56 @@ namespace {
 // Of what is left: a link has twice its buffer (socket(7)), and others fill theirs meanwhile.
 constexpr uint64_t kShare = 8;
 constexpr uint32_t kLeast = 512 * 1024;
+// Twice the window of a trained link.
+constexpr uint64_t kFirst = 1024 * 1024;
+// The rate may double twice before the sender hears of more room, and a lost packet holds the window for several round trips.
+constexpr uint64_t kRoundTrips = 6;
+
+// Without the right to force a size, as in a container, net.core.rmem_max would cap it far below the kernel's own choice.
+bool Force(int fd, int option, uint32_t bytes) {
+  const int value = static_cast<int>(bytes);
+  return bytes > 0 && setsockopt(fd, SOL_SOCKET, option, &value, sizeof value) == 0;
+}
 
 }  // namespace
 
-bool Memory::Review(const LinkSet& all) {
+void Memory::Prepare(int fd) const {
+  Force(fd, SO_SNDBUFFORCE, thread_.limits().carrier_buffer);
+  Force(fd, SO_RCVBUFFORCE, thread_.limits().carrier_buffer);
+}
+
+void Memory::Resize(Link* link, uint64_t in_flight) const {
+  const uint64_t wanted = link->path.least_rtt_us < kLongPathUs ? most_ : std::max(kFirst, kRoundTrips * in_flight);
+  const auto size = static_cast<uint32_t>(std::min<uint64_t>(wanted, most_));
+  if (size <= link->buffer.size || !Force(link->fd, SO_RCVBUFFORCE, size)) return;
+  // Some kernels derive the window's limit from an earlier size.
+  if (std::exchange(link->buffer.size, size) != 0) SetInt(link->fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, 2 * static_cast<int>(size));
+}
+
+// The kernel's count tells the line's rate. The bytes that are read also include those that have waited.
+void Memory::OnRead(Link* link, size_t bytes) const {
+  LinkBuffer& buffer = link->buffer;
+  const int64_t passed = thread_.now() - buffer.looked_at;
+  buffer.read += bytes;
+  if (buffer.size == 0 || buffer.size >= most_ || buffer.read < kFirst / 16 || passed <= link->path.least_rtt_us) return;
+  PathSample path;
+  if (!SamplePath(link->fd, &path)) return;
+  const uint64_t arrived = uint64_t{path.arrived - std::exchange(buffer.segments, path.arrived)} * path.arrived_mss;
+  buffer.read = 0;
+  buffer.looked_at = thread_.now();
+  Resize(link, arrived * std::max(link->path.least_rtt_us, path.arrived_rtt_us) / static_cast<uint64_t>(passed));
+}
+
+void Memory::Review(const LinkSet& links) {
   uint64_t here = 0;
-  for (const Link* link : all) {
+  for (const Link* link : links) {
     int waiting = 0;
     if (link->stalled && link->stream == nullptr && ioctl(link->fd, SIOCINQ, &waiting) == 0) here += static_cast<uint64_t>(waiting);
   }
   const uint64_t unread = unread_ += here - std::exchange(unread_here_, here);
   const uint64_t left = thread_.limits().unread > unread ? thread_.limits().unread - unread : 0;
-  const auto share = [&](uint64_t parts) {
-    uint32_t size = thread_.limits().carrier_buffer;
-    while (size > kLeast && size > left / parts) size /= 2;
-    return size;
-  };
-  if (receive_buffer_ == 0 || share(kShare) < receive_buffer_) receive_buffer_ = share(kShare);
-  // Only when there is twice the room, or links would be replaced again and again.
-  if (share(2 * kShare) <= receive_buffer_) return false;
-  receive_buffer_ = share(2 * kShare);
-  return true;
+  most_ = thread_.limits().carrier_buffer;
+  while (most_ > kLeast && most_ > left / kShare) most_ /= 2;
 }
 
 }  // namespace arctic::relay

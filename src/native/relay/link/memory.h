@@ -1,5 +1,6 @@
-// Sizes the receive buffers of links. Data for slow readers waits there, in the memory that the kernel allows TCP on the whole host
-// (net.ipv4.tcp_mem), and a few dozen full buffers take all of it. So new links get smaller buffers while much data waits.
+// Sizes the socket buffers of links. A receive buffer follows the rate of its link, because a reader that pauses pulls a whole
+// buffer over the line. That data waits in the memory that the kernel allows TCP on the whole host (net.ipv4.tcp_mem), so buffers
+// also stay smaller while much of it waits.
 #pragma once
 
 #include "../core/link.h"
@@ -11,16 +12,18 @@ class Memory {
   // `unread` is the sum over all threads.
   Memory(Thread& thread, std::atomic<uint64_t>& unread) : thread_(thread), unread_(unread) {}
 
-  // For a link that begins now.
-  uint32_t receive_buffer() const { return receive_buffer_; }
-  // True if there is room for larger buffers again.
-  bool Review(const LinkSet& links);
+  // Before the connection is made, when the largest buffer decides the window's scale.
+  void Prepare(int fd) const;
+  // Lets the buffer hold a few round trips of so many bytes each. It never shrinks.
+  void Resize(Link* link, uint64_t in_flight) const;
+  void OnRead(Link* link, size_t bytes) const;
+  void Review(const LinkSet& links);
 
  private:
   Thread& thread_;
   std::atomic<uint64_t>& unread_;
   uint64_t unread_here_ = 0;
-  uint32_t receive_buffer_ = 0;
+  uint32_t most_ = 0;
 };
 
 }  // namespace arctic::relay

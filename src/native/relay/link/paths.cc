@@ -76,19 +76,19 @@ void Paths::Follow(Link* link) {
   if (link->short_path) thread_.Emit("path");
 }
 
-void Paths::Count(Link* link) {
+bool Paths::Count(Link* link, PathSample* sample) {
   link->sending = false;
-  PathSample path;
-  if (link->peer == nullptr || !SamplePath(link->fd, &path)) return;
+  PathSample own;
+  PathSample& path = sample == nullptr ? own : *sample;
+  if (link->peer == nullptr || !SamplePath(link->fd, &path)) return false;
   link->sending = path.UnderWay();
-  const int64_t silent = path.Owed() ? static_cast<int64_t>(path.heard_ms) * 1000 : 0;
-  link->path.answered_at = std::max(link->path.answered_at, thread_.now() - silent);
   PeerCounters& counters = *link->peer->counters;
   counters.sent += path.bytes_sent - link->path.counted_sent;
   counters.retransmitted += path.bytes_retransmitted - link->path.counted_retransmitted;
   counters.rtt_us = path.rtt_us;
   link->path.counted_sent = path.bytes_sent;
   link->path.counted_retransmitted = path.bytes_retransmitted;
+  return true;
 }
 
 // BBR ends its search for the bandwidth after three rounds without growth. Short flows that fill two or three windows look

@@ -20,7 +20,7 @@ class Paths {
   // Notices paths that have become longer, and segments of another size. Call it about twice a second.
   void Review(const LinkSet& links);
   // Adds the link's sending to its peer's counters.
-  void Count(Link* link);
+  bool Count(Link* link, PathSample* sample = nullptr);
   // A flow begins.
   void RenewEstimate(Link* link);
   void NoteSent(Link* link, size_t bytes);

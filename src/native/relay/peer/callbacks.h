@@ -12,7 +12,7 @@ class Callbacks {
   Callbacks(Thread& thread, Directory& directory, Links& links, Pool& pool, Lines& lines, Mail& mail, ByPeer<PoolLedger>& ledgers)
       : thread_(thread), directory_(directory), links_(links), pool_(pool), lines_(lines), mail_(mail), ledgers_(ledgers) {}
 
-  // Call with each pulse.
+  // Call with each beat.
   void Review();
   void OnCallLink(Link* link);
   // The probe has got through.

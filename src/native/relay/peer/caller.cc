@@ -1,7 +1,5 @@
 #include "caller.h"
 
-#include "pulse.h"
-
 namespace arctic::relay {
 namespace {
 
@@ -22,7 +20,7 @@ void Caller::Review() {
       if (states_.count(peer.get()) == 0) Renew(peer.get());
       Review(peer.get(), states_[peer.get()]);
     } else if (const auto found = states_.find(peer.get()); found != states_.end()) {
-      HangUp(found->second);
+      HangUp(peer.get(), found->second);
       if (found->second.turning == 0) states_.erase(found);
     }
   }
@@ -34,22 +32,21 @@ void Caller::Renew(Peer* peer) {
   state.stale = true;
   state.backoff_us = 0;
   state.dial_at = thread_.now() + (state.answered ? 0 : kLeadUs);
-  // Presence leaves out small steps.
+  // Latest leaves out small steps.
   if (state.missed_since == 0) state.missed_since = thread_.now() - kLeadUs;
 }
 
-// Pulse pings a peer that has flows and is quiet, so a longer silence means that the way here is closed.
+// An entry pings a peer that has flows and is quiet, so a longer silence means that the way here is closed.
 bool Caller::IsOverdue(const Peer* peer) const {
-  const Presence& presence = *peer->presence;
-  const int64_t now = thread_.now(), silent = now - presence.opener_heard;
-  const int64_t late = Pulse::kOutageUs + 2 * static_cast<int64_t>(peer->counters->rtt_us);
-  if (peer->roster->has_missing()) return silent >= late;
-  return now - presence.served <= 2 * Pulse::kEveryUs && silent >= Pulse::QuietFor(presence, now) + Pulse::kExitWaitsUs + late;
+  const path::State& state = *peer->state;
+  const int64_t now = thread_.now(), rtt_us = static_cast<int64_t>(peer->counters->rtt_us);
+  if (peer->roster->has_missing()) return now - state.opener_heard >= path::kOutageUs + 2 * rtt_us;
+  return now - state.served <= 2 * path::kBeatUs && state.Overdue(now, state.opener_heard, rtt_us);
 }
 
 void Caller::Review(Peer* peer, State& state) {
-  const int64_t now = thread_.now(), dialed_in = peer->presence->dialed_in;
-  if (state.missed_since != 0 && dialed_in > state.missed_since) HangUp(state);
+  const int64_t now = thread_.now(), dialed_in = peer->state->dialed_in;
+  if (state.missed_since != 0 && dialed_in > state.missed_since) HangUp(peer, state);
   if (state.missed_since == 0) {
     // An idle entry polls once a period, at a check that comes three times as often.
     if (now - dialed_in < Micros(thread_.limits().ping_every) * 5 / 3 && !IsOverdue(peer)) return;
@@ -68,8 +65,8 @@ bool Caller::Works(Peer* peer, Link* link) {
   const int64_t now = thread_.now();
   if (link->pinged_at > link->heard_at) {
     // While other links bring data, the answer may only be waiting in a queue.
-    const bool alone = peer->presence->opener_heard > link->pinged_at;
-    return now - link->pinged_at < (alone ? 4 : 1) * Pulse::kOutageUs + 2 * int64_t{link->path.least_rtt_us};
+    const bool alone = peer->state->opener_heard > link->pinged_at;
+    return now - link->pinged_at < (alone ? 4 : 1) * path::kOutageUs + 2 * int64_t{link->path.least_rtt_us};
   }
   if (now - link->heard_at >= Micros(thread_.limits().call_every) || IsOverdue(peer)) {
     link->pinged_at = std::max(now, link->heard_at + 1);
@@ -87,7 +84,16 @@ void Caller::Dial(Peer* peer, State& state) {
   if (Link* link = links_.Dial(peer, Link::Use::kCalls)) state.dials.insert(link);
 }
 
-void Caller::HangUp(State& state) {
+// The witness may have died with the last call link.
+void Caller::SetWitness(Peer* peer, bool wanted) {
+  if (!std::exchange(peer->witnessed, wanted) && !wanted) return;
+  if (peer->warm) return;
+  pool_.CloseSilent(peer, INT64_MAX);
+  pool_.Retry(peer);
+}
+
+void Caller::HangUp(Peer* peer, State& state) {
+  SetWitness(peer, false);
   state.missed_since = state.backoff_us = 0;
   state.answered = false;
   for (Link* link : LinkSet(state.dials)) links_.Close(link, nullptr);
@@ -107,6 +113,7 @@ void Caller::OnDialed(Link* link) {
   state.answered = true;
   state.stale = link->session != link->peer->current;
   state.backoff_us = 0;
+  SetWitness(link->peer, true);
 }
 
 void Caller::OnClosed(Link* link) {

@@ -1,17 +1,21 @@
 // The exit's side of callbacks (ops/docs/carrier-format.md): it dials an entry whose links do not arrive, and then dials the
 // links that the entry calls for. Only the first thread does this.
+//
+// The entry cannot dial to see that this agent has ended, and a call link with an unread CALL ends with RST, as from a NAT. So
+// the pool keeps one ordinary link to the entry as a witness. It carries nothing, and the kernel ends it with a bare FIN.
 #pragma once
 
 #include "lines.h"
+#include "pool.h"
 
 namespace arctic::relay {
 
 class Caller {
  public:
-  Caller(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Lines& lines)
-      : thread_(thread), directory_(directory), capacity_(capacity), links_(links), lines_(lines) {}
+  Caller(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Lines& lines, Pool& pool)
+      : thread_(thread), directory_(directory), capacity_(capacity), links_(links), lines_(lines), pool_(pool) {}
 
-  // Call with each pulse.
+  // Call with each beat.
   void Review();
   // The peer has a new session or address. Its links have to arrive anew.
   void Renew(Peer* peer);
@@ -39,13 +43,15 @@ class Caller {
   bool IsOverdue(const Peer* peer) const;
   bool Works(Peer* peer, Link* link);
   void Dial(Peer* peer, State& state);
-  void HangUp(State& state);
+  void SetWitness(Peer* peer, bool wanted);
+  void HangUp(Peer* peer, State& state);
 
   Thread& thread_;
   Directory& directory_;
   Capacity& capacity_;
   Links& links_;
   Lines& lines_;
+  Pool& pool_;
   std::unordered_map<const Peer*, State> states_;
   bool stopped_ = false;
 };

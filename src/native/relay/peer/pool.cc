@@ -7,10 +7,6 @@ namespace {
 
 constexpr long kChosenAmong = 16;
 constexpr int64_t kYoungUs = 1000 * 1000;
-// A new flow whose OPEN has had no acknowledgement for so long puts the idle links in doubt.
-constexpr int64_t kDoubtUs = 2000 * 1000;
-// A suspended flow that had been idle for so long waits behind the others.
-constexpr int64_t kPatientUs = 10 * 1000 * 1000;
 
 // Of those used last the one that has carried the fastest flow: its windows are the widest. One in training would hold
 // the flow back behind its PAD.
@@ -23,7 +19,7 @@ std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
 
 // Ends a dial that is no longer needed, which is no failure.
 void Abandon(Links& links, Link* link) {
-  link->overtaken = true;
+  link->retiring = true;
   links.Close(link, nullptr);
 }
 
@@ -48,7 +44,9 @@ void Pool::Lease(Peer* peer, Flow* flow) {
   Stock& stock = StockOf(peer);
   if (stock.idle.empty() || !stock.waiting.empty()) {
     flow->waits_for = peer;
-    flow->patient = flow->suspended() && !flow->readable && flow->resume.suspended_at - flow->moved_at >= kPatientUs;
+    // Resuming counts as a move, but a flow that has only resumed must not overtake those that still wait.
+    const bool rests = flow->resume.suspended_at - flow->moved_at >= path::kRestUs || (flow->patient && flow->moved_at == flow->resume.joined_at);
+    flow->patient = flow->suspended() && !flow->readable && rests;
     const auto ahead = [flow](const Flow* other) { return flow->patient || !other->patient; };
     stock.waiting.insert(std::partition_point(stock.waiting.begin(), stock.waiting.end(), ahead), flow);
     if (!flow->suspended()) Await(flow, thread_.now());
@@ -63,7 +61,7 @@ void Pool::Lease(Peer* peer, Flow* flow) {
 void Pool::Await(Flow* flow, int64_t since) {
   const int64_t left = since + Micros(thread_.limits().wait_timeout) - thread_.now();
   thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
-    if (const int64_t dialed_at = StockOf(flow->waits_for).ledger->dialed_at; dialed_at > since) return Await(flow, dialed_at);
+    if (const int64_t made_at = flow->waits_for->state->made_at(); made_at > since) return Await(flow, made_at);
     thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
     flows_.NoteBroken(flow, "no link came in time");
     flows_.Reset(flow, ECONNRESET);
@@ -91,7 +89,6 @@ void Pool::Serve(Stock& stock, Flow* flow) {
   } else {
     Publish(stock);
   }
-  if (!doubting_.armed()) thread_.After(&doubting_, kDoubtUs, [this] { Doubt(); });
   flows_.Attach(flow, link);
 }
 
@@ -115,14 +112,13 @@ void Pool::Offer(Stock& stock, Link* link) {
 void Pool::OnDialed(Link* link) {
   Stock& stock = StockOf(link->peer);
   stock.peer->counters->dialed += 1;
-  stock.ledger->dialed_at = thread_.now();
-  stock.ledger->proven_at = link->begun_at;
-  // The peer has lost its address meanwhile. A thread that learns this late replaces the links that the others close.
-  if (!stock.peer->configured) link->retiring = true;
+  stock.peer->state->OnMade(thread_.now(), link->begun_at);
+  // The peer has lost its address or its use meanwhile. A thread that learns this late replaces the links that the others close.
+  if (!stock.peer->configured || (!stock.peer->wanted && !stock.peer->witnessed)) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
   Offer(stock, link);
   stock.ledger->EndDial();
-  if (!link->dead && !link->retiring && link->flow == nullptr && !stock.ledger->Neediest()) training_.Start(link);
+  if (!link->dead && !link->retiring && link->flow == nullptr && stock.peer->warm && !stock.ledger->Neediest()) training_.Start(link);
   Refill(stock);
 }
 
@@ -144,10 +140,24 @@ void Pool::FailCalls(Peer* peer, int64_t before, size_t most, bool full) {
   if (count == 0) return;
   BackOff(stock);
   for (size_t left = count; left > 0; left -= 1) stock.ledger->RemoveLink(true);
-  peer->counters->failed += count;
-  if (!full) return;
-  peer->counters->turned_away += count;
-  stock.ledger->full_at = thread_.now();
+  NoteFailed(stock, count, full);
+  if (full) stock.ledger->full_at = thread_.now();
+}
+
+void Pool::NoteFailed(Stock& stock, size_t count, bool full) {
+  stock.peer->counters->failed += count;
+  if (!full) return stock.peer->state->OnFailed(thread_.now());
+  stock.peer->counters->turned_away += count;
+  stock.peer->state->OnFull();
+}
+
+void Pool::Beat(Peer* peer) {
+  if (!thread_.first() || !peer->wanted) return;
+  path::State& state = *peer->state;
+  if (!peer->configured || peer->current == nullptr) state.OnFailed(thread_.now());
+  if (peer->counters->idle > 0) state.OnStanding(thread_.now());
+  const path::Phase phase = state.phase();
+  if (std::exchange(StockOf(peer).phase, phase) != phase) thread_.Emit("phase\t" + peer->id + '\t' + std::to_string(static_cast<int>(phase)));
 }
 
 void Pool::OnSwitched(Peer* peer) {
@@ -175,23 +185,21 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
   PeerCounters& counters = *stock.peer->counters;
   const bool established = link->stage == Link::Stage::kEstablished;
   if (!established) {
-    if (!link->overtaken) BackOff(stock);
+    if (!link->retiring) BackOff(stock);
   } else if (leased) {
     counters.leased -= 1;
   } else if (const Place place = std::find(stock.idle.begin(), stock.idle.end(), link); place != stock.idle.end()) {
     // A peer that accepts links and closes them at once is no better than one that refuses them.
     if (lost && thread_.now() - link->idle_since < kYoungUs) BackOff(stock);
-    if (lost) stock.peer->presence->lost.Note(thread_.now());
+    if (lost) stock.peer->counters->lost.Note(thread_.now());
     stock.idle.erase(place);
     Publish(stock);
   }
   const size_t others = stock.ledger->RemoveLink(!established);
   // A peer that keeps our other links and closes a new one is full, not down.
-  if (link->stage == Link::Stage::kWelcome && link->hangup && others > 0) {
-    stock.ledger->full_at = thread_.now();
-    counters.turned_away += 1;
-  }
-  if (!established && !link->overtaken) counters.failed += 1;
+  const bool full = link->stage == Link::Stage::kWelcome && link->hangup && others > 0;
+  if (full) stock.ledger->full_at = thread_.now();
+  if (!established && !link->retiring) NoteFailed(stock, 1, full);
   Refill(stock);
 }
 
@@ -211,15 +219,15 @@ void Pool::Retry(Peer* peer) {
 void Pool::Hurry(Peer* peer) {
   Stock& stock = StockOf(peer);
   if (!dialing_ || !peer->configured) return;
-  const int64_t proven_at = stock.ledger->proven_at;
-  if (stock.backoff.armed() && stock.ledger->dialed_at > stock.backoff_at) Retry(peer);
+  const int64_t proven_at = peer->state->dialed_at();
+  if (stock.backoff.armed() && peer->state->made_at() > stock.backoff_at) Retry(peer);
   // A dial that began in the outage would repeat its SYN only seconds later.
   for (Link* link : links_.Snapshot()) {
     if (link->dead || link->peer != peer || !link->pooled()) continue;
     const bool stale = link->stage == Link::Stage::kConnect && proven_at - link->begun_at >= kYoungUs / 2;
     if (stale || (link->session == nullptr && peer->current != nullptr)) Abandon(links_, link);
   }
-  if (!stock.ledger->BeginProbe(thread_.now(), thread_.limits().most_links)) return;
+  if (!peer->state->DialDue(thread_.now()) || !stock.ledger->BeginUnasked(thread_.limits().most_links)) return;
   // Even without a session, the peer's port tells an agent that restarts from one that has ended.
   if (peer->current != nullptr || peer->counters->called != 0 || links_.Dial(peer) == nullptr) Dial(stock);
 }
@@ -247,7 +255,7 @@ void Pool::CloseSilent(Peer* peer, int64_t since) {
 
 void Pool::Refill(Stock& stock) {
   if (!dialing_ || !stock.peer->configured) return;
-  while (stock.ledger->BeginDial(stock.peer->warm ? thread_.limits().warm : 0, thread_.limits().most_links)) Dial(stock);
+  while (stock.ledger->BeginDial(stock.peer->WarmLinks(thread_.limits()), thread_.limits().most_links)) Dial(stock);
 }
 
 void Pool::Dial(Stock& stock) {
@@ -261,8 +269,7 @@ void Pool::Dial(Stock& stock) {
   } else {
     if (links_.Dial(peer) != nullptr) return;
     const int error = errno;
-    if (error == EMFILE || error == ENFILE) peer->counters->turned_away += 1;
-    peer->counters->failed += 1;
+    NoteFailed(stock, 1, error == EMFILE || error == ENFILE);
     thread_.Emit("dial\t" + peer->id + '\t' + std::to_string(error));
   }
   BackOff(stock);
@@ -333,33 +340,6 @@ void Pool::OnArrived(Link* link) {
   }
   stock.ledger->Expect(thread_.index(), -1);
   Publish(stock);
-}
-
-// A firewall that has lost its state silently drops the packets of existing links. When an OPEN stays unacknowledged, the idle
-// links are replaced. The link itself is closed once a newer link works and one more retransmission has gone unanswered.
-void Pool::Doubt() {
-  bool again = false;
-  std::unordered_map<Peer*, int64_t> doubted;
-  for (Link* link : links_.Snapshot()) {
-    if (link->dead || !link->dialer || link->stream != nullptr || link->flow == nullptr) continue;
-    const int64_t since = link->flow->begun_at;
-    if (link->heard_at >= since) continue;
-    again = true;
-    PathSample path;
-    if (thread_.now() - since < kDoubtUs || !SamplePath(link->fd, &path) || !path.Owed() || path.heard_ms < kDoubtUs / 1000) continue;
-    doubted[link->peer] = std::max(doubted[link->peer], since);
-    // While no link works the path is down, and the flow may outlast that.
-    if (StockOf(link->peer).ledger->dialed_at <= since) continue;
-    if (link->doubted_at <= since) link->doubted_at = thread_.now();
-    const int64_t unanswered = static_cast<int64_t>(path.sent_ms) * 1000;
-    if (thread_.now() - unanswered > link->doubted_at && unanswered > kDoubtUs / 8 + 2 * path.rtt_us) {
-      links_.Close(link, "the link is dead, although newer links to the peer work");
-    }
-  }
-  for (const auto& [peer, since] : doubted) {
-    for (size_t to = 0; to < thread_.count(); to += 1) mail_.Send(to, LinksDoubted{peer->id, since});
-  }
-  if (again) thread_.After(&doubting_, kDoubtUs / 4, [this] { Doubt(); });
 }
 
 }  // namespace arctic::relay

@@ -38,10 +38,12 @@ class Pool {
   void Retry(Peer* peer);
   // These links carry no further flow.
   void Retire(const std::function<bool(Link*)>& which);
-  // Suspended flows wait for this peer: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
+  // Flows need a link to this peer: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
   void Hurry(Peer* peer);
   // Null if this thread has none that is known to work.
   Link* AnyIdle(Peer* peer);
+  // Call with each beat.
+  void Beat(Peer* peer);
   void StopDialing() { dialing_ = false; }
 
   // Call at the end of each round: sends idle links to other threads, or asks for theirs.
@@ -61,6 +63,8 @@ class Pool {
     Timer backoff;
     int64_t backoff_at = 0;
     bool changed = false;
+    // As TypeScript last heard it.
+    path::Phase phase = path::Phase::kProbing;
   };
   using Place = std::deque<Link*>::iterator;
 
@@ -72,9 +76,10 @@ class Pool {
   void Refill(Stock& stock);
   void Dial(Stock& stock);
   void BackOff(Stock& stock);
+  // `full`: either host has no room.
+  void NoteFailed(Stock& stock, size_t count, bool full);
   bool Exchange(Stock& stock);
   bool Send(Stock& stock, Place place, size_t to);
-  void Doubt();
 
   Thread& thread_;
   Links& links_;
@@ -84,7 +89,6 @@ class Pool {
   ByPeer<PoolLedger>& ledgers_;
   std::unordered_map<const Peer*, Stock> stocks_;
   std::vector<Stock*> changed_;
-  Timer doubting_;
   bool dialing_ = true;
 };
 

@@ -6,7 +6,6 @@ namespace arctic::relay {
 namespace {
 
 constexpr size_t kMostDialing = 64;
-constexpr int64_t kProbeEveryUs = 900 * 1000;
 
 }  // namespace
 
@@ -58,15 +57,6 @@ void PoolLedger::Answered(size_t thread) {
 bool PoolLedger::BeginDial(size_t warm, size_t most) {
   const std::lock_guard lock(mutex_);
   if (backing_off_ || idle_ + dialing_ >= waiting_ + warm || dialing_ >= kMostDialing || links_ >= most) return false;
-  dialing_ += 1;
-  links_ += 1;
-  return true;
-}
-
-bool PoolLedger::BeginProbe(int64_t now_us, size_t most) {
-  const std::lock_guard lock(mutex_);
-  if (waiting_ == 0 || links_ >= most || now_us - std::max<int64_t>(probed_at_, dialed_at) < kProbeEveryUs) return false;
-  probed_at_ = now_us;
   dialing_ += 1;
   links_ += 1;
   return true;

@@ -27,9 +27,7 @@ class PoolLedger {
 
   // Counts a new link if one is wanted and allowed.
   bool BeginDial(size_t warm, size_t most);
-  // The same for a dial beyond the backoff and the cap on dials, while flows wait and no dial succeeds.
-  bool BeginProbe(int64_t now_us, size_t most);
-  // The same for a link that is there already.
+  // The same beyond the backoff and the cap on dials.
   bool BeginUnasked(size_t most);
   void EndDial();
   // Answers the established links that are left.
@@ -40,10 +38,8 @@ class PoolLedger {
   void EndBackoff();
   void ResetBackoff() { backoff_us_.store(0, std::memory_order_relaxed); }
 
-  // When a link was last established, and when the peer last had no room for one.
-  std::atomic<int64_t> dialed_at{0}, full_at{0};
-  // When the dial of that link began.
-  std::atomic<int64_t> proven_at{0};
+  // When the peer last had no room for a link.
+  std::atomic<int64_t> full_at{0};
   // Each open call counts as a dial.
   Calls calls;
 
@@ -60,7 +56,6 @@ class PoolLedger {
   std::vector<Place> places_;
   // `idle_` includes the links between two threads, `links_` includes those being dialed.
   size_t idle_ = 0, waiting_ = 0, dialing_ = 0, links_ = 0;
-  int64_t probed_at_ = 0;
   bool backing_off_ = false;
   std::atomic<int64_t> backoff_us_{0};
 };

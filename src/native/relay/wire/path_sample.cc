@@ -32,6 +32,9 @@ bool SamplePath(int fd, PathSample* sample) {
   sample->unacked = info.tcpi_unacked;
   sample->not_sent = info.tcpi_notsent_bytes;
   sample->delivered = info.tcpi_delivered;
+  sample->arrived = info.tcpi_data_segs_in;
+  sample->arrived_mss = info.tcpi_rcv_mss;
+  sample->arrived_rtt_us = info.tcpi_rcv_rtt;
   sample->heard_ms = info.tcpi_last_ack_recv;
   sample->sent_ms = info.tcpi_last_data_sent;
   sample->probes = info.tcpi_probes;

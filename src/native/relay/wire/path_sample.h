@@ -17,6 +17,8 @@ struct PathSample {
   uint32_t rtt_us = 0, min_rtt_us = 0, cwnd = 0, mss = 0, unacked = 0, not_sent = 0;
   // Segments the receiver has, in order or not.
   uint32_t delivered = 0;
+  // Segments with data that have arrived here, in order or not, their size, and the round trip that they show.
+  uint32_t arrived = 0, arrived_mss = 0, arrived_rtt_us = 0;
   // Milliseconds since the peer has acknowledged anything, and since data were last sent or sent again; and what has been asked
   // since without an answer, of a shut window or of a silent connection.
   uint32_t heard_ms = 0, sent_ms = 0, probes = 0;

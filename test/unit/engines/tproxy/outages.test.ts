@@ -6,7 +6,7 @@ import { createVirtualClock } from './virtual-clock.ts';
 /** One peer with a service of each kind; the test says how its links fare. */
 function world() {
   const clock = createVirtualClock();
-  const links = { idle: 8, dialed: 8, failed: 0, turnedAway: 0 };
+  const links = { phase: 'up' };
   const state = { session: true, kcp: false };
   const service = (serviceId: string, transport: 'tcp' | 'kcp') => ({
     serviceId,
@@ -39,14 +39,12 @@ function world() {
   const until = (out: boolean, id = 'over tcp'): number => {
     for (let second = 0; second < 2_000; second += 1) {
       if ((outages.review().get(id)?.peer !== null) === out) return second;
-      if (links.idle === 0) links.failed += 1;
       clock.advance(1_000);
     }
     return Number.POSITIVE_INFINITY;
   };
   const up = (is: boolean): void => {
-    links.idle = is ? 8 : 0;
-    if (is) links.dialed += 8;
+    links.phase = is ? 'up' : 'down';
   };
   const pass = (seconds: number): void => {
     for (let second = 0; second < seconds; second += 1) {
@@ -57,28 +55,19 @@ function world() {
   return { outages, links, state, until, up, pass };
 }
 
-t.test('a peer is out of reach when it has had no link for as long as a connection waits', async (t) => {
-  const { outages, until, up, links } = world();
+t.test('a peer is out of reach while its path is down', async (t) => {
+  const { outages, until, up, links, state, pass } = world();
+  links.phase = 'suspect';
+  pass(60);
   t.same([...outages.review().values()], [{ peer: null }, { peer: null }]);
   up(false);
-  links.failed += 1;
-  t.equal(until(true), 5);
   t.equal(outages.review().get('over tcp')?.peer, 'TCP port 61000 of 192.0.2.2 cannot be reached');
+  state.session = false;
+  t.equal(outages.review().get('over tcp')?.peer, 'the peer announced that it stops');
+  state.kcp = true;
+  t.equal(outages.review().get('over kcp')?.peer, null, 'carried by what has another kind of links');
   up(true);
   t.equal(until(false), 5, 'it has to last before it is trusted');
-});
-
-t.test('an agent that starts again at once is not passed by', async (t) => {
-  const { outages, up, links, state, pass } = world();
-  outages.review();
-  up(false);
-  links.failed += 1;
-  state.session = false;
-  pass(4);
-  up(true);
-  state.session = true;
-  pass(10);
-  t.equal(outages.review().get('over tcp')?.peer, null);
 });
 
 t.test(
@@ -99,42 +88,3 @@ t.test(
     t.equal(until(false), 5);
   },
 );
-
-t.test(
-  'one link that fails among others is forgotten; links that stand while every new one fails do not help',
-  async (t) => {
-    const { outages, links, pass } = world();
-    outages.review();
-    links.failed += 1;
-    pass(30);
-    t.equal(outages.review().get('over tcp')?.peer, null);
-    for (let time = 0; time < 2; time += 1) {
-      links.failed += 1;
-      pass(7);
-    }
-    t.not(outages.review().get('over tcp')?.peer, null, 'the host has vanished');
-  },
-);
-
-t.test('links that are all in use say nothing; no session, or KCP, does', async (t) => {
-  const { outages, links, state, pass, until } = world();
-  links.idle = 0;
-  pass(60);
-  t.equal(outages.review().get('over tcp')?.peer, null);
-  state.session = false;
-  t.equal(until(true), 5);
-  t.equal(outages.review().get('over tcp')?.peer, 'the peer announced that it stops');
-  state.kcp = true;
-  t.equal(outages.review().get('over kcp')?.peer, null, 'carried by what has another kind of links');
-});
-
-t.test('an exit that turns links away because it is full is not out of reach', async (t) => {
-  const { outages, links, pass } = world();
-  links.idle = 0;
-  for (let second = 0; second < 30; second += 1) {
-    links.failed += 1;
-    links.turnedAway += 1;
-    pass(1);
-  }
-  t.equal(outages.review().get('over tcp')?.peer, null);
-});

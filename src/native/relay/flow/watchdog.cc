@@ -50,15 +50,7 @@ void Watchdog::Check() {
   std::unordered_map<Peer*, std::vector<Link*>> idle;
   for (Link* link : links_.Snapshot()) {
     if (link->dead) continue;
-    if (link->sending) {
-      paths_.Count(link);
-    } else {
-      link->path.answered_at = thread_.now();
-    }
-    if (link->sending && thread_.now() - link->path.answered_at >= unanswered) {
-      links_.Close(link, "the peer does not acknowledge what is sent");
-      continue;
-    }
+    if (link->sending) paths_.Count(link);
     // A stalled link is not read, which would tell of its end. What has come is handed over for as long as somebody takes it.
     if (link->stalled && link->hangup && link->flow != nullptr) {
       // The peer waits only so long for a slow reader's flow to resume.
@@ -70,9 +62,10 @@ void Watchdog::Check() {
       }
     }
     if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || link->use != Link::Use::kCarrier) continue;
-    const bool in_use = link->flow != nullptr || link->undecided() || link->refusing;
-    links_.SetResting(link, !in_use && link->tail == nullptr);
-    if (in_use) continue;
+    const bool resumable = link->flow != nullptr && flows_.CanResume(link->flow);
+    links_.ScheduleKeepalive(link, resumable ? link->peer->roster->size() : 0);
+    if (link->out.empty() && !link->sending) link->out.shrink_to_fit();
+    if (link->in_use()) continue;
     if (!link->dialer) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
       const int64_t patience = link->retiring ? grace : silence;
@@ -83,7 +76,7 @@ void Watchdog::Check() {
       if (link->out.empty()) links_.Close(link, nullptr);
       continue;
     }
-    const bool beyond = link->peer->counters->idle > (link->peer->warm ? limits.warm : 0);
+    const bool beyond = link->peer->counters->idle > link->peer->WarmLinks(limits);
     const bool silent = link->pinged_at > link->heard_at && thread_.now() - link->pinged_at >= ping_every;
     if (silent) {
       links_.Close(link, "the peer does not answer on an idle link");
@@ -102,9 +95,9 @@ void Watchdog::PingIdle(Peer* peer, const std::vector<Link*>& links) {
   // The acceptor's own frames do not count: it does not learn that they arrive.
   const auto used_at = [](const Link* link) { return std::max(link->pinged_at, link->idle_since); };
   const Link* oldest = *std::min_element(links.begin(), links.end(), [&](Link* a, Link* b) { return used_at(a) < used_at(b); });
-  const bool polls = now - used_at(oldest) >= period && peer->presence->polled.Due(now, period);
+  const bool polls = now - used_at(oldest) >= period && peer->counters->polled.Due(now, period);
   // The acceptor closes a silent link. A third of its patience is left for the next check and for retransmissions.
-  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, peer->presence->lost);
+  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, peer->counters->lost);
   for (Link* link : links) {
     if (link->dead || link->pinged_at > link->heard_at) continue;
     if (used_at(link) >= due_before && !(polls && link == oldest)) continue;
@@ -138,6 +131,7 @@ void Watchdog::CheckFlows() {
   const int64_t keepalive = Micros(limits.keepalive);
   const int64_t longest_dial = (int64_t{limits.wait_timeout} + limits.connect_timeout + limits.user_timeout) * 1000;
   for (Flow* flow : flows_.Snapshot()) {
+    if (flow->parked.empty()) flow->parked.shrink_to_fit();
     // No client can end a held flow, and an exit that hangs never answers it.
     if (flow->held && thread_.now() - flow->begun_at >= longest_dial) flows_.Reset(flow, ECONNABORTED);
     if (flow->dead || flow->held || flow->waiting() || flow->suspended() || flow->connecting) continue;

@@ -1,7 +1,7 @@
-// Ends the links and flows of one thread that are dead, or have been idle for too long.
+// Looks after the links and flows of one thread that are idle, and ends flows whose client or server has vanished.
 #pragma once
 
-#include "../flow/flows.h"
+#include "flows.h"
 
 namespace arctic::relay {
 

@@ -1,0 +1,211 @@
+// The state of the path to a peer over TCP, and every verdict on silence: when to ask, to give up a link, to dial, and to give
+// up a flow. It has no socket and no clock. All threads of the relay share it. Times are in microseconds.
+//
+//   probing --a link is made--> up --all links are silent, or a dial fails--> suspect --dials fail for 5 s--> down
+//                               ^------------------------a link is made------------------------------------------'
+#pragma once
+
+#include <algorithm>
+#include <mutex>
+
+#include "../base/latest.h"
+
+namespace arctic::path {
+
+constexpr int64_t kSecond = 1000 * 1000;
+// The period at which the relay asks for verdicts.
+constexpr int64_t kBeatUs = kSecond / 4;
+// With two round trips, the time without any answer that means an outage. TCP gets over a shorter one within 3 s by itself.
+constexpr int64_t kOutageUs = 5 * kBeatUs;
+// The same for one link while others work.
+constexpr int64_t kAloneUs = 2 * kSecond;
+// Dials fail for so long before the path is down. A connection waits as long, so an agent that restarts is not passed by.
+constexpr int64_t kDownUs = 5 * kSecond;
+// A flow that never moves on any link is reset at last, as behind a path that drops large packets.
+constexpr uint8_t kMostStrikes = 5;
+// Each of the first strikes doubles the patience. Further ones count only while the flow makes no progress.
+constexpr uint8_t kDoublingStrikes = 3;
+// A link that lasts this long clears its flow's strikes.
+constexpr int64_t kProvenUs = 60 * kSecond;
+// A flow that has carried nothing for so long is at rest.
+constexpr int64_t kRestUs = 10 * kSecond;
+// With more flows than one round of dials serves, the links of those at rest are left alone, as direct connections would be.
+constexpr size_t kCrowd = 64;
+
+enum class Phase : uint8_t { kProbing, kUp, kSuspect, kDown };
+
+// A link on which the peer's kernel owes an acknowledgement.
+struct Silence {
+  enum class Load {
+    kNone,
+    // A RESUME or the end of a flow waits for its answer.
+    kAnswer,
+    kResumable,
+    // These two flows would end with the link. The first has had no answer to its OPEN.
+    kOpening,
+    kFragile,
+  };
+  Load load = Load::kNone;
+  bool dialer = false;
+  // It has been silent since another link died.
+  bool doubted = false;
+  // Only one probe of a zero window is unanswered. Those are far apart, so that proves little.
+  bool one_probe = false;
+  int64_t since = 0, rtt_us = 0;
+  // When the kernel last sent the data.
+  int64_t sent_at = 0;
+  uint8_t strikes = 0;
+};
+
+// kOutage closes all links that can be replaced. kDoubt closes the idle ones. kStrike closes this one, and asks the others.
+enum class Verdict { kWait, kOutage, kDoubt, kClose, kStrike, kTimeOut };
+
+class State {
+ public:
+  Phase phase() const { return phase_; }
+  // Nothing has come since the last outage was found.
+  bool cut() const { return cut_at_ > heard_; }
+  // When a link was last made, and when its dial began.
+  int64_t made_at() const { return made_at_; }
+  int64_t dialed_at() const { return dialed_at_; }
+
+  // A TCP link has brought something.
+  void OnHeard(int64_t now) {
+    if (Silent(now)) heard_since_.Note(now);
+    heard_.Note(now);
+    alive_.Note(now);
+  }
+  void OnDatagram(int64_t at) { alive_.Note(at); }
+  // A connection to or from the peer's port. One that began before the agent's end proves nothing.
+  void OnConnected(int64_t now, int64_t begun_at) {
+    if (begun_at < gone_at_) return;
+    alive_.Note(now);
+    ended_at_ = gone_at_ = 0;
+  }
+  void OnMade(int64_t now, int64_t begun_at) {
+    made_at_ = now;
+    dialed_at_ = begun_at;
+    OnFull();
+  }
+  // A host without room is not down: load must never send traffic past the exit, unencrypted.
+  void OnFull() {
+    const std::lock_guard lock(mutex_);
+    phase_ = Phase::kUp;
+    failing_since_ = 0;
+  }
+  // No link could be made.
+  void OnFailed(int64_t now) {
+    const std::lock_guard lock(mutex_);
+    if (failing_since_ == 0) failing_since_ = now;
+    fault_at_ = now;
+    phase_ = now - failing_since_ >= kDownUs ? Phase::kDown : Phase::kSuspect;
+  }
+  // Idle links stand. Those to a vanished host do so until a PING finds out, so they count only once no dial has failed for long.
+  void OnStanding(int64_t now) {
+    if (phase_ != Phase::kUp && now - fault_at_ >= kForgottenUs) OnFull();
+  }
+
+  // An exit that ends its links and then refuses new ones is gone. A refusal after silence may come from any host on the way.
+  void OnEnded(int64_t now) {
+    if (now - alive_ < kLatelyUs) ended_at_ = now;
+  }
+  void OnRefused(int64_t now) {
+    if (ended_at_ != 0 && now - ended_at_ < kLatelyUs / 2) gone_at_ = now;
+  }
+  // A dialer says BYE before it closes an idle link, so a bare FIN is its kernel's. After a long silence it may be a proxy's.
+  void OnClosedWithoutBye(int64_t now) {
+    if (now - alive_ < kLatelyUs) gone_at_ = now;
+  }
+  // The peer's agent has ended, and its flows with it. Data that was on its way still arrives.
+  bool GoneSince(int64_t since) const { return gone_at_ >= since && alive_ <= gone_at_ + kSecond; }
+
+  // A link has answered after so long a silence. If others worked all the while, the line is slow, and such a silence is no
+  // death.
+  void OnRecovered(int64_t now, int64_t silent_us) {
+    if (Silent(now) || now - silent_us - kBeatUs < heard_since_ || silent_us < Survived(now)) return;
+    survived_us_ = silent_us;
+    survived_at_ = now;
+  }
+  bool Silent(int64_t now) const { return now - heard_ >= kOutageUs; }
+
+  // `longest_us` is the limit for any link.
+  Verdict Judge(const Silence& link, int64_t now, int64_t longest_us) {
+    using Load = Silence::Load;
+    const int64_t late = now - link.since - 2 * link.rtt_us;
+    if (now - link.since >= longest_us) return Verdict::kTimeOut;
+    if (link.one_probe || late < kOutageUs) return Verdict::kWait;
+    if (link.load == Load::kOpening) {
+      if (late < kAloneUs) return Verdict::kWait;
+      // The flow is lost only if a newer link works, and one more retransmission stays unanswered.
+      const bool repeated = made_at_ > link.since && link.sent_at > std::max<int64_t>(made_at_, link.since + kAloneUs);
+      if (repeated && now - link.sent_at > kBeatUs + 2 * link.rtt_us) return Verdict::kClose;
+      return doubted_.Due(now, 2 * kBeatUs) ? Verdict::kDoubt : Verdict::kWait;
+    }
+    if (link.load == Load::kNone && (!link.dialer || now - watched >= kWatchedUs)) return Verdict::kWait;
+    if (link.dialer && Silent(now)) return doubted_.Due(now, kBeatUs) ? Cut(now) : Verdict::kWait;
+    // The kernel's next retransmission takes more than twice as long as the last.
+    if (link.load == Load::kFragile || late < 3 * Survived(now)) return Verdict::kWait;
+    if (link.load == Load::kNone) return link.doubted || late >= 2 * kAloneUs ? Verdict::kClose : Verdict::kWait;
+    if (link.load == Load::kAnswer) return Verdict::kClose;
+    return late >= kAloneUs << std::min(link.strikes, kDoublingStrikes) ? Verdict::kStrike : Verdict::kWait;
+  }
+  // After kStrike: a NAT that has forgotten one link has probably forgotten all that were silent since.
+  bool AsksOthers(int64_t now) { return doubted_.Due(now, kWatchedUs); }
+
+  // An entry with flows asks a peer that has been silent for so long. Eight warm links need the slower PINGs anyway.
+  int64_t QuietFor(int64_t now) const { return now - moved < kRestUs ? kSecond : kLatelyUs / 2; }
+  bool AsksExit(int64_t now, int64_t rtt_us) {
+    return !cut() && now - watched <= 2 * kBeatUs && now - heard_ >= QuietFor(now) && pinged_.Due(now, kBeatUs / 2 + rtt_us);
+  }
+  // An exit asks a little later. Its entry may be content with other signs of life, such as links in the other direction.
+  bool AsksEntry(int64_t now, int64_t rtt_us) {
+    return now - served <= 2 * kBeatUs && now - opener_heard >= QuietFor(now) + kExitWaitsUs &&
+           asked_.Due(now, kOutageUs + rtt_us);
+  }
+  // An entry with flows has not been heard over that transport, although both ends have asked.
+  bool Overdue(int64_t now, int64_t heard_at, int64_t rtt_us) const {
+    return now - heard_at >= QuietFor(now) + kExitWaitsUs + kOutageUs + 2 * rtt_us;
+  }
+  // While flows need a link, the entry dials about once a second in spite of its backoff.
+  bool Hurried(int64_t now) const { return now - awaited <= 2 * kBeatUs; }
+  bool DialDue(int64_t now) { return now - made_at_ >= kHurriedUs && probed_.Due(now, kHurriedUs); }
+
+  // Whether this path has worked for a while since then. `first` keeps the first sign between the calls, and begins as 0.
+  bool WorksSince(int64_t since, int64_t* first) const {
+    if (*first <= since && alive_ > since) *first = alive_;
+    return *first > since && alive_ - *first >= kDownUs;
+  }
+
+  // When a flow last moved, needed the peer watched, and needed a new link.
+  Latest moved, watched, awaited;
+  // When the peer, as an entry, was last heard over TCP, and when on a link that it has dialed.
+  Latest opener_heard, dialed_in;
+  // When the peer's flows here last needed a TCP link that works.
+  Latest served;
+
+ private:
+  static constexpr int64_t kLatelyUs = 10 * kSecond;
+  // Longer than it takes to fail again: a handshake's limit and the longest backoff.
+  static constexpr int64_t kForgottenUs = 10 * kSecond;
+  static constexpr int64_t kWatchedUs = 5 * kSecond;
+  static constexpr int64_t kExitWaitsUs = 3 * kBeatUs;
+  static constexpr int64_t kHurriedUs = kSecond * 9 / 10;
+
+  // The finding holds for as long as a link may wait by it.
+  int64_t Survived(int64_t now) const { return now - survived_at_ < kLatelyUs + 3 * survived_us_ ? survived_us_.load() : 0; }
+  Verdict Cut(int64_t now) {
+    const std::lock_guard lock(mutex_);
+    cut_at_ = fault_at_ = now;
+    if (phase_ == Phase::kUp) phase_ = Phase::kSuspect;
+    return Verdict::kOutage;
+  }
+
+  std::mutex mutex_;
+  std::atomic<Phase> phase_{Phase::kProbing};
+  int64_t failing_since_ = 0;
+  Latest heard_, heard_since_, alive_, doubted_, pinged_, asked_, probed_;
+  std::atomic<int64_t> made_at_{0}, dialed_at_{0}, fault_at_{0}, cut_at_{0}, ended_at_{0}, gone_at_{0}, survived_us_{0},
+      survived_at_{0};
+};
+
+}  // namespace arctic::path

@@ -1,0 +1,188 @@
+#include "liveness.h"
+
+namespace arctic::relay {
+namespace {
+
+using path::kBeatUs;
+using path::Verdict;
+
+// No flow waits for the answer to this PING.
+constexpr uint64_t kToken = UINT64_MAX;
+
+constexpr char kSilent[] = "the peer does not answer";
+constexpr char kUnacknowledged[] = "the peer does not acknowledge what is sent";
+
+// Whether an answer can come at once, and would be read.
+bool CanAsk(const Link* link) {
+  return link->dialer && link->unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
+}
+
+int64_t RoundTrip(const Peer* peer) { return static_cast<int64_t>(peer->counters->rtt_us); }
+
+}  // namespace
+
+void Liveness::Check() {
+  const int64_t now = thread_.now();
+  std::unordered_map<Peer*, Link*> to_ask;
+  for (Link* link : links_.Snapshot()) {
+    if (link->dead || link->stage != Link::Stage::kEstablished) continue;
+    if (link->stream == nullptr) CheckLink(link);
+    if (link->dead || !link->resumes() || link->use != Link::Use::kCarrier) continue;
+    path::State& state = *link->peer->state;
+    if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
+      if (now - flow->resume.joined_at >= path::kProvenUs) flow->resume.strikes = 0;
+      state.moved.Note(flow->moved_at);
+      if (!link->dialer && link->stream == nullptr) state.served.Note(now);
+      flows_.ReportFragility(flow);
+    }
+    links_.SendOwed(link);
+    if (link->dead) continue;
+    if (link->stream != nullptr) {
+      CheckStream(link);
+      continue;
+    }
+    // The flow has ended, but its end has yet to be acknowledged.
+    if (link->tail != nullptr) state.moved.Note(now);
+    if (!link->dialer) {
+      const bool calls = thread_.limits().call_every != 0;
+      if (calls && !link->in_use() && !link->retiring && state.AsksEntry(now, RoundTrip(link->peer))) links_.Ping(link, kToken);
+      continue;
+    }
+    if (link->flow == nullptr && now - link->idle_since >= kBeatUs) links_.SetGentle(link, true);
+    if (link->tail != nullptr || (link->flow != nullptr && link->flow->resumable())) {
+      state.watched.Note(now);
+      if (state.phase() != path::Phase::kUp) state.awaited.Note(now);
+    }
+    // Only a flow without a link can give way to another exit.
+    if (state.cut() && link->flow != nullptr && link->flow->service->config->peer != link->peer->id && IsReplaceable(link)) {
+      links_.Close(link, kSilent);
+    }
+    // A PING on a flow's link would hide from the exit that its data does not arrive.
+    if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->peer->counters->idle > 0)) continue;
+    // The links take turns, so that each is tried in time.
+    Link*& next = to_ask[link->peer];
+    if (next == nullptr || link->pinged_at < next->pinged_at) next = link;
+  }
+  for (const auto& [peer, link] : to_ask) {
+    if (!link->dead && peer->state->AsksExit(now, RoundTrip(peer))) Ping(link);
+  }
+}
+
+void Liveness::Ping(Link* link) {
+  link->pinged_at = thread_.now();
+  links_.Ping(link, kToken);
+}
+
+bool Liveness::IsReplaceable(const Link* link) const { return link->flow == nullptr || flows_.CanResume(link->flow); }
+
+void Liveness::CheckStream(Link* link) {
+  const int64_t now = thread_.now();
+  kcp::Association& association = *link->line->association;
+  path::State& state = *link->peer->state;
+  state.OnDatagram(association.confirmed_at());
+  if (!IsReplaceable(link)) return;
+  const int64_t unanswered = association.UnansweredFor(now);
+  const bool gone = state.GoneSince(association.confirmed_at());
+  if ((link->dialer || gone) && unanswered == 0 &&
+      now - association.confirmed_at() >= (gone ? path::kSecond : state.QuietFor(now))) {
+    association.Ping();
+    link->endpoint->Touch(link->line);
+  }
+  // The flow may soon need a TCP link that works.
+  if (link->dialer && unanswered > kBeatUs + association.smoothed_rtt()) state.watched.Note(now);
+  if (!link->dialer && state.Overdue(now, association.heard_at(), association.smoothed_rtt())) state.served.Note(now);
+  if (association.Doubtful(now)) links_.Close(link, "the peer does not answer over KCP");
+}
+
+// Asks the kernel about a link that has sent, and has not heard for a while.
+void Liveness::CheckLink(Link* link) {
+  const int64_t now = thread_.now(), overdue = std::exchange(link->overdue_us, 0);
+  int64_t since = std::max(link->unanswered_at, link->heard_at);
+  PathSample sample;
+  if ((link->sending || link->unanswered_at != 0) && now - since >= path::kOutageUs && paths_.Count(link, &sample)) {
+    since = sample.Owed() ? std::max(since, now - int64_t{sample.heard_ms} * 1000) : now;
+    link->unanswered_at = sample.UnderWay() ? since : 0;
+  }
+  if (now - since < overdue) link->peer->state->OnRecovered(now, overdue);
+  if (sample.Owed()) Judge(link, sample);
+}
+
+void Liveness::Judge(Link* link, const PathSample& sample) {
+  using Load = path::Silence::Load;
+  const int64_t now = thread_.now();
+  path::State& state = *link->peer->state;
+  Flow* flow = link->flow;
+  path::Silence silence;
+  if (!IsReplaceable(link)) {
+    silence.load = link->dialer && link->heard_at < flow->begun_at ? Load::kOpening : Load::kFragile;
+  } else if (flow != nullptr) {
+    silence.load = flow->suspended() ? Load::kAnswer : Load::kResumable;
+    silence.strikes = flow->resume.strikes;
+  } else if (link->tail != nullptr) {
+    silence.load = Load::kAnswer;
+  }
+  const bool watchable = link->resumes() && link->use == Link::Use::kCarrier;
+  silence.dialer = link->dialer && watchable && (flow == nullptr || flow->resumable());
+  silence.doubted = link->suspect;
+  silence.one_probe = sample.probes == 1;
+  silence.since = link->unanswered_at;
+  silence.rtt_us = sample.rtt_us;
+  silence.sent_at = now - int64_t{sample.sent_ms} * 1000;
+  const Verdict verdict = state.Judge(silence, now, Micros(thread_.limits().user_timeout));
+  switch (verdict) {
+    case Verdict::kWait:
+      if (sample.probes == 0) link->overdue_us = now - silence.since;
+      return;
+    case Verdict::kOutage:
+    case Verdict::kDoubt:
+      return Report(link, verdict);
+    case Verdict::kClose:
+      return links_.Close(link, kSilent);
+    case Verdict::kTimeOut:
+      return links_.Close(link, kUnacknowledged);
+    case Verdict::kStrike: {
+      Continuity& resume = flow->resume;
+      // An entry at rest is silent for seconds. But its RESUME has shown that the line worked when this link fell silent.
+      const bool stillborn = resume.count > 0 && silence.since - resume.joined_at < kBeatUs + 2 * silence.rtt_us;
+      if ((!state.Silent(now) || stillborn) && ++resume.strikes > path::kMostStrikes) resume.given_up = true;
+      if (link->dialer && state.AsksOthers(now)) Report(link, verdict);
+      links_.Close(link, kUnacknowledged);
+    }
+  }
+}
+
+// This thread acts at once, so that no flow of it resumes on a link that is about to be closed.
+void Liveness::Report(const Link* link, Verdict verdict) {
+  const LinksSilent silent{link->peer->id, verdict == Verdict::kOutage ? thread_.now() - path::kOutageUs : link->unanswered_at,
+                           verdict};
+  for (size_t to = 0; to < thread_.count(); to += 1) {
+    if (to != thread_.index()) mail_.Send(to, silent);
+  }
+  OnSilent(link->peer, silent);
+}
+
+void Liveness::OnSilent(Peer* peer, const LinksSilent& silent) {
+  const bool crowded = peer->roster->size() > path::kCrowd;
+  std::vector<Link*> links = links_.Snapshot();
+  std::partition(links.begin(), links.end(), [](const Link* link) { return link->flow == nullptr && link->tail == nullptr; });
+  for (Link* link : links) {
+    if (link->dead || link->peer != peer || !link->pooled() || link->stage != Link::Stage::kEstablished) continue;
+    if (link->heard_at > silent.since || !IsReplaceable(link)) continue;
+    if (silent.verdict == Verdict::kDoubt) {
+      if (link->flow == nullptr) links_.Close(link, nullptr);
+      continue;
+    }
+    // The unread data of a stalled link may hide the news that the peer cannot send it again.
+    const bool spared =
+        link->stalled || (crowded && link->flow != nullptr && thread_.now() - link->flow->moved_at >= path::kSecond);
+    if (!link->resumes() || (spared && link->unanswered_at == 0)) continue;
+    link->suspect = true;
+    if (silent.verdict == Verdict::kOutage) {
+      links_.Close(link, kSilent);
+    } else if (CanAsk(link)) {
+      Ping(link);
+    }
+  }
+}
+
+}  // namespace arctic::relay

@@ -1,0 +1,34 @@
+// Tells path::State what the links of one thread show, and carries out its verdicts. TCP would back off for minutes on a dead
+// link, and a new one costs only round trips.
+#pragma once
+
+#include "../core/mail.h"
+#include "lines.h"
+
+namespace arctic::relay {
+
+class Liveness {
+ public:
+  Liveness(Thread& thread, Links& links, Flows& flows, Paths& paths, Mail& mail)
+      : thread_(thread), links_(links), flows_(flows), paths_(paths), mail_(mail) {}
+
+  // Call with each beat. Also sends the acknowledgements that are owed.
+  void Check();
+  void OnSilent(Peer* peer, const LinksSilent& silent);
+
+ private:
+  void CheckStream(Link* link);
+  void CheckLink(Link* link);
+  void Judge(Link* link, const PathSample& sample);
+  void Report(const Link* link, path::Verdict verdict);
+  bool IsReplaceable(const Link* link) const;
+  void Ping(Link* link);
+
+  Thread& thread_;
+  Links& links_;
+  Flows& flows_;
+  Paths& paths_;
+  Mail& mail_;
+};
+
+}  // namespace arctic::relay
