@@ -93,8 +93,9 @@ class State {
     phase_ = Phase::kUp;
     failing_since_ = 0;
   }
-  // No link could be made.
+  // No link could be made. On a line that is only slow, handshakes time out too.
   void OnFailed(int64_t now) {
+    if (Slow(now) && survived_us_ >= kDownUs / 2) return;
     const std::lock_guard lock(mutex_);
     if (failing_since_ == 0) failing_since_ = now;
     fault_at_ = now;
@@ -122,7 +123,7 @@ class State {
   // A link has answered after so long a silence. If others worked all the while, the line is slow, and such a silence is no
   // death.
   void OnRecovered(int64_t now, int64_t silent_us) {
-    if (Silent(now) || now - silent_us - kBeatUs < heard_since_ || silent_us < Survived(now)) return;
+    if (Silent(now) || now - silent_us - kBeatUs < heard_since_ || (Slow(now) && silent_us < survived_us_)) return;
     survived_us_ = silent_us;
     survived_at_ = now;
   }
@@ -132,6 +133,8 @@ class State {
   Verdict Judge(const Silence& link, int64_t now, int64_t longest_us) {
     using Load = Silence::Load;
     const int64_t late = now - link.since - 2 * link.rtt_us;
+    // The kernel's next retransmission takes more than twice as long as the last.
+    if (Slow(now) && late < 3 * survived_us_) return Verdict::kWait;
     if (now - link.since >= longest_us) return Verdict::kTimeOut;
     if (link.one_probe || late < kOutageUs) return Verdict::kWait;
     if (link.load == Load::kOpening) {
@@ -143,8 +146,7 @@ class State {
     }
     if (link.load == Load::kNone && (!link.dialer || now - watched >= kWatchedUs)) return Verdict::kWait;
     if (link.dialer && Silent(now)) return doubted_.Due(now, kBeatUs) ? Cut(now) : Verdict::kWait;
-    // The kernel's next retransmission takes more than twice as long as the last.
-    if (link.load == Load::kFragile || late < 3 * Survived(now)) return Verdict::kWait;
+    if (link.load == Load::kFragile) return Verdict::kWait;
     if (link.load == Load::kNone) return link.doubted || late >= 2 * kAloneUs ? Verdict::kClose : Verdict::kWait;
     if (link.load == Load::kAnswer) return Verdict::kClose;
     return late >= kAloneUs << std::min(link.strikes, kDoublingStrikes) ? Verdict::kStrike : Verdict::kWait;
@@ -191,8 +193,10 @@ class State {
   static constexpr int64_t kExitWaitsUs = 3 * kBeatUs;
   static constexpr int64_t kHurriedUs = kSecond * 9 / 10;
 
-  // The finding holds for as long as a link may wait by it.
-  int64_t Survived(int64_t now) const { return now - survived_at_ < kLatelyUs + 3 * survived_us_ ? survived_us_.load() : 0; }
+  // The finding holds for as long as a link may wait by it, and only while the line delivers.
+  bool Slow(int64_t now) const {
+    return heard_since_ < survived_at_ && !Silent(now) && now - survived_at_ < kLatelyUs + 3 * survived_us_;
+  }
   Verdict Cut(int64_t now) {
     const std::lock_guard lock(mutex_);
     cut_at_ = fault_at_ = now;
