@@ -43,3 +43,21 @@ t.test('both ends are reset 30 s after the cut once a fallback exit has taken ov
   await site.lab.exec('exit', ['nft', 'delete table inet cut']);
   await site.allReset();
 });
+
+t.test("a fallback exit ends no connection while the entry's own line is down", LONG, async (t) => {
+  const site = await createSite(t, { agents: ['entry', 'exit', 'spare'] });
+  const table = (rule: string) => site.lab.exec('entry', ['nft', rule]);
+  const drop = (match: string) =>
+    table(`table inet cut { chain in { type filter hook prerouting priority -500; ${match} drop; }; }`);
+  const { address } = await read(site.entry, `/v1/peers/${site.exit.identity.peer_id}`);
+  await drop(`ip saddr ${address.split(':')[0]}`);
+  await within('the spare has taken over', async () =>
+    (await site.services()).every((one) => one.carried_by?.skipped),
+  );
+  await drop('iifname wan0');
+  await within('the connections have waited for 45 s, or have ended', async () =>
+    (await site.flows(site.entry)).every(({ waiting_ms }) => waiting_ms > 45_000),
+  );
+  await table('delete table inet cut');
+  await site.lives('the line is back');
+});

@@ -95,3 +95,32 @@ scene('the entry sees that an exit that calls back has ended, although a CALL wa
   await lab.exit.kill();
   t.same(await Promise.race([Promise.all(ends), sleep(20_000, 'waits', { ref: false })]), ['ECONNRESET']);
 });
+
+scene('flows over KCP are admitted only if they could return to TCP', async (t) => {
+  const lab = await labOf(t, 'kcp');
+  await lab.spaces.entry.exec('prlimit', `--pid=${lab.entry.pid}`, '--nofile=400');
+  await lab.restart('entry', {});
+  await until(async () => (await lab.entry.stats()).kcp['exit']?.state === 'up', 'KCP is up');
+  await lab.serve(4, 5_000, (socket) => socket.pipe(socket));
+  const echoes = (client: Socket) =>
+    once(client.resume(), 'data').then(
+      () => client,
+      () => undefined,
+    );
+  const admitted: Socket[] = [];
+  for (let one = 0; one < 200; one += 1) {
+    const client = lab.dial(SERVER.v4, 5_000);
+    client.write('a');
+    if (await echoes(client)) admitted.push(client);
+  }
+  await lineOf(lab).blockUdp();
+  for (const client of admitted) client.write('b');
+  t.strictSame(
+    (await Promise.all(admitted.map(echoes))).filter((one) => !one),
+    [],
+  );
+  t.ok(
+    admitted.length > 50 && lab.entry.descriptors() < 300,
+    `${admitted.length}, ${lab.entry.descriptors()}`,
+  );
+});
