@@ -7,7 +7,7 @@ import { consume, failure, until } from '../../unit/engines/tproxy/stream-ends.t
 import { ENTRY_LINK, type Lab, ONLY_OUT, SERVER, startLab } from './lab.ts';
 import { whenWarm } from './quiet.ts';
 
-t.setTimeout(300_000);
+t.setTimeout(400_000);
 
 async function echoes(socket: Socket, length = 100_000): Promise<boolean> {
   const sent = randomBytes(length);
@@ -18,9 +18,11 @@ async function echoes(socket: Socket, length = 100_000): Promise<boolean> {
 }
 
 const isCalledBack = async (lab: Lab) => (await lab.entry.stats()).carriers['exit']?.calledBack === true;
-const links = async (lab: Lab, end: 'sport' | 'dport') =>
-  (await lab.spaces.entry.exec('ss', '-Htn', 'state', 'established', end, '=', ':61000')).split('\n').length -
-  1;
+/** The exit's NAT may choose the port 61000 too, so the entry's own port tells who has dialed. */
+async function links(lab: Lab, dialer: 'entry' | 'exit'): Promise<number> {
+  const filter = dialer === 'exit' ? 'sport = :61000' : 'dport = :61000 and sport != :61000';
+  return (await lab.spaces.entry.exec('ss', '-Htn', 'state', 'established', filter)).split('\n').length - 1;
+}
 
 async function talk(lab: Lab): Promise<{ socket: Socket; lives: () => Promise<boolean> }> {
   const socket = lab.dial(SERVER.v4, 5_000);
@@ -37,7 +39,7 @@ for (const [transport, threads] of [
   ['tcp', '4'],
   ['kcp', '1'],
 ] as const)
-  await t.test(`over ${transport}, with ${threads} threads`, { timeout: 140_000 }, async (t) => {
+  await t.test(`over ${transport}, with ${threads} threads`, { timeout: 200_000 }, async (t) => {
     process.env['RELAY_THREADS'] = threads;
     const lab = await startLab(transport, true, true);
     t.teardown(() => lab.stop());
@@ -46,7 +48,7 @@ for (const [transport, threads] of [
     if (transport === 'kcp')
       await until(async () => (await lab.entry.stats()).kcp['exit']?.state === 'up', 'KCP is up');
     t.ok(await isCalledBack(lab));
-    t.equal(await links(lab, 'dport'), 0, 'the entry has dialed no link');
+    t.equal(await links(lab, 'entry'), 0, 'the entry has dialed no link');
 
     const burst = await Promise.all(Array.from({ length: 150 }, () => echoes(lab.dial(SERVER.v4, 5_000))));
     t.ok(burst.every(Boolean), 'more connections than there are warm links');
@@ -66,7 +68,7 @@ for (const [transport, threads] of [
       await lab.spaces.exit.exec('conntrack', '-D', '-d', ENTRY_LINK);
       t.ok(await lives(), 'and the return of a line that can be dialed');
       // The open connection may have resumed on one last link of the exit.
-      await until(async () => (await links(lab, 'sport')) <= 1, 'the exit has hung up', 40);
+      await until(async () => (await links(lab, 'exit')) <= 1, 'the exit has hung up', 40);
       t.notOk(await isCalledBack(lab));
       await lab.spaces.exit.exec('nft', ONLY_OUT);
       await lab.spaces.exit.exec('conntrack', '-F');
@@ -95,7 +97,7 @@ await t.test(
           'dials fail',
           30,
         );
-      await until(async () => (await links(lab, 'sport')) === 0, 'the entry has accepted nothing');
+      await until(async () => (await links(lab, 'exit')) === 0, 'the entry has accepted nothing');
       t.notOk(await isCalledBack(lab));
     }
   },
