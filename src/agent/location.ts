@@ -72,7 +72,8 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   const self = () => views.peers.get(identity.peerId);
   const recorded = () => self()?.address ?? '';
   const recordedHere = () => findAddress(addresses, splitAddress(recorded()).host);
-  const sources = () => `${recordedHere()?.host} ${addresses.uplink[0]?.host}`;
+  const usableHere = () => (recordedHere()?.deprecated ? undefined : recordedHere());
+  const sources = () => `${usableHere()?.host} ${addresses.uplink[0]?.host}`;
   const situation = () => `${recorded()} ${sources()}`;
 
   function remember(more: Memory): void {
@@ -127,7 +128,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
   /** False: to be repeated soon. */
   async function review(): Promise<boolean> {
     const before = sources();
-    if (recordedHere() !== undefined) ownSeenAt = clock.monotonic();
+    if (usableHere() !== undefined) ownSeenAt = clock.monotonic();
     addresses = await readAddresses(kernel.rt, settings.parentInterface);
     if (stopped || !isMember(self())) return true;
     if (sources() !== before) gossip.reconnect();
@@ -240,7 +241,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     address: () =>
       settings.advertiseAddress ??
       formatAddress({
-        host: (recordedHere() ?? addresses.uplink[0])?.host ?? hostname(),
+        host: (usableHere() ?? addresses.uplink[0])?.host ?? hostname(),
         port: settings.apiPort,
       }),
     isConfirmed: () => recordedHere() !== undefined || confirmed === situation(),

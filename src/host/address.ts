@@ -13,13 +13,16 @@ export async function defaultInterface(rt: Rtnetlink): Promise<string | undefine
   return (await rt.links()).find((link) => link.index === best.oif)?.name;
 }
 
-/** The order in which a host's addresses are offered to other peers: IPv4 first, temporary ones last. */
+/** The order in which a host's addresses are offered to other peers: IPv4 first, temporary and deprecated ones last. */
 export const compareAddresses = (a: Address, b: Address): number =>
-  a.family.localeCompare(b.family) || Number(a.temporary === true) - Number(b.temporary === true);
+  a.family.localeCompare(b.family) ||
+  Number(a.temporary === true) - Number(b.temporary === true) ||
+  Number(a.deprecated === true) - Number(b.deprecated === true);
 
 export interface HostAddress {
   readonly host: string;
   readonly device: string;
+  readonly deprecated?: true;
 }
 
 export interface HostAddresses {
@@ -34,7 +37,11 @@ export async function readAddresses(rt: Rtnetlink, parent: string | undefined): 
   const all = (await rt.addresses())
     .filter(({ cidr, duplicate }) => !duplicate && !/^(127\.|169\.254\.|::1\/|fe[89ab])/i.test(cidr))
     .sort(compareAddresses)
-    .map(({ cidr, linkIndex }) => ({ host: cidr.replace(/\/\d+$/, ''), device: names.get(linkIndex) ?? '' }));
+    .map(({ cidr, linkIndex, deprecated }) => ({
+      host: cidr.replace(/\/\d+$/, ''),
+      device: names.get(linkIndex) ?? '',
+      ...(deprecated && { deprecated }),
+    }));
   const uplink = all.some(({ device }) => device === parent) ? parent : await defaultInterface(rt);
   return { all, uplink: all.filter(({ device }) => device === uplink) };
 }
@@ -45,23 +52,31 @@ export function findAddress({ all }: HostAddresses, host: string): HostAddress |
   return all.find((one) => canonical(one.host) === canonical(host));
 }
 
+/** A unique local address (RFC 4193) is a family of its own here: it outlasts a global prefix, but does not replace it. */
+const familyOf = (host: string): string =>
+  !isIPv6(host) ? 'ipv4' : /^f[cd]\w\w:/i.test(host) ? 'ula' : 'ipv6';
+
 /**
  * The address that a host should be known by. `home` is the one that it had before any substitute: an address of another
- * interface or family, which some members may not reach.
+ * interface or family, which some members may not reach. A deprecated address only stays until there is another.
  */
 export function chooseAddress(
   addresses: HostAddresses,
   recorded: string,
   home: HostAddress,
 ): { readonly address: HostAddress; readonly isSubstitute: boolean } | undefined {
-  const hasFamily = (one: HostAddress | undefined) =>
-    one !== undefined && isIPv6(one.host) === isIPv6(home.host);
+  const hasFamily = (one: HostAddress) => familyOf(one.host) === familyOf(home.host);
   const isAlike = (one: HostAddress) => hasFamily(one) && one.device === home.device;
   const candidates = [
+    findAddress(addresses, home.host),
     findAddress(addresses, recorded),
     ...addresses.all.filter(isAlike),
     ...addresses.uplink,
-  ];
-  const address = findAddress(addresses, home.host) ?? candidates.find(hasFamily) ?? candidates.find(Boolean);
+  ].flatMap((one) => (one === undefined || one.deprecated ? [] : [one]));
+  const address =
+    candidates.find(hasFamily) ??
+    candidates.find(({ host }) => isIPv6(host) && familyOf(home.host) === 'ula') ??
+    candidates[0] ??
+    findAddress(addresses, recorded);
   return address && { address, isSubstitute: address.host !== home.host && !isAlike(address) };
 }

@@ -229,6 +229,8 @@ export interface Address {
   readonly duplicate: boolean;
   /** An IPv6 privacy address (RFC 8981), or a deprecated one: the host will give it up. */
   readonly temporary?: true;
+  /** The preferred lifetime of this IPv6 address is over (RFC 4862), as after a change of the prefix. */
+  readonly deprecated?: true;
 }
 
 export interface Route {

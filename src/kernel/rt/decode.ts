@@ -58,6 +58,7 @@ export function readAddress(
     metric: value.metric ?? 0,
     duplicate: (flags & IFA_F_DADFAILED) !== 0,
     ...(isPassing && { temporary: true }),
+    ...(isPassing && (flags & IFA_F_DEPRECATED) !== 0 && { deprecated: true }),
   };
 }
 

@@ -6,8 +6,8 @@ import { type Node, World } from '../../simulation/world.ts';
 
 t.test('a host keeps its interface and family where it can, and returns from a substitute', async (t) => {
   const parse = (text: string): HostAddress => {
-    const [host = '', device = ''] = text.split('%');
-    return { host, device };
+    const [host = '', device = ''] = text.replace('!', '').split('%');
+    return { host, device, ...(text.endsWith('!') && { deprecated: true }) };
   };
   const home = parse('10.0.0.1%eth1');
   for (const [recorded, present, host, isSubstitute] of [
@@ -28,6 +28,23 @@ t.test('a host keeps its interface and family where it can, and returns from a s
       recorded,
       home,
     );
+    t.same(
+      [chosen?.address.host, chosen?.isSubstitute],
+      [host, isSubstitute],
+      `${recorded} among ${present}`,
+    );
+  }
+  // `!` marks a deprecated address.
+  for (const [recorded, present, host, isSubstitute] of [
+    ['2001:db8::1', '2001:db8::1%eth0! fd00::1%eth0 2001:db8::9%eth0', '2001:db8::9', false],
+    ['2001:db8::1', '2001:db8::1%eth0! 10.5.0.1%eth0', '10.5.0.1', true],
+    ['2001:db8::1', '2001:db8::1%eth0! fd00::1%eth0', 'fd00::1', true],
+    ['fd00::1', 'fd00::1%eth0 2001:db8::9%eth0', '2001:db8::9', false],
+    ['2001:db8::1', '2001:db8::8%eth0! 2001:db8::1%eth0!', '2001:db8::1', false],
+    ['2001:db8::1', '2001:db8::8%eth0!', undefined, undefined],
+  ] as const) {
+    const all = present.split(' ').map(parse);
+    const chosen = chooseAddress({ all, uplink: all }, recorded, parse('2001:db8::1%eth0'));
     t.same(
       [chosen?.address.host, chosen?.isSubstitute],
       [host, isSubstitute],
