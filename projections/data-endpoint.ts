@@ -1,24 +1,32 @@
-/** Where carriers and the tunnel dial a peer. */
+/** Where carriers and the tunnel may dial a peer. */
 
 import { supports } from '../events/features.ts';
 import { splitAddress } from '../events/net/address.ts';
 import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../events/net/data-ports.ts';
+import { authorityOf } from '../events/net/endpoint.ts';
 import type { PeerView } from './views.ts';
 
 /**
+ * The recorded address, and then the other hosts of gossip's `endpoints`.
+ *
  * @param own the ports on which this host listens. An agent before v1.6.0 announces none, and needs the same everywhere.
  * @param dialed the URL at which gossip last reached the peer. Traffic follows it to the private address of a peer behind NAT.
  */
-export function dataEndpointOf(peer: PeerView, own: DataPorts, dialed?: string): DataEndpoint {
+export function dataEndpointsOf(peer: PeerView, own: DataPorts, dialed?: string): DataEndpoint[] {
   const usual = supports(peer.agent_version, 'announcedPorts') ? DEFAULT_PORTS : own;
   const { inside_address: inside } = peer;
-  const [address, tproxy, tunnel] =
-    inside !== undefined && dialed?.endsWith(`//${inside}`)
-      ? [inside, peer.inside_tproxy_port, peer.inside_tunnel_port]
-      : [peer.address, peer.tproxy_port, peer.tunnel_port];
-  return {
-    host: splitAddress(address).host,
-    tproxy_port: tproxy ?? usual.tproxy_port,
-    tunnel_port: tunnel ?? usual.tunnel_port,
+  const at = (address: string): DataEndpoint => {
+    const [tproxy, tunnel] =
+      address === inside
+        ? [peer.inside_tproxy_port, peer.inside_tunnel_port]
+        : [peer.tproxy_port, peer.tunnel_port];
+    return {
+      // An endpoint may lack a port.
+      host: splitAddress(/:\d+$/.test(address) ? address : `${address}:80`).host,
+      tproxy_port: tproxy ?? usual.tproxy_port,
+      tunnel_port: tunnel ?? usual.tunnel_port,
+    };
   };
+  const first = inside !== undefined && dialed?.endsWith(`//${inside}`) ? inside : peer.address;
+  return [...new Set([first, peer.address, ...peer.endpoints.map(authorityOf)])].map(at);
 }

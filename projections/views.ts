@@ -26,7 +26,7 @@ export interface PeerView {
   readonly stated_keys?: readonly string[];
   readonly address: string;
   readonly endpoints: readonly string[];
-  /** Absent until announced or set; `dataEndpointOf` gives the ports to dial. Not part of the digest, like the next four. */
+  /** Absent until announced or set; `dataEndpointsOf` gives the ports to dial. Not part of the digest, like the next four. */
   readonly tproxy_port?: number;
   readonly tunnel_port?: number;
   /** The agent's own `host:port`, while `address` is one that it has adopted from a NAT. */

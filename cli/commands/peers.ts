@@ -40,6 +40,7 @@ const columns = (rows: readonly Peer[], now: number): readonly Column<Peer>[] =>
 function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [string, string])[] {
   const closed = portsReason(row.closed_ports ?? []);
   const at = row.dialed_at;
+  const ip = at?.ip === undefined || at.ip === at.host ? '' : ` (${at.ip})`;
   const reached = reachedText(row, thirds);
   return [
     ['ID', show(row, 'id')],
@@ -47,7 +48,9 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ['Address', show(row, 'address')],
     ...(row.inside_address ? [['Behind NAT', row.inside_address] as const] : []),
     ['Endpoints', show(row, 'endpoints')],
-    ...(at ? [['Traffic', `${at.host}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const] : []),
+    ...(at
+      ? [['Traffic', `${at.host}${ip}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const]
+      : []),
     ...(row.calls_back ? [['Links', 'the peer dials them, because this host cannot'] as const] : []),
     ['State', show(row, 'state')],
     ...(reached === undefined ? [] : [['Reached', reached] as const]),

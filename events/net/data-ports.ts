@@ -17,6 +17,8 @@ export interface AnnouncedPorts extends DataPorts {
 
 export interface DataEndpoint extends DataPorts {
   readonly host: string;
+  /** The address of `host` that is in use. Absent until traffic needs it. */
+  readonly ip?: string;
 }
 
 /** The ports for which `read` gives a number. */

@@ -59,6 +59,7 @@ export function wireApi(
     {
       addon: sockets.addon,
       ownMark: sockets.mark,
+      resolver: sockets.resolver,
       clock,
       random,
       keys: gossip.keys,

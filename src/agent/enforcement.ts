@@ -1,6 +1,5 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
 
-import { lookup } from 'node:dns/promises';
 import type { PeerId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { outlineOf } from '../../events/log/outline.ts';
@@ -30,7 +29,7 @@ export type Enforcement = ReturnType<typeof wireEnforcement>;
 
 export function wireEnforcement(
   core: Core,
-  { gossip, location: { isClone } }: Peering,
+  { gossip, addresses, location: { isClone } }: Peering,
   { engine, tunnel }: Engines,
   handover: Handover,
 ) {
@@ -59,6 +58,7 @@ export function wireEnforcement(
     tunnels: createTunnelWatch({
       clock,
       engine: tunnel,
+      doubt: addresses.doubt,
       answersProbes: (exit) =>
         supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
     }),
@@ -71,7 +71,7 @@ export function wireEnforcement(
     clock,
     views,
     localPeer: identity.peerId,
-    resolve: async (host) => (await lookup(host)).address,
+    resolve: async (host) => (await addresses.resolver.lookup(host))[0] ?? host,
     found: networks.set,
     logger,
   });
@@ -95,6 +95,7 @@ export function wireEnforcement(
     desired,
     kernel,
     gossip,
+    addresses,
     engine,
     tunnel,
     record,

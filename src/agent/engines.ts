@@ -17,7 +17,7 @@ const FILE_LIMIT = 1_048_576;
 
 export type Engines = Awaited<ReturnType<typeof startEngines>>;
 
-export async function startEngines(core: Core, { gossip, tunnel }: Peering, handover: Handover) {
+export async function startEngines(core: Core, { gossip, tunnel, addresses }: Peering, handover: Handover) {
   const { settings, logger, undo, clock, addon, relay, kernel, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
   const engine = createTproxyEngine(
@@ -40,6 +40,7 @@ export async function startEngines(core: Core, { gossip, tunnel }: Peering, hand
       relay,
       atlas: core.atlas,
       keys: gossip.keys,
+      doubt: (peer) => addresses.doubt(peer as PeerId),
       ownServices: createOwnServices({ kernel, clock }),
       clock,
       logger: logger.child({ engine: 'tproxy' }),

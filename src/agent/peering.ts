@@ -10,7 +10,7 @@ import { createTunnelEngine } from '../engines/iptun/engine.ts';
 import { createDataPlaneTries } from '../engines/reach/port-probes.ts';
 import { createTunnelPort } from '../engines/reach/tunnel-port.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
-import { createGossip } from '../gossip/gossip.ts';
+import { createGossip, type GossipService } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
@@ -18,6 +18,7 @@ import { createMarkedConnector, dialMarked } from '../kernel/marked-connector.ts
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { createLocation, type Location } from './location.ts';
+import { type PeerAddresses, wirePeerAddresses } from './peer-addresses.ts';
 import { watchWaitingFlows } from './waiting-flows.ts';
 
 export type Peering = Awaited<ReturnType<typeof wirePeering>>;
@@ -34,7 +35,12 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
   const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
   const fingerprintOf = (pem: Buffer) => new X509Certificate(pem).fingerprint256;
   let certificate = settings.tls && fingerprintOf(settings.tls.cert);
-  const sockets = { addon, mark: MARK.own, timeoutMs: 5_000 };
+  const addresses: PeerAddresses = wirePeerAddresses(core, {
+    listed: (peer) => gossip.dataEndpoints(peer),
+    probe: (peer, at, proved): void => tries.probe(peer, { address: at.ip, port: at.tproxy_port }, proved),
+  });
+  const { resolver } = addresses;
+  const sockets = { addon, mark: MARK.own, timeoutMs: 5_000, resolver };
   const tunnelPort = createTunnelPort(
     { port: settings.tunnelPort, mark: MARK.own },
     {
@@ -55,6 +61,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
             tunnelKeys: (peer, epoch) => gossip.tunnelKeys(peer as PeerId, epoch),
             onRetired: (listener) => gossip.keys.onRetired(listener),
           },
+          doubt: (peer) => addresses.doubt(peer as PeerId),
           clock,
           logger: logger.child({ engine: 'iptun' }),
         },
@@ -62,7 +69,20 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     },
   );
   const tunnel = tunnelPort.engine;
-  const gossip = createGossip(
+  const tries = createDataPlaneTries(
+    { tproxy_port: settings.tproxyPort, tunnel_port: settings.tunnelPort },
+    {
+      addon,
+      clock,
+      random,
+      resolver,
+      mark: MARK.own,
+      keys: { current: (peer) => gossip.keys.current(peer) },
+      port: tunnelPort,
+    },
+  );
+  undo.add('probes', tries.stop);
+  const gossip: GossipService = createGossip(
     {
       heartbeatSeconds: settings.heartbeatSeconds,
       rests: settings.heartbeatRests,
@@ -94,17 +114,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
       }),
       sockets: { connect: createMarkedConnector(sockets), dial: (target) => dialMarked(sockets, target) },
       ...(protocols === undefined ? {} : { protocols }),
-      dataPlane: createDataPlaneTries(
-        { tproxy_port: settings.tproxyPort, tunnel_port: settings.tunnelPort },
-        {
-          addon,
-          clock,
-          random,
-          mark: MARK.own,
-          keys: { current: (peer) => gossip.keys.current(peer) },
-          port: tunnelPort,
-        },
-      ),
+      dataPlane: { ...tries.plane, inUse: addresses.inUse },
     },
   );
 
@@ -123,6 +133,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
 
   return {
     gossip,
+    addresses,
     location,
     tunnel,
     advertise,

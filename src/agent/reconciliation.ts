@@ -22,6 +22,7 @@ import { passable } from '../reconcilers/pass.ts';
 import { createReconcilers, type ReconcilersDeps } from '../reconcilers/runner.ts';
 import { createTproxyReconciler } from '../reconcilers/tproxy.ts';
 import type { Settings } from '../settings.ts';
+import type { PeerAddresses } from './peer-addresses.ts';
 
 export interface ReconciliationDeps {
   readonly clock: Clock;
@@ -33,6 +34,7 @@ export interface ReconciliationDeps {
   readonly keepsGuard: () => boolean;
   readonly kernel: Kernel;
   readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged'>;
+  readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -53,8 +55,8 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     await desired.catchUp();
   };
   const endpointFor = (port: keyof DataPorts) => (peer: PeerId) => {
-    const at = deps.gossip.observed(peer).dialed_at;
-    return at && { host: at.host, port: at[port] };
+    const at = deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
+    return at && { host: at.ip ?? at.host, port: at[port] };
   };
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
@@ -73,7 +75,11 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       position: () => projections.position,
       record,
       onProjectionChanged(listener) {
-        const ends = [desired.onChanged(listener), deps.gossip.onPathsChanged(() => listener('peers'))];
+        const ends = [
+          desired.onChanged(listener),
+          deps.gossip.onPathsChanged(() => listener('peers')),
+          deps.addresses.onChanged(() => listener('peers')),
+        ];
         return () => {
           for (const end of ends) end();
         };
@@ -143,8 +149,13 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
             }),
             catchUp,
           ),
+          // With the peers' addresses, so that a move is no drift.
           digest: () =>
-            tunnelDigest([desired.digest('iptun'), desired.digest('firewall'), desired.digest('tproxy')]),
+            tunnelDigest([
+              desired.digest('iptun'),
+              desired.digest('firewall'),
+              tproxy.digest(desired.digest('tproxy')),
+            ]),
           wakesOn: ['iptun', 'firewall', 'tproxy', 'peers'],
           watches: ['nftables', 'rule', 'route', 'link', 'sysctl'],
         },

@@ -11,6 +11,8 @@ export interface TunnelWatchDeps {
   readonly clock: Pick<Clock, 'after'>;
   readonly engine: Pick<TunnelEngine, 'stats' | 'keepalive'>;
   readonly answersProbes: (exit: PeerId) => boolean;
+  /** A whole review's probes were lost. The engine misses that while it still hears the exit. */
+  readonly doubt?: (exit: PeerId) => void;
 }
 
 export interface TunnelWatch {
@@ -53,7 +55,7 @@ function probesFor({ quiet, owed }: Watched): number {
   return quiet > PROBE_AFTER ? PROBES_IN_DOUBT : 0;
 }
 
-export function createTunnelWatch({ clock, engine, answersProbes }: TunnelWatchDeps): TunnelWatch {
+export function createTunnelWatch({ clock, engine, answersProbes, doubt }: TunnelWatchDeps): TunnelWatch {
   const watched = new Map<PeerId, Watched>();
   return {
     review(exits) {
@@ -66,6 +68,7 @@ export function createTunnelWatch({ clock, engine, answersProbes }: TunnelWatchD
         const probed = answersProbes(exit);
         const tunnel = judge(watched.get(exit), probed ? answers : received.datagrams, probed);
         watched.set(exit, tunnel);
+        if (probed && tunnel.quiet === PROBE_AFTER + 2) doubt?.(exit);
         const probes = probed ? probesFor(tunnel) : 0;
         for (let n = 0; n < probes; n += 1) clock.after((n * 1_000) / probes, () => engine.keepalive(exit));
       }

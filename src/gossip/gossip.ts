@@ -81,6 +81,8 @@ export interface GossipService extends Gossip {
   findOriginal(limitMs: number): Promise<boolean>;
   /** The addresses at which members have reached this host. */
   sightings(): readonly Sighting[];
+  /** Where traffic may go to a peer, the recorded address first. */
+  dataEndpoints: Machine['dataEndpoints'];
   /** Reports that a sighting, or the `dialed_at` of a peer, may have changed. Returns the function that unsubscribes. */
   onPathsChanged(listener: () => void): () => void;
   /** Drops all connections, which hang once their source address is gone. */
@@ -235,6 +237,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     renewSessions: machine.renewSessions,
     sightings: machine.sightings,
+    dataEndpoints: machine.dataEndpoints,
     onPathsChanged(listener) {
       pathListeners.add(listener);
       return () => pathListeners.delete(listener);

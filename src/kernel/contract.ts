@@ -233,6 +233,18 @@ export interface Address {
   readonly deprecated?: true;
 }
 
+/** Gives the IP addresses of a host, in the order to try. An IP address gives itself. */
+export interface Resolver {
+  /** Asks now, and falls back on the last answer. Rejects if there never was one. */
+  lookup(host: string): Promise<readonly string[]>;
+  /** The last answer; empty before the first. */
+  known(host: string): readonly string[];
+  /** Asks in the background, unless that has just been done. */
+  refresh(host: string): void;
+  /** This address has worked, and comes first from now on. */
+  prefer(host: string, address: string): void;
+}
+
 export interface Route {
   readonly family: IpFamily;
   readonly table: number;

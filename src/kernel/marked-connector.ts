@@ -2,13 +2,13 @@
  * Connections of the agent itself (gossip, forwarded requests) with its own SO_MARK: without it a route that covers a peer's
  * address would capture the very messages that keep the peers together.
  */
-import { lookup } from 'node:dns/promises';
 import { isIP, isIPv6, Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { type buildConnector, errors } from 'undici';
 import type { NativeAddon } from '../native/addon.ts';
 import { hostInt } from '../native/byte-order.ts';
 import { openDialer } from '../native/transparent.ts';
+import type { Resolver } from './contract.ts';
 
 const IPPROTO_TCP = 6;
 const TCP_MAXSEG = 2;
@@ -18,6 +18,7 @@ const SAFE_MSS = 1220;
 export interface MarkedConnectorOptions {
   readonly addon: NativeAddon;
   readonly mark: number;
+  readonly resolver: Pick<Resolver, 'lookup' | 'prefer'>;
   /** Limit of one address's try, ms. */
   readonly timeoutMs: number;
   /**
@@ -45,12 +46,13 @@ export async function dialMarked(
 ): Promise<Socket> {
   const host = target.hostname.replace(/^\[|\]$/g, '');
   const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
-  const addresses = isIP(host) === 0 ? await lookup(host, { all: true }) : [{ address: host }];
   let first: unknown;
-  for (const { address } of addresses) {
+  for (const address of await options.resolver.lookup(host)) {
     try {
       const socket = await open(options, address, port);
-      return target.protocol === 'https:' ? await secure(options, socket, host) : socket;
+      const ready = target.protocol === 'https:' ? await secure(options, socket, host) : socket;
+      if (first !== undefined) options.resolver.prefer(host, address);
+      return ready;
     } catch (error) {
       first ??= error;
     }

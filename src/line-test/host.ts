@@ -3,6 +3,7 @@ import { Socket } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { CarrierKeys, TproxyEngine } from '../engines/tproxy/contract.ts';
+import type { Resolver } from '../kernel/contract.ts';
 import { descriptorOf } from '../native/acknowledged-bytes.ts';
 import type { NativeAddon } from '../native/addon.ts';
 import type { Channel } from './channel.ts';
@@ -19,6 +20,7 @@ export interface Host {
   readonly takeHeld?: ((peer: PeerId) => Promise<Socket>) | undefined;
   /** SO_MARK of the agent's own connections, which no service captures. */
   readonly ownMark: number;
+  readonly resolver: Resolver;
 }
 
 export const socketOf = (fd: number): Socket => new Socket({ fd, readable: true, writable: true });

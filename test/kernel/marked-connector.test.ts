@@ -22,13 +22,14 @@ t.test('a certificate that no authority signed is taken from a member only', asy
   await once(server, 'listening');
   t.teardown(() => server.close());
   const shown: string[] = [];
+  const resolver = { lookup: async (host: string) => [host], prefer() {} };
   const ask = async (isMember: boolean) => {
     const knows = (fingerprint: string) => {
       shown.push(fingerprint);
       return isMember;
     };
     const dispatcher = new Agent({
-      connect: createMarkedConnector({ addon: loadAddon(), mark: 0, timeoutMs: 5_000, knows }),
+      connect: createMarkedConnector({ addon: loadAddon(), mark: 0, timeoutMs: 5_000, knows, resolver }),
     });
     t.teardown(() => dispatcher.destroy());
     const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`;

@@ -42,9 +42,18 @@ export const Peer = Type.Object(
     tproxy_port: Nullable(PortField, { description: 'The port for carriers, if announced or set.' }),
     tunnel_port: Nullable(PortField, { description: 'The port for the tunnel, if announced or set.' }),
     dialed_at: Nullable(
-      Type.Object({ host: Type.String(), tproxy_port: PortField, tunnel_port: PortField }, strict),
+      Type.Object(
+        {
+          host: Type.String(),
+          ip: Type.Optional(Type.String()),
+          tproxy_port: PortField,
+          tunnel_port: PortField,
+        },
+        strict,
+      ),
       {
-        description: 'Where the carriers and the tunnel of the queried agent dial the peer.',
+        description:
+          'Where the carriers and the tunnel of the queried agent dial the peer. `ip` is the address of `host` in use, once a service needs it.',
       },
     ),
     state: Type.Union([

@@ -23,7 +23,7 @@ export interface TunnelPeer {
   readonly peerId: string;
   /** Name of the TUN device, at most 15 characters. */
   readonly device: string;
-  /** Where the peer listens; a host name is looked up. Undefined while not known: the peer may still find us. */
+  /** Where the peer listens; a host name has not resolved yet, and is ignored. Undefined while not known: the peer may still find us. */
   readonly endpoint: { readonly host: string; readonly port: number } | undefined;
   readonly policy: TunnelPolicy;
   /** Bits a second this host may send for a service; absent means unlimited. */

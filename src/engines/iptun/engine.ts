@@ -1,4 +1,3 @@
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { inSlices } from '../../../events/slices.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
@@ -46,15 +45,14 @@ export interface TunnelDeps {
     info(fields: object, text: string): void;
     warn(fields: object, text: string): void;
   };
-  /** First address of a host name; the resolver of the system unless given. */
-  readonly resolve?: (host: string) => Promise<string>;
+  /** A peer that used to answer has fallen silent. */
+  readonly doubt?: (peerId: string) => void;
 }
 
 /** How often keys, endpoints and counters are looked at, ms. After a restart each end waits for a look of the other. */
 const TICK_MS = 100;
-/** How often the path MTU is asked and host names are looked up again, ms. */
+/** How often the path MTU is asked, ms. */
 const PATH_CHECK_MS = 5_000;
-const RESOLVE_AGAIN_MS = 30_000;
 /** A peer unheard for so long, while unknown keys come in, may have moved on to epochs we have not made. */
 const SILENT_MS = 3_000;
 
@@ -71,7 +69,6 @@ interface PeerState {
   policy: TunnelPolicy | undefined;
   fit: Fit;
   endpoint: { readonly address: string; readonly port: number; readonly token: number } | undefined;
-  resolvedAt: number;
   checkedAt: number;
   readonly liveness: Liveness;
   readonly size: PathSize;
@@ -81,7 +78,6 @@ interface PeerState {
 /** The IP tunnel. One instance a process: another one under the same sessions would use counters again. */
 export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): TunnelEngine {
   const { addon, clock, keys, logger, rt } = deps;
-  const resolve = deps.resolve ?? (async (host: string) => (await lookup(host)).address);
   const states = new Map<string, PeerState>();
   const services = new Map<string, number>();
   const keyringOptions = {
@@ -134,7 +130,6 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       policy: undefined,
       fit: UNKNOWN_FIT,
       endpoint: undefined,
-      resolvedAt: Number.NEGATIVE_INFINITY,
       checkedAt: Number.NEGATIVE_INFINITY,
       liveness: new Liveness(),
       size: new PathSize(),
@@ -232,15 +227,16 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         counted.delete(state.number);
         dirty = true;
       }
-      if (state.config !== undefined) {
-        if (now - state.resolvedAt >= RESOLVE_AGAIN_MS) void refreshEndpoint(state, now);
-        if (checkPath(state, now)) dirty = true;
-      }
+      if (state.config !== undefined && checkPath(state, now)) dirty = true;
     }
     if (dirty || behind) publishOrSay();
     for (const state of states.values()) {
       if (state.keyring.send === undefined) continue;
-      for (const target of state.liveness.due(now, (state.totals?.answers ?? 0) > 0)) probe(state, target);
+      const answers = (state.totals?.answers ?? 0) > 0;
+      const targets = state.liveness.due(now, answers);
+      for (const target of targets) probe(state, target);
+      if (answers && targets.includes('configured') && state.liveness.unanswered === 2)
+        deps.doubt?.(state.peerId);
       for (const { size, ticket } of state.size.due(now, state.totals?.answered ?? 0))
         addon.tunnelProbe(slot, state.number, size, ticket, 0);
     }
@@ -266,26 +262,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     });
   }
 
-  /** A host name is looked up; what was found is used until something else is. */
-  async function refreshEndpoint(state: PeerState, now: number): Promise<void> {
-    const wanted = state.config?.endpoint;
-    if (wanted === undefined || now - state.resolvedAt < RESOLVE_AGAIN_MS) return;
-    state.resolvedAt = now;
-    try {
-      const address = isIP(wanted.host) === 0 ? await resolve(wanted.host) : wanted.host;
-      if (state.config?.endpoint !== wanted || life !== 'running') return;
-      if (state.endpoint?.address === address && state.endpoint.port === wanted.port) return;
-      tokens += 1;
-      state.endpoint = { address, port: wanted.port, token: tokens };
-      state.checkedAt = Number.NEGATIVE_INFINITY;
-      state.liveness.greet();
-      publishOrSay();
-    } catch (error) {
-      logger.warn(
-        { err: error, peer_id: state.peerId, host: wanted.host },
-        'cannot resolve the host name of a peer',
-      );
-    }
+  /** Takes effect with the next `publish`. */
+  function setEndpoint(state: PeerState, wanted: TunnelPeer['endpoint']): void {
+    if (wanted === undefined || isIP(wanted.host) === 0) return;
+    if (state.endpoint?.address === wanted.host && state.endpoint.port === wanted.port) return;
+    tokens += 1;
+    state.endpoint = { address: wanted.host, port: wanted.port, token: tokens };
+    state.checkedAt = Number.NEGATIVE_INFINITY;
+    state.liveness.greet();
   }
 
   /** Follows the path MTU; true when the largest datagram has changed. */
@@ -379,14 +363,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const now = clock.monotonic();
     for (const peer of next.peers) {
       const state = stateOf(peer.peerId);
-      const moved =
-        state.config?.endpoint?.host !== peer.endpoint?.host ||
-        state.config?.endpoint?.port !== peer.endpoint?.port;
       if (present !== undefined) await hold(state, peer, present);
       state.config = peer;
       behind = true;
-      if (moved) state.resolvedAt = Number.NEGATIVE_INFINITY;
-      await refreshEndpoint(state, now);
+      setEndpoint(state, peer.endpoint);
       look(state, now, false);
     }
     publish();

@@ -26,7 +26,8 @@ export class Liveness {
   #sentAt = Number.NEGATIVE_INFINITY;
   #probeAt = 0;
   #probesLeft = 0;
-  #unanswered = 0;
+  /** Rounds of probes since the peer was heard. */
+  unanswered = 0;
 
   /** Packets were sent to the peer. */
   sent(now: number): void {
@@ -38,7 +39,7 @@ export class Liveness {
   heard(now: number): void {
     this.heardAt = now;
     this.#probesLeft = 0;
-    this.#unanswered = 0;
+    this.unanswered = 0;
   }
 
   /** Makes a keepalive due: the peer should learn of a new session or endpoint. */
@@ -55,8 +56,8 @@ export class Liveness {
     const isSilent = answersProbes && now - (this.heardAt ?? now) >= SILENCE_MS;
     if ((this.#probesLeft === 0 && !isSilent) || now < this.#probeAt) return [];
     this.#probesLeft = Math.max(0, this.#probesLeft - 1);
-    this.#unanswered += 1;
-    this.#probeAt = now + Math.min(MOST_PATIENCE_MS, this.#unanswered * PATIENCE_MS);
-    return this.#unanswered === 1 ? ['current'] : ['configured', 'current'];
+    this.unanswered += 1;
+    this.#probeAt = now + Math.min(MOST_PATIENCE_MS, this.unanswered * PATIENCE_MS);
+    return this.unanswered === 1 ? ['current'] : ['configured', 'current'];
   }
 }

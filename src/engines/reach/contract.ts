@@ -14,5 +14,7 @@ export interface DataPlaneTry {
 export interface DataPlane {
   /** The ports on which this host listens. */
   readonly ports: DataPorts;
+  /** Where the traffic to the peer goes, once there is any. */
+  inUse?(peer: PeerId): DataEndpoint | undefined;
   try(peer: PeerId, at: DataEndpoint, token: string): DataPlaneTry;
 }

@@ -1,9 +1,9 @@
 /** Tries the ways of the data planes to a peer for gossip: the carrier's over TCP and KCP, and the tunnel's. */
-import { lookup } from 'node:dns/promises';
-import { isIP } from 'node:net';
 import type { PeerId } from '../../../events/brand.ts';
 import type { Clock, Random } from '../../../events/clock.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
+import type { Resolver } from '../../kernel/contract.ts';
+import { SystemCallError } from '../../native/addon.ts';
 import type { CarrierSession } from '../tproxy/contract.ts';
 import { type ReachDependencies, type Target, tryCarrier } from './carrier.ts';
 import { NONCE_LENGTH } from './carrier-handshake.ts';
@@ -16,16 +16,23 @@ import { portTest, type TunnelPort } from './tunnel-port.ts';
 const PATIENCE = 3_500;
 /** Pause between two datagrams, ms: one that gets lost proves nothing. */
 const AGAIN = 200;
+/** Probes share a HELLO for so long, ms. A peer keeps only four unconfirmed ones of a session, and the relay needs one. */
+const SAME_HELLO = 5_000;
+
+type Tried = (over: DataPort['protocol'], reached: boolean) => void;
 
 export interface DataPlaneTriesDependencies extends ReachDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly keys: { current(peer: PeerId): CarrierSession | undefined };
   readonly port: TunnelPort;
+  readonly resolver: Pick<Resolver, 'lookup'>;
 }
 
-export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneTriesDependencies): DataPlane {
+export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneTriesDependencies) {
   const { clock, random, addon, mark } = deps;
+  const probes = new Set<() => void>();
+  const hellos = new Map<string, Buffer>();
 
   /** Sends until told to stop. */
   const repeat = (target: Target, bytes: Uint8Array, heard: (bytes: Buffer) => void): (() => void) => {
@@ -42,32 +49,62 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
     };
   };
 
-  return {
+  const helloUnder = (session: CarrierSession): Buffer => {
+    const known = hellos.get(session.sessionId);
+    if (known !== undefined) return known;
+    const name = Buffer.from(random.bytes(4)).readUInt32BE(0);
+    const hello = encodeKcpHello(session, name, random.bytes(NONCE_LENGTH));
+    hellos.set(session.sessionId, hello);
+    clock.after(SAME_HELLO, () => hellos.delete(session.sessionId));
+    return hello;
+  };
+
+  /** Tries the carriers' port over TCP and KCP, and adds to `stops` what ends that. Throws if there is no way there. */
+  const tryCarriers = (peer: PeerId, target: Target, stops: (() => void)[], done: Tried): void => {
+    const session = deps.keys.current(peer);
+    if (session === undefined) return;
+    stops.push(tryCarrier(target, session, deps, (reached) => done('tcp', reached)));
+    const hello = helloUnder(session);
+    const stop = repeat(target, hello, (bytes) => {
+      if (!provesKcpWelcome(bytes, hello, session)) return;
+      stop();
+      done('udp', true);
+    });
+    stops.push(stop);
+  };
+
+  /** Ends by itself. An earlier end would be a failed handshake to the peer. */
+  const probe = (peer: PeerId, target: Target, proved: (over: DataPort['protocol']) => void): void => {
+    const end = (): void => {
+      probes.delete(end);
+      for (const stop of stops) stop();
+    };
+    const stops = [clock.after(PATIENCE, end)];
+    probes.add(end);
+    try {
+      tryCarriers(peer, target, stops, (over, reached) => reached && proved(over));
+    } catch (error) {
+      if (!(error instanceof SystemCallError)) throw error;
+    }
+  };
+
+  const plane: DataPlane = {
     ports,
-    try(peer, { host, tproxy_port, tunnel_port }, token) {
+    try(peer, { host, ip, tproxy_port, tunnel_port }, token) {
       const overTcp: DataPort = { protocol: 'tcp', port: tproxy_port };
       const overKcp: DataPort = { protocol: 'udp', port: tproxy_port };
       const listening = deps.port.listen(token);
       const stops: (() => void)[] = [];
       const tried = new Map<DataPort, boolean>();
       let ended = false;
-      const session = deps.keys.current(peer);
 
-      const begin = (address: string, under: CarrierSession): void => {
-        const carrier = { address, port: tproxy_port };
-        stops.push(tryCarrier(carrier, under, deps, (reached) => void tried.set(overTcp, reached)));
-        const name = Buffer.from(random.bytes(4)).readUInt32BE(0);
-        const hello = encodeKcpHello(under, name, random.bytes(NONCE_LENGTH));
-        stops.push(
-          repeat(carrier, hello, (bytes) => {
-            if (provesKcpWelcome(bytes, hello, under)) tried.set(overKcp, true);
-          }),
+      const start = async (): Promise<void> => {
+        const [address] = await deps.resolver.lookup(ip ?? host);
+        if (ended || address === undefined || deps.keys.current(peer) === undefined) return;
+        tryCarriers(peer, { address, port: tproxy_port }, stops, (over, reached) =>
+          tried.set(over === 'tcp' ? overTcp : overKcp, reached),
         );
         stops.push(repeat({ address, port: tunnel_port }, portTest(token), () => {}));
-      };
-      const start = async (): Promise<void> => {
-        const address = isIP(host) === 0 ? (await lookup(host)).address : host;
-        if (!ended && session !== undefined) begin(address, session);
       };
       // Without an address, or without a way there, nothing is heard, and time says so.
       start().catch(() => {});
@@ -90,4 +127,8 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
       };
     },
   };
+  const stop = (): void => {
+    for (const end of probes) end();
+  };
+  return { plane, probe, stop };
 }

@@ -4,7 +4,7 @@
  * Bytes, frames and flows are the relay's (`src/native/relay`).
  */
 
-import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
@@ -58,7 +58,6 @@ import { exitsOf } from './outages.ts';
 import { ownVerdict } from './own-verdict.ts';
 import { type PathSeen, SHORT_RTT_MS } from './path-kind.ts';
 import { createPathKinds } from './path-kinds.ts';
-import { createPeerAddresses } from './peer-addresses.ts';
 import { createWarnSeldom } from './rate-limited-log.ts';
 import { completeOptions, type RelayOptions } from './relay-options.ts';
 import { createServiceNotices } from './service-notices.ts';
@@ -74,6 +73,8 @@ export interface TproxyEngineDependencies {
   readonly atlas?: LineAtlas;
   readonly keys: CarrierKeys;
   readonly ownServices: OwnServices;
+  /** The configured address of the peer may be silent. */
+  readonly doubt?: (peerId: string) => void;
   readonly clock: Clock;
   readonly logger: LineLogger;
 }
@@ -88,6 +89,9 @@ const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen
   Object.entries(carriers).flatMap(([peerId, { path }]) =>
     path === undefined ? [] : [[peerId, path] as const],
   );
+
+/** The relay knows no names, so a peer is left out until its name resolves. */
+const resolvedPeers = ({ peers }: TproxyConfig) => peers.filter(({ host }) => isIP(host) !== 0);
 
 const differsOnlyInRoutes = (before: TproxyConfig, after: TproxyConfig): boolean =>
   isDeepStrictEqual([before.entries, before.peers], [after.entries, after.peers]) &&
@@ -146,6 +150,7 @@ export function createTproxyEngine(
   const notices = createServiceNotices(clock, failures.lostDials);
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
   const known = new Map<string, boolean>();
+  const failedDials = new Map<string, number>();
 
   function command(bytes: Buffer, wipe = false): void {
     if (slot === undefined) return;
@@ -178,7 +183,7 @@ export function createTproxyEngine(
   }
 
   async function answerOwn(question: string, clientPort: number): Promise<void> {
-    const resolved = { exits: config.exits, peers: addresses.resolve(config.peers) };
+    const resolved = { exits: config.exits, peers: resolvedPeers(config) };
     command(
       encodeOwnVerdict(
         question,
@@ -210,23 +215,21 @@ export function createTproxyEngine(
       else if (!UNLOGGED.includes(kind)) {
         logEvent(kind, subject, rest);
         if (kind === 'kcp') selection.review();
-        const peer = kind === 'dial' && config.peers.find(({ peerId }) => peerId === subject);
-        if (peer) addresses.unreachable(peer.host);
+        noteDoubt(kind, subject, rest);
       }
     }
   }
 
-  const addresses = createPeerAddresses({
-    clock,
-    lookup: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
-    changed: () => sendConfig(config),
-    failed: (host, error) =>
-      warnSeldom(
-        `lookup ${host}`,
-        { host, err: error },
-        "cannot resolve a peer's name; using its last known address until a retry succeeds",
-      ),
-  });
+  /** The one place that turns the relay's events into doubts about a peer's address. */
+  function noteDoubt(kind: string, peerId: string, [standing]: readonly string[]): void {
+    if (kind === 'handshake') {
+      // Only a link that this host has dialed counts. An accepted one may be a probe, even this host's own.
+      const failed = counters().carriers[peerId]?.failed ?? 0;
+      if (failed === (failedDials.get(peerId) ?? 0)) return;
+      failedDials.set(peerId, failed);
+    } else if (kind === 'kcp' ? standing !== '3' : kind !== 'dial' && kind !== 'suspended') return;
+    deps.doubt?.(peerId);
+  }
 
   const chosenEntries = (wanted: TproxyConfig): readonly ChosenService[] =>
     wanted.entries.map((service) => ({
@@ -245,7 +248,7 @@ export function createTproxyEngine(
       encodeConfigure({
         ...wanted,
         entries: chosenEntries(wanted),
-        peers: addresses.resolve(wanted.peers),
+        peers: resolvedPeers(wanted),
       }),
     );
   }
@@ -296,7 +299,6 @@ export function createTproxyEngine(
     const result = last(ended);
     selection.stop();
     pathKinds.stop();
-    addresses.stop();
     unsubscribe();
     addon.pollStop(poll);
     slot = undefined;
@@ -332,7 +334,6 @@ export function createTproxyEngine(
       ruled = [];
       sendRules(config);
       sendConfig(config);
-      addresses.follow(config.peers);
       command(encodeListenDatagrams(carriers[0]?.port ?? chosen.carrierPort));
       poll = systemCall(
         'pollStart',
@@ -383,7 +384,6 @@ export function createTproxyEngine(
       config = wanted;
       entries = new Map(wanted.entries.map((one) => [one.serviceId, one]));
       if (onlyRoutes) return;
-      if (slot !== undefined) addresses.follow(wanted.peers);
       selection.review();
     },
     configured: () => config,

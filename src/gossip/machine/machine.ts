@@ -36,7 +36,7 @@ import { createOrphans } from './orphans.ts';
 import { clockHoldReason } from './own-clock.ts';
 import { createOwnHistory, type OwnHistory } from './own-history.ts';
 import { createProbation } from './probation.ts';
-import { createReach } from './reach.ts';
+import { createReach, type Reach } from './reach.ts';
 import { createReception } from './reception.ts';
 import { createRemovals } from './removals.ts';
 import { createRest } from './rest.ts';
@@ -75,6 +75,7 @@ export interface Machine {
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
   sightings(): readonly Sighting[];
+  dataEndpoints: Reach['listed'];
   /** Tells every peer that we go. */
   farewell(done: () => void): void;
   /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
@@ -343,6 +344,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     sessions,
     clones,
     sightings: sightings.all,
+    dataEndpoints: reach.listed,
     ways,
     findWay(peer, done) {
       const link = running ? links.get(peer) : undefined;

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
-import { dataEndpointOf } from '../../../projections/data-endpoint.ts';
+import { dataEndpointsOf } from '../../../projections/data-endpoint.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
@@ -13,6 +13,8 @@ import type { Link } from './links.ts';
 
 /** Whether both ways are open for the traffic itself, which the ways between the APIs do not tell. */
 export interface Reach {
+  /** Where the data planes may dial a peer, the recorded address first. */
+  listed(peer: PeerId): readonly DataEndpoint[];
   /** Where the data planes dial a peer. */
   endpointOf(peer: PeerId): DataEndpoint | undefined;
   /** Tries both ways, and notes what is closed in the link; `done` when that is known, or cannot be. */
@@ -78,10 +80,11 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   /** Older peers that were tested for the sake of this host's announced ports. */
   const checked = new WeakSet<Link>();
 
-  const endpointOf: Reach['endpointOf'] = (peer) => {
+  const listed: Reach['listed'] = (peer) => {
     const view = views.peers.get(peer);
-    return view && plane && dataEndpointOf(view, plane.ports, links.get(peer)?.lastEndpoint);
+    return view && plane ? dataEndpointsOf(view, plane.ports, links.get(peer)?.lastEndpoint) : [];
   };
+  const endpointOf: Reach['endpointOf'] = (peer) => plane?.inUse?.(peer) ?? listed(peer)[0];
   const isOlder = (peer: PeerId): boolean =>
     !supports(views.peers.get(peer)?.agent_version, 'announcedPorts');
 
@@ -168,6 +171,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   };
 
   return {
+    listed,
     endpointOf,
     test,
     answer(link, { token, found }) {

@@ -107,7 +107,7 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
       for (const link of links.values()) {
         const watch = watches.get(link);
         if (watch !== undefined && !watch.isTrying && link.state === 'active') review(link, watch);
-        // The traffic to such a peer follows gossip (dataEndpointOf).
+        // The traffic to such a peer follows gossip (dataEndpointsOf).
         const hasTwo = views.peers.get(link.peer)?.inside_address !== undefined;
         if (!hasTwo || dialed.get(link) === link.lastEndpoint) continue;
         dialed.set(link, link.lastEndpoint);

@@ -65,7 +65,7 @@ t.test('ports differ between hosts', LIMIT, async (t) => {
   const path = `/v1/peers/${sites.idOf('exit')}`;
   const isCarried = async (when: string, ports: object) => {
     await within(when, async () => {
-      const { host: _, ...dialed } = (await call('entry', 'GET', path)).dialed_at;
+      const { host: _, ip: _ip, ...dialed } = (await call('entry', 'GET', path)).dialed_at;
       return JSON.stringify(dialed) === JSON.stringify(ports);
     });
     for (const protocol of ['tcp', 'udp'] as const)

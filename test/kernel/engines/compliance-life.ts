@@ -140,33 +140,6 @@ export async function runLifeCompliance(t: Test, lab: Lab): Promise<void> {
     listener.close();
   });
 
-  await t.test('a peer given by name is there whenever its name has been found once', async (t) => {
-    const listener = await lab.serve(4, 5_043, (socket) => socket.pipe(socket));
-    const host = 'exit.example';
-    const before = (await lab.entry.call({ verb: 'configured' })) as TproxyConfig;
-    const [peer] = before.peers;
-    if (peer === undefined) throw new Error('the entry has no peer');
-    const named = { ...before, peers: [{ ...peer, host }] };
-    const echo = async (): Promise<string> => {
-      const client = lab.dial(SERVER.v4, 5_043);
-      client.end('x');
-      return readAll(client).then(String, () => 'reset');
-    };
-    await lab.entry.call({ verb: 'name', host });
-    await lab.entry.call({ verb: 'configure', config: named });
-    await lab.entry.call({ verb: 'name', host, address: peer.host });
-    await until(async () => (await echo()) === 'x', 'a name that was not found is looked up again');
-    await lab.entry.call({ verb: 'name', host });
-    const entries = named.entries.map((service) => ({ ...service, limitBitsPerSecond: 1e9 }));
-    await lab.entry.call({ verb: 'configure', config: { ...named, entries } });
-    // By when the look-up has failed.
-    await lab.entry.stats();
-    t.equal(await echo(), 'x', 'a change while the name server is away takes nothing away');
-    await lab.entry.call({ verb: 'configure', config: before });
-    await whenQuiet(lab);
-    listener.close();
-  });
-
   await t.test(
     'a removed peer loses its flows within a second, on either side, and those of sessions before, too',
     async (t) => {

@@ -1,7 +1,4 @@
 /** An engine in a process of its own, led by its parent over IPC. */
-import type { LookupAddress, LookupOptions } from 'node:dns';
-import dns from 'node:dns/promises';
-import { syncBuiltinESMExports } from 'node:module';
 import { systemClock } from '../../../events/clock.ts';
 import type { TproxyConfig, TproxyEngine } from '../../../src/engines/tproxy/contract.ts';
 import { createTproxyEngine } from '../../../src/engines/tproxy/engine.ts';
@@ -21,8 +18,6 @@ export type HostCall =
     }
   | { readonly verb: 'configure'; readonly config: TproxyConfig }
   | { readonly verb: 'configured' }
-  /** What a host name means here from now on; without an address the name server does not answer. */
-  | { readonly verb: 'name'; readonly host: string; readonly address?: string }
   | {
       readonly verb: 'session';
       readonly sessionId: string;
@@ -45,19 +40,6 @@ export interface HostReply {
   readonly result?: unknown;
   readonly error?: string;
 }
-
-const names = new Map<string, string | undefined>();
-const lookupOfHost = dns.lookup;
-Object.assign(dns, {
-  async lookup(host: string, options: LookupOptions = {}): Promise<LookupAddress | readonly LookupAddress[]> {
-    if (!names.has(host)) return lookupOfHost(host, options);
-    const address = names.get(host);
-    if (address === undefined) throw new Error(`getaddrinfo EAI_AGAIN ${host}`);
-    return options.all === true ? [{ address, family: 4 }] : { address, family: 4 };
-  },
-});
-// For those who have imported the function by its name.
-syncBuiltinESMExports();
 
 const write = (level: string) => (fields: object, text: string) => {
   if (process.env['ENGINE_LOG'] !== undefined) console.error(level, text, fields);
@@ -98,8 +80,6 @@ async function handle(call: HostCall): Promise<unknown> {
       return engine.listenPort;
     case 'configure':
       return engine?.configure(call.config);
-    case 'name':
-      return names.set(call.host, call.address).size;
     case 'configured':
       return engine?.configured();
     case 'session':

@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { dataEndpointOf } from '../../../projections/data-endpoint.ts';
+import { dataEndpointsOf } from '../../../projections/data-endpoint.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { decideAdoption, isChosenByOperator, type Surroundings } from '../../../src/commands/adoption.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
@@ -88,9 +88,16 @@ t.test("the last writer tells an operator's address", async (t) => {
 
 t.test('traffic goes to the announced ports, and follows gossip to the private address', async (t) => {
   const own = { tproxy_port: 1, tunnel_port: 2 };
+  const dataEndpointOf = (...given: Parameters<typeof dataEndpointsOf>) => dataEndpointsOf(...given)[0];
   t.same(dataEndpointOf(peer({ tunnel_port: 7 }), own), { host: OWN, tproxy_port: 61_000, tunnel_port: 7 });
   t.same(dataEndpointOf(peer({ agent_version: '1.5.0' }), own), { host: OWN, ...own });
   const forwarded = { ...ADOPTED, tproxy_port: 443, inside_tproxy_port: 62_000 };
   t.match(dataEndpointOf(forwarded, own, `https://${OWN}:8080`), { host: OWN, tproxy_port: 62_000 });
-  t.equal(dataEndpointOf(ADOPTED, own, 'https://proxy.example:8080').host, NAT);
+  t.equal(dataEndpointOf(ADOPTED, own, 'https://proxy.example:8080')?.host, NAT);
+  const endpoints = [`https://${OWN}:8080`, 'https://[fd00::1]', 'http://proxy.example'];
+  t.same(
+    dataEndpointsOf({ ...forwarded, endpoints }, own).map((at) => `${at.host} ${at.tproxy_port}`),
+    [`${NAT} 443`, `${OWN} 62000`, 'fd00::1 443', 'proxy.example 443'],
+    "gossip's endpoints follow",
+  );
 });
