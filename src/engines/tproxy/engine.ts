@@ -31,6 +31,7 @@ import type {
   TproxyEngine,
   TproxyStats,
 } from './contract.ts';
+import { PHASES } from './contract.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
@@ -227,6 +228,8 @@ export function createTproxyEngine(
       const failed = counters().carriers[peerId]?.failed ?? 0;
       if (failed === (failedDials.get(peerId) ?? 0)) return;
       failedDials.set(peerId, failed);
+    } else if (kind === 'phase') {
+      if (PHASES[Number(standing)] !== 'suspect') return;
     } else if (kind === 'kcp' ? standing !== '3' : kind !== 'dial' && kind !== 'suspended') return;
     deps.doubt?.(peerId);
   }

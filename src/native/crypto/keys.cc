@@ -22,7 +22,7 @@ void Hkdf(const uint8_t* ikm, size_t ikm_length, const uint8_t* salt, size_t sal
   static constexpr uint8_t kNoSalt[32] = {};
   uint8_t prk[32];
   Hmac(salt_length == 0 ? kNoSalt : salt, salt_length == 0 ? sizeof kNoSalt : salt_length, ikm, ikm_length, prk);
-  uint8_t block[32], input[32 + 128 + 1];
+  uint8_t block[32] = {}, input[32 + 128 + 1];
   size_t previous = 0;
   for (uint8_t round = 1; length > 0; round += 1) {
     memcpy(input, block, previous);
