@@ -373,6 +373,8 @@ const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
     base: base('filter', 'input', BEHIND_FILTERS),
     rules: [
       onlyTcp,
+      // The kernel repeats a queued SYN at the position of its chain. A base chain that was added meanwhile shifts that position.
+      { comment: 'refused by the engine', expressions: [...matchMark(MARK.refused), accept] },
       ...restoreServiceRules,
       {
         comment: 'captured',

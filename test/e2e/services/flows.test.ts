@@ -49,19 +49,25 @@ async function serve(t: Test, name: string, from: 'entry' | 'exit') {
   const target_peer_id = cluster.member(target).identity.peer_id;
   const { id } = JSON.parse(await call('POST', '/v1/services', { name, target_peer_id })) as { id: string };
   const address = cluster.lab.host('server').address.ipv4;
-  const hasRule = (text: string): Promise<unknown> =>
-    eventually(`rule for ${text}`, async () => {
-      const table = await cluster.lab.exec(from, ['nft', 'list', 'table', 'inet', 'arctic']);
-      return table.stdout.includes(text);
-    });
-  return { cluster, call, id, address, hasRule };
+  /** Waits until both agents have applied the service with so many routes. */
+  const applied = (count: number): Promise<unknown> =>
+    Promise.all(
+      cluster.members.map((member) =>
+        eventually('the service is applied', async () => {
+          const { routes, status } = JSON.parse(await callerOf(member)('GET', `/v1/services/${id}`));
+          const parts = [status.firewall, status.tproxy, status.iptun];
+          return routes.length === count && parts.every(({ state }) => state === 'applied');
+        }),
+      ),
+    );
+  return { cluster, call, id, address, applied };
 }
 
 t.test(
   'established connections are kept, or reset where that is asked for',
   { timeout: 120_000 },
   async (t) => {
-    const { cluster, call, id, address, hasRule } = await serve(t, 'echo', 'entry');
+    const { cluster, call, id, address, applied } = await serve(t, 'echo', 'entry');
     const add = async (dest: string): Promise<number> => {
       const text = await call('POST', `/v1/services/${id}/routes`, {
         routes: [{ priority: 100, dest_cidr: dest }],
@@ -69,7 +75,7 @@ t.test(
       return (JSON.parse(text) as { route_ids: number[] }).route_ids[0] ?? 0;
     };
     let clients = 0;
-    /** The exit may not know of the service yet: then the client is turned away, and tries again. */
+    /** A client that is turned away tries again. */
     const connect = (): Promise<LabProcess> =>
       eventually('a connection', async () => {
         clients += 1;
@@ -79,7 +85,7 @@ t.test(
       });
 
     const route = await add(`${address}/32`);
-    await hasRule(address);
+    await applied(1);
     const kept = await connect();
     await call('DELETE', `/v1/services/${id}/routes/${route}`);
     await goesOn(kept);
@@ -87,7 +93,7 @@ t.test(
 
     const again = await add(`${address}/32`);
     const other = await add('203.0.113.0/24');
-    await hasRule('203.0.113.0');
+    await applied(2);
     await call('DELETE', `/v1/services/${id}/routes/${other}?reset_flows=true`);
     await goesOn(kept);
     t.notMatch(kept.output(), /ended|closed/, 'one of another route is left alone');
@@ -103,7 +109,7 @@ t.test(
     t.notMatch(direct.output(), /ended|closed/, 'whoever comes back goes directly');
 
     await add(`${address}/32`);
-    await hasRule(address);
+    await applied(1);
     const last = await connect();
     await call('DELETE', `/v1/services/${id}?reset_flows=true`);
     await eventually('reset', async () => last.output().includes('closed'));
@@ -117,18 +123,29 @@ t.test(
   'a service with source and target in the wrong order does not go round',
   { timeout: 60_000 },
   async (t) => {
-    const { cluster, call, id, address, hasRule } = await serve(t, 'wrong', 'exit');
+    const { cluster, call, id, address, applied } = await serve(t, 'wrong', 'exit');
     await call('POST', `/v1/services/${id}/routes`, {
       routes: [{ priority: 100, dest_cidr: `${address}/32` }],
     });
-    await hasRule(address);
+    await applied(1);
+    const taken = async (): Promise<number | undefined> => {
+      const { services } = JSON.parse(await call('GET', '/v1/traffic')) as {
+        services: { service_id: string; connections: number }[];
+      };
+      return services.find(({ service_id }) => service_id === id)?.connections;
+    };
+    // The refusal comes after a second, when the client repeats its SYN. A SYN that crosses it is another connection.
+    await cluster.lab.exec('client', [
+      'nft',
+      'table inet once { chain out { type filter hook output priority 0; tcp dport 7000 numgen inc mod 100 1 drop; }; }',
+    ]);
     const client = start(cluster, 'client', 'client', CLIENT, address);
+    await eventually('the SYN waits', async () => (await taken()) !== 0);
+    // As the tunnel's table does just after a new route, these chains move the one in which the SYN waits.
+    const chains = ['a', 'b', 'c'].map((name) => `chain ${name} { type filter hook input priority 0; };`);
+    await cluster.lab.exec('exit', ['nft', `table inet host { ${chains.join(' ')} }`]);
     await eventually('end', async () => client.output().includes('closed'));
     t.match(client.output(), /ended ECONNREFUSED/);
-    const { services } = JSON.parse(await call('GET', '/v1/traffic')) as {
-      services: { service_id: string; connections: number }[];
-    };
-    const taken = services.find(({ service_id }) => service_id === id)?.connections;
-    t.equal(taken, 2, "the client's, and the one that it led to");
+    t.equal(await taken(), 2, "the client's, and the one that it led to");
   },
 );
