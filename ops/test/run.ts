@@ -33,6 +33,7 @@ const NEED_NAMESPACES = ['kernel', 'e2e', 'fault'];
 const SCRATCH = join(ROOT, '.lab');
 
 const SHOWN_FAILURES = 10;
+const RECAP_WIDTH = 240;
 
 const options = process.argv.slice(2);
 const long = options.includes('--long');
@@ -47,6 +48,8 @@ const LIMIT_S = long ? 10_800 : 600;
 /** Of all files on one emulated kernel. */
 const EMULATED_LIMIT_S = 7_200;
 const total = { passed: 0, failed: 0, skipped: 0, assertions: 0, files: 0 };
+/** One line for each failed test. They are repeated at the end, because CI cuts the middle of a long output. */
+const recap: string[] = [];
 const begun = Date.now();
 /** What runs now, each in a process group of its own; nothing else is begun after a stop. */
 const running = new Set<ChildProcess>();
@@ -69,8 +72,9 @@ function indent(text: string): string {
   return text.replaceAll(/^(?=.)/gm, '      ');
 }
 
-function countOne(passed: boolean): void {
+function countOne(passed: boolean, what: string): void {
   total[passed ? 'passed' : 'failed'] += 1;
+  if (!passed) recap.push(what);
 }
 
 function isChosen(file: string): boolean {
@@ -106,6 +110,10 @@ function reportFile(report: FileReport): void {
   say(
     `${failed > 0 ? 'FAIL ' : 'ok   '} ${file}: ${counts.join(', ')} (${assertions} assertions, ${seconds(milliseconds)})`,
   );
+  const firstOfTest = new Map<string, string>();
+  for (const { path } of report.failures.toReversed())
+    firstOfTest.set(path.slice(0, -1).join(), path.join(' > '));
+  recap.push(...[...firstOfTest.values()].reverse());
   // A property that fails says so for every case it tried.
   for (const failure of report.failures.slice(0, SHOWN_FAILURES)) {
     say(`   -> ${failure.path.join(' > ')}`);
@@ -120,7 +128,7 @@ async function runChecks(): Promise<void> {
     const at = Date.now();
     const { passed, skipped, report } = await check.run(ROOT);
     if (skipped) total.skipped += 1;
-    else countOne(passed);
+    else countOne(passed, check.name);
     say(
       passed
         ? `${skipped ? 'skip' : 'ok  '}  ${check.name}: ${report} (${seconds(Date.now() - at)})`
@@ -135,7 +143,7 @@ function stopOnSignals(): void {
     process.on(signal, () => {
       if (!stopped) {
         say(`stopped by ${signal}`);
-        countOne(false);
+        countOne(false, `stopped by ${signal}`);
       }
       stopped = true;
       for (const child of running) endGroup(child, 'SIGTERM');
@@ -220,7 +228,7 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
 async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
   const at = Date.now();
   const end = await runNode(['--import=tsx', join(ROOT, 'ops', 'test', 'other-builds.ts')], environment, say);
-  countOne(end === 0);
+  countOne(end === 0, 'the other builds');
   say(
     `${end === 0 ? 'ok   ' : 'FAIL '} builds of the last release and for the package's Node (${seconds(Date.now() - at)})`,
   );
@@ -232,11 +240,11 @@ async function runSanitized(environment: NodeJS.ProcessEnv): Promise<void> {
   const before = total.failed;
   const code = await runNode(['--import=tsx', script], environment, (line) => {
     const verdict = /^(ok|FAIL) {2}/.exec(line)?.[1];
-    if (verdict !== undefined) countOne(verdict !== 'FAIL');
+    if (verdict !== undefined) countOne(verdict !== 'FAIL', `${line.slice(6)} with sanitizers`);
     say(verdict === undefined ? indent(line) : `${line} with sanitizers`);
   });
   if (code === 0 || total.failed > before) return;
-  countOne(false);
+  countOne(false, 'ops/lab/asan.ts');
   say(`FAIL  ops/lab/asan.ts ended with ${code}`);
 }
 
@@ -257,7 +265,7 @@ async function runEmulated(
   );
   reader.end();
   if (end === 0) return;
-  countOne(false);
+  countOne(false, `the emulator of Linux ${version}`);
   say(`FAIL  the emulator of Linux ${version} ended with ${end} before its last test`);
 }
 
@@ -322,7 +330,7 @@ async function main(): Promise<void> {
         await runStage(`Linux ${version}`, () => runEmulated(version, KERNEL_SUITES, environment));
     }
     const left = await removeLeftovers(run, directory, started);
-    countOne(left.length === 0);
+    countOne(left.length === 0, `left behind: ${left[0]}`);
     say(
       left.length === 0 ? 'ok    nothing was left behind' : `FAIL  left behind\n${indent(left.join('\n'))}`,
     );
@@ -331,19 +339,21 @@ async function main(): Promise<void> {
   }
 
   if (total.assertions === 0 && earlier === 0) {
-    countOne(false);
+    countOne(false, 'no test was executed');
     say('FAIL  no test was executed');
   }
   say(`\n${total.assertions} assertions in ${total.files} files, ${seconds(Date.now() - begun)}`);
   process.exitCode = total.failed === 0 ? 0 : 1;
   const summary = process.env['ARCTIC_TEST_SUMMARY'];
+  const failures = recap.map((what) => `failed: ${what.slice(0, RECAP_WIDTH)}\n`).join('');
   if (summary === undefined) {
+    process.stdout.write(failures);
     say(
       `${total.passed} passed, ${total.failed} failed${total.skipped > 0 ? `, ${total.skipped} skipped` : ''}`,
     );
   } else {
-    // The caller adds these to its own counts and prints the closing line itself.
-    writeFileSync(summary, `${total.passed} ${total.failed} ${total.skipped}\n`);
+    // The caller adds these to its own counts and prints the closing lines itself.
+    writeFileSync(summary, `${total.passed} ${total.failed} ${total.skipped}\n${failures}`);
   }
 }
 
