@@ -128,9 +128,13 @@ const UNSANITIZED = [
   'witness',
 ];
 
+/** Of the long tests only these run. */
+const LONG = ['compose-interrupted', 'placement-faults', 'setup-interrupted'];
+
 const everyTest = (): string[] =>
   readdirSync(join(ROOT, 'test', 'e2e'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.test.ts') && !name.endsWith('.long.test.ts'))
+    .filter((name) => name.endsWith('.test.ts'))
+    .filter((name) => !name.endsWith('.long.test.ts') || LONG.includes(basename(name, '.long.test.ts')))
     .filter((name) => !UNSANITIZED.includes(dirname(name)))
     .map((name) => join('test', 'e2e', name));
 
