@@ -40,6 +40,9 @@ export interface ReconciliationDeps {
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
+/** The longest time for which a failing firewall holds up the TCP engine. It stays below CONFIGURE_LIMIT_MS of handover.ts. */
+const FIREWALL_WAIT_MS = 5_000;
+
 /** Wires the four reconcilers: each one's part of the desired state, and the changes that wake it. */
 export function createReconciliation(settings: Settings, deps: ReconciliationDeps): Reconcilers {
   const { clock, random, logger, log, projections, desired, kernel, engine, tunnel, record } = deps;
@@ -62,9 +65,10 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     hub: desired.hub,
     engine,
     desired: () => desired.part('tproxy'),
+    awaitFirewall: () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]),
     endpointOf: endpointFor('tproxy_port'),
   });
-  return createReconcilers(
+  const reconcilers: Reconcilers = createReconcilers(
     { resyncMs: settings.resyncSeconds * 1_000, observeOnly: settings.observeOnly },
     {
       clock,
@@ -162,4 +166,5 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       ],
     },
   );
+  return reconcilers;
 }

@@ -19,6 +19,8 @@ export interface TproxyDeps {
   readonly engine: Pick<TproxyEngine, 'configure' | 'configured'>;
   readonly desired: () => DesiredTproxy;
   readonly hub?: () => TproxyHub | undefined;
+  /** Resolves once the firewall has applied the log, or has had its time. */
+  readonly awaitFirewall?: () => Promise<void>;
   /** Where a peer's carriers listen; undefined while its address is not known. */
   readonly endpointOf: (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
 }
@@ -106,7 +108,19 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
         JSON.stringify([ofDesired + (deps.hub?.()?.digest ?? ''), peersOf(deps.desired())]),
         'hex',
       ),
-    apply: async (plan) => deps.engine.configure(plan.config),
+    async apply({ config }) {
+      const transparentIn = ({ exits }: TproxyConfig) => exits.filter((one) => one.fullyTransparent);
+      const before = new Set(transparentIn(deps.engine.configured()).map((one) => one.serviceId));
+      const added = transparentIn(config).filter((one) => !before.has(one.serviceId));
+      if (added.length > 0) {
+        // A transparent dial waits for its rules. Without them a server on this host would inherit the agent's mark, and its
+        // answers would leave unencrypted once conntrack forgets the connection.
+        const exits = config.exits.map((one) => (added.includes(one) ? { ...one, allowed: [] } : one));
+        deps.engine.configure({ ...config, exits });
+        await deps.awaitFirewall?.();
+      }
+      deps.engine.configure(config);
+    },
     /** A stopping engine needs its configuration to drain and to hand over. */
     async cleanup(scope) {
       if (scope === 'all') deps.engine.configure({ entries: [], exits: [], peers: [] });

@@ -19,7 +19,7 @@ const service = (n: number, settings: Partial<DesiredTproxyService> = {}): Desir
   ...settings,
 });
 
-function setup(desired: Omit<DesiredTproxy, 'routes'>) {
+function setup(desired: Omit<DesiredTproxy, 'routes'>, awaitFirewall = async () => {}) {
   let config: TproxyConfig = { entries: [], exits: [], peers: [] };
   const hosts = new Map([
     [peer(1), '10.0.0.1'],
@@ -35,6 +35,7 @@ function setup(desired: Omit<DesiredTproxy, 'routes'>) {
       configured: () => config,
     },
     desired: () => ({ ...state.desired, routes }),
+    awaitFirewall,
     endpointOf: (id) => {
       const host = hosts.get(id);
       return host === undefined ? undefined : { host, port: 61_000 };
@@ -110,4 +111,17 @@ t.test('services that go are told too, and a stop takes everything away', async 
   t.equal(configured().entries.length, 1, 'a stopping engine keeps its flows');
   await reconciler.cleanup('all');
   t.strictSame(configured(), { entries: [], exits: [], peers: [] });
+});
+
+t.test('a transparent exit dials only once the firewall has its rules', async (t) => {
+  const meanwhile: unknown[] = [];
+  const { pass, state, configured } = setup({ entries: [], exits: [service(2)] }, async () => {
+    meanwhile.push(configured().exits[0]?.allowed);
+  });
+  await pass();
+  state.desired = { entries: [], exits: [service(2, { fully_transparent: true })] };
+  await pass();
+  t.equal(configured().exits[0]?.allowed.length, 1);
+  await pass();
+  t.strictSame(meanwhile, [[]], 'it has waited once, and has allowed nothing meanwhile');
 });
