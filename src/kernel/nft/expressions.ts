@@ -99,7 +99,16 @@ export function storeMeta(key: 'mark' | 'priority', slot = 0): NftExpression {
   return expression('meta', { key: META_KEYS[key], sreg: register(slot) });
 }
 
-const CT_KEYS = { state: 0, direction: 1, status: 2, mark: 3, labels: 13, zone: 17, id: 23 } as const;
+const CT_KEYS = {
+  state: 0,
+  direction: 1,
+  status: 2,
+  mark: 3,
+  protocol: 10,
+  labels: 13,
+  zone: 17,
+  id: 23,
+} as const;
 
 export function loadCt(key: keyof typeof CT_KEYS, slot = 0): NftExpression {
   return expression('ct', { dreg: register(slot), key: CT_KEYS[key] });

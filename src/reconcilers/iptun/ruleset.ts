@@ -187,6 +187,20 @@ const BEHIND_CAPTURE = BEHIND_FILTERS + 2;
 
 const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   {
+    // It is addressed to the client, but the socket is here. Path MTU discovery depends on it.
+    comment: 'an error for a transparent dial of the TCP engine',
+    expressions: [
+      ...isReply,
+      ...matchCtState('related'),
+      ...matchCtLabel(LABEL.opener),
+      loadCt('protocol'),
+      compare('==', '06'),
+      ...setMark(MARK.divert),
+      ...sent,
+      accept,
+    ],
+  },
+  {
     comment: 'answers to what came out of a tunnel',
     expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), ...sent, probe],
   },

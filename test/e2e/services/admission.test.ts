@@ -1,5 +1,6 @@
 /** A captured connection opens, or fails to, as it would directly. */
 import { once } from 'node:events';
+import { isIP } from 'node:net';
 import t from 'tap';
 import { dial, outcome } from '../../kernel/tcp-ends.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
@@ -148,4 +149,26 @@ t.test('the same holds over KCP', async (t) => {
     [await ask(V4.server, 94), await ask(V4.server, 81), await ask(V4.exit, 72)],
     [V4.exit, 'ECONNREFUSED', 'ECONNREFUSED'],
   );
+});
+
+t.test('ICMP errors reach a transparent dial, and do not count as dropped', async (t) => {
+  await callerOf(member(0))('PUT', service, {
+    transport_type: 'tcp',
+    requires_interface: true,
+    fully_transparent: true,
+  });
+  for (const { server, exit } of FAMILIES)
+    await eventually('the server sees the client', async () => {
+      const seen = await ask(server, 80);
+      return isIP(seen) !== 0 && seen !== exit;
+    });
+  t.same(await Promise.all(FAMILIES.flatMap(({ server }) => [ask(server, 83), ask(server, 84)])), [
+    'EHOSTUNREACH',
+    'EHOSTUNREACH',
+    'EHOSTUNREACH',
+    'EACCES',
+  ]);
+  t.equal(await ask('10.91.3.99', 80), 'EHOSTUNREACH', "the exit's own error for an absent host");
+  for (const family of ['ipv4', 'ipv6'])
+    t.notMatch(await sh('exit', `nft list map inet arctic_iptun unfinished_${family}`), /icmp\S* \. \d/);
 });
