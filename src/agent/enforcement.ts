@@ -101,12 +101,17 @@ export function wireEnforcement(
     record,
   });
 
+  let onAdopted = (): void => undefined;
+  const adopted = new Promise<void>((resolve) => {
+    onAdopted = resolve;
+  });
   const flowReset = createFlowReset({
-    kernel,
+    engine,
     clock,
-    // The engine is not told of the change before this tick ends.
-    markOf: (service) => engine.configured().entries.find((one) => one.serviceId === service)?.mark,
-    firewallApplied: () => reconcilers.applied('firewall'),
+    isEntry: (service) => views.services.get(service)?.source_peer_id === identity.peerId,
+    captured: () => desired.part('firewall').classes,
+    skewMs: (peer) => gossip.observed(peer).clock_skew_ms,
+    applied: (name) => adopted.then(() => reconcilers.applied(name)),
     logger,
   });
   const unfollow = log.subscribe((events) => {
@@ -170,6 +175,7 @@ export function wireEnforcement(
         await reconcilers.cleanup('shutdown');
       });
       await handover.takeOver(engine, reconcilers);
+      onAdopted();
       await undo.start('failed connections', failed);
       if (!settings.observeOnly) await undo.start('counts of the kernel', counted);
     },

@@ -74,8 +74,6 @@ export interface KernelFacts {
   readonly ipv6: boolean;
   /** NFT_TABLE_F_OWNER. */
   readonly ownerFlag: boolean;
-  /** CONFIG_INET_DIAG_DESTROY. */
-  readonly flowReset: boolean;
   /** Tables of the old xtables (iptables-legacy) in use: `ip mangle`. */
   readonly xtables: readonly string[];
   /** Interface that service interfaces are made on; undefined when there is none. */

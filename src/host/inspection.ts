@@ -27,7 +27,6 @@ export const kernelFactsOf = (
   bbr: features?.congestionControls.includes('bbr') ?? false,
   ipv6: features?.ipv6 ?? false,
   ownerFlag: features?.nftOwner ?? false,
-  flowReset: features?.flowReset ?? false,
   xtables: features?.xtables ?? [],
   ...rest,
 });

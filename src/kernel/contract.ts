@@ -373,25 +373,10 @@ export interface KernelFeatures {
   readonly tun: boolean;
   /** In the kernel, and not switched off on loopback (net.ipv6.conf.lo.disable_ipv6). */
   readonly ipv6: boolean;
-  /** SOCK_DESTROY (CONFIG_INET_DIAG_DESTROY). */
-  readonly flowReset: boolean;
   /** Tables of the old xtables (iptables-legacy) that have a rule, or a policy other than ACCEPT: `ip mangle`. */
   readonly xtables: readonly string[];
   /** As in net.ipv4.tcp_available_congestion_control, after the kernel was asked to load BBR. */
   readonly congestionControls: readonly string[];
-}
-
-/** Which of this host's TCP connections. */
-export interface FlowFilter {
-  /** SO_MARK of the socket, compared under the mask. */
-  readonly mark: number;
-  readonly mask: number;
-  /** Remote addresses (`source`) and local ones (`destination`) of the socket, any of these pairs; absent: all. */
-  readonly between?: readonly { readonly source: string | null; readonly destination: string | null }[];
-  /** Local ports of the socket, as ranges; absent: all. */
-  readonly ports?: readonly (readonly [first: number, last: number])[];
-  /** Local networks that are left out. */
-  readonly except?: readonly string[];
 }
 
 /** A flow of another protocol than TCP, as conntrack knows it. Addresses are lower-case hex. */
@@ -411,18 +396,13 @@ export interface TrackedFlow {
 
 export interface Flows {
   /**
-   * Ends the connections at once, with a reset to the other end; answers how many. Fails with EOPNOTSUPP where the kernel
-   * was built without CONFIG_INET_DIAG_DESTROY.
-   */
-  reset(filter: FlowFilter): Promise<number>;
-  /**
    * Has conntrack forget the flows that are chosen: the next packet of each is the first of a new one, for which NAT decides
    * anew. Answers how many; none where the kernel does not show what it tracks. `among` lets the kernel leave out other flows;
    * older kernels ignore `source-nat`.
    */
   forget(
     isChosen: (flow: TrackedFlow) => boolean,
-    among?: Pick<FlowFilter, 'mark' | 'mask'> | 'source-nat',
+    among?: { readonly mark: number; readonly mask: number } | 'source-nat',
   ): Promise<number>;
 }
 

@@ -13,7 +13,6 @@ import {
   type Rtnetlink,
 } from './contract.ts';
 import { type Conntrack, openConntrack } from './diag/conntrack.ts';
-import { openSockDiag } from './diag/sock-diag.ts';
 import { type NftService, openNft } from './nft/nft.ts';
 import { openRtnetlink, type RtnetlinkService } from './rt/rtnetlink.ts';
 import { createSysctl } from './sysctl.ts';
@@ -108,17 +107,9 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     deleteRule: async (rule) => running().rt.deleteRule(rule),
   };
 
-  /** Seldom asked for, so it has a socket only while it works. */
-  async function withSockDiag<T>(work: (diag: ReturnType<typeof openSockDiag>) => Promise<T>): Promise<T> {
-    running();
-    const diag = openSockDiag(addon, netnsPath);
-    return work(diag).finally(diag.close);
-  }
-
   /** Kept open: closing a netfilter socket right after a transaction blocks until the kernel has freed the old elements. */
   let conntrack: Conntrack | undefined;
   const flows: Flows = {
-    reset: (filter) => withSockDiag((diag) => diag.reset(filter)),
     async forget(isChosen, among) {
       running();
       conntrack ??= openConntrack(addon, netnsPath);
@@ -201,7 +192,6 @@ export function createKernel(options: KernelOptions = {}): Kernel {
         macvlan: await links.probeMacvlan(),
         tun: canOpen('/dev/net/tun'),
         ipv6: (await sysctl.read('net.ipv6.conf.lo.disable_ipv6')) === '0',
-        flowReset: await withSockDiag((diag) => diag.probe()),
         xtables: legacyTables(addon, netnsPath),
         congestionControls: controls.split(/\s+/).filter((name) => name !== ''),
       };

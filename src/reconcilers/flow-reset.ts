@@ -1,98 +1,129 @@
-import type { ServiceId } from '../../events/brand.ts';
+/**
+ * Carries out `--reset-flows` on each host that learns of it.
+ *
+ * The entry resets every chosen connection. It waits for its firewall, however long that takes: otherwise the client would come
+ * back the old way, and nobody would end that connection. An exit resets those that its routes no longer allow, because the entry
+ * may be cut off. It leaves the others to the entry, so that no client is reset twice.
+ */
+import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { portRanges } from '../../events/net/route-choice.ts';
-import { MARK } from '../../projections/desired/contract.ts';
+import { isCidr } from '../../events/net/cidr.ts';
+import type { AnyChoice } from '../../events/net/route-choice.ts';
+import { MAX_SKEW_MS, timeOf } from '../../events/time/hlc.ts';
+import type { Prefixes } from '../../projections/desired/contract.ts';
+import { encodeChoice } from '../../projections/desired/engine-choice.ts';
+import { classOfRoute } from '../../projections/desired/firewall.ts';
+import { matchesTraffic } from '../../projections/desired/precedence.ts';
+import { addressesOf } from '../../projections/desired/route-table.ts';
 import { readable } from '../../projections/folds/readable.ts';
-import type { FlowFilter, Kernel } from '../kernel/contract.ts';
+import type { EngineRoutes, LineLogger } from '../engines/contract.ts';
+import type { FlowsToReset, TproxyEngine } from '../engines/tproxy/contract.ts';
 
 export interface FlowResetDeps {
-  readonly kernel: Pick<Kernel, 'flows'>;
-  readonly clock: Pick<Clock, 'after'>;
-  /** The mark of a service that this host is the source of, as the engine has it at the time of the event. */
-  readonly markOf: (service: ServiceId) => number | undefined;
-  /** Resolves once the firewall has applied the log up to its present end. */
-  readonly firewallApplied: () => Promise<void>;
-  readonly logger: {
-    info(fields: object, text: string): void;
-    warn(fields: object, text: string): void;
-  };
+  readonly engine: Pick<TproxyEngine, 'configured' | 'resetFlows'>;
+  readonly clock: Clock;
+  readonly isEntry: (service: ServiceId) => boolean;
+  /** The routes of all services that enter here. */
+  readonly captured: () => EngineRoutes;
+  /** How far a peer's clock is ahead of ours; null if that is not known. */
+  readonly skewMs: (peer: PeerId) => number | null;
+  /** Resolves once the engine has its inherited flows, and the reconciler has applied the log up to its present end. */
+  readonly applied: (reconciler: 'firewall' | 'tproxy') => Promise<void>;
+  readonly logger: Pick<LineLogger, 'warn'>;
 }
 
 export interface FlowReset {
   /** To be told of events in the tick they are appended. */
   follow(events: readonly AnyEvent[]): void;
+  /** Carries out the resets that still wait, because the next agent would inherit their connections. */
   stop(): void;
 }
 
-/** The accepted sockets of a service, whichever way their clients came in: own kind, and the service's number. */
-const SOCKET_MASK = (MARK.ownMask | MARK.numberMask) >>> 0;
 /** A firewall that takes longer gets a warning. */
 const LATE_MS = 5_000;
+/** An event that arrives within this time is not late. It covers the error of a measured skew. */
+const PROMPT_MS = 2_000;
 
-/** The connections that an event asks to end, if any. */
-function flowsOf(event: AnyEvent): Omit<FlowFilter, 'mark' | 'mask'> | undefined {
-  const pair = (one: { readonly source_cidr: string | null; readonly dest_cidr: string | null }) => ({
-    source: one.source_cidr,
-    destination: one.dest_cidr,
-  });
-  if (event.type === 'service.flows_reset') return { between: event.data.between.map(pair) };
-  if (event.type !== 'service.chosen_flows_reset' || readable(event) !== event) return undefined;
-  const { protocol, ports, except_cidrs: except } = event.data;
-  if (protocol !== null && protocol !== 'tcp') return undefined;
-  return { between: [pair(event.data)], except, ...(ports !== null && { ports: portRanges(ports) }) };
+function classOf(service_id: string, route: Prefixes & AnyChoice): EngineRoutes[number] {
+  const head = classOfRoute(route);
+  const choice = head.narrowed && { engine_choice: encodeChoice(route, head.family) };
+  return { ...head, size: 1, blocks: [[{ service_id, addresses: addressesOf(route), ...choice }]] };
 }
 
-/**
- * Ends connections that somebody asked to be ended, on the host that took them: the engine sees its sockets go and tells the
- * other end. Not before the firewall has followed the same change, however long that takes: the client would come back the old
- * way, and nobody would end that connection.
- */
+/** The connections that an event asks to end, if any. */
+function chosenBy(event: AnyEvent): EngineRoutes | undefined {
+  if (event.type !== 'service.flows_reset' && event.type !== 'service.chosen_flows_reset') return undefined;
+  if (readable(event) !== event) return undefined;
+  const routes = event.type === 'service.flows_reset' ? event.data.between : [event.data];
+  const networksOf = (one: (typeof routes)[number]) =>
+    [one.source_cidr, one.dest_cidr].filter((n) => n !== null);
+  if (event.type === 'service.flows_reset' && routes.some((one) => networksOf(one).length === 0)) return [];
+  const chosen = routes
+    .filter((one) => matchesTraffic(one) && networksOf(one).every(isCidr))
+    .map((one) => classOf(event.entity, one as Prefixes));
+  return chosen.length > 0 ? chosen : undefined;
+}
+
+const routesOf = (service: string, all: EngineRoutes): EngineRoutes =>
+  all.map((one) => {
+    const rows = one.blocks.flatMap((block) => block.filter(({ service_id }) => service_id === service));
+    return { ...one, size: rows.length, blocks: [rows] };
+  });
+
 export function createFlowReset(deps: FlowResetDeps): FlowReset {
-  const { kernel, clock, logger } = deps;
-  const waiting = new Set<() => void>();
+  const { engine, clock, logger } = deps;
+  const waiting = new Set<FlowsToReset>();
 
-  async function reset(service: ServiceId, filter: FlowFilter): Promise<void> {
-    try {
-      const count = await kernel.flows.reset(filter);
-      logger.info({ service_id: service, connections: count }, 'connections reset');
-    } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      logger.warn({ service_id: service, reason }, 'could not reset connections; they stay open');
-    }
-  }
-
-  async function resetWhenApplied(service: ServiceId, filter: FlowFilter): Promise<void> {
+  async function atEntry(event: AnyEvent, flows: FlowsToReset): Promise<FlowsToReset> {
+    const madeAt = timeOf(event.hlc) - (deps.skewMs(event.origin) ?? -MAX_SKEW_MS);
+    const lateMs = clock.now() - madeAt - PROMPT_MS;
+    const arrivedAt = clock.monotonic();
     const cancel = clock.after(LATE_MS, () =>
       logger.warn(
-        { service_id: service },
+        { service_id: flows.serviceId },
         'the firewall has not applied the change yet; connections are reset once it has',
       ),
     );
-    waiting.add(cancel);
-    await deps.firewallApplied();
+    // At a hub the engine decides the way of a chained connection.
+    await Promise.all([deps.applied('firewall'), deps.applied('tproxy')]);
     cancel();
-    if (waiting.delete(cancel)) await reset(service, filter);
+    if (lateMs <= 0) return flows;
+    // Connections that began after the event was made are not those that it meant, unless they have lost their route.
+    const sparedMs = lateMs + clock.monotonic() - arrivedAt;
+    return { ...flows, sparedMs, allowed: routesOf(flows.serviceId, deps.captured()) };
+  }
+
+  async function atExit(flows: FlowsToReset): Promise<FlowsToReset> {
+    await deps.applied('tproxy');
+    const exit = engine.configured().exits.find(({ serviceId }) => serviceId === flows.serviceId);
+    return { ...flows, sparedMs: Number.POSITIVE_INFINITY, allowed: exit?.allowed ?? [] };
+  }
+
+  async function reset(event: AnyEvent, chosen: EngineRoutes): Promise<void> {
+    const flows = { serviceId: event.entity, chosen, sparedMs: 0, allowed: [] };
+    waiting.add(flows);
+    const due = await (deps.isEntry(event.entity as ServiceId) ? atEntry(event, flows) : atExit(flows));
+    if (waiting.delete(flows)) send(due);
+  }
+
+  function send(flows: FlowsToReset): void {
+    try {
+      engine.resetFlows(flows);
+    } catch (error) {
+      logger.warn({ service_id: flows.serviceId, err: error }, 'could not reset connections; they stay open');
+    }
   }
 
   return {
     follow(events) {
       for (const event of events) {
-        const chosen = flowsOf(event);
-        if (chosen === undefined) continue;
-        const service = event.entity as ServiceId;
-        const mark = deps.markOf(service);
-        if (mark === undefined) continue;
-        const filter: FlowFilter = {
-          mark: (MARK.arrived | (mark & MARK.numberMask)) >>> 0,
-          mask: SOCKET_MASK,
-          ...chosen,
-        };
-        void resetWhenApplied(service, filter);
+        const chosen = chosenBy(event);
+        if (chosen !== undefined) void reset(event, chosen);
       }
     },
     stop() {
-      for (const cancel of waiting) cancel();
+      for (const flows of waiting) send(flows);
       waiting.clear();
     },
   };

@@ -5,7 +5,6 @@
 import {
   type AddressClaim,
   type AddressConflict,
-  type FlowFilter,
   type Flows,
   type Kernel,
   KernelError,
@@ -54,8 +53,6 @@ export interface FakeKernel extends Kernel {
   contest(address: string, other: string | undefined, before?: boolean): void;
   /** Packet sockets, which claims need, are refused with this errno name from now on; undefined: allowed again. */
   refuseClaims(code: string | undefined): void;
-  /** What was asked to be reset; there are no connections in memory. */
-  readonly resets: readonly FlowFilter[];
   /** How often each operation was called, failed calls included. */
   readonly calls: ReadonlyMap<KernelOperation, number>;
 }
@@ -90,7 +87,6 @@ const FEATURES: KernelFeatures = {
   macvlan: true,
   tun: true,
   ipv6: true,
-  flowReset: true,
   xtables: [],
   congestionControls: ['reno', 'bbr', 'cubic'],
 };
@@ -285,12 +281,6 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
     return { conflicts, refusals };
   };
 
-  const resets: FlowFilter[] = [];
-  const reset: Flows['reset'] = async (filter) => {
-    resets.push(filter);
-    return 0;
-  };
-
   const forget: Flows['forget'] = async () => 0;
 
   const other = {
@@ -320,9 +310,8 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
     nft: guarded('nft', nftOf('self'), enter),
     rt: guarded('rt', ownRt, enter),
     otherFilters: async () => ({ legacy: [], queues: [] }),
-    flows: guarded('flows', { reset, forget }, enter),
+    flows: guarded('flows', { forget }, enter),
     claims: guarded('claims', { hold }, enter),
-    resets,
     other,
     calls,
     messages,

@@ -68,6 +68,15 @@ export interface TproxyConfig {
   readonly peers: readonly TproxyPeer[];
 }
 
+export interface FlowsToReset {
+  readonly serviceId: string;
+  /** Empty: all flows of the service. */
+  readonly chosen: EngineRoutes;
+  /** A flow is spared if it is younger than this and matches `allowed`. */
+  readonly sparedMs: number;
+  readonly allowed: EngineRoutes;
+}
+
 /** The rule of this host's firewall that keeps a client from a port of this host; undefined if the port is open to it. */
 export type OwnServices = (
   dial: Pick<FlowView, 'client' | 'destination'> & { readonly entryAddress: string | undefined },
@@ -311,6 +320,8 @@ export interface TproxyEngine {
   configure(config: TproxyConfig): void;
   /** What is configured now, for comparison by the reconciler. */
   configured(): TproxyConfig;
+  /** Resets these flows in whichever state they are. Those of a parcel count only after `adopt`. */
+  resetFlows(flows: FlowsToReset): void;
   stats(): TproxyStats;
   /** The failures since the last call. Call it every second: some count only once they have lasted. */
   takeFailures(): readonly Failures[];

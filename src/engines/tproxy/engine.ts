@@ -44,6 +44,7 @@ import {
   encodeNoSession,
   encodeOwnVerdict,
   encodeResetAll,
+  encodeResetFlows,
   encodeRetire,
   encodeSampleFlows,
   encodeSetPath,
@@ -390,6 +391,7 @@ export function createTproxyEngine(
       selection.review();
     },
     configured: () => config,
+    resetFlows: (flows) => command(encodeResetFlows(flows)),
     callsBack: (peerId) => counters().carriers[peerId]?.calledBack === true,
     silentOverKcp() {
       const { kcp, carriers } = counters();

@@ -1,8 +1,8 @@
 /** Commands to the native relay as bytes; `src/native/relay/config/commands.cc` decodes them. Integers are big-endian. */
 
 import { addressBytes } from '../../native/sockaddr.ts';
-import type { EngineRoute } from '../contract.ts';
-import type { CarrierSession, TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
+import type { EngineRoute, EngineRoutes } from '../contract.ts';
+import type { CarrierSession, FlowsToReset, TproxyExit, TproxyPeer, TproxyService } from './contract.ts';
 import type { PathKind } from './path-kind.ts';
 
 const COMMAND = {
@@ -20,6 +20,7 @@ const COMMAND = {
   listenSyns: 12,
   ownVerdict: 13,
   setRules: 14,
+  resetFlows: 15,
 } as const;
 
 /** In the order of `struct Limits`. Milliseconds and bytes. */
@@ -217,6 +218,22 @@ function keysOf(block: readonly EngineRoute[]): string {
   return keys;
 }
 
+function writeRules(out: Writer, routes: EngineRoutes): Writer {
+  out.u32(routes.length);
+  for (const one of routes) {
+    out
+      .u8((one.family === 'ipv4' ? 4 : 16) + (one.narrowed ? NARROWED : 0))
+      .u8(one.source_length ?? ANY)
+      .u8(one.dest_length ?? ANY)
+      .u32(one.size);
+    for (const block of one.blocks) out.latin1(keysOf(block));
+    if (one.narrowed)
+      for (const block of one.blocks)
+        out.raw(Buffer.from(block.map((route) => route.engine_choice).join(''), 'hex'));
+  }
+  return out;
+}
+
 export type RulesOfExit = Pick<TproxyExit, 'serviceId' | 'allowed'>;
 
 /** Sets the rules of the exits whose routes are not those of `before`. An exit that is gone gets none. */
@@ -229,21 +246,13 @@ export function encodeSetRules(before: readonly RulesOfExit[], exits: readonly R
     else if (!changed.has(serviceId)) changed.set(serviceId, []);
   }
   const out = new Writer().u8(COMMAND.setRules).u32(changed.size);
-  for (const [serviceId, allowed] of changed) {
-    out.text(serviceId).u32(allowed.length);
-    for (const one of allowed) {
-      out
-        .u8((one.family === 'ipv4' ? 4 : 16) + (one.narrowed ? NARROWED : 0))
-        .u8(one.source_length ?? ANY)
-        .u8(one.dest_length ?? ANY)
-        .u32(one.size);
-      for (const block of one.blocks) out.latin1(keysOf(block));
-      if (one.narrowed)
-        for (const block of one.blocks)
-          out.raw(Buffer.from(block.map((route) => route.engine_choice).join(''), 'hex'));
-    }
-  }
+  for (const [serviceId, allowed] of changed) writeRules(out.text(serviceId), allowed);
   return out.done();
+}
+
+export function encodeResetFlows({ serviceId, chosen, sparedMs, allowed }: FlowsToReset): Buffer {
+  const out = writeRules(new Writer().u8(COMMAND.resetFlows).text(serviceId), chosen);
+  return writeRules(out.u32(Math.min(Math.floor(sparedMs), 0xffff_ffff)), allowed).done();
 }
 
 /** The bytes hold the key: overwrite them once they are handed over. */

@@ -114,6 +114,9 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
           'connection reset: it cannot be resumed',
         );
         return;
+      case 'reset':
+        logger.info({ service_id: subject, connections: Number(first) }, 'connections reset');
+        return;
       case 'handed-over':
         logger.info({ connections: Number(subject) }, 'handed over connections');
         return;

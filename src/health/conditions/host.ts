@@ -242,19 +242,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     ),
   },
   {
-    code: 'kernel-no-flow-reset',
-    severity: 'info',
-    area: 'kernel',
-    summary: 'The kernel cannot end established connections on request.',
-    symptoms: [],
-    dependsOn: ['host-no-privilege'],
-    detect: lacks(
-      'flowReset',
-      'the kernel cannot destroy sockets, so --reset-flows has no effect on this host: established connections stay open.',
-      'Use a kernel with CONFIG_INET_DIAG_DESTROY and the module tcp_diag.',
-    ),
-  },
-  {
     code: 'host-xtables',
     severity: 'critical',
     area: 'kernel',

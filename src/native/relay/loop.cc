@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 
+#include "ends/flow_reset.h"
 #include "flow/flow_list.h"
 #include "flow/handover.h"
 
@@ -261,6 +262,7 @@ void Loop::Obey(const Order& order) {
       [this](const ResetAll&) {
         for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
       },
+      [this](const ResetFlows& order) { ResetChosen(thread_, flows_, order); },
       [this](const Quit&) { quit_ = true; },
       [this](const auto& other) { Apply(other); },
   };

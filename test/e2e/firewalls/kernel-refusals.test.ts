@@ -15,7 +15,6 @@ t.test(
     await kernel.start();
     t.teardown(() => kernel.stop());
     t.strictSame((await kernel.features()).xtables, []);
-    t.equal((await kernel.features()).flowReset, true);
 
     const sh = (script: string) =>
       lab.exec('entry', ['sh', '-ec', script], {

@@ -1,5 +1,8 @@
 /** Services that chain through a hub. The servers' view of their clients and a counter on the line are the witnesses. */
+import { once } from 'node:events';
 import t from 'tap';
+import { namespacePath } from '../../../ops/lab/namespaces.ts';
+import { dial, serve } from '../../kernel/tcp-ends.ts';
 import { createSites, within } from './site.ts';
 
 const PROTOCOLS = ['tcp', 'udp'] as const;
@@ -76,6 +79,16 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
       /service east-to-hub to hub\) Then at hub: decrypted, then encrypted over kcp.*\(service hub-to-west to west\)/,
     );
     t.notMatch(await which(s.lanOf('hub').address), /Then at/);
+  });
+
+  await t.test("--reset-flows on the hub's service ends a chained connection", async (t) => {
+    await serve(namespacePath(lab.host(west.host).namespace), '0.0.0.0', 7_002, (one) => one.write('hello'));
+    const client = dial(namespacePath(lab.host('client').namespace), west.address, 7_002);
+    t.teardown(() => client.destroy());
+    await once(client, 'data');
+    await s.call('hub', 'PUT', `${second}?reset_flows=true`, { transport_type: 'kcp' });
+    await within('it ends', async () => client.destroyed);
+    t.match(client.errored, { code: 'ECONNRESET' });
   });
 
   await t.test("a wide route never takes traffic away from an exit's own network", async (t) => {

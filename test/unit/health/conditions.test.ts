@@ -43,7 +43,6 @@ const WELL = {
     ipv6: true,
     parentInterface: 'eth0',
     ownerFlag: true,
-    flowReset: true,
     xtables: [],
     closedInputs: [],
     obstacles: [],
@@ -231,7 +230,6 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'kernel-no-bbr': kernel({ bbr: false }),
   'kernel-no-ipv6': kernel({ ipv6: false }),
   'kernel-no-owner-flag': kernel({ ownerFlag: false }),
-  'kernel-no-flow-reset': kernel({ flowReset: false }),
   'host-xtables': kernel({ xtables: ['ip filter', 'ip6 mangle'] }),
   'host-forward-rules-bypassed': {
     bypassedRules: [{ ...RULE, position: 1, routes: ['to 10.0.0.0/8'] }],

@@ -1,91 +1,113 @@
-/** Connections that were asked to be ended are, once the firewall has followed. */
+/** When the engine is told to reset connections, and which it has to spare. */
 import t from 'tap';
-import { MARK } from '../../../projections/desired/contract.ts';
-import { KernelError } from '../../../src/kernel/contract.ts';
+import { timeOf } from '../../../events/time/hlc.ts';
+import type { FlowsToReset } from '../../../src/engines/tproxy/contract.ts';
 import { createFlowReset } from '../../../src/reconcilers/flow-reset.ts';
-import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { History, id, peer } from '../projections/history.ts';
+import { routesOf } from '../projections/route-tables.ts';
+import { serviceId } from './harness.ts';
 import { VirtualClock } from './virtual-clock.ts';
 
-const BETWEEN = [{ source_cidr: null, dest_cidr: '10.1.0.0/16' }];
-const settle = () => new Promise((resolve) => setImmediate(resolve));
+const [ENTERS, EXITS] = [serviceId(1), serviceId(2)];
+const ALLOWED = routesOf(EXITS, ['10.0.0.0/8']);
+const EXIT = {
+  serviceId: EXITS,
+  name: 'exit',
+  mark: 0,
+  peerId: peer(1),
+  transport: 'tcp',
+  fullyTransparent: false,
+  limitBitsPerSecond: 0,
+  allowed: ALLOWED,
+} as const;
 
-async function make(marks: Readonly<Record<string, number>>) {
-  const kernel = createFakeKernel();
-  await kernel.start();
+function make(skewMs: number | null = 0) {
   const clock = new VirtualClock();
-  const lines: string[] = [];
-  const state = { apply: () => {} };
+  const resets: FlowsToReset[] = [];
+  const warnings: string[] = [];
+  const state = { applyFirewall: () => {}, now: 0 };
   const reset = createFlowReset({
-    kernel,
-    clock,
-    markOf: (service) => marks[service],
-    firewallApplied: () =>
-      new Promise((resolve) => {
-        state.apply = resolve;
-      }),
-    logger: {
-      info: (_, text) => void lines.push(text),
-      warn: (_, text) => void lines.push(text),
+    engine: {
+      configured: () => ({ entries: [], exits: [EXIT], peers: [] }),
+      resetFlows: (flows) => void resets.push(flows),
     },
+    clock: {
+      now: () => state.now,
+      monotonic: () => clock.monotonic(),
+      after: (ms, run) => clock.after(ms, run),
+    },
+    isEntry: (service) => service === ENTERS,
+    captured: () => [...routesOf(ENTERS, ['10.1.0.0/16']), ...routesOf(serviceId(3), ['10.3.3.0/24'])],
+    skewMs: () => skewMs,
+    applied: (name) =>
+      new Promise((resolve) => {
+        if (name === 'tproxy') resolve();
+        else state.applyFirewall = resolve;
+      }),
+    logger: { warn: (_, text) => void warnings.push(text) },
   });
-  return { kernel, clock, lines, state, reset };
+  function arrives(service: string, dest_cidr: string | null, lateMs = 0): void {
+    const history = new History();
+    history.add(peer(1), 'route.deleted', id('rte', 1), { service_id: service });
+    history.add(peer(1), 'service.flows_reset', service, { between: [{ source_cidr: null, dest_cidr }] });
+    state.now = Math.max(...history.events.map(({ hlc }) => timeOf(hlc))) + lateMs;
+    reset.follow(history.events);
+  }
+  async function applyFirewall(): Promise<void> {
+    state.applyFirewall();
+    await clock.advance(0);
+  }
+  return { clock, resets, warnings, reset, arrives, applyFirewall };
 }
 
-t.test('waits for the firewall, and tells the service by its mark', async (t) => {
-  const { kernel, clock, state, reset, lines } = await make({ [id('svc', 1)]: MARK.service | 7 });
-  const history = new History();
-  history.add(peer(1), 'route.deleted', id('rte', 1), { service_id: id('svc', 1) });
-  history.add(peer(1), 'service.flows_reset', id('svc', 1), { between: BETWEEN });
-  history.add(peer(1), 'service.flows_reset', id('svc', 2), { between: BETWEEN });
-  reset.follow(history.events);
-  await clock.advance(100);
-  t.strictSame(kernel.resets, [], 'the rules are as they were');
-  state.apply();
-  await clock.advance(100);
-  t.strictSame(
-    kernel.resets,
-    [
-      {
-        mark: MARK.arrived | 7,
-        mask: 0xffe0_3fff,
-        between: [{ source: null, destination: '10.1.0.0/16' }],
-      },
-    ],
-    'once, and nothing of a service that is none of ours',
-  );
-  await settle();
-  t.strictSame(lines, ['connections reset']);
-});
-
-t.test('a firewall that is late is waited for, which is said once', async (t) => {
-  const { kernel, clock, state, reset, lines } = await make({ [id('svc', 1)]: MARK.service | 7 });
-  const history = new History();
-  history.add(peer(1), 'service.flows_reset', id('svc', 1), { between: BETWEEN });
-  reset.follow(history.events);
+t.test('the entry waits for its firewall, and then spares nothing', async (t) => {
+  const { clock, resets, warnings, arrives, applyFirewall } = make();
+  arrives(ENTERS, '10.1.0.0/16');
   await clock.advance(60_000);
-  t.strictSame(kernel.resets, [], 'the client would come back the old way');
-  t.strictSame(lines, ['the firewall has not applied the change yet; connections are reset once it has']);
-  state.apply();
-  await clock.advance(1_000);
-  await settle();
-  t.equal(kernel.resets.length, 1);
-  t.strictSame(lines.slice(1), ['connections reset']);
+  t.strictSame(resets, [], 'the client would come back the old way');
+  t.strictSame(warnings, ['the firewall has not applied the change yet; connections are reset once it has']);
+  await applyFirewall();
+  t.equal(resets.length, 1);
+  t.match(resets[0], { sparedMs: 0, chosen: [{ dest_length: 16, blocks: [[{ addresses: '0a010000' }]] }] });
 });
 
-t.test('a refusal is not fatal, and nothing is reset after the stop', async (t) => {
-  const { kernel, clock, state, reset, lines } = await make({ [id('svc', 1)]: MARK.service | 7 });
-  const refusal = new KernelError('EOPNOTSUPP', 95, 'reset a TCP flow', 'the kernel does not support this');
-  kernel.failNext('flows.reset', refusal);
-  const history = new History();
-  history.add(peer(1), 'service.flows_reset', id('svc', 1), { between: BETWEEN });
-  reset.follow(history.events);
-  state.apply();
-  await settle();
-  t.strictSame(lines, ['could not reset connections; they stay open']);
-  reset.follow(history.events);
+t.test("a late event spares the entry's younger connections, by the author's clock", async (t) => {
+  for (const [skewMs, sparedMs] of [
+    [0, 28_000],
+    [-20_000, 8_000],
+    [-30_000, 0],
+    [null, 0],
+  ] as const) {
+    const { resets, arrives, applyFirewall } = make(skewMs);
+    arrives(ENTERS, null, 30_000);
+    await applyFirewall();
+    t.equal(resets[0]?.sparedMs, sparedMs, `skew ${skewMs}`);
+    t.strictSame(resets[0]?.chosen, []);
+    if (sparedMs > 0)
+      t.match(resets[0]?.allowed, [{ size: 1 }, { size: 0 }], 'if this service has their route');
+  }
+});
+
+t.test('an exit spares what it allows, and waits for no firewall', async (t) => {
+  const { clock, resets, arrives } = make();
+  arrives(EXITS, '10.1.0.0/16');
+  await clock.advance(0);
+  t.equal(resets[0]?.sparedMs, Number.POSITIVE_INFINITY);
+  t.equal(resets[0]?.allowed, ALLOWED);
+});
+
+t.test('a network that is none chooses nothing', async (t) => {
+  const { clock, resets, arrives } = make();
+  arrives(EXITS, '10.1.0.0/99');
+  await clock.advance(0);
+  t.strictSame(resets, []);
+});
+
+t.test('a reset that still waits at the stop is carried out then, once', async (t) => {
+  const { resets, reset, arrives, applyFirewall } = make();
+  arrives(ENTERS, '10.1.0.0/16');
   reset.stop();
-  state.apply();
-  await clock.advance(60_000);
-  t.strictSame(kernel.resets, []);
+  t.equal(resets.length, 1);
+  await applyFirewall();
+  t.equal(resets.length, 1);
 });

@@ -23,12 +23,17 @@ RuleClass ReadRuleClass(Reader& in) {
   return one;
 }
 
-SetRules ReadRules(Reader& in) {
+Rules ReadRules(Reader& in) {
+  Rules rules;
+  for (uint32_t classes = in.U32(); classes > 0 && in.ok(); classes -= 1) rules.push_back(ReadRuleClass(in));
+  return rules;
+}
+
+SetRules ReadSetRules(Reader& in) {
   SetRules change;
   for (uint32_t count = in.U32(); count > 0 && in.ok(); count -= 1) {
-    auto rules = std::make_shared<Rules>();
-    change.services.emplace_back(in.Text(), rules);
-    for (uint32_t classes = in.U32(); classes > 0 && in.ok(); classes -= 1) rules->push_back(ReadRuleClass(in));
+    std::string id = in.Text();
+    change.services.emplace_back(std::move(id), std::make_shared<Rules>(ReadRules(in)));
   }
   return change;
 }
@@ -171,7 +176,10 @@ std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length) {
       command = OwnVerdict{in.Text(), in.U16(), in.U32()};
       break;
     case 14:
-      command = ReadRules(in);
+      command = ReadSetRules(in);
+      break;
+    case 15:
+      command = ResetFlows{in.Text(), ReadRules(in), in.U32(), ReadRules(in)};
       break;
     default:
       return std::nullopt;

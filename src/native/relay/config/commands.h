@@ -93,6 +93,14 @@ struct OwnVerdict {
 };
 struct StopAccepting {};
 struct ResetAll {};
+// Resets the flows of a service that match `chosen`, or all of them if it is empty. Spares a flow that is younger than `spared_ms`
+// and matches `allowed`.
+struct ResetFlows {
+  std::string service;
+  Rules chosen;
+  uint32_t spared_ms = 0;
+  Rules allowed;
+};
 // Of the path to a peer; unknown: each link goes by the round trip of its handshake.
 enum class PathKind : uint8_t { kUnknown, kShort, kLong };
 struct SetPath {
@@ -107,7 +115,7 @@ struct SampleFlows {
 };
 
 using Command = std::variant<Limits, Configure, SetSession, NoSession, Retire, Listen, StopAccepting, ResetAll, ListenDatagrams,
-                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules>;
+                             SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows>;
 
 // Nothing for bytes that are not exactly one command.
 std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length);

@@ -80,6 +80,10 @@ struct RuleClass {
 
 using Rules = std::vector<RuleClass>;
 
+inline bool AnyAllows(const Rules& rules, const Open& open) {
+  return std::any_of(rules.begin(), rules.end(), [&open](const RuleClass& one) { return one.Allows(open); });
+}
+
 // Replaces the rules of these services, by id.
 struct SetRules {
   std::vector<std::pair<std::string, std::shared_ptr<const Rules>>> services;
@@ -105,11 +109,7 @@ class RuleBook {
  private:
   bool Matches(const std::string& id, const Open& open) const {
     const auto found = services_.find(id);
-    if (found == services_.end()) return false;
-    for (const RuleClass& one : *found->second) {
-      if (one.Allows(open)) return true;
-    }
-    return false;
+    return found != services_.end() && AnyAllows(*found->second, open);
   }
 
   std::unordered_map<std::string, std::shared_ptr<const Rules>> services_;

@@ -18,7 +18,7 @@ struct SharedListener {
 };
 struct Quit {};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
-                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, Quit>;
+                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows, Quit>;
 
 // A captured connection.
 struct Captured {
