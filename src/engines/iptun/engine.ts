@@ -243,7 +243,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   }
 
   function probe(state: PeerState | undefined, target: ProbeTarget): void {
-    if (state === undefined || (target === 'configured' && state.endpoint === undefined)) return;
+    if (state === undefined) return;
+    // A probe without an address would count as a dropped packet.
+    if (state.endpoint === undefined && (target === 'configured' || state.liveness.heardAt === undefined))
+      return;
     addon.tunnelProbe(slot, state.number, 0, 0, target === 'configured' ? 1 : 0);
   }
 
