@@ -18,9 +18,14 @@ bool CanMove(const Link& link, int64_t now_us) {
   if (link.stream != nullptr || link.stage != Link::Stage::kEstablished || link.timer.armed()) return false;
   const Flow* flow = link.flow;
   if (flow == nullptr) return !link.dialer && link.use == Link::Use::kCarrier;
-  // Only the first thread can take it back to KCP.
-  if (flow->suspended() || (link.dialer && flow->resume.attempt > 0 && flow->service->config->kcp)) return false;
+  if (flow->suspended()) return false;
   return flow->fd >= 0 && flow->connected && !flow->timer.armed() && (!link.dialer || now_us - flow->begun_at >= kEveryUs / 2);
+}
+
+// Only the first thread can move a flow to KCP.
+bool AwaitsKcp(const Link& link, Counters& counters) {
+  if (!link.dialer || link.flow == nullptr || !link.flow->resumable() || !link.flow->service->config->kcp) return false;
+  return link.flow->resume.attempt > 0 || counters.Line(link.peer->id)->standing == static_cast<uint64_t>(kcp::Standing::kUp);
 }
 
 }  // namespace
@@ -65,6 +70,7 @@ void Balancer::Schedule() {
 std::vector<Balancer::Move> Balancer::Review() {
   Load load;
   std::vector<Link*> movable;
+  std::vector<Move> moves;
   for (auto one = active_.begin(); one != active_.end();) {
     Link* link = *one;
     link->work -= link->work / kPeriods;
@@ -74,8 +80,13 @@ std::vector<Balancer::Move> Balancer::Review() {
       continue;
     }
     load.Add(link->work);
-    if (CanMove(*link, thread_.now())) movable.push_back(link);
     ++one;
+    if (!CanMove(*link, thread_.now())) continue;
+    if (!AwaitsKcp(*link, thread_.counters())) {
+      movable.push_back(link);
+    } else if (!thread_.first()) {
+      moves.push_back({link, kFirstThread});
+    }
   }
   if (!active_.empty()) Schedule();
   const size_t count = std::min(movable.size(), kMostMoves);
@@ -89,8 +100,7 @@ std::vector<Balancer::Move> Balancer::Review() {
   loads[here] = load;
   uint64_t total = 0;
   for (const Load& one : loads) total += one.DelayFor(kLeastLoad);
-  if (total < kLeastLoad) return {};
-  std::vector<Move> moves;
+  if (total < kLeastLoad) return moves;
   for (Link* link : movable) {
     loads[here].Remove(link->work);
     uint64_t least = loads[here].DelayFor(link->work);

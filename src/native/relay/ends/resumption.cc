@@ -13,6 +13,8 @@ constexpr int64_t kReturnUs = 500 * 1000;
 constexpr uint8_t kMostDoublings = 9;
 // A flow that has stayed on KCP for so long starts again with the least wait.
 constexpr int64_t kSettledUs = 60 * 1000 * 1000;
+// A flow that has carried data within this time is active.
+constexpr int64_t kActiveUs = 1000 * 1000;
 
 }  // namespace
 
@@ -155,8 +157,8 @@ void Resumption::Review() {
     if (flow->dead) continue;
     if (flow->suspended()) {
       ReviewWaiting(flow);
-    } else if (flow->resume.attempt > 0 && flow->side == Side::kEntry) {
-      ReturnToKcp(flow);
+    } else if (flow->side == Side::kEntry) {
+      FollowTransport(flow);
     }
   }
   for (const auto& [id, peer] : directory_.peers()) {
@@ -200,17 +202,23 @@ void Resumption::ReviewWaiting(Flow* flow) {
   if (!flow->waiting()) entry_.Lease(flow);
 }
 
-void Resumption::ReturnToKcp(Flow* flow) {
+// A flow moves to its service's transport by losing its link. An idle flow stays, unless an earlier loss has put it on TCP.
+void Resumption::FollowTransport(Flow* flow) {
   Link* link = flow->link;
-  if (link == nullptr || !flow->service->config->kcp) return;
+  if (link == nullptr) return;
   Continuity& resume = flow->resume;
   const int64_t stayed = thread_.now() - resume.joined_at;
-  if (link->stream != nullptr) {
-    if (stayed >= kSettledUs) resume.returns = 0;
-    return;
+  const bool on_kcp = link->stream != nullptr;
+  if (on_kcp && stayed >= kSettledUs) resume.returns = 0;
+  if (on_kcp == flow->service->config->kcp || !flow->connected || link->stalled || !flows_.CanResume(flow)) return;
+  const bool active = thread_.now() - flow->moved_at < kActiveUs || !link->writable;
+  if (on_kcp) {
+    // An idle link shows that TCP works, and many flows move only as fast as the pool refills.
+    if (!active || stayed < kReturnUs || link->peer->counters->idle == 0) return;
+  } else {
+    if ((!active && resume.attempt == 0) || stayed < kReturnUs << resume.returns || !lines_.Reaches(link->peer)) return;
+    resume.returns = std::min<uint8_t>(resume.returns + 1, kMostDoublings);
   }
-  if (stayed < kReturnUs << resume.returns || link->stalled || !flows_.CanResume(flow) || !lines_.Reaches(link->peer)) return;
-  resume.returns = std::min<uint8_t>(resume.returns + 1, kMostDoublings);
   links_.Close(link, nullptr);
 }
 

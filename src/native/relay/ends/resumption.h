@@ -39,7 +39,7 @@ class Resumption {
   Flow* FindHere(const FlowNews& news);
   void CloseLinkOf(Flow* flow, const char* reason);
   void ReviewWaiting(Flow* flow);
-  void ReturnToKcp(Flow* flow);
+  void FollowTransport(Flow* flow);
   void SendLost(Link* link, uint64_t id);
 
   Thread& thread_;
