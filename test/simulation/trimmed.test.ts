@@ -53,3 +53,16 @@ t.test('the first round trip of a transfer does not erase the known loss', async
   };
   for (const { input, after, ownLoss } of cases(lossy)) t.ok(ownLoss > after / 3, input, { ownLoss });
 });
+
+t.test('throttled datagrams do not slow the links down while either host keeps them apart', async (t) => {
+  const output = execFileSync(builder.overAddon('apart', ['../../simulation/line/apart.cc']), {
+    encoding: 'utf8',
+  });
+  const [shared, own, again, peers] = output
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  for (const phase of [shared, again]) t.ok(phase.tcp < 25, 'one model holds TCP back', phase);
+  for (const phase of [own, peers]) t.ok(phase.tcp > 40 && phase.udp < 4, 'each has its own rate', phase);
+  t.same([own.asks, peers.asks], [1, 0], "the peer's wish is not sent back");
+});

@@ -53,7 +53,7 @@ struct Allowance {
 
 // One direction of a line, for people and for the peer (src/engines/line/contract.ts).
 struct View {
-  enum Flag : uint8_t { kLimitFound = 1, kFull = 2, kShared = 4, kLossKnown = 8, kCpuBound = 16 };
+  enum Flag : uint8_t { kLimitFound = 1, kFull = 2, kShared = 4, kLossKnown = 8, kCpuBound = 16, kApart = 32 };
 
   uint64_t bytes_per_second = 0;
   uint32_t base_rtt_us = 0, queue_us = 0, own_loss_ppm = 0, congestion_loss_ppm = 0;

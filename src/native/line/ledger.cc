@@ -31,6 +31,7 @@ View Ledger::Outgoing(int64_t now_us) const {
   const std::lock_guard lock(mutex_);
   View view = model_->Show(now_us);
   if (now_us < cpu_bound_until_) view.flags |= View::kCpuBound;
+  if (apart_) view.flags |= View::kApart;
   return view;
 }
 
@@ -47,11 +48,31 @@ View Ledger::Incoming() const {
 void Ledger::SetIncoming(const View& view) {
   const std::lock_guard lock(mutex_);
   incoming_ = view;
+  FollowApart();
 }
 
-Share::Share(std::shared_ptr<Ledger> ledger) : ledger_(std::move(ledger)) {
+void Ledger::SetApart(bool apart) {
+  const std::lock_guard lock(mutex_);
+  apart_ = apart;
+  FollowApart();
+}
+
+void Ledger::FollowApart() {
+  if (!apart_ && (incoming_.flags & View::kApart) == 0) {
+    datagram_model_.reset();
+  } else if (datagram_model_ == nullptr) {
+    datagram_model_ = std::make_unique<Model>(*model_);
+  }
+}
+
+Model* Ledger::ModelOf(const Account& account) const {
+  return account.self_regulated || datagram_model_ == nullptr ? model_.get() : datagram_model_.get();
+}
+
+Share::Share(std::shared_ptr<Ledger> ledger, bool self_regulated) : ledger_(std::move(ledger)) {
   const std::lock_guard lock(ledger_->mutex_);
   account_ = ledger_->accounts_.emplace(ledger_->accounts_.end());
+  account_->self_regulated = self_regulated;
 }
 
 Share::~Share() {
@@ -62,7 +83,11 @@ Share::~Share() {
 void Share::Report(int64_t now_us, const Feedback& feedback) {
   const std::lock_guard lock(ledger_->mutex_);
   // The wall clock may be set at any time.
-  if (now_us / 1'000'000 != ledger_->now_us_ / 1'000'000) ledger_->model_->SetWall(ledger_->wall_());
+  if (now_us / 1'000'000 != ledger_->now_us_ / 1'000'000) {
+    for (Model* one : {ledger_->model_.get(), ledger_->datagram_model_.get()}) {
+      if (one != nullptr) one->SetWall(ledger_->wall_());
+    }
+  }
   // Another thread may have read the clock later.
   now_us = ledger_->now_us_ = std::max(ledger_->now_us_, now_us);
   account_->used = Faded(account_->used, now_us - account_->reported_at) + static_cast<double>(feedback.delivered);
@@ -72,25 +97,28 @@ void Share::Report(int64_t now_us, const Feedback& feedback) {
   account_->self_regulated = feedback.self_regulated;
   // One backlogged sender takes all that the others leave. The delay of the most exact one counts.
   Feedback all = feedback;
+  Model* model = ledger_->ModelOf(*account_);
   for (const Ledger::Account& other : ledger_->accounts_) {
-    if (&other == &*account_ || !other.backlogged || now_us - other.reported_at > kClaimHoldsUs) continue;
+    if (&other == &*account_ || ledger_->ModelOf(other) != model) continue;
+    if (!other.backlogged || now_us - other.reported_at > kClaimHoldsUs) continue;
     if (!all.backlogged || other.lag_us < all.lag_us) all.lag_us = other.lag_us;
     all.self_regulated = other.self_regulated && (all.self_regulated || !all.backlogged);
     all.backlogged = true;
   }
   if (feedback.lag_us > all.lag_us) all.rtt_us = 0;
-  ledger_->model_->Report(now_us, all);
+  model->Report(now_us, all);
 }
 
 Allowance Share::Ask(int64_t now_us, size_t flows) {
   const std::lock_guard lock(ledger_->mutex_);
   account_->flows = flows;
   account_->said_at = now_us;
-  Allowance allowance = ledger_->model_->Allow(now_us);
+  const Model* model = ledger_->ModelOf(*account_);
+  Allowance allowance = model->Allow(now_us);
   size_t others = 0;
   double taken = 0;
   for (const Ledger::Account& other : ledger_->accounts_) {
-    if (&other == &*account_) continue;
+    if (&other == &*account_ || ledger_->ModelOf(other) != model) continue;
     if (other.flows > 0 && now_us - other.said_at <= kClaimHoldsUs) {
       others += other.flows;
     } else {
@@ -102,6 +130,11 @@ Allowance Share::Ask(int64_t now_us, size_t flows) {
   allowance.rate *= part;
   allowance.window = static_cast<uint64_t>(std::max(static_cast<double>(allowance.window) * part, 4 * kPacket));
   return allowance;
+}
+
+View Share::Show(int64_t now_us) const {
+  const std::lock_guard lock(ledger_->mutex_);
+  return ledger_->ModelOf(*account_)->Show(now_us);
 }
 
 int64_t WallOffset() { return Micros(CLOCK_REALTIME) - Micros(CLOCK_MONOTONIC); }

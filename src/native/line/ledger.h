@@ -27,6 +27,8 @@ class Ledger {
   void SetIncoming(const View& view);
   // A thread that carries this peer's flows has no time left.
   void NoteCpuBound(int64_t now_us);
+  // A throttle on UDP must not slow TCP down. While either host asks for it, the senders of datagrams have a model of their own.
+  void SetApart(bool apart);
 
  private:
   friend class Share;
@@ -40,9 +42,14 @@ class Ledger {
     bool backlogged = false, self_regulated = false;
   };
 
+  void FollowApart();
+  Model* ModelOf(const Account& account) const;
+
   const std::function<int64_t()> wall_;
   mutable std::mutex mutex_;
   const std::unique_ptr<Model> model_;
+  std::unique_ptr<Model> datagram_model_;
+  bool apart_ = false;
   int64_t now_us_ = 0, cpu_bound_until_ = 0;
   std::list<Account> accounts_;
   View incoming_;
@@ -51,7 +58,7 @@ class Ledger {
 // One sender's part of a line. Senders that the line holds back divide it by their flows, after the others have taken theirs.
 class Share {
  public:
-  explicit Share(std::shared_ptr<Ledger> ledger);
+  explicit Share(std::shared_ptr<Ledger> ledger, bool self_regulated = false);
   ~Share();
   Share(const Share&) = delete;
   Share& operator=(const Share&) = delete;
@@ -59,6 +66,8 @@ class Share {
   void Report(int64_t now_us, const Feedback& feedback);
   // `flows`: those of this sender that have more to send than they may. Ask again after a report, and at `until`.
   Allowance Ask(int64_t now_us, size_t flows);
+  // The line as this sender's model has it.
+  View Show(int64_t now_us) const;
   const Ledger& ledger() const { return *ledger_; }
 
  private:

@@ -278,6 +278,7 @@ void Loop::Apply(const Configuration& config) {
     caller_.Renew(peer);
   }
   if (changes.affect_flows) flows_.Review();
+  line_reports_.Follow(directory_);
   lines_.Want();
   exit_.ServeEarly();
   for (const auto& [id, peer] : directory_.peers()) {

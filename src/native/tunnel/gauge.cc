@@ -124,7 +124,7 @@ void Gauge::OnReceipt(int64_t now, const Receipt& receipt) {
 // If the queue stays long although the flows are held back, other users fill it. Holding back then gains a call nothing, and
 // would cost the flows their share.
 void Gauge::FollowQueue(int64_t now) {
-  const line::View view = share_.ledger().Outgoing(now);
+  const line::View view = share_.Show(now);
   line_rate_ = static_cast<double>(view.bytes_per_second) / 1e6;
   const int64_t queue = view.queue_us;
   const auto packets = static_cast<int64_t>(3 * line::kPacket / std::max(line_rate_, kLeastPace));

@@ -48,8 +48,9 @@ std::vector<Service> ReadServices(Reader& in) {
     service.transparent = in.Flag();
     const uint8_t transport = in.U8();
     service.kcp = (transport & 1) != 0;
+    service.avoids_udp = (transport & 4) != 0;
     service.probed = (transport & 2) != 0;
-    if (transport > 3) in.Fail();
+    if (transport > 7) in.Fail();
     service.bits_per_second = in.U64();
     if (!IsServiceId(service.id)) in.Fail();
     for (uint8_t peers = in.U8(); peers > 0 && in.ok(); peers -= 1) service.standby.push_back(in.Text());

@@ -20,6 +20,8 @@ struct Service {
   bool kcp = false;
   // The path is measured though nothing may go over KCP now.
   bool probed = false;
+  // It goes over TCP because UDP may be throttled.
+  bool avoids_udp = false;
   // 0 is unlimited.
   uint64_t bits_per_second = 0;
   // Entry only: further exits of the service, to which links are kept warm.

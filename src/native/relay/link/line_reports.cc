@@ -51,6 +51,15 @@ void LineReports::Send() {
   }
 }
 
+void LineReports::Follow(const Directory& directory) {
+  if (!thread_.first()) return;
+  std::unordered_set<std::string> apart;
+  for (const auto& [id, service] : directory.entries()) {
+    if (service->config->avoids_udp) apart.insert(service->config->peer);
+  }
+  for (const auto& [id, peer] : directory.peers()) peer->ledger->SetApart(apart.count(id) > 0);
+}
+
 void LineReports::OnFrame(Link* link, const uint8_t* payload) {
   line::View view = DecodeLine(payload);
   view.at = thread_.now();

@@ -11,6 +11,8 @@ class LineReports {
 
   // Call it a few times a second.
   void Send();
+  // Call it with each configuration.
+  void Follow(const Directory& directory);
   void OnFrame(Link* link, const uint8_t* payload);
 
  private:

@@ -22,7 +22,7 @@ class Pacing {
     bool backlogged;
   };
   struct Group {
-    explicit Group(const Peer& peer) : share(peer.ledger) {}
+    explicit Group(const Peer& peer) : share(peer.ledger, true) {}
     line::Share share;
     std::vector<Sender> senders;
     line::Feedback feedback;
