@@ -152,6 +152,7 @@ export function factsOf(context: ApiContext): Facts {
           clockSkewMs: status.clock_skew_ms,
           ...(status.changes_held_until === null ? {} : { changesHeldUntil: status.changes_held_until }),
           kcpSilent: silent.get(peer.id) ?? null,
+          throttle: context.traffic.throttle(peer.id) ?? null,
           rewrote: rewrote || null,
           unwritable: unwritable === true,
           stalled: stalled ?? null,

@@ -256,6 +256,8 @@ export interface PeerFacts {
   readonly changesHeldUntil?: string;
   /** UDP port it should be reached on over KCP and does not answer on; null: there is none. Only the agent can tell. */
   readonly kcpSilent?: number | null;
+  /** The rates that show a throttle on UDP, as a clause; null: none is known. Only the agent can tell. */
+  readonly throttle?: string | null;
   /**
    * The newest checkpoint it signed that contradicts what it signed before, and the event here that keeps the evidence; null: it
    * signed none. Only the agent can tell.

@@ -1,5 +1,6 @@
 /** The transport of `transport_type: auto` to one peer, chosen from the model of the line. Pure. */
 import { type Line, LOCAL_RTT_MS } from '../line/contract.ts';
+import { type Comparison, compare, prefersTcp, type Throttle, type Traffic } from './compare.ts';
 
 export interface Transport {
   readonly transport: 'tcp' | 'kcp';
@@ -20,6 +21,8 @@ export interface Evidence {
   readonly line: Line;
   /** The peer's sender follows the model, as agents do from 1.6 on. */
   readonly modelled: boolean;
+  /** Without it, the transports are not compared. */
+  readonly traffic?: Traffic;
 }
 
 /** Findings that outlast the figures that showed them. */
@@ -38,6 +41,7 @@ export interface Choice extends Transport {
   /** Milliseconds of the clock it was decided with: how long the transport has been this one; undefined before the first figures. */
   readonly since: number | undefined;
   readonly memory?: Memory;
+  readonly comparison?: Comparison | undefined;
 }
 
 type Wish = Pick<Choice, 'transport' | 'reason'> & { readonly atOnce?: boolean };
@@ -63,21 +67,28 @@ export const DWELL_MS = 30_000;
 
 const DIRECTIONS = ['out', 'in'] as const;
 const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;
-const megabits = (bits: number): string => `${(bits / 1e6).toFixed(0)} Mbit/s`;
+const megabits = (bits: number): string => `${(bits / 1e6).toFixed(bits < 10e6 ? 1 : 0)} Mbit/s`;
 const bestRate = (line: Line): number => Math.max(line.out?.rateBits ?? 0, line.in?.rateBits ?? 0);
+
+export const throttleInWords = ({ way, kcpBits, tcpBits }: Throttle): string =>
+  `${way === 'in' ? 'downloads' : 'uploads'} had ${megabits(kcpBits)} over KCP and ${megabits(tcpBits)} over TCP`;
 
 export function chooseTransport(seen: Evidence, last: Choice | undefined, now: number): Choice {
   const current = last?.transport ?? 'tcp';
   const memory = remember(seen.line, current, last?.memory ?? {}, now);
+  const usual = seen.modelled ? wishByModel(seen, current, memory) : wishByLoss(seen, current);
+  const wantsKcp = seen.modelled && seen.path.state === 'up' && usual?.transport === 'kcp';
+  const comparison = seen.traffic && compare(last?.comparison, seen.line, seen.traffic, wantsKcp, now);
   const decide = (transport: 'tcp' | 'kcp', reason: string): Choice => ({
     transport,
     reason,
     since: last === undefined || current === transport ? last?.since : now,
     memory,
+    comparison,
   });
   if (seen.path.state === 'unreachable') return decide('tcp', 'the peer does not answer over UDP');
   if (seen.path.state === 'trying') return decide('tcp', 'the peer has not answered over UDP yet');
-  const wish = seen.modelled ? wishByModel(seen, current, memory) : wishByLoss(seen, current);
+  const wish = usual && comparison ? wishByComparison(usual, comparison, last?.comparison) : usual;
   if (wish === undefined) return decide(current, 'the path is being measured');
   // The first figures decide at once: what stood before them was no choice.
   if (
@@ -101,7 +112,8 @@ function remember(line: Line, current: 'tcp' | 'kcp', before: Memory, now: numbe
     (before.fast && !slowed(before.fast) ? before.fast : undefined);
   const strained = current === 'kcp' && DIRECTIONS.some((way) => line[way]?.cpuBound);
   const { ceiling: old } = before;
-  const holds = old && (now - old.at < CPU_HOLD_MS || bestRate(line) > old.bits * 1.1);
+  // TCP that carries far less than KCP did is throttled, or the line has become slow enough for KCP.
+  const holds = old && bestRate(line) > old.bits * (now - old.at < CPU_HOLD_MS ? 0.5 : 1.1);
   const ceiling = strained && before.strained ? { at: now, bits: bestRate(line) } : holds && old;
   return { strained, ...(fast && { fast }), ...(ceiling && { ceiling }) };
 }
@@ -133,6 +145,22 @@ function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: 
   return limited
     ? { transport: 'kcp', reason: `a line of ${megabits(limited.rateBits)}, ${ms}` }
     : { transport: 'tcp', reason: `a short path that has carried all traffic, ${ms}` };
+}
+
+/** A comparison keeps its own times, so the dwell does not apply. */
+function wishByComparison(usual: Wish, comparison: Comparison, before: Comparison | undefined): Wish {
+  const { trial, throttle } = comparison;
+  if (prefersTcp(comparison)) {
+    const reason = throttle ? throttleInWords(throttle) : 'a trial of whether TCP is faster than KCP';
+    return {
+      transport: 'tcp',
+      reason: throttle?.confirmations ? `UDP is throttled: ${reason}` : reason,
+      atOnce: true,
+    };
+  }
+  if (trial && throttle)
+    return { transport: 'kcp', reason: 'a trial of whether KCP is still slower than TCP', atOnce: true };
+  return before && prefersTcp(before) ? { ...usual, atOnce: true } : usual;
 }
 
 /** The KCP sender of an older peer floods a policed line, so only loss is a reason to use it. */

@@ -1,6 +1,8 @@
 /** Keeps, for each peer that services with `transport_type: auto` lead to, the transport chosen for now. */
 import { recurring } from '../recurring.ts';
-import { type Choice, chooseTransport, type Evidence } from './choose.ts';
+import type { TproxyConfig, TproxyStats } from '../tproxy/contract.ts';
+import { type Choice, chooseTransport, type Evidence, throttleInWords } from './choose.ts';
+import { prefersTcp, type Traffic } from './compare.ts';
 
 export interface SelectionDependencies {
   readonly clock: {
@@ -11,7 +13,7 @@ export interface SelectionDependencies {
   /** Those that a choice is needed for; one may come twice. */
   readonly peers: () => readonly string[];
   readonly evidence: (peerId: string) => Evidence;
-  /** Called after the transport, not just the reason, has become another one. */
+  /** Called after the transport or `avoidsUdp`, not just the reason, has changed. */
   readonly changed: (peerId: string, choice: Choice) => void;
 }
 
@@ -21,10 +23,30 @@ export interface Selection {
   /** Looks at every path now. */
   review(): void;
   of(peerId: string): Choice | undefined;
+  /** TCP is chosen because UDP is throttled, or to find out whether it is. */
+  avoidsUdp(peerId: string): boolean;
+  throttle(peerId: string): string | undefined;
 }
 
 /** Milliseconds between looks; a failure of UDP is noticed by the relay itself, flow by flow. */
 const LOOK_EVERY = 2_000;
+
+const avoidsUdp = (choice: Choice | undefined): boolean =>
+  choice?.comparison !== undefined && prefersTcp(choice.comparison);
+
+export function trafficTo(
+  peerId: string,
+  entries: TproxyConfig['entries'],
+  { services, carriers }: TproxyStats,
+): Traffic {
+  const carried = { out: 0, in: 0 };
+  for (const entry of entries) {
+    if (entry.peerId !== peerId || entry.transport !== 'auto') continue;
+    carried.out += services[entry.serviceId]?.entry.bytesIn ?? 0;
+    carried.in += services[entry.serviceId]?.entry.bytesOut ?? 0;
+  }
+  return { carried, tcpAnswers: (carriers[peerId]?.idle ?? 0) > 0 };
+}
 
 export function createSelection({ clock, peers, evidence, changed }: SelectionDependencies): Selection {
   const choices = new Map<string, Choice>();
@@ -36,7 +58,8 @@ export function createSelection({ clock, peers, evidence, changed }: SelectionDe
       const last = choices.get(peerId);
       const choice = chooseTransport(evidence(peerId), last, clock.monotonic());
       choices.set(peerId, choice);
-      if (choice.transport !== (last?.transport ?? 'tcp')) changed(peerId, choice);
+      if (choice.transport !== (last?.transport ?? 'tcp') || avoidsUdp(choice) !== avoidsUdp(last))
+        changed(peerId, choice);
     }
   }
 
@@ -44,5 +67,10 @@ export function createSelection({ clock, peers, evidence, changed }: SelectionDe
     ...recurring(clock, LOOK_EVERY, review),
     review,
     of: (peerId) => choices.get(peerId),
+    avoidsUdp: (peerId) => avoidsUdp(choices.get(peerId)),
+    throttle(peerId) {
+      const throttle = choices.get(peerId)?.comparison?.throttle;
+      return throttle?.confirmations ? throttleInWords(throttle) : undefined;
+    },
   };
 }

@@ -333,6 +333,8 @@ export interface TproxyEngine {
   callsBack(peerId: string): boolean;
   /** Peers that should be reached over KCP and answer over TCP only, and the UDP port they were asked on. */
   silentOverKcp(): readonly { readonly peerId: string; readonly port: number }[];
+  /** The rates that show a throttle on UDP between this entry and the peer, as a clause. */
+  throttle(peerId: string): string | undefined;
   /** Opens a flow to the agent of the exit in use; undefined for a service that does not enter here. Throws SystemCallError. */
   openTestFlow(serviceId: string): TestFlow | undefined;
   /** Sets the one receiver of the flows that entries open so. Without one they are closed. */

@@ -11,7 +11,7 @@ import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } fro
 import type { RelayAddon } from '../../native/relay/addon.ts';
 import type { LineLogger } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
-import { createSelection } from '../kcp/selection.ts';
+import { createSelection, trafficTo } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import { oncePerTick } from '../once-per-tick.ts';
 import {
@@ -130,6 +130,7 @@ export function createTproxyEngine(
       path: pathTo(peerId) ?? { state: 'trying', roundTripMs: 0, loss: null, lossSamples: 0 },
       line: counters().lines[peerId] ?? {},
       modelled: keys.current(peerId)?.resumes === true,
+      traffic: trafficTo(peerId, config.entries, counters()),
     }),
     changed(peerId, choice) {
       logger.info(
@@ -239,6 +240,7 @@ export function createTproxyEngine(
     wanted.entries.map((service) => ({
       ...service,
       chosen: selection.of(service.peerId)?.transport ?? 'tcp',
+      avoidsUdp: selection.avoidsUdp(service.peerId),
     }));
 
   function sendRules({ exits, hub }: TproxyConfig): void {
@@ -399,6 +401,7 @@ export function createTproxyEngine(
       const answers = (peerId: string): boolean => (carriers[peerId]?.idle ?? 0) > 0;
       return config.peers.filter(({ peerId }) => kcp[peerId]?.state === 'unreachable' && answers(peerId));
     },
+    throttle: selection.throttle,
     carriage(serviceId, exit) {
       const service = entries.get(serviceId);
       if (service === undefined) return undefined;

@@ -170,14 +170,14 @@ export function encodeLimits(limits: NativeLimits): Buffer {
   return out.text(limits.congestionControl).text(limits.shortCongestionControl).done();
 }
 
-/** Bit 0: over KCP; bit 1: the path is measured in any case, because the choice depends on it. */
-function transportByte({ transport, chosen }: ChosenService): number {
-  if (transport === 'auto') return chosen === 'kcp' ? 3 : 2;
+/** Bit 0: over KCP; bit 1: the path is measured in any case, because the choice depends on it; bit 2: UDP may be throttled. */
+function transportByte({ transport, chosen, avoidsUdp }: ChosenService): number {
+  if (transport === 'auto') return chosen === 'kcp' ? 3 : avoidsUdp ? 6 : 2;
   return transport === 'kcp' ? 1 : 0;
 }
 
 /** `chosen`: what `auto` means now. */
-export type ChosenService = TproxyService & { readonly chosen?: 'tcp' | 'kcp' };
+export type ChosenService = TproxyService & { readonly chosen?: 'tcp' | 'kcp'; readonly avoidsUdp?: boolean };
 
 /** `peers` have addresses, not names. Throws RangeError for a malformed address. */
 export function encodeConfigure(config: {

@@ -10,6 +10,9 @@ export const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | un
 
 /** For a fact that only the agent knows. A check from outside lacks the field, and leaves the condition to the agent's report. */
 export const ofPeersWith =
-  (field: 'kcpSilent' | 'rewrote' | 'unwritable' | 'stalled', select: Parameters<typeof ofPeers>[0]) =>
+  (
+    field: 'kcpSilent' | 'throttle' | 'rewrote' | 'unwritable' | 'stalled',
+    select: Parameters<typeof ofPeers>[0],
+  ) =>
   (facts: Facts): readonly Instance[] | undefined =>
     facts.peers?.every((peer) => peer[field] !== undefined) === true ? ofPeers(select)(facts) : undefined;

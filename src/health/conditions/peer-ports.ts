@@ -121,4 +121,21 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
           },
     ),
   },
+  {
+    code: 'peer-udp-throttled',
+    severity: 'warning',
+    area: 'peers',
+    summary: "The line to a peer throttles UDP; services with the transport 'auto' go over TCP.",
+    symptoms: ['High latency'],
+    dependsOn: ['peer-unreachable', 'peer-kcp-silent'],
+    detect: ofPeersWith('throttle', ({ name, throttle }) =>
+      throttle == null
+        ? undefined
+        : {
+            text: `UDP between this host and ${name} is throttled: ${throttle}. Services with the transport 'auto' go over TCP.`,
+            remedy:
+              "Look for a UDP rate limit or flood protection in the routers, or ask the provider. The limit also slows the tunnel and services with the transport 'kcp'.",
+          },
+    ),
+  },
 ];

@@ -223,6 +223,7 @@ export function createHarness(
     flows: async () => [],
     carriage: () => undefined,
     silentOverKcp: () => [],
+    throttle: () => undefined,
     callsBack: () => false,
     ...listen.traffic,
   };

@@ -70,6 +70,9 @@ t.test('a lack of CPU time counts when it lasts', async (t) => {
   t.equal(look({}, { rateBits: 200e6 }).transport, 'tcp', 'TCP leaves the CPU idle, which is no news');
   t.equal(look({}, { rateBits: 350e6 }, CPU_HOLD_MS).transport, 'tcp', 'TCP carries more');
   t.equal(look({}, { rateBits: 200e6 }).transport, 'kcp', 'TCP carries no more');
+  look({}, strained);
+  t.equal(look({}, strained).transport, 'tcp');
+  t.equal(look({}, { rateBits: 20e6, limitFound: true }).transport, 'kcp', 'TCP is throttled');
 });
 
 t.test('a round trip near a bound changes nothing, and a local one ends KCP at once', async (t) => {
