@@ -12,6 +12,7 @@
       "target_name": "arctic_native",
       "sources": [
         "addon.cc",
+        "crypto/aead.cc",
         "crypto/aegis128l.cc",
         "line/ledger.cc",
         "line/model.cc",
@@ -19,7 +20,6 @@
         "poller.cc",
         "sockets.cc",
         "tunnel/addon_tunnel.cc",
-        "tunnel/aead.cc",
         "tunnel/datagram.cc",
         "tunnel/delivery.cc",
         "tunnel/egress.cc",
@@ -35,8 +35,10 @@
     {
       "target_name": "arctic_relay",
       "sources": [
+        "crypto/aead.cc",
         "crypto/aegis128l.cc",
         "crypto/keys.cc",
+        "crypto/traffic_key.cc",
         "kcp/association.cc",
         "kcp/datagram.cc",
         "kcp/endpoint.cc",

@@ -6,8 +6,6 @@
 
 #include <string_view>
 
-#include "../crypto/aegis128l.h"
-
 namespace arctic::kcp {
 namespace {
 
@@ -20,10 +18,6 @@ void Mac(const Key& key, const uint8_t* bytes, size_t length, uint8_t* out) {
   unsigned written = sizeof whole;
   HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), bytes, length, whole, &written);
   memcpy(out, whole, kMac);
-}
-
-void Expand(const Key& secret, std::string_view label, uint8_t* out, size_t length) {
-  Hkdf(secret.data(), secret.size(), nullptr, 0, reinterpret_cast<const uint8_t*>(label.data()), label.size(), out, length);
 }
 
 // label | r | session id
@@ -144,82 +138,12 @@ bool ProveWelcome(const uint8_t* bytes, const uint8_t* hello, const Secrets& sec
   return CRYPTO_memcmp(mac, bytes + kWelcomeLength - kMac, kMac) == 0;
 }
 
-DatagramKey::DatagramKey(const Key& secret, bool sealing, Suite suite) : sealing_(sealing), suite_(suite), secret_(secret) {
-  if (suite == Suite::kAegis128L) {
-    Expand(secret_, "arctic v1 kcp aegis key", aegis_key_, sizeof aegis_key_);
-    Expand(secret_, "arctic v1 kcp aegis iv", iv_, 16);
-    return;
-  }
-  Key key;
-  Expand(secret_, "arctic v1 kcp key", key.data(), key.size());
-  Expand(secret_, "arctic v1 kcp iv", iv_, 12);
-  context_ = EVP_CIPHER_CTX_new();
-  EVP_CipherInit_ex(context_, EVP_aes_256_gcm(), nullptr, key.data(), iv_, sealing ? 1 : 0);
-  OPENSSL_cleanse(key.data(), key.size());
-}
-
-DatagramKey::~DatagramKey() {
-  EVP_CIPHER_CTX_free(context_);
-  OPENSSL_cleanse(secret_.data(), secret_.size());
-  OPENSSL_cleanse(aegis_key_, sizeof aegis_key_);
-}
-
-std::unique_ptr<DatagramKey> DatagramKey::Next() const {
-  Key next;
-  Expand(secret_, "arctic v1 kcp next", next.data(), next.size());
-  auto key = std::make_unique<DatagramKey>(next, sealing_, suite_);
-  OPENSSL_cleanse(next.data(), next.size());
-  return key;
-}
-
-void DatagramKey::NonceOf(uint64_t counter, uint8_t* nonce) const {
-  const size_t length = suite_ == Suite::kAegis128L ? 16 : 12;
-  memcpy(nonce, iv_, length);
-  uint8_t* last = nonce + length - 8;
-  Store64(last, Load64(last) ^ counter);
-}
-
-bool DatagramKey::Seal(uint64_t counter, uint8_t* datagram, size_t text) {
-  uint8_t nonce[16], *at = datagram + kHeader;
-  NonceOf(counter, nonce);
-  return suite_ == Suite::kAegis128L ? AegisSeal(aegis_key_, nonce, datagram, kHeader, at, at, text, at + text)
-                                     : SealGcm(nonce, datagram, text);
-}
-
-bool DatagramKey::Open(uint64_t counter, uint8_t* datagram, size_t text) {
-  uint8_t nonce[16], *at = datagram + kHeader;
-  NonceOf(counter, nonce);
-  // Both compare the tag in constant time.
-  return suite_ == Suite::kAegis128L ? AegisOpen(aegis_key_, nonce, datagram, kHeader, at, text, at + text)
-                                     : OpenGcm(nonce, datagram, text);
-}
-
-bool DatagramKey::SealGcm(const uint8_t* nonce, uint8_t* datagram, size_t text) {
-  uint8_t* at = datagram + kHeader;
-  int written = 0;
-  return EVP_EncryptInit_ex(context_, nullptr, nullptr, nullptr, nonce) == 1 &&
-         EVP_EncryptUpdate(context_, nullptr, &written, datagram, kHeader) == 1 &&
-         (text == 0 || EVP_EncryptUpdate(context_, at, &written, at, static_cast<int>(text)) == 1) &&
-         EVP_EncryptFinal_ex(context_, at + text, &written) == 1 &&
-         EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_GCM_GET_TAG, kTag, at + text) == 1;
-}
-
-bool DatagramKey::OpenGcm(const uint8_t* nonce, uint8_t* datagram, size_t text) {
-  uint8_t *at = datagram + kHeader, rest[16];
-  int written = 0;
-  return EVP_DecryptInit_ex(context_, nullptr, nullptr, nullptr, nonce) == 1 &&
-         EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_GCM_SET_TAG, kTag, at + text) == 1 &&
-         EVP_DecryptUpdate(context_, nullptr, &written, datagram, kHeader) == 1 &&
-         (text == 0 || EVP_DecryptUpdate(context_, at, &written, at, static_cast<int>(text)) == 1) &&
-         EVP_DecryptFinal_ex(context_, rest, &written) == 1;
-}
-
 bool Sealer::Seal(DatagramHeader header, uint8_t* datagram, size_t text) {
   if (sealed_ >= kMostUnderOneKey) return false;
   sealed_ += 1;
   header.epoch = epoch_;
   EncodeHeader(header, datagram);
-  return key_->Seal(header.counter, datagram, text);
+  return key_->Seal(header.counter, datagram + kHeader, datagram, kHeader, text);
 }
 
 void Sealer::Rekey() {
@@ -229,7 +153,7 @@ void Sealer::Rekey() {
 }
 
 Opener::Opener(const Key& secret, Suite suite)
-    : current_(std::make_unique<DatagramKey>(secret, false, suite)), next_(current_->Next()) {}
+    : current_(std::make_unique<TrafficKey>(kKeyLabel, secret, false, suite)), next_(current_->Next()) {}
 
 bool Opener::Open(const DatagramHeader& header, uint8_t* datagram, size_t text, int64_t now_us) {
   const bool control = (header.counter & kControlBit) != 0;
@@ -238,8 +162,8 @@ bool Opener::Open(const DatagramHeader& header, uint8_t* datagram, size_t text, 
   if (!window.MayAccept(number)) return false;
   if (previous_ != nullptr && now_us - changed_at_ > kStragglersUs) previous_.reset();
   const uint8_t ahead = static_cast<uint8_t>(header.epoch - epoch_);
-  DatagramKey* key = ahead == 0 ? current_.get() : ahead == 1 ? next_.get() : ahead == 255 ? previous_.get() : nullptr;
-  if (key == nullptr || !key->Open(header.counter, datagram, text)) return false;
+  TrafficKey* key = ahead == 0 ? current_.get() : ahead == 1 ? next_.get() : ahead == 255 ? previous_.get() : nullptr;
+  if (key == nullptr || !key->Open(header.counter, datagram, kHeader, text)) return false;
   window.Accept(number);
   if (ahead == 1) {
     previous_ = std::move(current_);

@@ -2,12 +2,10 @@
 // those of the TCP links; labels differ, so no key is ever shared with one.
 #pragma once
 
-#include <openssl/evp.h>
-
 #include <memory>
 
-#include "../crypto/keys.h"
 #include "../crypto/replay_window.h"
+#include "../crypto/traffic_key.h"
 #include "datagram.h"
 
 namespace arctic::kcp {
@@ -55,44 +53,18 @@ void EncodeWelcome(const Welcome& welcome, const uint8_t* hello, const Secrets& 
 bool PeekWelcome(const uint8_t* bytes, size_t length, Welcome* welcome);
 bool ProveWelcome(const uint8_t* bytes, const uint8_t* hello, const Secrets& secrets);
 
-// One key of one direction; the next comes from the same secret and cannot be traced back.
-class DatagramKey {
- public:
-  DatagramKey(const Key& secret, bool sealing, Suite suite);
-  ~DatagramKey();
-  DatagramKey(const DatagramKey&) = delete;
-  DatagramKey& operator=(const DatagramKey&) = delete;
-
-  // In place behind the header, the tag behind the text. A counter must not come twice.
-  bool Seal(uint64_t counter, uint8_t* datagram, size_t text);
-  bool Open(uint64_t counter, uint8_t* datagram, size_t text);
-  // The key after this one.
-  std::unique_ptr<DatagramKey> Next() const;
-
- private:
-  bool SealGcm(const uint8_t* nonce, uint8_t* datagram, size_t text);
-  bool OpenGcm(const uint8_t* nonce, uint8_t* datagram, size_t text);
-  // 12 bytes with AES-GCM, 16 with AEGIS; the last 8 are XORed with the counter.
-  void NonceOf(uint64_t counter, uint8_t* nonce) const;
-
-  const bool sealing_;
-  const Suite suite_;
-  Key secret_;
-  uint8_t iv_[16];
-  uint8_t aegis_key_[16] = {};
-  EVP_CIPHER_CTX* context_ = nullptr;
-};
+constexpr std::string_view kKeyLabel = "arctic v1 kcp";
 
 class Sealer {
  public:
-  Sealer(const Key& secret, Suite suite) : key_(std::make_unique<DatagramKey>(secret, true, suite)) {}
+  Sealer(const Key& secret, Suite suite) : key_(std::make_unique<TrafficKey>(kKeyLabel, secret, true, suite)) {}
   // Writes the header, too. Counts datagrams under the key in force.
   bool Seal(DatagramHeader header, uint8_t* datagram, size_t text);
   void Rekey();
   uint64_t sealed() const { return sealed_; }
 
  private:
-  std::unique_ptr<DatagramKey> key_;
+  std::unique_ptr<TrafficKey> key_;
   uint8_t epoch_ = 0;
   uint64_t sealed_ = 0;
 };
@@ -109,7 +81,7 @@ class Opener {
 
  private:
   static constexpr int64_t kStragglersUs = 5'000'000;
-  std::unique_ptr<DatagramKey> current_, next_, previous_;
+  std::unique_ptr<TrafficKey> current_, next_, previous_;
   uint8_t epoch_ = 0;
   int64_t changed_at_ = 0;
   ReplayWindow data_, control_;

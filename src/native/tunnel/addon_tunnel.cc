@@ -140,7 +140,7 @@ napi_value PrepareTun(napi_env env, napi_callback_info info) {
   return Number(env, tunnel::PrepareTun(fd));
 }
 
-napi_value HasAes(napi_env env, napi_callback_info) { return Number(env, tunnel::HasAesInstructions() ? 1 : 0); }
+napi_value HasAes(napi_env env, napi_callback_info) { return Number(env, arctic::HasAesInstructions() ? 1 : 0); }
 
 napi_value HasAegis(napi_env env, napi_callback_info) { return Number(env, arctic::HasAegis() ? 1 : 0); }
 

@@ -26,7 +26,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "aead.h"
+#include "../crypto/aead.h"
 #include "packet.h"
 
 namespace arctic::tunnel {

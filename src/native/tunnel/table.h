@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "../base/udp_path.h"
+#include "../crypto/aead.h"
 #include "../crypto/replay_window.h"
-#include "aead.h"
 #include "gauge.h"
 #include "policy.h"
 #include "send_counter.h"

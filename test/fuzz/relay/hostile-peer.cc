@@ -15,6 +15,7 @@
 #include "carrier-end.h"
 #include "routes.h"
 
+using namespace arctic;
 using namespace arctic::relay;
 
 namespace {

@@ -8,6 +8,7 @@
 #include "carrier-end.h"
 #include "routes.h"
 
+using namespace arctic;
 using namespace arctic::relay;
 
 namespace {

@@ -17,8 +17,8 @@ const LIBRARIES = ['-l:libcrypto.so.3', '-lpthread'];
 
 /** All but the threads and their sockets. */
 export const CORE = [
-  ...['aead', 'datagram', 'gauge', 'packet', 'policy', 'shaper', 'table'],
-  ...['../crypto/aegis128l', '../line/ledger', '../line/model'],
+  ...['datagram', 'gauge', 'packet', 'policy', 'shaper', 'table'],
+  ...['../crypto/aead', '../crypto/aegis128l', '../line/ledger', '../line/model'],
 ];
 export const WHOLE = [...CORE, 'loop', 'egress', 'ingress', 'delivery'];
 

@@ -114,7 +114,7 @@ void Aeads() {
   for (size_t i = 0; i < sizeof key; ++i) key[i] = static_cast<uint8_t>(i);
   for (const Aead aead : {Aead::kAes256Gcm, Aead::kChaCha20Poly1305, Aead::kAegis128L}) {
     if (aead == Aead::kAegis128L && !HasAegis()) continue;
-    const Nonce nonce = NonceOf(aead, 7);
+    const CipherNonce nonce = NonceOf(aead, 7);
     Cipher seal(aead, key, true), open(aead, key, false);
     Require(seal.ok() && open.ok(), "ciphers");
     for (const size_t length : {size_t{0}, size_t{1}, size_t{64}, size_t{1440}, size_t{9000}}) {

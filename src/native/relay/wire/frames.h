@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "../../base/byte_order.h"
+#include "../../crypto/aead.h"
 #include "../../line/feedback.h"
 
 namespace arctic::relay {
@@ -38,7 +39,6 @@ enum class FrameType : uint8_t {
 };
 
 constexpr size_t kHeaderLength = 4;
-constexpr size_t kTagLength = 16;
 constexpr size_t kMaxPayload = 65536;
 constexpr size_t kMaxFrame = kHeaderLength + kMaxPayload + kTagLength;
 constexpr size_t kMaxServiceId = 64;

@@ -6,8 +6,6 @@
 
 #include <string_view>
 
-#include "../../crypto/aegis128l.h"
-
 namespace arctic::relay {
 namespace {
 
@@ -25,10 +23,6 @@ bool DecodeMagic(const uint8_t* bytes, Suite* suite) {
   if (memcmp(bytes, kMagic, sizeof kMagic) != 0 || (digit != '1' && digit != '2')) return false;
   *suite = static_cast<Suite>(digit - '0');
   return true;
-}
-
-void Expand(const Key& secret, std::string_view label, uint8_t* out, size_t length) {
-  Hkdf(secret.data(), secret.size(), nullptr, 0, reinterpret_cast<const uint8_t*>(label.data()), label.size(), out, length);
 }
 
 }  // namespace
@@ -82,90 +76,22 @@ void DeriveSecrets(const SessionId& id, const Key& key, bool dialer_is_initiator
   SHA256(first, sizeof first, secrets->transcript.data());
 }
 
-Direction::Direction(const Key& secret, Use use, Suite suite) : secret_(secret), use_(use), suite_(suite) {
-  if (suite == Suite::kAes256Gcm) context_ = EVP_CIPHER_CTX_new();
-  Install();
-}
-
-Direction::~Direction() {
-  EVP_CIPHER_CTX_free(context_);
-  OPENSSL_cleanse(secret_.data(), secret_.size());
-  OPENSSL_cleanse(aegis_key_, sizeof aegis_key_);
-}
-
-void Direction::Install() {
-  counter_ = 0;
-  if (suite_ == Suite::kAegis128L) {
-    Expand(secret_, "arctic v1 carrier aegis key", aegis_key_, sizeof aegis_key_);
-    Expand(secret_, "arctic v1 carrier aegis iv", iv_, 16);
-    return;
-  }
-  Key key;
-  Expand(secret_, "arctic v1 carrier key", key.data(), key.size());
-  Expand(secret_, "arctic v1 carrier iv", iv_, 12);
-  EVP_CipherInit_ex(context_, EVP_aes_256_gcm(), nullptr, key.data(), iv_, use_ == Use::kSeal ? 1 : 0);
-  OPENSSL_cleanse(key.data(), key.size());
-}
-
 void Direction::Rekey() {
-  Key next;
-  Expand(secret_, "arctic v1 carrier next", next.data(), next.size());
-  secret_ = next;
-  OPENSSL_cleanse(next.data(), next.size());
-  Install();
-}
-
-bool Direction::NextNonce(uint8_t* nonce) {
-  if (counter_ >= kHardLimit) return false;
-  const size_t length = suite_ == Suite::kAegis128L ? 16 : 12;
-  memcpy(nonce, iv_, length);
-  Store32(nonce + length - 4, Load32(nonce + length - 4) ^ static_cast<uint32_t>(counter_));
-  counter_ += 1;
-  return true;
+  key_ = key_->Next();
+  counter_ = 0;
 }
 
 bool Direction::Seal(FrameType type, const uint8_t* plain, uint8_t* frame, uint32_t length) {
   EncodeHeader(type, length, frame);
-  uint8_t nonce[16];
-  uint8_t* payload = frame + kHeaderLength;
-  const bool sealed = NextNonce(nonce) && (suite_ == Suite::kAegis128L
-                                               ? AegisSeal(aegis_key_, nonce, frame, kHeaderLength, plain, payload, length,
-                                                                   payload + length)
-                                               : SealGcm(nonce, plain, frame, length));
+  const bool sealed = counter_ < kHardLimit && key_->Seal(counter_++, plain, frame, kHeaderLength, length);
   if (sealed && type == FrameType::kRekey) Rekey();
   return sealed;
 }
 
-bool Direction::SealGcm(const uint8_t* nonce, const uint8_t* plain, uint8_t* frame, uint32_t length) {
-  int written = 0;
-  uint8_t* payload = frame + kHeaderLength;
-  return EVP_EncryptInit_ex(context_, nullptr, nullptr, nullptr, nonce) == 1 &&
-                      EVP_EncryptUpdate(context_, nullptr, &written, frame, kHeaderLength) == 1 &&
-                      (length == 0 || EVP_EncryptUpdate(context_, payload, &written, plain, static_cast<int>(length)) == 1) &&
-                      EVP_EncryptFinal_ex(context_, payload + length, &written) == 1 &&
-                      EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_GCM_GET_TAG, kTagLength, payload + length) == 1;
-}
-
 bool Direction::OpenFrame(uint8_t* frame, uint32_t length) {
-  uint8_t nonce[16];
-  uint8_t* payload = frame + kHeaderLength;
-  // Both compare the tag in constant time.
-  const bool opened = NextNonce(nonce) && (suite_ == Suite::kAegis128L
-                                               ? AegisOpen(aegis_key_, nonce, frame, kHeaderLength, payload, length,
-                                                                   payload + length)
-                                               : OpenGcm(nonce, frame, length));
+  const bool opened = counter_ < kHardLimit && key_->Open(counter_++, frame, kHeaderLength, length);
   if (opened && frame[0] == static_cast<uint8_t>(FrameType::kRekey)) Rekey();
   return opened;
-}
-
-bool Direction::OpenGcm(const uint8_t* nonce, uint8_t* frame, uint32_t length) {
-  int written = 0;
-  uint8_t* payload = frame + kHeaderLength;
-  return EVP_DecryptInit_ex(context_, nullptr, nullptr, nullptr, nonce) == 1 &&
-         EVP_DecryptUpdate(context_, nullptr, &written, frame, kHeaderLength) == 1 &&
-         (length == 0 || EVP_DecryptUpdate(context_, payload, &written, payload, static_cast<int>(length)) == 1) &&
-         EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_GCM_SET_TAG, kTagLength, payload + length) == 1 &&
-         EVP_DecryptFinal_ex(context_, payload + length, &written) == 1;
 }
 
 }  // namespace arctic::relay

@@ -1,12 +1,10 @@
 // Key schedule and sealing of a link (ops/docs/carrier-format.md), on the OpenSSL the node binary exports.
 #pragma once
 
-#include <openssl/evp.h>
-
 #include <cstdint>
 #include <memory>
 
-#include "../../crypto/keys.h"
+#include "../../crypto/traffic_key.h"
 #include "frames.h"
 
 namespace arctic::relay {
@@ -34,10 +32,8 @@ void DeriveSecrets(const SessionId& id, const Key& key, bool dialer_is_initiator
 class Direction {
  public:
   enum class Use { kSeal, kOpen };
-  Direction(const Key& secret, Use use, Suite suite);
-  ~Direction();
-  Direction(const Direction&) = delete;
-  Direction& operator=(const Direction&) = delete;
+  Direction(const Key& secret, Use use, Suite suite)
+      : key_(std::make_unique<TrafficKey>("arctic v1 carrier", secret, use == Use::kSeal, suite)) {}
 
   // Frames sealed or opened under the key in force.
   uint64_t counter() const { return counter_; }
@@ -52,19 +48,9 @@ class Direction {
 
  private:
   static constexpr uint64_t kHardLimit = 1u << 22;
-  void Install();
-  bool NextNonce(uint8_t* nonce);
-  bool SealGcm(const uint8_t* nonce, const uint8_t* plain, uint8_t* frame, uint32_t length);
-  bool OpenGcm(const uint8_t* nonce, uint8_t* frame, uint32_t length);
 
-  Key secret_;
-  // 12 bytes of AES-GCM, 16 of AEGIS; the counter goes into the last ones.
-  uint8_t iv_[16];
+  std::unique_ptr<TrafficKey> key_;
   uint64_t counter_ = 0;
-  Use use_;
-  Suite suite_;
-  EVP_CIPHER_CTX* context_ = nullptr;
-  uint8_t aegis_key_[16] = {};
 };
 
 }  // namespace arctic::relay

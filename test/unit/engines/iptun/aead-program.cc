@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "../../../../src/native/tunnel/aead.h"
+#include "../../../../src/native/crypto/aead.h"
 
-using namespace arctic::tunnel;
+using namespace arctic;
 
 namespace {
 
@@ -38,7 +38,7 @@ int main() {
     std::vector<uint8_t> key = Bytes(key_hex), aad = Bytes(aad_hex), text = Bytes(text_hex);
     const std::vector<uint8_t> nonce_bytes = Bytes(nonce_hex);
     key.resize(kKeyLength);
-    Nonce nonce{};
+    CipherNonce nonce{};
     memcpy(nonce.bytes, nonce_bytes.data(), nonce_bytes.size() < 16 ? nonce_bytes.size() : 16);
     const bool seals = verb == "seal";
     Cipher cipher(static_cast<Aead>(std::stoi(aead)), key.data(), seals);

@@ -11,7 +11,7 @@ import { aegisOpen, aegisSeal } from './reference-aegis.ts';
 import { sealBody } from './reference-codec.ts';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
-const CORE = join(HERE, '..', '..', '..', '..', 'src', 'native', 'tunnel');
+const CORE = join(HERE, '..', '..', '..', '..', 'src', 'native', 'crypto');
 const HEADERS = join(dirname(dirname(process.execPath)), 'include', 'node');
 const GCM = 1;
 const CHACHA = 2;
@@ -119,11 +119,7 @@ function build(t: Test): (requests: readonly string[]) => readonly string[] {
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   const program = join(directory, 'aead');
   const include = existsSync(HEADERS) ? [`-I${HEADERS}`] : [];
-  const sources = [
-    join(HERE, 'aead-program.cc'),
-    join(CORE, 'aead.cc'),
-    join(CORE, '../crypto/aegis128l.cc'),
-  ];
+  const sources = [join(HERE, 'aead-program.cc'), join(CORE, 'aead.cc'), join(CORE, 'aegis128l.cc')];
   execFileSync('g++', ['-std=c++17', '-O1', ...include, ...sources, '-o', program, '-l:libcrypto.so.3']);
   return (requests) =>
     execFileSync(program, { input: requests.map((one) => `${one}\n`).join('') })

@@ -1,4 +1,4 @@
-// The AEADs of the tunnel: two by the OpenSSL that the node binary exports, and AEGIS-128L.
+// The AEADs of links, KCP and the tunnel: two by the OpenSSL that the node binary exports, and AEGIS-128L.
 #pragma once
 
 #include <openssl/evp.h>
@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace arctic::tunnel {
+namespace arctic {
 
 enum class Aead : uint8_t { kAes256Gcm = 1, kChaCha20Poly1305 = 2, kAegis128L = 3 };
 constexpr int kAeads = 3;
@@ -17,12 +17,12 @@ constexpr size_t kTagLength = 16;
 // Whether this processor has AES instructions.
 bool HasAesInstructions();
 
-struct Nonce {
+struct CipherNonce {
   uint8_t bytes[16];
 };
 
-// 12 bytes (AEGIS: 16), zeros and the counter, little-endian. One key a direction, so a counter is a nonce.
-Nonce NonceOf(Aead aead, uint64_t counter);
+// The tunnel's: 12 bytes (AEGIS: 16), zeros and the counter, little-endian. One key a direction, so a counter is a nonce.
+CipherNonce NonceOf(Aead aead, uint64_t counter);
 
 // One key in one direction. Not for two threads at once. The key is wiped with the object.
 class Cipher {
@@ -37,9 +37,13 @@ class Cipher {
   bool ok() const { return context_ != nullptr || aegis_; }
 
   // Encrypts `length` bytes in place and writes the tag behind them.
-  bool Seal(const Nonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length);
+  bool Seal(const CipherNonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length) {
+    return Seal(nonce, aad, aad_length, text, text, length);
+  }
+  // The same for bytes that lie elsewhere, and stay as they are.
+  bool Seal(const CipherNonce& nonce, const uint8_t* aad, size_t aad_length, const uint8_t* plain, uint8_t* text, size_t length);
   // Decrypts `length` bytes in place; false, with the text spoilt, unless the tag behind them fits.
-  bool Open(const Nonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length);
+  bool Open(const CipherNonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length);
 
  private:
   EVP_CIPHER_CTX* context_ = nullptr;
@@ -47,4 +51,4 @@ class Cipher {
   uint8_t key_[16] = {};
 };
 
-}  // namespace arctic::tunnel
+}  // namespace arctic

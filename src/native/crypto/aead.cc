@@ -7,14 +7,14 @@
 
 #include <array>
 
-#include "../crypto/aegis128l.h"
+#include "aegis128l.h"
 
 #if defined(__aarch64__)
 #include <asm/hwcap.h>
 #include <sys/auxv.h>
 #endif
 
-namespace arctic::tunnel {
+namespace arctic {
 namespace {
 
 // The parameter that EVP_CTRL_AEAD_GET_TAG and _SET_TAG make out of their arguments at every call.
@@ -25,8 +25,8 @@ std::array<OSSL_PARAM, 2> TagAt(uint8_t* tag) {
 
 }  // namespace
 
-Nonce NonceOf(Aead aead, uint64_t counter) {
-  Nonce nonce{};
+CipherNonce NonceOf(Aead aead, uint64_t counter) {
+  CipherNonce nonce{};
   const size_t at = aead == Aead::kAegis128L ? 8 : 4;
   for (size_t i = 0; i < 8; ++i) nonce.bytes[at + i] = static_cast<uint8_t>(counter >> (8 * i));
   return nonce;
@@ -61,26 +61,26 @@ Cipher::~Cipher() {
   OPENSSL_cleanse(key_, sizeof key_);
 }
 
-bool Cipher::Seal(const Nonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length) {
-  if (aegis_) return AegisSeal(key_, nonce.bytes, aad, aad_length, text, text, length, text + length);
+bool Cipher::Seal(const CipherNonce& nonce, const uint8_t* aad, size_t aad_length, const uint8_t* plain, uint8_t* text, size_t length) {
+  if (aegis_) return AegisSeal(key_, nonce.bytes, aad, aad_length, plain, text, length, text + length);
   int written = 0;
   auto tag = TagAt(text + length);
-  return EVP_CipherInit_ex2(context_, nullptr, nullptr, nonce.bytes, 1, nullptr) == 1 &&
+  return ok() && EVP_CipherInit_ex2(context_, nullptr, nullptr, nonce.bytes, 1, nullptr) == 1 &&
          EVP_CipherUpdate(context_, nullptr, &written, aad, static_cast<int>(aad_length)) == 1 &&
-         EVP_CipherUpdate(context_, text, &written, text, static_cast<int>(length)) == 1 &&
+         EVP_CipherUpdate(context_, text, &written, plain, static_cast<int>(length)) == 1 &&
          EVP_CipherFinal_ex(context_, text + length, &written) == 1 &&
          EVP_CIPHER_CTX_get_params(context_, tag.data()) == 1;
 }
 
-bool Cipher::Open(const Nonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length) {
+bool Cipher::Open(const CipherNonce& nonce, const uint8_t* aad, size_t aad_length, uint8_t* text, size_t length) {
   if (aegis_) return AegisOpen(key_, nonce.bytes, aad, aad_length, text, length, text + length);
   int written = 0;
   uint8_t rest[16];
   const auto tag = TagAt(text + length);
-  return EVP_CipherInit_ex2(context_, nullptr, nullptr, nonce.bytes, 0, tag.data()) == 1 &&
+  return ok() && EVP_CipherInit_ex2(context_, nullptr, nullptr, nonce.bytes, 0, tag.data()) == 1 &&
          EVP_CipherUpdate(context_, nullptr, &written, aad, static_cast<int>(aad_length)) == 1 &&
          EVP_CipherUpdate(context_, text, &written, text, static_cast<int>(length)) == 1 &&
          EVP_CipherFinal_ex(context_, rest, &written) == 1;
 }
 
-}  // namespace arctic::tunnel
+}  // namespace arctic
