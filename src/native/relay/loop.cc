@@ -290,6 +290,7 @@ void Loop::Apply(const Configuration& config) {
 void Loop::Apply(const SetSession& given) {
   Peer* peer = directory_.PeerOf(given.peer);
   const bool renewed = peer->current == nullptr || peer->current->id != given.id;
+  if (directory_.FindSession(given.id) == nullptr) peer->agreed_at = thread_.now();
   links_.OnSession(given.id, directory_.AddSession(given));
   if (!given.current) return;
   lines_.Renew(peer);

@@ -65,6 +65,20 @@ scene('idle connections cost little, and sit an outage out as direct ones do', a
   t.ok(resumed >= 1 && resumed < COUNT / 10, `${resumed} have needed a new link`);
 });
 
+scene('the exit drops the idle crowd of an entry that has lost power', async (t) => {
+  const lab = await labOf(t);
+  await connect(lab, 1_000);
+  const active = async () => (await lab.exit.stats()).services[SERVICES.plain.id]?.exit.active;
+  // The keepalives are spread by now.
+  await sleep(6_000);
+  const mend = await lineOf(lab).down();
+  await lab.restart('entry', {});
+  await mend();
+  t.ok(((await active()) ?? 0) > 900, 'no end has arrived');
+  await lab.agree();
+  await t.resolves(until(async () => (await active()) === 0, 'the flows have ended', 100));
+});
+
 scene('a reader that pauses pulls only a few megabytes', async (t) => {
   const lab = await labOf(t);
   await lengthen(t, lab, 20, 25);

@@ -47,6 +47,8 @@ struct Peer {
   uint16_t port = 0;
   // Links are dialed under this session.
   std::shared_ptr<Session> current;
+  // When its newest session became known.
+  int64_t agreed_at = 0;
   PathKind path = PathKind::kUnknown;
   // All threads share these.
   std::shared_ptr<PeerCounters> counters;

@@ -118,8 +118,9 @@ struct Link : Pollable {
   bool suspect = false;
   // The kernel would close it with FIN, not RST.
   bool gentle = false;
-  // Seconds of silence before the kernel's keepalives begin.
+  // Seconds of silence before the kernel's keepalives begin, and when Watchdog last saw an answer to one.
   int keep_idle = 0;
+  int64_t checked_at = 0;
   // When its dial began.
   int64_t begun_at = 0;
   // Received and not yet taken: in[begin, end). Only there while needed.

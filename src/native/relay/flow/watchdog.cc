@@ -12,6 +12,19 @@ namespace {
 // When so many flows have gone, what their buffers took is given back to the system.
 constexpr size_t kCrowd = 512;
 constexpr int kKeepAliveProbes = 5;
+// Links of a crowd that are probed at once. A thin line would drop a larger burst.
+constexpr size_t kMostChecks = 256;
+
+// Nothing has come on the link since the peer's newest session began. The peer may have lost power, and its flows would fill
+// this host's limits until their slow keepalives find that out.
+bool IsOfEarlierSession(Link* link, int64_t now_us) {
+  const int64_t since = link->peer->agreed_at;
+  PathSample path;
+  if (std::max(link->heard_at, link->checked_at) >= since) return false;
+  if (!SamplePath(link->fd, &path) || now_us - int64_t{path.heard_ms} * 1000 < since) return true;
+  link->checked_at = now_us;
+  return false;
+}
 
 // The kernel probes an idle client or server after half of `patience_us`, and gives up at its end.
 void KeepAlive(int fd, int64_t patience_us) {
@@ -48,6 +61,7 @@ void Watchdog::Check() {
   thread_.After(&timer_, std::max<int64_t>(100000, every), [this] { Check(); });
   CheckFlows();
   std::unordered_map<Peer*, std::vector<Link*>> idle;
+  size_t checks = 0;
   for (Link* link : links_.Snapshot()) {
     if (link->dead) continue;
     if (link->sending) paths_.Count(link);
@@ -62,8 +76,10 @@ void Watchdog::Check() {
       }
     }
     if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || link->use != Link::Use::kCarrier) continue;
-    const bool resumable = link->flow != nullptr && flows_.CanResume(link->flow);
-    links_.ScheduleKeepalive(link, resumable ? link->peer->roster->size() : 0);
+    const size_t crowd = link->flow != nullptr && flows_.CanResume(link->flow) ? link->peer->roster->size() : 0;
+    const bool checked = crowd > path::kCrowd && checks < kMostChecks && IsOfEarlierSession(link, thread_.now());
+    checks += checked ? 1 : 0;
+    links_.ScheduleKeepalive(link, checked ? 0 : crowd);
     if (link->out.empty() && !link->sending) link->out.shrink_to_fit();
     if (link->in_use()) continue;
     if (!link->dialer) {
