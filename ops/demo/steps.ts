@@ -54,7 +54,7 @@ const pace = async function* (chunks) { for await (const chunk of chunks) yield 
 const SIZES = { '/paced.bin': ${FILE_BYTES}, '/file.bin': ${FILE_BYTES}, '/sample.bin': ${SAMPLE_BYTES} };
 createServer((request, response) => {
   console.log(request.method, request.url, 'asked by', request.socket.remoteAddress);
-  response.setHeader('x-seen-from', request.socket.remoteAddress);
+  response.setHeader('x-seen-from', request.socket.remoteAddress ?? '');
   if (request.url === '/endless') return createReadStream('/dev/urandom').pipe(response);
   const size = SIZES[request.url];
   if (size === undefined) return response.writeHead(404).end();

@@ -23,7 +23,7 @@ async function serveFile(cluster: TestCluster): Promise<string> {
     `import { createReadStream } from 'node:fs';
 import { createServer } from 'node:http';
 createServer((request, response) => {
-  response.setHeader('x-seen-from', request.socket.remoteAddress);
+  response.setHeader('x-seen-from', request.socket.remoteAddress ?? '');
   createReadStream(${JSON.stringify(file)}).pipe(response);
 }).listen(8000, '::', () => console.log('ready'));\n`,
   );
