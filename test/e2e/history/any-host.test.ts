@@ -22,7 +22,9 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
     );
   await shows('services list', /web .* applied\n.*payroll .* applied\n/);
   await lab.exec('sydney', ['ip', 'rule', 'del', 'pref', '92']);
-  t.match(await shows('drift --all', /Host sydney\n[\s\S]*Repaired since[\s\S]*ip rule 92/), {
+  // A packet of the client may meet the gap. The traffic then differs for some seconds after the repair.
+  const repaired = /Host sydney\n(.*no difference\n)+ +Repaired since[\s\S]*ip rule 92[\s\S]*london: no diff/;
+  t.match(await shows('drift --all', repaired), {
     code: 0,
     stdout: /^Host paris: no difference\n/,
   });
