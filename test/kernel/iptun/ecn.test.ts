@@ -4,7 +4,7 @@ import t from 'tap';
 import { mayMakeNamespaces } from '../netns.ts';
 import { INSIDE, makeLab, PORT } from './lab.ts';
 import { comesThrough, ECHO_PORT, serve } from './traffic.ts';
-import { captureIpv4Udp, sendUdp } from './wire.ts';
+import { type Captured, captureIpv4Udp, sendUdp } from './wire.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root to make network namespaces');
 
@@ -50,15 +50,21 @@ t.test('packets that leave together each have their own marks outside', async (t
   const { a, b } = lab.spaces;
   await serve(t, b);
   t.ok(await comesThrough(a, INSIDE.b.v4));
-  const capture = captureIpv4Udp(b);
   const payloads = Array.from({ length: 100 }, () => Buffer.alloc(500));
-  await sendUdp(a, INSIDE.b.v4, ECHO_PORT, payloads, [EF, EF | ECT0]);
-  await sleep(500);
-  const all = await capture.stop();
-  // On a busy machine the queue drops or marks a few packets, or some come later.
-  for (const tos of [EF, EF | ECT0]) {
-    const count = (port: number) => all.filter((one) => one.toPort === port && one.tos === tos).length;
-    t.ok(count(ECHO_PORT) >= 10, `${count(ECHO_PORT)} arrive with ${tos}`);
-    t.equal(count(PORT), count(ECHO_PORT), 'each had that mark outside');
+  const count = (all: readonly Captured[], port: number, tos: number) =>
+    all.filter((one) => one.toPort === port && one.tos === tos).length;
+  // A late thread makes the queue drop or mark packets. Such a burst is sent again.
+  let all: readonly Captured[] = [];
+  for (
+    let tries = 0;
+    tries < 8 && count(all, ECHO_PORT, EF) + count(all, ECHO_PORT, EF | ECT0) !== 100;
+    tries += 1
+  ) {
+    const capture = captureIpv4Udp(b);
+    await sendUdp(a, INSIDE.b.v4, ECHO_PORT, payloads, [EF, EF | ECT0]);
+    await sleep(500);
+    all = await capture.stop();
   }
+  for (const tos of [EF, EF | ECT0])
+    for (const port of [PORT, ECHO_PORT]) t.equal(count(all, port, tos), 50, `to port ${port} with ${tos}`);
 });
