@@ -60,7 +60,7 @@ struct Silence {
 // kOutage closes all links that can be replaced. kDoubt closes the idle ones. kStrike closes this one, and asks the others.
 enum class Verdict { kWait, kOutage, kDoubt, kClose, kStrike, kTimeOut };
 
-class State {
+class Tcp {
  public:
   Phase phase() const { return phase_; }
   // Nothing has come since the last outage was found.

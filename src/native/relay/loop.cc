@@ -71,7 +71,7 @@ void Loop::OnRoundEnd() {
   lines_.Flush();
   // The other threads may be gone.
   if (quit_) return;
-  if (paths_.TakeBulk()) pacing_.Wake();
+  if (congestion_.TakeBulk()) pacing_.Wake();
   pool_.Exchange();
   resumption_.Exchange();
   for (const Balancer::Move& move : balancer_.Plan()) {
@@ -327,12 +327,12 @@ void Loop::Apply(const Retire& retire) {
 
 void Loop::Apply(const SetPath& given) {
   Peer* peer = directory_.PeerOf(given.peer);
-  peer->path = given.kind;
+  peer->path.kind = given.kind;
   LinkSet paced;
   for (Link* link : links_.all()) {
     if (link->peer != peer || link->stream != nullptr || link->stage != Link::Stage::kEstablished) continue;
     if (!link->short_path) paced.insert(link);
-    paths_.ChooseCongestion(link);
+    congestion_.Choose(link);
   }
   // A socket that BBR has paced stays paced.
   pool_.Retire([&](Link* link) { return link->short_path && paced.count(link) > 0; });
@@ -349,7 +349,7 @@ void Loop::Beat() {
 
 void Loop::Sample() {
   thread_.After(&sampling_, 2 * path::kBeatUs, [this] { Sample(); });
-  paths_.Review(links_.all());
+  congestion_.Review(links_.all());
   memory_.Review(links_.all());
 }
 

@@ -7,7 +7,6 @@
 #include "ends/admission.h"
 #include "ends/junction.h"
 #include "link/training.h"
-#include "peer/pool_ledger.h"
 
 namespace arctic::relay {
 

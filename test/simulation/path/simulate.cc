@@ -1,4 +1,4 @@
-// An entry's path::State under a virtual clock. It has flows that keep sending, a kernel that retransmits, and a seeded line.
+// An entry's path::Tcp under a virtual clock. It has flows that keep sending, a kernel that retransmits, and a seeded line.
 // Usage: simulate SCENE SEED. Prints its findings as JSON, times in milliseconds.
 #include <cstdio>
 #include <cstdlib>
@@ -31,7 +31,7 @@ struct Dial {
 struct World {
   std::string scene;
   std::mt19937_64 random;
-  State state{}, rival{};
+  Tcp state{}, rival{};
   int64_t now = kStart, rtt = 0, gap_until = 0, next_fault = kStart + 5 * kSecond, fault_at = 0, rival_sign = 0;
   int era = 0;
   double loss = 0;

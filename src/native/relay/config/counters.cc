@@ -32,10 +32,10 @@ void Counters::ForgetService(const std::string& id, const char* side) {
   services_.erase({id, side});
 }
 
-std::shared_ptr<PeerCounters> Counters::Peer(const std::string& id) {
+std::shared_ptr<PathCounters> Counters::Peer(const std::string& id) {
   const std::lock_guard<std::mutex> lock(mutex_);
   auto& counters = peers_[id];
-  if (counters == nullptr) counters = std::make_shared<PeerCounters>();
+  if (counters == nullptr) counters = std::make_shared<PathCounters>();
   return counters;
 }
 
@@ -93,7 +93,7 @@ std::string Counters::Stats(int64_t now_us) const {
           &counters->called}) {
       Field(&text, *value);
     }
-    Field(&text, static_cast<uint64_t>(counters->state.phase()));
+    Field(&text, static_cast<uint64_t>(counters->tcp.phase()));
     text += '\n';
   }
   for (const auto& [id, counters] : lines_) {

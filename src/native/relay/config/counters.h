@@ -39,20 +39,18 @@ struct ServiceCounters {
 };
 
 // The bytes are those of this side's sending, retransmitted ones counted again; sampled, seconds behind.
-struct PeerCounters {
+struct PathCounters {
   std::atomic<uint64_t> idle{0}, leased{0}, dialed{0}, accepted{0}, reused{0}, failed{0}, rtt_us{0}, sent{0}, retransmitted{0},
       least_rtt_us{0};
   // Of the failed links, those for which either host had no room.
   std::atomic<uint64_t> turned_away{0};
   // 1 while this entry calls for its links instead of dialing them.
   std::atomic<uint64_t> called{0};
-  path::State state;
+  path::Tcp tcp;
   // Watchdog: when an idle link last had its turn, and when one was lost.
   Latest polled, lost;
-  // When a bulk flow last ended, and when the peer last got a report of the line, or was asked for missing flows.
-  Latest bulk_ended, reported, asked;
-  // The last lines for the log.
-  Latest told_suspended, told_resumed;
+  // When a bulk flow last ended, and when the peer last got a report of the line.
+  Latest bulk_ended, reported;
 };
 
 // One peer over KCP; see src/engines/tproxy/native-stats.ts.
@@ -78,7 +76,7 @@ class Counters {
 
   std::shared_ptr<ServiceCounters> Service(const std::string& id, const char* side);
   void ForgetService(const std::string& id, const char* side);
-  std::shared_ptr<PeerCounters> Peer(const std::string& id);
+  std::shared_ptr<PathCounters> Peer(const std::string& id);
   std::shared_ptr<LineCounters> Line(const std::string& peer);
   void ForgetLine(const std::string& peer);
   void SetCongestionControl(const std::string& name);
@@ -95,7 +93,7 @@ class Counters {
  private:
   mutable std::mutex mutex_;
   std::map<std::pair<std::string, std::string>, std::shared_ptr<ServiceCounters>> services_;
-  std::map<std::string, std::shared_ptr<PeerCounters>> peers_;
+  std::map<std::string, std::shared_ptr<PathCounters>> peers_;
   std::map<std::string, std::shared_ptr<LineCounters>> lines_;
   std::string congestion_control_ = "unknown";
 };

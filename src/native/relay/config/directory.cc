@@ -79,10 +79,10 @@ Directory::Changes Directory::Apply(const Configuration& config) {
   for (auto& [id, peer] : peers_) peer->configured = peer->wanted = peer->warm = peer->served = false;
   for (const PeerAddress& given : config.peers) {
     Peer* peer = PeerOf(given.id);
-    if (peer->port != 0 && KeyOf(peer->address, peer->port) != KeyOf(given.address, given.port)) changes.moved.push_back(peer);
+    if (peer->path.port != 0 && KeyOf(peer->path.address, peer->path.port) != KeyOf(given.address, given.port)) changes.moved.push_back(peer);
     peer->configured = true;
-    peer->address = given.address;
-    peer->port = given.port;
+    peer->path.address = given.address;
+    peer->path.port = given.port;
   }
   by_mark_.clear();
   const auto warm = [](Peer* peer) {
@@ -114,10 +114,12 @@ Peer* Directory::PeerOf(const std::string& id) {
   if (peer == nullptr) {
     peer = std::make_unique<Peer>();
     peer->id = id;
-    peer->counters = counters_.Peer(id);
-    peer->ledger = counters_.atlas->Of(id);
     peer->roster = &rosters_.Of(id);
-    peer->state = &peer->counters->state;
+    Path& path = peer->path;
+    path.pool = &pools_.Of(id);
+    path.counters = counters_.Peer(id);
+    path.ledger = counters_.atlas->Of(id);
+    path.tcp = &path.counters->tcp;
   }
   return peer.get();
 }

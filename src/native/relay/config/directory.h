@@ -6,9 +6,8 @@
 #include <unordered_map>
 
 #include "../../crypto/session.h"
-#include "commands.h"
-#include "counters.h"
 #include "locked.h"
+#include "path.h"
 #include "roster.h"
 #include "token_bucket.h"
 
@@ -43,18 +42,13 @@ struct Peer {
   bool served = false;
   // First thread: this exit calls it back, and so keeps one idle link of its own (caller.h).
   bool witnessed = false;
-  Address address;
-  uint16_t port = 0;
   // Links are dialed under this session.
   std::shared_ptr<Session> current;
   // When its newest session became known.
   int64_t agreed_at = 0;
-  PathKind path = PathKind::kUnknown;
-  // All threads share these.
-  std::shared_ptr<PeerCounters> counters;
-  std::shared_ptr<line::Ledger> ledger;
+  // All threads share it.
   Roster* roster = nullptr;
-  path::State* state = nullptr;
+  Path path;
 
   size_t WarmLinks(const Limits& limits) const { return warm ? limits.warm : witnessed ? 1 : 0; }
 };
@@ -69,7 +63,7 @@ class Directory {
     std::vector<Peer*> moved;
   };
 
-  Directory(Counters& counters, ByPeer<Roster>& rosters) : counters_(counters), rosters_(rosters) {}
+  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools) : counters_(counters), rosters_(rosters), pools_(pools) {}
 
   Changes Apply(const Configuration& config);
   // Lookups answer null for an unknown name.
@@ -88,6 +82,7 @@ class Directory {
  private:
   Counters& counters_;
   ByPeer<Roster>& rosters_;
+  ByPeer<PoolLedger>& pools_;
   Services entries_, exits_;
   std::unordered_map<uint32_t, std::shared_ptr<ServiceState>> by_mark_;
   std::map<std::string, std::unique_ptr<Peer>> peers_;

@@ -8,6 +8,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "../../base/latest.h"
 #include "../wire/link_keys.h"
 
 namespace arctic::relay {
@@ -69,6 +70,9 @@ class Roster {
   void AddLost(uint64_t id);
   bool has_lost() const { return has_lost_.load(std::memory_order_relaxed); }
   std::vector<uint64_t> TakeLost();
+
+  // When the peer was last asked for missing flows, and the last lines for the log.
+  Latest asked, told_suspended, told_resumed;
 
  private:
   using Places = std::unordered_map<uint64_t, Place>;

@@ -19,8 +19,8 @@ constexpr size_t kFrameWork = 1024;
 constexpr uint64_t kMostDiscarded = 32 * 1024 * 1024;
 constexpr int64_t kDiscardUs = 2000 * 1000;
 
-// The notes of Paths on a link.
-struct LinkPath {
+// The notes of Congestion on a link.
+struct LinkCongestion {
   // Bytes sent since the estimate was checked, by this flow, and by the longest flow since BBR started over.
   uint64_t taught = 0, in_flow = 0, longest = 0;
   int64_t sent_at = 0;
@@ -97,7 +97,7 @@ struct Link : Pollable {
   // A frame waits in `in` because the local side is blocked.
   bool stalled = false;
   int64_t heard_at = 0, idle_since = 0, pinged_at = 0;
-  LinkPath path;
+  LinkCongestion congestion;
   LinkShare share;
   // Recent work in bytes, which Balancer lets decay.
   uint64_t work = 0;
@@ -126,7 +126,7 @@ struct Link : Pollable {
   // Received and not yet taken: in[begin, end). Only there while needed.
   BufferPool::Buffer in;
   size_t begin = 0, end = 0;
-  // Bytes of one DATA frame at most; paths.cc keeps it in whole segments of the link's own.
+  // Bytes of one DATA frame at most; congestion.cc keeps it in whole segments of the link's own.
   size_t record = WholeSegments(kOrdinarySegment);
   // Sealed and not yet sent: out from sent on.
   std::vector<uint8_t> out;
@@ -141,6 +141,7 @@ struct Link : Pollable {
   uint32_t data_left = 0;
   std::vector<uint8_t> head;
 
+  Path& path() const { return peer->path; }
   bool pooled() const { return dialer && line == nullptr && use == Use::kCarrier; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool in_use() const { return flow != nullptr || undecided() || refusing; }

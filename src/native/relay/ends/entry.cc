@@ -81,7 +81,7 @@ bool Entry::NeedsFirstThread(const ServiceState* service, const Open& open) {
   if (service == nullptr) return true;
   const Service& config = *service->config;
   // A flow that waits for a TCP link may get KCP instead.
-  return config.kcp || (config.probed && directory_.PeerOf(config.peer)->counters->idle == 0) || destinations_.HasDialFor(open);
+  return config.kcp || (config.probed && directory_.PeerOf(config.peer)->path.counters->idle == 0) || destinations_.HasDialFor(open);
 }
 
 void Entry::Take(Captured captured) {

@@ -135,7 +135,7 @@ void Resumption::OnArrived(Flow* flow) {
 void Resumption::AskForMissing(Link* link) {
   Peer* peer = link->peer;
   if (!peer->roster->has_missing() || !link->resumes() || links_.IsBackedUp(link)) return;
-  if (!peer->counters->asked.Due(thread_.now(), kMissingEveryUs)) return;
+  if (!peer->roster->asked.Due(thread_.now(), kMissingEveryUs)) return;
   for (const Missing& missing : peer->roster->NextMissing()) {
     uint8_t payload[kMissingLength];
     EncodeMissing(missing, payload);
@@ -163,7 +163,7 @@ void Resumption::Review() {
   }
   for (const auto& [id, peer] : directory_.peers()) {
     pool_.Beat(peer.get());
-    if (peer->state->Hurried(thread_.now())) {
+    if (peer->path.tcp->Hurried(thread_.now())) {
       lines_.Hurry(peer.get());
       entry_.Redirect(peer.get());
       pool_.Hurry(peer.get());
@@ -177,7 +177,7 @@ void Resumption::Review() {
 void Resumption::ReviewWaiting(Flow* flow) {
   Peer* peer = flow->resume.peer;
   const int64_t waited = thread_.now() - flow->resume.suspended_at;
-  const bool gone = peer->state->GoneSince(flow->resume.joined_at);
+  const bool gone = peer->path.tcp->GoneSince(flow->resume.joined_at);
   const bool entry = flow->side == Side::kEntry;
   const bool replaced = entry && flow->service->config->peer != peer->id;
   // No byte has left and none has come, so the flow is as good as a new connection.
@@ -189,14 +189,14 @@ void Resumption::ReviewWaiting(Flow* flow) {
   if (fresh && long_enough) return flows_.GiveUp(flow, "no link came in time");
   if (replaced) {
     // When this host's own line is down, a service also changes its exit. The flow's own exit then returns with the other.
-    path::State& rival = *directory_.PeerOf(flow->service->config->peer)->state;
+    path::Tcp& rival = *directory_.PeerOf(flow->service->config->peer)->path.tcp;
     rival.watched.Note(thread_.now());
     const bool works = rival.WorksSince(flow->resume.suspended_at, &flow->resume.rival_heard_at);
-    if (works && long_enough && peer->state->phase() != path::Phase::kUp)
+    if (works && long_enough && peer->path.tcp->phase() != path::Phase::kUp)
       return flows_.GiveUp(flow, "another exit has taken over");
   }
   if (!entry || flow->link != nullptr) return;
-  peer->state->awaited.Note(thread_.now());
+  peer->path.tcp->awaited.Note(thread_.now());
   // Its client has something to say now.
   if (flow->waiting() && flow->patient && flow->readable) pool_.Withdraw(flow);
   if (!flow->waiting()) entry_.Lease(flow);
@@ -214,7 +214,7 @@ void Resumption::FollowTransport(Flow* flow) {
   const bool active = thread_.now() - flow->moved_at < kActiveUs || !link->writable;
   if (on_kcp) {
     // An idle link shows that TCP works, and many flows move only as fast as the pool refills.
-    if (!active || stayed < kReturnUs || link->peer->counters->idle == 0) return;
+    if (!active || stayed < kReturnUs || link->path().counters->idle == 0) return;
   } else {
     if ((!active && resume.attempt == 0) || stayed < kReturnUs << resume.returns || !lines_.Reaches(link->peer)) return;
     resume.returns = std::min<uint8_t>(resume.returns + 1, kMostDoublings);

@@ -177,7 +177,7 @@ bool Flows::Suspend(Flow* flow, const char* reason) {
   if (flow->suspended()) return true;
   flow->resume.suspended_at = thread_.now();
   flow->service->counters->suspended += 1;
-  if (reason != nullptr && peer->counters->told_suspended.Due(thread_.now(), kLogEveryUs)) {
+  if (reason != nullptr && peer->roster->told_suspended.Due(thread_.now(), kLogEveryUs)) {
     thread_.Emit("suspended\t" + peer->id + '\t' + reason);
   }
   if (!frozen_) flow->owner->OnSuspended(flow);
@@ -222,7 +222,7 @@ void Flows::Proceed(Flow* flow) {
   if (flow->fd >= 0) {
     resume.count += 1;
     flow->service->counters->resumed += 1;
-    if (resume.peer->counters->told_resumed.Due(thread_.now(), kLogEveryUs)) thread_.Emit("resumed\t" + resume.peer->id);
+    if (resume.peer->roster->told_resumed.Due(thread_.now(), kLogEveryUs)) thread_.Emit("resumed\t" + resume.peer->id);
   }
   thread_.Queue(flow);
   ReleaseWhenDone(flow);

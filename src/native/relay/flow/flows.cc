@@ -56,7 +56,7 @@ Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceS
 void Flows::Join(Flow* flow, Link* link) {
   link->flow = flow;
   flow->link = link;
-  paths_.RenewEstimate(link);
+  congestion_.RenewEstimate(link);
   if (flow->suspended()) return;
   flow->reused = link->number > 1;
   if (flow->reused) flow->service->counters->reused += 1;
@@ -140,7 +140,7 @@ void Flows::OnEvents(Flow* flow, uint32_t events) {
   // The socket was closed earlier in this round.
   if (flow->fd < 0) return;
   // The idle link of another thread is about to arrive, and the destination then gets the data that came before a reset.
-  if (flow->waiting() && !flow->suspended() && flow->waits_for->counters->idle > 0) return;
+  if (flow->waiting() && !flow->suspended() && flow->waits_for->path.counters->idle > 0) return;
   if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting() || flow->suspended() || flow->sent != Ended::kNo)) {
     // Nobody reads here (any more), so recv will not tell of a reset.
     const int error = PendingError(flow->fd);
@@ -404,7 +404,7 @@ void Flows::CloseLocal(Flow* flow, int error) {
 void Flows::ReleaseWhenDone(Flow* flow) {
   if (flow->dead || flow->sent == Ended::kNo || flow->received == Ended::kNo || flow->link == nullptr || flow->behind()) return;
   Link* link = flow->link;
-  paths_.NoteWorth(link, flow);
+  congestion_.NoteWorth(link, flow);
   CloseLocal(flow, flow->sent == Ended::kReset || flow->received == Ended::kReset ? ECONNRESET : 0);
   // A server that has ended its direction may read the other slowly or not at all: the next flow would wait behind that.
   const bool unread = flow->side == Side::kEntry && flow->received == Ended::kFinished && flow->bytes_in > kTakenAtOnce;

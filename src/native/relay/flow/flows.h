@@ -9,8 +9,8 @@ namespace arctic::relay {
 
 class Flows {
  public:
-  Flows(Thread& thread, Links& links, Paths& paths, Capacity& capacity, ReplayMemory& replays)
-      : thread_(thread), links_(links), paths_(paths), capacity_(capacity), replays_(replays), limiter_(thread) {}
+  Flows(Thread& thread, Links& links, Congestion& congestion, Capacity& capacity, ReplayMemory& replays)
+      : thread_(thread), links_(links), congestion_(congestion), capacity_(capacity), replays_(replays), limiter_(thread) {}
 
   const FlowSet& all() const { return flows_; }
   // For a loop that may end flows.
@@ -94,7 +94,7 @@ class Flows {
 
   Thread& thread_;
   Links& links_;
-  Paths& paths_;
+  Congestion& congestion_;
   Capacity& capacity_;
   ReplayMemory& replays_;
   Limiter limiter_;

@@ -64,7 +64,7 @@ void Watchdog::Check() {
   size_t checks = 0;
   for (Link* link : links_.Snapshot()) {
     if (link->dead) continue;
-    if (link->sending) paths_.Count(link);
+    if (link->sending) congestion_.Count(link);
     // A stalled link is not read, which would tell of its end. What has come is handed over for as long as somebody takes it.
     if (link->stalled && link->hangup && link->flow != nullptr) {
       // The peer waits only so long for a slow reader's flow to resume.
@@ -92,7 +92,7 @@ void Watchdog::Check() {
       if (link->out.empty()) links_.Close(link, nullptr);
       continue;
     }
-    const bool beyond = link->peer->counters->idle > link->peer->WarmLinks(limits);
+    const bool beyond = link->path().counters->idle > link->peer->WarmLinks(limits);
     const bool silent = link->pinged_at > link->heard_at && thread_.now() - link->pinged_at >= ping_every;
     if (silent) {
       links_.Close(link, "the peer does not answer on an idle link");
@@ -111,9 +111,9 @@ void Watchdog::PingIdle(Peer* peer, const std::vector<Link*>& links) {
   // The acceptor's own frames do not count: it does not learn that they arrive.
   const auto used_at = [](const Link* link) { return std::max(link->pinged_at, link->idle_since); };
   const Link* oldest = *std::min_element(links.begin(), links.end(), [&](Link* a, Link* b) { return used_at(a) < used_at(b); });
-  const bool polls = now - used_at(oldest) >= period && peer->counters->polled.Due(now, period);
+  const bool polls = now - used_at(oldest) >= period && peer->path.counters->polled.Due(now, period);
   // The acceptor closes a silent link. A third of its patience is left for the next check and for retransmissions.
-  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, peer->counters->lost);
+  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, peer->path.counters->lost);
   for (Link* link : links) {
     if (link->dead || link->pinged_at > link->heard_at) continue;
     if (used_at(link) >= due_before && !(polls && link == oldest)) continue;

@@ -7,7 +7,7 @@ namespace arctic::relay {
 
 class Watchdog {
  public:
-  Watchdog(Thread& thread, Links& links, Flows& flows, Paths& paths) : thread_(thread), links_(links), flows_(flows), paths_(paths) {}
+  Watchdog(Thread& thread, Links& links, Flows& flows, Congestion& congestion) : thread_(thread), links_(links), flows_(flows), congestion_(congestion) {}
 
   // Checks now, and from then on at an interval that follows from the limits.
   void Check();
@@ -20,7 +20,7 @@ class Watchdog {
   Thread& thread_;
   Links& links_;
   Flows& flows_;
-  Paths& paths_;
+  Congestion& congestion_;
   Timer timer_;
   // Most flows of all threads since memory was given back.
   size_t peak_flows_ = 0;

@@ -26,11 +26,11 @@ Link* Links::Dial(Peer* peer, Link::Use use) {
     errno = EMFILE;
     return nullptr;
   }
-  Descriptor dialed(socket(peer->address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  Descriptor dialed(socket(peer->path.address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (dialed.fd() < 0) return nullptr;
   Tune(dialed.fd());
   sockaddr_storage to;
-  const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
+  const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
   if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return nullptr;
   Link* link = Begin(dialed.Release());
   link->dialer = true;
@@ -87,7 +87,7 @@ void Links::Tune(int fd) {
   SetInt(fd, IPPROTO_TCP, TCP_KEEPCNT, std::max(2, (patience - third) / again));
   // A shut window is asked about ever less often, up to every two minutes; a peer that vanishes then would be missed for as long.
   SetInt(fd, IPPROTO_TCP, kLongestRetryOption, third * 1000);
-  paths_.SetCongestion(fd, true);
+  congestion_.Set(fd, true);
 }
 
 // PINGs watch an idle link. The keepalives of a crowd are far apart, so that all of them cost no more than those of a few flows.
@@ -157,10 +157,10 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
   if (type != FrameType::kConfirm && (link->dialer || !link->session->resumes)) return false;
   link->timer.Cancel();
-  paths_.OnEstablished(link);
+  congestion_.OnEstablished(link);
   memory_.Resize(link, 0);
-  link->peer->state->OnConnected(thread_.now(), link->begun_at);
-  link->peer->state->OnHeard(thread_.now());
+  link->path().tcp->OnConnected(thread_.now(), link->begun_at);
+  link->path().tcp->OnHeard(thread_.now());
   if (link->dialer) {
     type = link->use == Link::Use::kCalls ? FrameType::kCalls : link->use == Link::Use::kTurning ? FrameType::kTurn : FrameType::kConfirm;
     Append(link, type, link->transcript.data(), link->transcript.size());
@@ -168,11 +168,11 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     if (link->dead) return true;
   } else {
     capacity_.EndHandshake(std::exchange(link->source, {}));
-    if (type == FrameType::kConfirm) link->peer->state->dialed_in.Note(thread_.now());
+    if (type == FrameType::kConfirm) link->path().tcp->dialed_in.Note(thread_.now());
   }
   link->stage = Link::Stage::kEstablished;
   if (type == FrameType::kCalls) link->use = Link::Use::kCalls;
-  if (link->dialer == (type != FrameType::kConfirm)) link->peer->state->opener_heard.Note(thread_.now());
+  if (link->dialer == (type != FrameType::kConfirm)) link->path().tcp->opener_heard.Note(thread_.now());
   if (type == FrameType::kTurn) {
     link->turned = true;
     link->use = Link::Use::kCarrier;
@@ -185,7 +185,7 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     handler_.OnDialed(link);
     return true;
   }
-  if (link->use == Link::Use::kCarrier) link->peer->counters->accepted += 1;
+  if (link->use == Link::Use::kCarrier) link->path().counters->accepted += 1;
   handler_.OnAccepted(link);
   // Retired between HELLO and CONFIRM.
   if (!link->dead && link->session->retired) Close(link, "the session of the carrier has been retired");

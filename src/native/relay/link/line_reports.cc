@@ -36,14 +36,14 @@ void LineReports::Send() {
   const bool cpu_bound = IsCpuBound();
   for (const auto& [peer, way] : ways) {
     if (way.moving == nullptr) continue;
-    if (cpu_bound) peer->ledger->NoteCpuBound(now);
+    if (cpu_bound) peer->path.ledger->NoteCpuBound(now);
     // Behind a flow's data the report would be seconds late.
     Link* link = way.idle != nullptr ? way.idle : way.moving;
-    line::View view = peer->ledger->Outgoing(now);
+    line::View view = peer->path.ledger->Outgoing(now);
     // A host that only receives over TCP has no model, but its CPU may be the limit.
-    if (view.at == 0) view.base_rtt_us = link->path.least_rtt_us;
+    if (view.at == 0) view.base_rtt_us = link->congestion.least_rtt_us;
     if ((view.at == 0 && view.base_rtt_us < kLongPathUs) || link->dead || links_.IsBackedUp(link)) continue;
-    if (!peer->counters->reported.Due(now, kEveryUs * 9 / 10)) continue;
+    if (!peer->path.counters->reported.Due(now, kEveryUs * 9 / 10)) continue;
     uint8_t payload[kLineLength];
     EncodeLine(view, payload);
     links_.Append(link, FrameType::kLine, payload, sizeof payload);
@@ -57,13 +57,13 @@ void LineReports::Follow(const Directory& directory) {
   for (const auto& [id, service] : directory.entries()) {
     if (service->config->avoids_udp) apart.insert(service->config->peer);
   }
-  for (const auto& [id, peer] : directory.peers()) peer->ledger->SetApart(apart.count(id) > 0);
+  for (const auto& [id, peer] : directory.peers()) peer->path.ledger->SetApart(apart.count(id) > 0);
 }
 
 void LineReports::OnFrame(Link* link, const uint8_t* payload) {
   line::View view = DecodeLine(payload);
   view.at = thread_.now();
-  link->peer->ledger->SetIncoming(view);
+  link->path().ledger->SetIncoming(view);
 }
 
 }  // namespace arctic::relay

@@ -21,14 +21,14 @@ void Links::OnEvents(Link* link) {
     const int error = PendingError(link->fd);
     if (error != 0) {
       if (link->pooled()) {
-        if (error == ECONNREFUSED) link->peer->state->OnRefused(thread_.now());
+        if (error == ECONNREFUSED) link->path().tcp->OnRefused(thread_.now());
         thread_.Emit("dial\t" + link->peer->id + '\t' + std::to_string(error));
       }
       Close(link, nullptr);
       return;
     }
     // A private address may lead to another host.
-    if (link->pooled()) link->peer->state->OnConnected(thread_.now(), link->begun_at);
+    if (link->pooled()) link->path().tcp->OnConnected(thread_.now(), link->begun_at);
     if (link->session != nullptr) {
       StartHello(link);
     } else {
@@ -81,10 +81,10 @@ void Links::Read(Link* link) {
       link->unanswered_at = 0;
       link->suspect = false;
       if (link->stage == Link::Stage::kEstablished && !link->hangup) {
-        link->peer->state->OnHeard(thread_.now());
+        link->path().tcp->OnHeard(thread_.now());
         // An exit dials its call link.
-        if (link->dialer == (link->use == Link::Use::kCalls)) link->peer->state->opener_heard.Note(thread_.now());
-        if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->peer->state->dialed_in.Note(thread_.now());
+        if (link->dialer == (link->use == Link::Use::kCalls)) link->path().tcp->opener_heard.Note(thread_.now());
+        if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->path().tcp->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
       memory_.OnRead(link, static_cast<size_t>(got));
@@ -107,11 +107,11 @@ void Links::Read(Link* link) {
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
   if (link->dialer && !link->pooled()) return;
-  if (link->dialer) return link->peer->state->OnEnded(thread_.now());
+  if (link->dialer) return link->path().tcp->OnEnded(thread_.now());
   // After an error that a send has taken, recv reports an end, too.
   PathSample path;
   if (orderly && link->resumes() && link->flow == nullptr && SamplePath(link->fd, &path) && path.finished) {
-    link->peer->state->OnClosedWithoutBye(thread_.now());
+    link->path().tcp->OnClosedWithoutBye(thread_.now());
   }
 }
 
@@ -274,7 +274,7 @@ void Links::Append(Link* link, FrameType type, const uint8_t* payload, size_t le
   if (type != FrameType::kRekey && !IsConfirmation(type)) RekeyIfDue(link);
   NoteSending(link);
   // Padding counts: when it is lost, BBR's search ends as it does when a flow's bytes are.
-  if (type == FrameType::kPad) link->path.taught += length;
+  if (type == FrameType::kPad) link->congestion.taught += length;
   const size_t at = link->out.size();
   link->out.resize(at + kHeaderLength + length + kTagLength);
   if (length > 0) memcpy(link->out.data() + at + kHeaderLength, payload, length);
@@ -318,7 +318,7 @@ void Links::SendData(Link* link, const uint8_t* bytes, size_t length) {
     WriteStream(link, bytes, length);
     return;
   }
-  paths_.NoteSent(link, length);
+  congestion_.NoteSent(link, length);
   NoteSending(link);
   RekeyIfDue(link);
   if (link->dead) return;
@@ -411,7 +411,7 @@ void Links::Close(Link* link, const char* reason) {
   }
   if (link->admitted) capacity_.EndLink(link->peer->id);
   capacity_.RemoveSocket();
-  if (link->sending) paths_.Count(link);
+  if (link->sending) congestion_.Count(link);
   // The end of the last flow may still be on its way. But FIN without BYE would say that this agent has ended.
   if (link->flow == nullptr) SetResetOnClose(link->fd, says_bye && (reason != nullptr || !link->out.empty()));
   close(link->fd);

@@ -4,7 +4,7 @@
 #include "../config/capacity.h"
 #include "../core/balancer.h"
 #include "memory.h"
-#include "paths.h"
+#include "congestion.h"
 
 namespace arctic::relay {
 
@@ -22,9 +22,9 @@ class Links {
     virtual void OnClosed(Link* link, Flow* flow, const char* reason) = 0;
   };
 
-  Links(Thread& thread, Handler& handler, Directory& directory, Capacity& capacity, Paths& paths, const Memory& memory,
+  Links(Thread& thread, Handler& handler, Directory& directory, Capacity& capacity, Congestion& congestion, const Memory& memory,
         Balancer& balancer)
-      : thread_(thread), handler_(handler), directory_(directory), capacity_(capacity), paths_(paths), memory_(memory),
+      : thread_(thread), handler_(handler), directory_(directory), capacity_(capacity), congestion_(congestion), memory_(memory),
         balancer_(balancer), buffers_(kInput, thread.count()) {}
 
   const LinkSet& all() const { return links_; }
@@ -99,7 +99,7 @@ class Links {
   Handler& handler_;
   Directory& directory_;
   Capacity& capacity_;
-  Paths& paths_;
+  Congestion& congestion_;
   const Memory& memory_;
   Balancer& balancer_;
   BufferPool buffers_;

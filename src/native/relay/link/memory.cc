@@ -31,7 +31,7 @@ void Memory::Prepare(int fd) const {
 }
 
 void Memory::Resize(Link* link, uint64_t in_flight) const {
-  const uint64_t wanted = link->path.least_rtt_us < kLongPathUs ? most_ : std::max(kFirst, kRoundTrips * in_flight);
+  const uint64_t wanted = link->congestion.least_rtt_us < kLongPathUs ? most_ : std::max(kFirst, kRoundTrips * in_flight);
   const auto size = static_cast<uint32_t>(std::min<uint64_t>(wanted, most_));
   if (size <= link->buffer.size || !Force(link->fd, SO_RCVBUFFORCE, size)) return;
   // Some kernels derive the window's limit from an earlier size.
@@ -43,13 +43,13 @@ void Memory::OnRead(Link* link, size_t bytes) const {
   LinkBuffer& buffer = link->buffer;
   const int64_t passed = thread_.now() - buffer.looked_at;
   buffer.read += bytes;
-  if (buffer.size == 0 || buffer.size >= most_ || buffer.read < kFirst / 16 || passed <= link->path.least_rtt_us) return;
+  if (buffer.size == 0 || buffer.size >= most_ || buffer.read < kFirst / 16 || passed <= link->congestion.least_rtt_us) return;
   PathSample path;
   if (!SamplePath(link->fd, &path)) return;
   const uint64_t arrived = uint64_t{path.arrived - std::exchange(buffer.segments, path.arrived)} * path.arrived_mss;
   buffer.read = 0;
   buffer.looked_at = thread_.now();
-  Resize(link, arrived * std::max(link->path.least_rtt_us, path.arrived_rtt_us) / static_cast<uint64_t>(passed));
+  Resize(link, arrived * std::max(link->congestion.least_rtt_us, path.arrived_rtt_us) / static_cast<uint64_t>(passed));
 }
 
 void Memory::Review(const LinkSet& links) {

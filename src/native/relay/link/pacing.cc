@@ -44,7 +44,7 @@ void Pacing::Tick() {
 void Pacing::Sample(Link* link, Group* group) {
   LinkShare& before = link->share;
   PathSample path;
-  if (!SamplePath(link->fd, &path) || (!path.UnderWay() && before.looked_at > link->path.sent_at)) {
+  if (!SamplePath(link->fd, &path) || (!path.UnderWay() && before.looked_at > link->congestion.sent_at)) {
     before.bulk = false;
     before.looked_at = 0;
     return CapRate(link, 0);

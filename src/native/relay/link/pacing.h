@@ -3,7 +3,7 @@
 // that lags behind its share searches again, which the cap makes harmless.
 #pragma once
 
-#include "paths.h"
+#include "congestion.h"
 
 namespace arctic::relay {
 
@@ -22,7 +22,7 @@ class Pacing {
     bool backlogged;
   };
   struct Group {
-    explicit Group(const Peer& peer) : share(peer.ledger, true) {}
+    explicit Group(const Peer& peer) : share(peer.path.ledger, true) {}
     line::Share share;
     std::vector<Sender> senders;
     line::Feedback feedback;

@@ -28,7 +28,7 @@ bool TrainingQuota::Take(uint32_t most, bool needed, int64_t now_us) {
 void Training::Start(Link* link) {
   PathSample path;
   if (thread_.limits().training == 0 || !SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
-  const int64_t bulk_ended = link->peer->counters->bulk_ended;
+  const int64_t bulk_ended = link->path().counters->bulk_ended;
   const bool needed = bulk_ended != 0 && thread_.now() - bulk_ended < kNeededUs;
   if (!quotas_.Of(link->peer->id).Take(thread_.limits().trained_links, needed, thread_.now())) return;
   link->training = std::min(thread_.limits().training, kFirstTraining);
@@ -38,7 +38,7 @@ void Training::Start(Link* link) {
 
 // Only a bulk flow raises a link's worth above that of a trained one.
 void Training::OnReleased(const Link* link) {
-  if (link->path.worth > 1) link->peer->counters->bulk_ended.Note(thread_.now());
+  if (link->congestion.worth > 1) link->path().counters->bulk_ended.Note(thread_.now());
 }
 
 void Training::SendRound(Link* link) {
@@ -61,7 +61,7 @@ void Training::Continue(Link* link) {
     return;
   }
   link->training = 0;
-  link->path.worth = std::max<uint64_t>(link->path.worth, 1);
+  link->congestion.worth = std::max<uint64_t>(link->congestion.worth, 1);
 }
 
 }  // namespace arctic::relay

@@ -20,7 +20,7 @@ void Callbacks::OnCallLink(Link* link) {
   State& state = states_[link->peer];
   if (state.link != nullptr) links_.Close(state.link, nullptr);
   state.link = link;
-  state.number = ledgers_.Of(link->peer->id).calls.Hold(thread_.index(), link->path.least_rtt_us);
+  state.number = link->path().pool->calls.Hold(thread_.index(), link->congestion.least_rtt_us);
   Announce(CallNews::Kind::kLink, link->peer);
 }
 
@@ -29,13 +29,13 @@ void Callbacks::OnClosed(Link* link) {
   if (state.probe == link) state.probe = nullptr;
   if (state.link != link) return;
   state.link = nullptr;
-  if (ledgers_.Of(link->peer->id).calls.Drop(state.number)) Announce(CallNews::Kind::kLink, link->peer);
+  if (link->path().pool->calls.Drop(state.number)) Announce(CallNews::Kind::kLink, link->peer);
 }
 
 void Callbacks::OnNews(const CallNews& news) {
   Peer* peer = directory_.PeerOf(news.peer);
   State& state = states_[peer];
-  Calls& calls = ledgers_.Of(peer->id).calls;
+  Calls& calls = peer->path.pool->calls;
   switch (news.kind) {
     case CallNews::Kind::kWanted:
       if (state.link == nullptr) return;
@@ -69,8 +69,8 @@ void Callbacks::Review() {
 
 void Callbacks::Decide(Peer* peer, State& state) {
   const int64_t now = thread_.now();
-  const Calls::Holder holder = ledgers_.Of(peer->id).calls.holder();
-  const bool called = peer->counters->called != 0, held = holder.number != 0;
+  const Calls::Holder holder = peer->path.pool->calls.holder();
+  const bool called = peer->path.counters->called != 0, held = holder.number != 0;
   if (!peer->warm) {
     if (called) Switch(peer, false);
     return;
@@ -88,7 +88,7 @@ void Callbacks::OnProbed(Link* link) {
   state.probe = nullptr;
   state.fresh = false;
   // The exit hangs up once it has this link.
-  if (link->peer->counters->called != 0) Switch(link->peer, false);
+  if (link->path().counters->called != 0) Switch(link->peer, false);
   link->use = Link::Use::kCarrier;
   pool_.OnUnasked(link);
 }
@@ -96,16 +96,16 @@ void Callbacks::OnProbed(Link* link) {
 // Calls over an earlier link are lost, so the pool makes them again.
 void Callbacks::Switch(Peer* peer, bool called) {
   states_[peer].fresh = !called && !peer->warm;
-  if (peer->counters->called.exchange(called) != called) thread_.Emit("called\t" + peer->id + '\t' + (called ? '1' : '0'));
-  PoolLedger& ledger = ledgers_.Of(peer->id);
+  if (peer->path.counters->called.exchange(called) != called) thread_.Emit("called\t" + peer->id + '\t' + (called ? '1' : '0'));
+  PoolLedger& ledger = *peer->path.pool;
   for (size_t count = ledger.calls.Remove(INT64_MAX, SIZE_MAX); count > 0; count -= 1) ledger.RemoveLink(true);
   Announce(CallNews::Kind::kSwitched, peer);
 }
 
 void Callbacks::AskForKnock(const std::string& peer, uint64_t token) {
-  if (directory_.PeerOf(peer)->counters->called == 0) return;
-  if (const std::optional<size_t> to = ledgers_.Of(peer).calls.AddKnock(token))
-    mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer});
+  const Path& path = directory_.PeerOf(peer)->path;
+  if (path.counters->called == 0) return;
+  if (const std::optional<size_t> to = path.pool->calls.AddKnock(token)) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer});
 }
 
 }  // namespace arctic::relay

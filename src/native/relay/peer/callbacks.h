@@ -9,8 +9,8 @@ namespace arctic::relay {
 
 class Callbacks {
  public:
-  Callbacks(Thread& thread, Directory& directory, Links& links, Pool& pool, Lines& lines, Mail& mail, ByPeer<PoolLedger>& ledgers)
-      : thread_(thread), directory_(directory), links_(links), pool_(pool), lines_(lines), mail_(mail), ledgers_(ledgers) {}
+  Callbacks(Thread& thread, Directory& directory, Links& links, Pool& pool, Lines& lines, Mail& mail)
+      : thread_(thread), directory_(directory), links_(links), pool_(pool), lines_(lines), mail_(mail) {}
 
   // Call with each beat.
   void Review();
@@ -46,7 +46,6 @@ class Callbacks {
   Pool& pool_;
   Lines& lines_;
   Mail& mail_;
-  ByPeer<PoolLedger>& ledgers_;
   std::unordered_map<const Peer*, State> states_;
 };
 

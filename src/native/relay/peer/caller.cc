@@ -38,14 +38,14 @@ void Caller::Renew(Peer* peer) {
 
 // An entry pings a peer that has flows and is quiet, so a longer silence means that the way here is closed.
 bool Caller::IsOverdue(const Peer* peer) const {
-  const path::State& state = *peer->state;
-  const int64_t now = thread_.now(), rtt_us = static_cast<int64_t>(peer->counters->rtt_us);
+  const path::Tcp& state = *peer->path.tcp;
+  const int64_t now = thread_.now(), rtt_us = static_cast<int64_t>(peer->path.counters->rtt_us);
   if (peer->roster->has_missing()) return now - state.opener_heard >= path::kOutageUs + 2 * rtt_us;
   return now - state.served <= 2 * path::kBeatUs && state.Overdue(now, state.opener_heard, rtt_us);
 }
 
 void Caller::Review(Peer* peer, State& state) {
-  const int64_t now = thread_.now(), dialed_in = peer->state->dialed_in;
+  const int64_t now = thread_.now(), dialed_in = peer->path.tcp->dialed_in;
   if (state.missed_since != 0 && dialed_in > state.missed_since) HangUp(peer, state);
   if (state.missed_since == 0) {
     // An idle entry polls once a period, at a check that comes three times as often.
@@ -65,8 +65,8 @@ bool Caller::Works(Peer* peer, Link* link) {
   const int64_t now = thread_.now();
   if (link->pinged_at > link->heard_at) {
     // While other links bring data, the answer may only be waiting in a queue.
-    const bool alone = peer->state->opener_heard > link->pinged_at;
-    return now - link->pinged_at < (alone ? 4 : 1) * path::kOutageUs + 2 * int64_t{link->path.least_rtt_us};
+    const bool alone = peer->path.tcp->opener_heard > link->pinged_at;
+    return now - link->pinged_at < (alone ? 4 : 1) * path::kOutageUs + 2 * int64_t{link->congestion.least_rtt_us};
   }
   if (now - link->heard_at >= Micros(thread_.limits().call_every) || IsOverdue(peer)) {
     link->pinged_at = std::max(now, link->heard_at + 1);

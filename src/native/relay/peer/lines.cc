@@ -81,7 +81,7 @@ void Lines::Want() {
       continue;
     }
     sockaddr_storage to;
-    const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
+    const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
     endpoint_->Want(id, to, length, peer->current, probed);
   }
   if (!counting_.armed()) Count();
@@ -107,7 +107,7 @@ void Lines::Hurry(const Peer* peer, bool at_once) {
 
 void Lines::Knock(const Peer* peer, uint64_t token) {
   sockaddr_storage to;
-  const socklen_t length = ToSockaddr(peer->address, peer->port, &to);
+  const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
   if (endpoint_ != nullptr) endpoint_->Knock(to, length, token);
 }
 
@@ -186,12 +186,12 @@ void Lines::Count() {
     LineCounters& counters = *thread_.counters().Line(id);
     counters.rtt_us = static_cast<uint64_t>(association.smoothed_rtt());
     // Loss on the way here includes congestion, unless the peer has told the two apart.
-    const line::View here = peer->ledger->Incoming();
+    const line::View here = peer->path.ledger->Incoming();
     const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
     counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there.value_or(0), loss_here) * 1e6);
     counters.samples = loss_there ? std::max(totals.sent, line::kLossSamples) : 0;
     counters.streams = association.streams();
-    counters.bandwidth = peer->ledger->Outgoing(thread_.now()).bytes_per_second * 8;
+    counters.bandwidth = peer->path.ledger->Outgoing(thread_.now()).bytes_per_second * 8;
     counters.parity = association.parity();
     counters.sent = totals.sent;
     counters.sent_bytes = totals.sent_bytes;

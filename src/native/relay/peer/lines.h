@@ -44,7 +44,7 @@ class Lines : private kcp::Owner {
 
  private:
   std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) override;
-  std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) override { return directory_.PeerOf(peer)->ledger; }
+  std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) override { return directory_.PeerOf(peer)->path.ledger; }
   void ReadClock() override { thread_.ReadClock(); }
   void OnLineUp(const std::string& peer) override;
   void AskForKnock(const std::string& peer, uint64_t token) override { ask_(peer, token); }

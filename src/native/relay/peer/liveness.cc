@@ -17,7 +17,7 @@ bool CanAsk(const Link* link) {
   return link->dialer && link->unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
 }
 
-int64_t RoundTrip(const Peer* peer) { return static_cast<int64_t>(peer->counters->rtt_us); }
+int64_t RoundTrip(const Peer* peer) { return static_cast<int64_t>(peer->path.counters->rtt_us); }
 
 }  // namespace
 
@@ -28,7 +28,7 @@ void Liveness::Check() {
     if (link->dead || link->stage != Link::Stage::kEstablished) continue;
     if (link->stream == nullptr) CheckLink(link);
     if (link->dead || !link->resumes() || link->use != Link::Use::kCarrier) continue;
-    path::State& state = *link->peer->state;
+    path::Tcp& state = *link->path().tcp;
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= path::kProvenUs) flow->resume.strikes = 0;
       state.moved.Note(flow->moved_at);
@@ -58,13 +58,13 @@ void Liveness::Check() {
       links_.Close(link, kSilent);
     }
     // A PING on a flow's link would hide from the exit that its data does not arrive.
-    if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->peer->counters->idle > 0)) continue;
+    if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->path().counters->idle > 0)) continue;
     // The links take turns, so that each is tried in time.
     Link*& next = to_ask[link->peer];
     if (next == nullptr || link->pinged_at < next->pinged_at) next = link;
   }
   for (const auto& [peer, link] : to_ask) {
-    if (!link->dead && peer->state->AsksExit(now, RoundTrip(peer))) Ping(link);
+    if (!link->dead && peer->path.tcp->AsksExit(now, RoundTrip(peer))) Ping(link);
   }
 }
 
@@ -78,7 +78,7 @@ bool Liveness::IsReplaceable(const Link* link) const { return link->flow == null
 void Liveness::CheckStream(Link* link) {
   const int64_t now = thread_.now();
   kcp::Association& association = *link->line->association;
-  path::State& state = *link->peer->state;
+  path::Tcp& state = *link->path().tcp;
   state.OnDatagram(association.confirmed_at());
   if (!IsReplaceable(link)) return;
   const int64_t unanswered = association.UnansweredFor(now);
@@ -99,18 +99,18 @@ void Liveness::CheckLink(Link* link) {
   const int64_t now = thread_.now(), overdue = std::exchange(link->overdue_us, 0);
   int64_t since = std::max(link->unanswered_at, link->heard_at);
   PathSample sample;
-  if ((link->sending || link->unanswered_at != 0) && now - since >= path::kOutageUs && paths_.Count(link, &sample)) {
+  if ((link->sending || link->unanswered_at != 0) && now - since >= path::kOutageUs && congestion_.Count(link, &sample)) {
     since = sample.Owed() ? std::max(since, now - int64_t{sample.heard_ms} * 1000) : now;
     link->unanswered_at = sample.UnderWay() ? since : 0;
   }
-  if (now - since < overdue) link->peer->state->OnRecovered(now, overdue);
+  if (now - since < overdue) link->path().tcp->OnRecovered(now, overdue);
   if (sample.Owed()) Judge(link, sample);
 }
 
 void Liveness::Judge(Link* link, const PathSample& sample) {
   using Load = path::Silence::Load;
   const int64_t now = thread_.now();
-  path::State& state = *link->peer->state;
+  path::Tcp& state = *link->path().tcp;
   Flow* flow = link->flow;
   path::Silence silence;
   if (!IsReplaceable(link)) {

@@ -1,4 +1,4 @@
-// Tells path::State what the links of one thread show, and carries out its verdicts. TCP would back off for minutes on a dead
+// Tells path::Tcp what the links of one thread show, and carries out its verdicts. TCP would back off for minutes on a dead
 // link, and a new one costs only round trips.
 #pragma once
 
@@ -9,8 +9,8 @@ namespace arctic::relay {
 
 class Liveness {
  public:
-  Liveness(Thread& thread, Links& links, Flows& flows, Paths& paths, Mail& mail)
-      : thread_(thread), links_(links), flows_(flows), paths_(paths), mail_(mail) {}
+  Liveness(Thread& thread, Links& links, Flows& flows, Congestion& congestion, Mail& mail)
+      : thread_(thread), links_(links), flows_(flows), congestion_(congestion), mail_(mail) {}
 
   // Call with each beat. Also sends the acknowledgements that are owed.
   void Check();
@@ -27,7 +27,7 @@ class Liveness {
   Thread& thread_;
   Links& links_;
   Flows& flows_;
-  Paths& paths_;
+  Congestion& congestion_;
   Mail& mail_;
 };
 

@@ -12,7 +12,7 @@ constexpr int64_t kYoungUs = 1000 * 1000;
 // the flow back behind its PAD.
 std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   const auto worse = [](const Link* one, const Link* other) {
-    return std::tuple(!one->suspect, one->training == 0, one->path.worth) < std::tuple(!other->suspect, other->training == 0, other->path.worth);
+    return std::tuple(!one->suspect, one->training == 0, one->congestion.worth) < std::tuple(!other->suspect, other->training == 0, other->congestion.worth);
   };
   return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
@@ -29,14 +29,14 @@ Pool::Stock& Pool::StockOf(Peer* peer) {
   Stock& stock = stocks_[peer];
   if (stock.peer == nullptr) {
     stock.peer = peer;
-    stock.ledger = &ledgers_.Of(peer->id);
+    stock.ledger = peer->path.pool;
   }
   return stock;
 }
 
 void Pool::Publish(Stock& stock) {
   const int64_t since = stock.waiting.empty() ? 0 : stock.waiting.front()->begun_at;
-  stock.ledger->Publish(thread_.index(), stock.idle.size(), stock.waiting.size(), since, stock.peer->counters.get());
+  stock.ledger->Publish(thread_.index(), stock.idle.size(), stock.waiting.size(), since, stock.peer->path.counters.get());
   if (thread_.count() > 1 && !std::exchange(stock.changed, true)) changed_.push_back(&stock);
 }
 
@@ -61,7 +61,7 @@ void Pool::Lease(Peer* peer, Flow* flow) {
 void Pool::Await(Flow* flow, int64_t since) {
   const int64_t left = since + Micros(thread_.limits().wait_timeout) - thread_.now();
   thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
-    if (const int64_t made_at = flow->waits_for->state->made_at(); made_at > since) return Await(flow, made_at);
+    if (const int64_t made_at = flow->waits_for->path.tcp->made_at(); made_at > since) return Await(flow, made_at);
     thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
     flows_.NoteBroken(flow, "no link came in time");
     flows_.Reset(flow, ECONNRESET);
@@ -81,8 +81,8 @@ void Pool::Serve(Stock& stock, Flow* flow) {
   Link* link = *place;
   stock.idle.erase(place);
   link->training = 0;
-  stock.peer->counters->leased += 1;
-  if (link->number > 0) stock.peer->counters->reused += 1;
+  stock.peer->path.counters->leased += 1;
+  if (link->number > 0) stock.peer->path.counters->reused += 1;
   stock.ledger->ResetBackoff();
   if (flow->waiting()) {
     Withdraw(flow);
@@ -111,8 +111,8 @@ void Pool::Offer(Stock& stock, Link* link) {
 
 void Pool::OnDialed(Link* link) {
   Stock& stock = StockOf(link->peer);
-  stock.peer->counters->dialed += 1;
-  stock.peer->state->OnMade(thread_.now(), link->begun_at);
+  stock.peer->path.counters->dialed += 1;
+  stock.peer->path.tcp->OnMade(thread_.now(), link->begun_at);
   // The peer has lost its address or its use meanwhile. A thread that learns this late replaces the links that the others close.
   if (!stock.peer->configured || (!stock.peer->wanted && !stock.peer->witnessed)) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
@@ -126,7 +126,7 @@ void Pool::OnUnasked(Link* link) {
   PoolLedger& ledger = *StockOf(link->peer).ledger;
   const bool called_for = link->turned && ledger.calls.Remove(INT64_MAX, 1) > 0;
   if (called_for || (link->peer->warm && ledger.BeginUnasked(thread_.limits().most_links))) {
-    if (link->turned && link->peer->counters->called == 0) link->retiring = true;
+    if (link->turned && link->path().counters->called == 0) link->retiring = true;
     return OnDialed(link);
   }
   // The ledger has not counted it.
@@ -145,23 +145,23 @@ void Pool::FailCalls(Peer* peer, int64_t before, size_t most, bool full) {
 }
 
 void Pool::NoteFailed(Stock& stock, size_t count, bool full) {
-  stock.peer->counters->failed += count;
-  if (!full) return stock.peer->state->OnFailed(thread_.now());
-  stock.peer->counters->turned_away += count;
-  stock.peer->state->OnFull();
+  stock.peer->path.counters->failed += count;
+  if (!full) return stock.peer->path.tcp->OnFailed(thread_.now());
+  stock.peer->path.counters->turned_away += count;
+  stock.peer->path.tcp->OnFull();
 }
 
 void Pool::Beat(Peer* peer) {
   if (!thread_.first() || !peer->wanted) return;
-  path::State& state = *peer->state;
+  path::Tcp& state = *peer->path.tcp;
   if (!peer->configured || peer->current == nullptr) state.OnFailed(thread_.now());
-  if (peer->counters->idle > 0) state.OnStanding(thread_.now());
+  if (peer->path.counters->idle > 0) state.OnStanding(thread_.now());
   const path::Phase phase = state.phase();
   if (std::exchange(StockOf(peer).phase, phase) != phase) thread_.Emit("phase\t" + peer->id + '\t' + std::to_string(static_cast<int>(phase)));
 }
 
 void Pool::OnSwitched(Peer* peer) {
-  if (peer->counters->called == 0) {
+  if (peer->path.counters->called == 0) {
     Retire([peer](const Link* link) { return link->peer == peer && link->turned; });
   } else {
     for (Link* link : links_.Snapshot()) {
@@ -175,14 +175,14 @@ void Pool::OnSwitched(Peer* peer) {
 
 void Pool::OnReleased(Link* link) {
   Stock& stock = StockOf(link->peer);
-  stock.peer->counters->leased -= 1;
+  stock.peer->path.counters->leased -= 1;
   training_.OnReleased(link);
   Offer(stock, link);
 }
 
 void Pool::OnClosed(Link* link, bool leased, bool lost) {
   Stock& stock = StockOf(link->peer);
-  PeerCounters& counters = *stock.peer->counters;
+  PathCounters& counters = *stock.peer->path.counters;
   const bool established = link->stage == Link::Stage::kEstablished;
   if (!established) {
     if (!link->retiring) BackOff(stock);
@@ -191,7 +191,7 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
   } else if (const Place place = std::find(stock.idle.begin(), stock.idle.end(), link); place != stock.idle.end()) {
     // A peer that accepts links and closes them at once is no better than one that refuses them.
     if (lost && thread_.now() - link->idle_since < kYoungUs) BackOff(stock);
-    if (lost) stock.peer->counters->lost.Note(thread_.now());
+    if (lost) stock.peer->path.counters->lost.Note(thread_.now());
     stock.idle.erase(place);
     Publish(stock);
   }
@@ -219,17 +219,17 @@ void Pool::Retry(Peer* peer) {
 void Pool::Hurry(Peer* peer) {
   Stock& stock = StockOf(peer);
   if (!dialing_ || !peer->configured) return;
-  const int64_t proven_at = peer->state->dialed_at();
-  if (stock.backoff.armed() && peer->state->made_at() > stock.backoff_at) Retry(peer);
+  const int64_t proven_at = peer->path.tcp->dialed_at();
+  if (stock.backoff.armed() && peer->path.tcp->made_at() > stock.backoff_at) Retry(peer);
   // A dial that began in the outage would repeat its SYN only seconds later.
   for (Link* link : links_.Snapshot()) {
     if (link->dead || link->peer != peer || !link->pooled()) continue;
     const bool stale = link->stage == Link::Stage::kConnect && proven_at - link->begun_at >= kYoungUs / 2;
     if (stale || (link->session == nullptr && peer->current != nullptr)) Abandon(links_, link);
   }
-  if (!peer->state->DialDue(thread_.now()) || !stock.ledger->BeginUnasked(thread_.limits().most_links)) return;
+  if (!peer->path.tcp->DialDue(thread_.now()) || !stock.ledger->BeginUnasked(thread_.limits().most_links)) return;
   // Even without a session, the peer's port tells an agent that restarts from one that has ended.
-  if (peer->current != nullptr || peer->counters->called != 0 || links_.Dial(peer) == nullptr) Dial(stock);
+  if (peer->current != nullptr || peer->path.counters->called != 0 || links_.Dial(peer) == nullptr) Dial(stock);
 }
 
 Link* Pool::AnyIdle(Peer* peer) {
@@ -263,7 +263,7 @@ void Pool::Dial(Stock& stock) {
   if (peer->current == nullptr) {
     // TypeScript answers with the newest session, if there is one.
     thread_.Emit("want\t" + peer->id);
-  } else if (peer->counters->called != 0) {
+  } else if (peer->path.counters->called != 0) {
     if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now())) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer->id});
     return;
   } else {
@@ -305,7 +305,7 @@ bool Pool::Exchange(Stock& stock) {
       if (!Send(stock, Best(stock.idle), *to)) return false;
     } else {
       // On a long path the best link saves round trips, and a hop between threads costs little. So one thread has the choice.
-      if (thread_.first() || stock.idle.back()->path.least_rtt_us < kLongPathUs) break;
+      if (thread_.first() || stock.idle.back()->congestion.least_rtt_us < kLongPathUs) break;
       if (!Send(stock, stock.idle.end() - 1, kFirstThread)) return false;
     }
   }

@@ -6,14 +6,13 @@
 #include "../core/mail.h"
 #include "../flow/flows.h"
 #include "../link/training.h"
-#include "pool_ledger.h"
 
 namespace arctic::relay {
 
 class Pool {
  public:
-  Pool(Thread& thread, Links& links, Flows& flows, Training& training, Mail& mail, ByPeer<PoolLedger>& ledgers)
-      : thread_(thread), links_(links), flows_(flows), training_(training), mail_(mail), ledgers_(ledgers) {}
+  Pool(Thread& thread, Links& links, Flows& flows, Training& training, Mail& mail)
+      : thread_(thread), links_(links), flows_(flows), training_(training), mail_(mail) {}
 
   // Attaches the flow to a link, now or later. Resets a new flow once no link has come for `wait_timeout`.
   void Lease(Peer* peer, Flow* flow);
@@ -86,7 +85,6 @@ class Pool {
   Flows& flows_;
   Training& training_;
   Mail& mail_;
-  ByPeer<PoolLedger>& ledgers_;
   std::unordered_map<const Peer*, Stock> stocks_;
   std::vector<Stock*> changed_;
   bool dialing_ = true;

@@ -1,4 +1,4 @@
-// The dialed links to one peer, counted over all threads. The number of warm links, the cap and the backoff hold for the relay as
+// The dialed links of one path, counted over all threads. The number of warm links, the cap and the backoff hold for the relay as
 // a whole, and a flow that waits on one thread gets the idle link of another.
 #pragma once
 
@@ -7,16 +7,16 @@
 #include <optional>
 #include <vector>
 
-#include "../config/commands.h"
-#include "../config/counters.h"
 #include "calls.h"
+#include "commands.h"
+#include "counters.h"
 
 namespace arctic::relay {
 
 class PoolLedger {
  public:
   // A thread's idle links and waiting flows, and when the first of those flows began.
-  void Publish(size_t thread, size_t idle, size_t waiting, int64_t since, PeerCounters* counters);
+  void Publish(size_t thread, size_t idle, size_t waiting, int64_t since, PathCounters* counters);
   // An idle link leaves for that thread (1), or has arrived there (-1).
   void Expect(size_t thread, int change);
   // Of the threads that need a link, the one whose flow has waited longest.

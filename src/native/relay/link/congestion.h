@@ -10,13 +10,13 @@
 
 namespace arctic::relay {
 
-class Paths {
+class Congestion {
  public:
-  explicit Paths(Thread& thread) : thread_(thread) {}
+  explicit Congestion(Thread& thread) : thread_(thread) {}
 
-  void SetCongestion(int fd, bool short_path);
+  void Set(int fd, bool short_path);
   void OnEstablished(Link* link);
-  void ChooseCongestion(Link* link);
+  void Choose(Link* link);
   // Notices paths that have become longer, and segments of another size. Call it about twice a second.
   void Review(const LinkSet& links);
   // Adds the link's sending to its peer's counters.

@@ -1,7 +1,5 @@
 #include "pool_ledger.h"
 
-#include "../core/thread.h"
-
 namespace arctic::relay {
 namespace {
 
@@ -14,7 +12,7 @@ PoolLedger::Place& PoolLedger::PlaceOf(size_t thread) {
   return places_[thread];
 }
 
-void PoolLedger::Publish(size_t thread, size_t idle, size_t waiting, int64_t since, PeerCounters* counters) {
+void PoolLedger::Publish(size_t thread, size_t idle, size_t waiting, int64_t since, PathCounters* counters) {
   const std::lock_guard lock(mutex_);
   Place& place = PlaceOf(thread);
   idle_ += idle - std::exchange(place.idle, idle);
@@ -40,7 +38,8 @@ std::optional<size_t> PoolLedger::Neediest() {
 
 std::optional<size_t> PoolLedger::Lender() {
   const std::lock_guard lock(mutex_);
-  if (waiting_ == 0 || std::none_of(places_.begin(), places_.end(), [](const Place& one) { return one.Needs(); })) return std::nullopt;
+  if (waiting_ == 0 || std::none_of(places_.begin(), places_.end(), [](const Place& one) { return one.Needs(); }))
+    return std::nullopt;
   // A thread that was asked before may be too busy to answer soon.
   const auto most = std::max_element(places_.begin(), places_.end(), [](const Place& one, const Place& other) {
     return (one.asked ? 0 : one.idle) < (other.asked ? 0 : other.idle);
@@ -85,7 +84,8 @@ size_t PoolLedger::RemoveLink(bool dialing) {
 std::optional<int64_t> PoolLedger::BeginBackoff(const Limits& limits) {
   const std::lock_guard lock(mutex_);
   if (std::exchange(backing_off_, true)) return std::nullopt;
-  const int64_t wait = std::min(Micros(limits.backoff_most), std::max<int64_t>(Micros(limits.backoff_least), backoff_us_));
+  const int64_t wait =
+      std::min(int64_t{limits.backoff_most} * 1000, std::max<int64_t>(int64_t{limits.backoff_least} * 1000, backoff_us_));
   backoff_us_ = wait * 2;
   return wait;
 }

@@ -1,4 +1,4 @@
-#include "paths.h"
+#include "congestion.h"
 
 #include <netinet/tcp.h>
 #include <string.h>
@@ -20,7 +20,7 @@ constexpr int64_t kSilenceUs = 1000 * 1000;
 }  // namespace
 
 // A socket begins with the short path's choice: what BBR sets up for its pacing stays with a socket it is taken from.
-void Paths::SetCongestion(int fd, bool short_path) {
+void Congestion::Set(int fd, bool short_path) {
   // Refused by a kernel that has it not; the one in force is reported.
   const std::string& name = short_path ? thread_.limits().short_congestion : thread_.limits().congestion_control;
   if (!name.empty()) setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name.data(), static_cast<socklen_t>(name.size()));
@@ -28,28 +28,29 @@ void Paths::SetCongestion(int fd, bool short_path) {
   if (low_water > 0) SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(low_water));
 }
 
-void Paths::OnEstablished(Link* link) {
-  ChooseCongestion(link);
+void Congestion::OnEstablished(Link* link) {
+  Choose(link);
   if (PathSample path; SamplePath(link->fd, &path)) thread_.counters().SetCongestionControl(path.congestion);
   Count(link);
   Follow(link);
 }
 
 // The link's peer is known now.
-void Paths::ChooseCongestion(Link* link) {
-  bool short_path = link->peer->path == PathKind::kShort;
-  if (link->peer->path == PathKind::kUnknown) {
+void Congestion::Choose(Link* link) {
+  bool short_path = link->path().kind == PathKind::kShort;
+  if (link->path().kind == PathKind::kUnknown) {
     PathSample path;
     short_path = SamplePath(link->fd, &path) && path.min_rtt_us > 0 && path.min_rtt_us < thread_.limits().short_path_us;
   }
   if (short_path == link->short_path) return;
   link->short_path = short_path;
-  SetCongestion(link->fd, short_path);
+  Set(link->fd, short_path);
 }
 
-void Paths::Review(const LinkSet& links) {
+void Congestion::Review(const LinkSet& links) {
   for (Link* link : links) {
-    const bool sends = link->path.sent_at > 0 && (!link->writable || thread_.now() - link->path.sent_at < 2 * kSilenceUs);
+    const bool sends =
+        link->congestion.sent_at > 0 && (!link->writable || thread_.now() - link->congestion.sent_at < 2 * kSilenceUs);
     if (link->dead || !link->sending || !sends) continue;
     Follow(link);
     // Also a link that another thread has sampled so far.
@@ -57,37 +58,37 @@ void Paths::Review(const LinkSet& links) {
   }
 }
 
-void Paths::NoteBulk(Link* link) {
-  if (link->path.least_rtt_us >= kLongPathUs) bulk_ = link->share.bulk = true;
+void Congestion::NoteBulk(Link* link) {
+  if (link->congestion.least_rtt_us >= kLongPathUs) bulk_ = link->share.bulk = true;
 }
 
 // The kernel forgets a link's least round trip after net.ipv4.tcp_min_rtt_wlen, but only when the link sends whole segments. So
 // only a value that has just changed describes the path as it is now.
-void Paths::Follow(Link* link) {
+void Congestion::Follow(Link* link) {
   PathSample path;
   if (!SamplePath(link->fd, &path)) return;
-  if (link->path.sent_at > 0) link->record = WholeSegments(path.mss);
-  if (path.min_rtt_us == link->path.least_rtt_us) return;
-  const uint32_t before = std::exchange(link->path.least_rtt_us, path.min_rtt_us);
-  link->peer->counters->least_rtt_us = path.min_rtt_us;
+  if (link->congestion.sent_at > 0) link->record = WholeSegments(path.mss);
+  if (path.min_rtt_us == link->congestion.least_rtt_us) return;
+  const uint32_t before = std::exchange(link->congestion.least_rtt_us, path.min_rtt_us);
+  link->path().counters->least_rtt_us = path.min_rtt_us;
   if (before == 0 || path.min_rtt_us < std::max(kLongerPath * before, kLongPathUs)) return;
   // BBR has sized its window by the old round trip.
   if (path.bbr) RestartBbr(link->fd);
   if (link->short_path) thread_.Emit("path");
 }
 
-bool Paths::Count(Link* link, PathSample* sample) {
+bool Congestion::Count(Link* link, PathSample* sample) {
   link->sending = false;
   PathSample own;
   PathSample& path = sample == nullptr ? own : *sample;
   if (link->peer == nullptr || !SamplePath(link->fd, &path)) return false;
   link->sending = path.UnderWay();
-  PeerCounters& counters = *link->peer->counters;
-  counters.sent += path.bytes_sent - link->path.counted_sent;
-  counters.retransmitted += path.bytes_retransmitted - link->path.counted_retransmitted;
+  PathCounters& counters = *link->path().counters;
+  counters.sent += path.bytes_sent - link->congestion.counted_sent;
+  counters.retransmitted += path.bytes_retransmitted - link->congestion.counted_retransmitted;
   counters.rtt_us = path.rtt_us;
-  link->path.counted_sent = path.bytes_sent;
-  link->path.counted_retransmitted = path.bytes_retransmitted;
+  link->congestion.counted_sent = path.bytes_sent;
+  link->congestion.counted_retransmitted = path.bytes_retransmitted;
   return true;
 }
 
@@ -95,43 +96,43 @@ bool Paths::Count(Link* link, PathSample* sample) {
 // like that, loss does the rest, and from then on the estimate grows by a quarter in eight round trips: a bulk flow on a
 // link that has carried fetches of 1 MB took ten seconds to get to 200 Mbit/s over 100 ms. So an estimate that no long flow
 // has proved is not kept.
-void Paths::RenewEstimate(Link* link) {
-  if (link->path.taught < kTeaches) return;
+void Congestion::RenewEstimate(Link* link) {
+  if (link->congestion.taught < kTeaches) return;
   PathSample path;
   if (!SamplePath(link->fd, &path) || !path.bbr || path.min_rtt_us < kLongPathUs) {
-    link->path.taught = 0;
+    link->congestion.taught = 0;
     return;
   }
   const uint64_t window = path.BandwidthDelay();
-  const uint64_t longest = std::max(link->path.longest, link->path.in_flow);
+  const uint64_t longest = std::max(link->congestion.longest, link->congestion.in_flow);
   const bool proven = !path.startup && longest >= kProvingWindows * window;
-  const uint64_t best_bandwidth = link->peer->ledger->Outgoing(thread_.now()).bytes_per_second;
-  link->path.taught = 0;
+  const uint64_t best_bandwidth = link->path().ledger->Outgoing(thread_.now()).bytes_per_second;
+  link->congestion.taught = 0;
   if (path.startup || (proven && path.bandwidth >= best_bandwidth / 4 * 3)) return;
   // A window that is large already would leave in one burst.
   const uint64_t best = best_bandwidth * path.min_rtt_us / 1000000;
   if (!path.open || (best > 0 && static_cast<uint64_t>(path.cwnd) * path.mss > best + best / 2)) return;
   RestartBbr(link->fd);
-  link->path.longest = link->path.in_flow = 0;
+  link->congestion.longest = link->congestion.in_flow = 0;
 }
 
-void Paths::NoteSent(Link* link, size_t bytes) {
+void Congestion::NoteSent(Link* link, size_t bytes) {
   // Within a flow the same thing happens: requests, silence, then bulk.
-  if (thread_.now() - link->path.sent_at > kSilenceUs) RenewEstimate(link);
-  link->path.sent_at = thread_.now();
-  link->path.taught += bytes;
-  link->path.in_flow += bytes;
+  if (thread_.now() - link->congestion.sent_at > kSilenceUs) RenewEstimate(link);
+  link->congestion.sent_at = thread_.now();
+  link->congestion.taught += bytes;
+  link->congestion.in_flow += bytes;
   if (bytes >= kBulkRead) NoteBulk(link);
 }
 
 // A flow is over. One that fits the first windows says nothing about its link.
-void Paths::NoteWorth(Link* link, const Flow* flow) {
-  link->path.longest = std::max(link->path.longest, link->path.in_flow);
-  link->path.in_flow = 0;
+void Congestion::NoteWorth(Link* link, const Flow* flow) {
+  link->congestion.longest = std::max(link->congestion.longest, link->congestion.in_flow);
+  link->congestion.in_flow = 0;
   const uint64_t bytes = std::max(flow->bytes_in, flow->bytes_out);
   if (bytes < kTellsWorth) return;
   const uint64_t lasted = static_cast<uint64_t>(std::max<int64_t>(thread_.now() - flow->begun_at, 1));
-  link->path.worth = std::max(link->path.worth, bytes * 1000000 / lasted);
+  link->congestion.worth = std::max(link->congestion.worth, bytes * 1000000 / lasted);
 }
 
 }  // namespace arctic::relay
