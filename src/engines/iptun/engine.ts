@@ -26,8 +26,6 @@ export interface TunnelOptions {
   readonly ownMark: number;
   /** Age at which a key is replaced, ms; the same on all hosts. Default two minutes. */
   readonly rekeyAfterMs?: number;
-  /** Default 2^28, the limit of AES-GCM for packets of up to 2 KiB (RFC 9001 appendix B.1). */
-  readonly rekeyAfterDatagrams?: number;
   /** Whether AEGIS-128L may be used with peers that have it too. Default true. */
   readonly aegis?: boolean;
   /** Threads for each direction. Default 1. */
@@ -56,6 +54,9 @@ const PATH_CHECK_MS = 5_000;
 /** A peer unheard for so long, while unknown keys come in, may have moved on to epochs we have not made. */
 const SILENT_MS = 3_000;
 
+/** The limit of AES-GCM for packets of up to 2 KiB (RFC 9001 appendix B.1). */
+const REKEY_AFTER_DATAGRAMS = 2 ** 28;
+
 const NOTHING_CARRIED: Carried = { sent: new Map(), received: new Map() };
 
 interface PeerState {
@@ -82,7 +83,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   const services = new Map<string, number>();
   const keyringOptions = {
     rekeyAfterMs: options.rekeyAfterMs ?? 120_000,
-    rekeyAfterDatagrams: options.rekeyAfterDatagrams ?? 2 ** 28,
+    rekeyAfterDatagrams: REKEY_AFTER_DATAGRAMS,
     aead: defaultAead(addon.tunnelHasAes() === 1),
   };
   const aegis = options.aegis !== false && addon.tunnelHasAegis() === 1;

@@ -3,7 +3,6 @@ import { type NativeAddon, SystemCallError, systemCall } from '../../native/addo
 import { hostInt } from '../../native/byte-order.ts';
 import { decodeSockaddr, SOCKADDR_LENGTH } from '../../native/sockaddr.ts';
 import { openListener } from '../../native/transparent.ts';
-import type { CarrierTuning } from './carrier-tuning.ts';
 
 export interface BoundListener {
   readonly fd: number;
@@ -17,6 +16,8 @@ const IPPROTO_TCP = 6;
 const TCP_CONGESTION = 13;
 
 export const BACKLOG = 16_384;
+/** The largest buffer of a link: `kMost` of src/native/relay/link/memory.cc. */
+const CARRIER_BUFFER = 16 * 1024 * 1024;
 
 /** As an operator can free it or choose another: both ports follow TPROXY_PORT. */
 export const portInWords = (port: number): string =>
@@ -35,20 +36,16 @@ export function bindCaptured(addon: NativeAddon, port: number): readonly BoundLi
 }
 
 /** For peers' carriers; the buffer is set before listen, because it decides the window scale. Throws SystemCallError. */
-export function bindCarriers(
-  addon: NativeAddon,
-  port: number,
-  carrier: CarrierTuning,
-): readonly BoundListener[] {
+export function bindCarriers(addon: NativeAddon, port: number, mark: number): readonly BoundListener[] {
   return bindBoth(addon, port, (address, chosen) => {
     const fd = openListener(addon, {
       address,
       port: chosen,
-      mark: carrier.ownMark,
-      receiveBuffer: carrier.carrierBuffer,
+      mark,
+      receiveBuffer: CARRIER_BUFFER,
     });
     // Accepted links begin as on a short path (src/native/relay/link/paths.h). A kernel that refuses keeps its default.
-    addon.setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, Buffer.from(carrier.shortCongestionControl));
+    addon.setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, Buffer.from('cubic'));
     return fd;
   });
 }

@@ -22,7 +22,6 @@ import {
   inheritCarriers,
   portInWords,
 } from './bound-listeners.ts';
-import { type CarrierTuningOptions, completeTuning } from './carrier-tuning.ts';
 import type {
   CarrierKeys,
   OwnServices,
@@ -58,14 +57,19 @@ import { createFlowViews } from './native-flows.ts';
 import { NO_FLOWS, parseStats } from './native-stats.ts';
 import { exitsOf } from './outages.ts';
 import { ownVerdict } from './own-verdict.ts';
-import { type PathSeen, SHORT_RTT_MS } from './path-kind.ts';
+import type { PathSeen } from './path-kind.ts';
 import { createPathKinds } from './path-kinds.ts';
 import { createWarnSeldom } from './rate-limited-log.ts';
 import { completeOptions, type RelayOptions } from './relay-options.ts';
 import { createServiceNotices } from './service-notices.ts';
 
 export interface TproxyEngineOptions extends RelayOptions {
-  readonly sockets: CarrierTuningOptions;
+  readonly sockets: {
+    /** SO_MARK of everything the relay dials, and of its carriers: never captured again. */
+    readonly ownMark: number;
+    /** Seal with AEGIS-128L on links whose other end has it, too. Default true. */
+    readonly aegis?: boolean;
+  };
 }
 
 export interface TproxyEngineDependencies {
@@ -109,7 +113,6 @@ export function createTproxyEngine(
 ): TproxyEngine {
   const { addon, relay, keys, ownServices, clock, logger } = deps;
   const chosen = completeOptions(options);
-  const carrier = completeTuning(options.sockets);
   const warnSeldom = createWarnSeldom(logger, clock);
   const logEvent = createEventLog(logger, warnSeldom);
   let config: TproxyConfig = EMPTY;
@@ -283,7 +286,10 @@ export function createTproxyEngine(
       // A port that is closed for an instant would tell the peers that this host has lost its flows.
       const fds = parcel === undefined ? [] : relay.relayTakeListeners(parcel).split('\n').slice(0, -1);
       const inherited = inheritCarriers(addon, fds.map(Number), chosen.carrierPort);
-      return { captured, carriers: inherited ?? bindCarriers(addon, chosen.carrierPort, carrier) };
+      return {
+        captured,
+        carriers: inherited ?? bindCarriers(addon, chosen.carrierPort, options.sockets.ownMark),
+      };
     } catch (error) {
       for (const { fd } of captured) addon.close(fd);
       throw error;
@@ -332,9 +338,8 @@ export function createTproxyEngine(
           mostLinks: chosen.pool.most,
           ...chosen.link,
           ...chosen,
-          ...carrier,
-          aegis: carrier.aegis ? 1 : 0,
-          shortPath: SHORT_RTT_MS * 1_000,
+          ownMark: options.sockets.ownMark,
+          aegis: options.sockets.aegis === false ? 0 : 1,
         }),
       );
       ruled = [];

@@ -30,38 +30,24 @@ export interface NativeLimits {
   readonly waitTimeout: number;
   readonly idleTimeout: number;
   readonly pingEvery: number;
-  readonly backoffLeast: number;
-  readonly backoffMost: number;
   readonly handshakeTimeout: number;
   readonly rekeyFrames: number;
   readonly rekeyAfter: number;
-  readonly connectTimeout: number;
   readonly mostFlows: number;
-  readonly mostHandshakes: number;
-  readonly renewalGrace: number;
   readonly silenceTimeout: number;
   readonly ownMark: number;
-  readonly carrierBuffer: number;
-  readonly notSentLowWater: number;
   readonly userTimeout: number;
-  readonly training: number;
-  readonly trainedLinks: number;
   readonly mostServiceFlows: number;
   readonly mostPeerFlows: number;
-  readonly mostSourceHandshakes: number;
   readonly flowIdleTimeout: number;
   /** 1: AEGIS-128L on links whose other end has it too. */
   readonly aegis: number;
-  /** Microseconds: a handshake below says that the path is short, until `setPath` says what it is. */
-  readonly shortPath: number;
-  readonly shortLowWater: number;
   readonly unread: number;
+  readonly mostHandshakes: number;
+  readonly mostSourceHandshakes: number;
   readonly keepalive: number;
   readonly resumeTimeout: number;
   readonly resumeBudget: number;
-  readonly callEvery: number;
-  readonly congestionControl: string;
-  readonly shortCongestionControl: string;
 }
 
 class Writer {
@@ -136,38 +122,27 @@ export function encodeLimits(limits: NativeLimits): Buffer {
     limits.waitTimeout,
     limits.idleTimeout,
     limits.pingEvery,
-    limits.backoffLeast,
-    limits.backoffMost,
     limits.handshakeTimeout,
     limits.rekeyFrames,
     limits.rekeyAfter,
-    limits.connectTimeout,
     limits.mostFlows,
-    limits.mostHandshakes,
-    limits.renewalGrace,
     limits.silenceTimeout,
     limits.ownMark,
-    limits.carrierBuffer,
-    limits.notSentLowWater,
     limits.userTimeout,
-    limits.training,
-    limits.trainedLinks,
     limits.mostServiceFlows,
     limits.mostPeerFlows,
-    limits.mostSourceHandshakes,
     limits.flowIdleTimeout,
     limits.aegis,
-    limits.shortPath,
-    limits.shortLowWater,
     limits.unread,
     limits.keepalive,
     limits.resumeTimeout,
     Math.floor(limits.resumeBudget / 1024),
-    limits.callEvery,
+    limits.mostHandshakes,
+    limits.mostSourceHandshakes,
   ]) {
     out.u32(value);
   }
-  return out.text(limits.congestionControl).text(limits.shortCongestionControl).done();
+  return out.done();
 }
 
 /** Bit 0: over KCP; bit 1: the path is measured in any case, because the choice depends on it; bit 2: UDP may be throttled. */

@@ -12,9 +12,6 @@ interface PoolOptions {
   readonly idleTimeout: number;
   /** Milliseconds between PINGs to a peer, on its idle links in turn. A link without an answer in this time is closed. */
   readonly pingEvery: number;
-  /** Milliseconds before the first retry after a failed dial; doubled up to `backoffMost`. */
-  readonly backoffLeast: number;
-  readonly backoffMost: number;
 }
 
 interface LinkOptions {
@@ -37,8 +34,6 @@ export interface RelayOptions {
   readonly threads?: number;
   readonly pool?: Partial<PoolOptions>;
   readonly link?: Partial<LinkOptions>;
-  /** Milliseconds for a connection to a destination. Default 10,000. */
-  readonly connectTimeout?: number;
   /** Flows at once, entry and exit together; each takes two descriptors. Default 8,192. */
   readonly mostFlows?: number;
   /** Flows of one service at once. Default three quarters of `mostFlows`, so that none takes all. */
@@ -62,12 +57,8 @@ export interface RelayOptions {
   readonly mostHandshakes?: number;
   /** Of them those from one address. Default 256: a busy acceptor has yet to read the proof of many that a dialer is through with. */
   readonly mostSourceHandshakes?: number;
-  /** Milliseconds an accepted idle link of a renewed session may still be used by its dialer. Default 5,000. */
-  readonly renewalGrace?: number;
   /** Milliseconds of silence after which an accepted idle link is closed. Dialers ping at two thirds of it. Default 60,000. */
   readonly silenceTimeout?: number;
-  /** Milliseconds between PINGs on the link that an exit holds to an entry that cannot dial it. Default 5,000; 0: it holds none. */
-  readonly callEvery?: number;
 }
 
 const POOL: PoolOptions = {
@@ -76,8 +67,6 @@ const POOL: PoolOptions = {
   waitTimeout: 5_000,
   idleTimeout: 60_000,
   pingEvery: 15_000,
-  backoffLeast: 50,
-  backoffMost: 2_000,
 };
 const LINK: LinkOptions = {
   handshakeTimeout: 5_000,
@@ -114,7 +103,6 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
     // A flow is a link: fewer would make flows wait that may be had.
     pool: { ...POOL, most: mostFlows, ...options.pool },
     link: { ...LINK, ...options.link },
-    connectTimeout: options.connectTimeout ?? 10_000,
     mostFlows,
     mostServiceFlows: options.mostServiceFlows ?? most,
     mostPeerFlows: options.mostPeerFlows ?? most,
@@ -125,8 +113,6 @@ export function completeOptions(options: RelayOptions): CompleteRelayOptions {
     resumeBudget: options.resumeBudget ?? budgets.resumeBudget,
     mostHandshakes: options.mostHandshakes ?? 512,
     mostSourceHandshakes: options.mostSourceHandshakes ?? 256,
-    renewalGrace: options.renewalGrace ?? 5_000,
     silenceTimeout: options.silenceTimeout ?? 60_000,
-    callEvery: options.callEvery ?? 5_000,
   };
 }

@@ -20,6 +20,9 @@
 
 namespace arctic::kcp {
 
+// Shards of data to a group.
+constexpr size_t kGroup = 20;
+
 // Times in microseconds.
 struct Settings {
   uint64_t rekey_datagrams = 1 << 20;
@@ -29,8 +32,6 @@ struct Settings {
   // Nothing acknowledged for this long though something should have been.
   int64_t silence = 10'000'000;
   size_t most_streams = 8192;
-  // Shards of data to a group.
-  size_t group = 20;
   // What this association's datagrams are sealed with.
   Suite suite = Suite::kAes256Gcm;
   // Shared with the other associations of the peer; null for one alone.
@@ -120,7 +121,7 @@ class Association {
     return other.unanswered_since_ != kNever && confirmed_at_ - other.unanswered_since_ > kDoubtUs;
   }
   // Share of parity in the groups sent now.
-  size_t parity() const { return saturated_ ? 0 : ParityOf(settings_.group, false); }
+  size_t parity() const { return saturated_ ? 0 : ParityOf(kGroup, false); }
   // The peer has acknowledged nothing for so long that whoever can should go another way.
   bool Doubtful(int64_t now_us) const { return unanswered_since_ != kNever && now_us - unanswered_since_ > kDoubtUs; }
   int64_t UnansweredFor(int64_t now_us) const { return unanswered_since_ == kNever ? 0 : now_us - unanswered_since_ + 1; }

@@ -279,7 +279,7 @@ void Association::SendData(int64_t now_us, Batch* out) {
     group_at_ = now_us;
     group_urgent_ = !saturated_ && Urgent();
     // On a full line parity would displace data, and a repetition delays no transfer that goes on behind it.
-    encoder_.Begin(saturated_ ? 0 : ParityOf(settings_.group, group_urgent_));
+    encoder_.Begin(saturated_ ? 0 : ParityOf(kGroup, group_urgent_));
   }
   DatagramHeader header;
   header.type = Type::kData;
@@ -308,7 +308,7 @@ uint64_t Association::SendPing(int64_t now_us, size_t text, Batch* out) {
 
 void Association::CloseGroup(int64_t now_us, Batch* out) {
   size_t parity = encoder_.parity();
-  if (group_count_ < settings_.group && parity > 0) parity = std::min(parity, std::max<size_t>(1, ParityOf(group_count_, group_urgent_)));
+  if (group_count_ < kGroup && parity > 0) parity = std::min(parity, std::max<size_t>(1, ParityOf(group_count_, group_urgent_)));
   const uint64_t end = group_base_ + group_count_ + parity - 1;
   for (size_t index = 0; index < parity; index += 1) {
     DatagramHeader header;
@@ -333,7 +333,7 @@ void Association::Send(int64_t now_us, Batch* out) {
   Tick(now_us, out);
   while (!dead() && out->room() > kMostParity + 2) {
     if (now_us >= ack_at_ || !asking_.empty()) SendControl(now_us, out);
-    if (group_open_ && group_count_ >= settings_.group) CloseGroup(now_us, out);
+    if (group_open_ && group_count_ >= kGroup) CloseGroup(now_us, out);
     if (want_short_) {
       want_short_ = false;
       SendPing(now_us, kSegmentHeader, out);

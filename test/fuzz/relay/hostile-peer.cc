@@ -181,22 +181,18 @@ int main(int count, char** arguments) {
     Limits limits;
     // More than may wait for the word that allows their flow.
     limits.most_links = 512;
-    limits.wait_timeout = limits.connect_timeout = limits.handshake_timeout = 2000;
+    limits.wait_timeout = limits.handshake_timeout = 2000;
     limits.idle_timeout = limits.ping_every = limits.silence_timeout = 60000;
-    limits.backoff_least = 50;
-    limits.backoff_most = 500;
     limits.rekey_frames = 16;
     limits.rekey_after = 3600000;
     limits.most_flows = 512;
-    limits.most_handshakes = 64;
+    limits.most_handshakes = limits.most_source_handshakes = 64;
     limits.user_timeout = 5000;
     limits.aegis = 1;
     limits.warm = 2;
-    limits.call_every = 100;
     limits.resume_timeout = 100;
     limits.resume_kilobytes = 64;
     limits.most_service_flows = limits.most_peer_flows = 512;
-    limits.most_source_handshakes = 64;
     relay.Post(limits);
     Configure config;
     Service service;

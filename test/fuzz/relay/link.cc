@@ -29,9 +29,9 @@ struct World {
     Limits limits;
     limits.warm = 1;
     limits.most_links = 64;
-    limits.wait_timeout = limits.connect_timeout = limits.handshake_timeout = 2000;
+    limits.wait_timeout = limits.handshake_timeout = 2000;
     limits.idle_timeout = limits.ping_every = limits.silence_timeout = 60000;
-    limits.backoff_least = limits.backoff_most = 1;
+    limits.most_backoff_us = 1000;
     limits.rekey_frames = 16;
     limits.rekey_after = 3600000;
     limits.most_flows = limits.most_service_flows = limits.most_peer_flows = 64;

@@ -19,12 +19,10 @@ Limits Few() {
   Limits limits;
   limits.most_links = kLinks;
   limits.handshake_timeout = 200;
-  limits.wait_timeout = limits.connect_timeout = 2000;
+  limits.wait_timeout = 2000;
   limits.idle_timeout = limits.ping_every = limits.silence_timeout = 60000;
-  limits.backoff_least = limits.backoff_most = 50;
   limits.rekey_frames = 1000;
   limits.rekey_after = 3600000;
-  limits.renewal_grace = 50;
   limits.most_flows = limits.most_service_flows = limits.most_handshakes = 64;
   limits.most_peer_flows = kPeerFlows;
   limits.most_source_handshakes = kSourceHandshakes;

@@ -76,17 +76,13 @@ Configure ReadConfigure(Reader& in) {
 Limits ReadLimits(Reader& in) {
   Limits limits;
   for (uint32_t* value :
-       {&limits.warm, &limits.most_links, &limits.wait_timeout, &limits.idle_timeout, &limits.ping_every, &limits.backoff_least,
-        &limits.backoff_most, &limits.handshake_timeout, &limits.rekey_frames, &limits.rekey_after, &limits.connect_timeout,
-        &limits.most_flows, &limits.most_handshakes, &limits.renewal_grace, &limits.silence_timeout, &limits.own_mark,
-        &limits.carrier_buffer, &limits.not_sent_low_water, &limits.user_timeout, &limits.training, &limits.trained_links,
-        &limits.most_service_flows, &limits.most_peer_flows, &limits.most_source_handshakes, &limits.flow_idle_timeout,
-        &limits.aegis, &limits.short_path_us, &limits.short_low_water, &limits.unread, &limits.keepalive,
-        &limits.resume_timeout, &limits.resume_kilobytes, &limits.call_every}) {
+       {&limits.warm, &limits.most_links, &limits.wait_timeout, &limits.idle_timeout, &limits.ping_every,
+        &limits.handshake_timeout, &limits.rekey_frames, &limits.rekey_after, &limits.most_flows, &limits.silence_timeout,
+        &limits.own_mark, &limits.user_timeout, &limits.most_service_flows, &limits.most_peer_flows, &limits.flow_idle_timeout,
+        &limits.aegis, &limits.unread, &limits.keepalive, &limits.resume_timeout, &limits.resume_kilobytes,
+        &limits.most_handshakes, &limits.most_source_handshakes}) {
     *value = in.U32();
   }
-  limits.congestion_control = in.Text();
-  limits.short_congestion = in.Text();
   return limits;
 }
 

@@ -84,8 +84,7 @@ size_t PoolLedger::RemoveLink(bool dialing) {
 std::optional<int64_t> PoolLedger::BeginBackoff(const Limits& limits) {
   const std::lock_guard lock(mutex_);
   if (std::exchange(backing_off_, true)) return std::nullopt;
-  const int64_t wait =
-      std::min(int64_t{limits.backoff_most} * 1000, std::max<int64_t>(int64_t{limits.backoff_least} * 1000, backoff_us_));
+  const int64_t wait = std::min(limits.most_backoff_us, std::max<int64_t>(kLeastBackoffUs, backoff_us_));
   backoff_us_ = wait * 2;
   return wait;
 }

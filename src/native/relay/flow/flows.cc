@@ -81,7 +81,7 @@ void Flows::Attach(Flow* flow, Link* link) {
 }
 
 void Flows::AwaitConnection(Flow* flow) {
-  thread_.After(&flow->timer, Micros(thread_.limits().connect_timeout), [this, flow] { Reset(flow, ETIMEDOUT); });
+  thread_.After(&flow->timer, kConnectUs, [this, flow] { Reset(flow, ETIMEDOUT); });
 }
 
 // Entry: from the client's connection to OPENED, which the exit holds back for an answer: up to 2 ms, up to 10 with
@@ -111,7 +111,7 @@ void Flows::NoteFailed(const ServiceState& service, const Open& open, int error,
     if (counters.lost.exchange(0) != 0) thread_.Emit("found\t" + id);
   }
   // An exit gives the same error at once for a port that its own firewall drops.
-  const bool timed_out = error == ETIMEDOUT && waited_us >= Micros(thread_.limits().connect_timeout) / 2;
+  const bool timed_out = error == ETIMEDOUT && waited_us >= kConnectUs / 2;
   if (timed_out) {
     counters.unanswered += 1;
     thread_.Emit("timeout\t" + id + '\t' + DestinationText(open));

@@ -53,7 +53,6 @@ void Watchdog::Check() {
   const Limits& limits = thread_.limits();
   const int64_t ping_every = Micros(limits.ping_every);
   const int64_t silence = Micros(limits.silence_timeout);
-  const int64_t grace = Micros(limits.renewal_grace);
   const int64_t idle_flow = limits.flow_idle_timeout == 0 ? INT64_MAX : Micros(limits.flow_idle_timeout);
   const int64_t unanswered = Micros(limits.user_timeout);
   const int64_t keepalive = limits.keepalive == 0 ? INT64_MAX : Micros(limits.keepalive);
@@ -84,7 +83,8 @@ void Watchdog::Check() {
     if (link->in_use()) continue;
     if (!link->dialer) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
-      const int64_t patience = link->retiring ? grace : silence;
+      // The dialer may learn of a renewal later, and use the link meanwhile.
+      const int64_t patience = link->retiring ? Micros(limits.handshake_timeout) : silence;
       if (!link->sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience) links_.Close(link, nullptr);
       continue;
     }
@@ -145,7 +145,7 @@ void Watchdog::CheckFlows() {
   if (thread_.first()) flows_.replays().Trim();
   const int64_t idle = Micros(limits.flow_idle_timeout);
   const int64_t keepalive = Micros(limits.keepalive);
-  const int64_t longest_dial = (int64_t{limits.wait_timeout} + limits.connect_timeout + limits.user_timeout) * 1000;
+  const int64_t longest_dial = Micros(limits.wait_timeout) + kConnectUs + Micros(limits.user_timeout);
   for (Flow* flow : flows_.Snapshot()) {
     if (flow->parked.empty()) flow->parked.shrink_to_fit();
     // No client can end a held flow, and an exit that hangs never answers it.

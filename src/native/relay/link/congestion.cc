@@ -16,16 +16,20 @@ constexpr uint64_t kTellsWorth = 256 * 1024;
 // One read of this size is bulk, and so are smaller ones that fill a socket.
 constexpr size_t kBulkRead = 8 * 1024;
 constexpr int64_t kSilenceUs = 1000 * 1000;
+// A faster handshake means a short path, until SetPath tells its kind. SHORT_RTT_MS of path-kind.ts.
+constexpr uint32_t kShortPathUs = 1000;
+// Unsent bytes in a socket. Without a bound, large buffers are slower and unsteady. On a short path, data that outlasts the caches
+// is copied at half the speed.
+constexpr int kLowWater = 1024 * 1024, kShortLowWater = 128 * 1024;
 
 }  // namespace
 
 // A socket begins with the short path's choice: what BBR sets up for its pacing stays with a socket it is taken from.
 void Congestion::Set(int fd, bool short_path) {
   // Refused by a kernel that has it not; the one in force is reported.
-  const std::string& name = short_path ? thread_.limits().short_congestion : thread_.limits().congestion_control;
-  if (!name.empty()) setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name.data(), static_cast<socklen_t>(name.size()));
-  const uint32_t low_water = short_path ? thread_.limits().short_low_water : thread_.limits().not_sent_low_water;
-  if (low_water > 0) SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(low_water));
+  const char* name = short_path ? "cubic" : "bbr";
+  setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, static_cast<socklen_t>(strlen(name)));
+  SetInt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, short_path ? kShortLowWater : kLowWater);
 }
 
 void Congestion::OnEstablished(Link* link) {
@@ -40,7 +44,7 @@ void Congestion::Choose(Link* link) {
   bool short_path = link->path().kind == PathKind::kShort;
   if (link->path().kind == PathKind::kUnknown) {
     PathSample path;
-    short_path = SamplePath(link->fd, &path) && path.min_rtt_us > 0 && path.min_rtt_us < thread_.limits().short_path_us;
+    short_path = SamplePath(link->fd, &path) && path.min_rtt_us > 0 && path.min_rtt_us < kShortPathUs;
   }
   if (short_path == link->short_path) return;
   link->short_path = short_path;

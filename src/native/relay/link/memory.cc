@@ -12,6 +12,8 @@ namespace {
 // Of what is left: a link has twice its buffer (socket(7)), and others fill theirs meanwhile.
 constexpr uint64_t kShare = 8;
 constexpr uint32_t kLeast = 512 * 1024;
+// A lossy line of 200 Mbit/s and 100 ms needs it. The listener has the same (bound-listeners.ts).
+constexpr uint32_t kMost = 16 * 1024 * 1024;
 // Twice the window of a trained link.
 constexpr uint64_t kFirst = 1024 * 1024;
 // The rate may double twice before the sender hears of more room, and a lost packet holds the window for several round trips.
@@ -20,14 +22,14 @@ constexpr uint64_t kRoundTrips = 6;
 // Without the right to force a size, as in a container, net.core.rmem_max would cap it far below the kernel's own choice.
 bool Force(int fd, int option, uint32_t bytes) {
   const int value = static_cast<int>(bytes);
-  return bytes > 0 && setsockopt(fd, SOL_SOCKET, option, &value, sizeof value) == 0;
+  return setsockopt(fd, SOL_SOCKET, option, &value, sizeof value) == 0;
 }
 
 }  // namespace
 
 void Memory::Prepare(int fd) const {
-  Force(fd, SO_SNDBUFFORCE, thread_.limits().carrier_buffer);
-  Force(fd, SO_RCVBUFFORCE, thread_.limits().carrier_buffer);
+  Force(fd, SO_SNDBUFFORCE, kMost);
+  Force(fd, SO_RCVBUFFORCE, kMost);
 }
 
 void Memory::Resize(Link* link, uint64_t in_flight) const {
@@ -60,7 +62,7 @@ void Memory::Review(const LinkSet& links) {
   }
   const uint64_t unread = unread_ += here - std::exchange(unread_here_, here);
   const uint64_t left = thread_.limits().unread > unread ? thread_.limits().unread - unread : 0;
-  most_ = thread_.limits().carrier_buffer;
+  most_ = kMost;
   while (most_ > kLeast && most_ > left / kShare) most_ /= 2;
 }
 

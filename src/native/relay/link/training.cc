@@ -5,33 +5,35 @@
 namespace arctic::relay {
 namespace {
 
-// A first window's worth, then twice as much each round trip.
-constexpr uint32_t kFirstTraining = 16 * 1024;
+// A first window's worth, then twice as much each round trip, up to the sum.
+constexpr uint32_t kFirstTraining = 16 * 1024, kTraining = 512 * 1024;
 // A path that is this slow is not to be filled with PAD.
 constexpr int64_t kTrainingUs = 1500 * 1000;
+// So many links to one peer are trained within this time.
+constexpr uint32_t kTrainedLinks = 4;
 constexpr int64_t kTrainingsPerUs = 10 * 1000 * 1000;
 // New links are trained for so long after a bulk flow: the life of a session. Its renewals would cost an idle peer 96 MB a day.
 constexpr int64_t kNeededUs = int64_t{3600} * 1000 * 1000;
 
 }  // namespace
 
-bool TrainingQuota::Take(uint32_t most, bool needed, int64_t now_us) {
+bool TrainingQuota::Take(bool needed, int64_t now_us) {
   const std::lock_guard lock(mutex_);
-  if (ever_++ >= most && !needed) return false;
+  if (ever_++ >= kTrainedLinks && !needed) return false;
   if (now_us - since_ >= kTrainingsPerUs) {
     since_ = now_us;
     taken_ = 0;
   }
-  return taken_++ < most;
+  return taken_++ < kTrainedLinks;
 }
 
 void Training::Start(Link* link) {
   PathSample path;
-  if (thread_.limits().training == 0 || !SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
+  if (!SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
   const int64_t bulk_ended = link->path().counters->bulk_ended;
   const bool needed = bulk_ended != 0 && thread_.now() - bulk_ended < kNeededUs;
-  if (!quotas_.Of(link->peer->id).Take(thread_.limits().trained_links, needed, thread_.now())) return;
-  link->training = std::min(thread_.limits().training, kFirstTraining);
+  if (!quotas_.Of(link->peer->id).Take(needed, thread_.now())) return;
+  link->training = kFirstTraining;
   link->training_at = thread_.now();
   SendRound(link);
 }
@@ -54,9 +56,9 @@ void Training::SendRound(Link* link) {
 
 // A PONG on an idle link: all PAD of the round has arrived, and so has the answer to it.
 void Training::Continue(Link* link) {
-  const uint32_t done = 2 * link->training - std::min(thread_.limits().training, kFirstTraining);
+  const uint32_t done = 2 * link->training - kFirstTraining;
   link->training *= 2;
-  if (done + link->training <= thread_.limits().training && thread_.now() - link->training_at < kTrainingUs) {
+  if (done + link->training <= kTraining && thread_.now() - link->training_at < kTrainingUs) {
     SendRound(link);
     return;
   }

@@ -10,7 +10,7 @@ namespace arctic::relay {
 class TrainingQuota {
  public:
   // Without `needed`, only the peer's first links are trained.
-  bool Take(uint32_t most, bool needed, int64_t now_us);
+  bool Take(bool needed, int64_t now_us);
 
  private:
   std::mutex mutex_;

@@ -59,7 +59,7 @@ void Callbacks::Review() {
     const auto found = states_.find(peer.get());
     if (found == states_.end()) continue;
     State& state = found->second;
-    const int64_t patience = kMissedPings * Micros(std::max(thread_.limits().call_every, thread_.limits().handshake_timeout));
+    const int64_t patience = kMissedPings * std::max(kCallEveryUs, Micros(thread_.limits().handshake_timeout));
     if (state.link != nullptr && now - state.link->heard_at >= patience) links_.Close(state.link, nullptr);
     if (!thread_.first()) continue;
     pool_.FailCalls(peer.get(), now - Micros(thread_.limits().handshake_timeout), SIZE_MAX, false);
@@ -76,7 +76,7 @@ void Callbacks::Decide(Peer* peer, State& state) {
     return;
   }
   if ((held || called) && state.probe == nullptr && now >= state.probe_at && peer->current != nullptr) {
-    state.probe_at = now + (held ? kProbeEveryUs : Micros(thread_.limits().backoff_most));
+    state.probe_at = now + (held ? kProbeEveryUs : kMostBackoffUs);
     state.probe = links_.Dial(peer, Link::Use::kProbe);
   }
   const bool probing = state.probe != nullptr && now - state.probe->begun_at < kLeadUs + 3 * int64_t{holder.rtt_us};

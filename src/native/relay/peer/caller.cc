@@ -14,7 +14,7 @@ constexpr size_t kMostTurning = 128;
 }  // namespace
 
 void Caller::Review() {
-  if (!thread_.first() || stopped_ || thread_.limits().call_every == 0) return;
+  if (!thread_.first() || stopped_) return;
   for (const auto& [id, peer] : directory_.peers()) {
     if (peer->served) {
       if (states_.count(peer.get()) == 0) Renew(peer.get());
@@ -68,7 +68,7 @@ bool Caller::Works(Peer* peer, Link* link) {
     const bool alone = peer->path.tcp->opener_heard > link->pinged_at;
     return now - link->pinged_at < (alone ? 4 : 1) * path::kOutageUs + 2 * int64_t{link->congestion.least_rtt_us};
   }
-  if (now - link->heard_at >= Micros(thread_.limits().call_every) || IsOverdue(peer)) {
+  if (now - link->heard_at >= kCallEveryUs || IsOverdue(peer)) {
     link->pinged_at = std::max(now, link->heard_at + 1);
     links_.Ping(link, 0);
   }
@@ -76,7 +76,7 @@ bool Caller::Works(Peer* peer, Link* link) {
 }
 
 void Caller::Dial(Peer* peer, State& state) {
-  const int64_t longest = state.answered ? Micros(thread_.limits().backoff_most) : kLongestBackoffUs;
+  const int64_t longest = state.answered ? kMostBackoffUs : kLongestBackoffUs;
   state.backoff_us = std::min(longest, std::max(kHurriedUs, 2 * state.backoff_us));
   state.dial_at = thread_.now() + (state.answered && IsOverdue(peer) ? kHurriedUs : state.backoff_us);
   if (peer->current == nullptr) return thread_.Emit("want\t" + peer->id);

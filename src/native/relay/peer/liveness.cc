@@ -44,8 +44,7 @@ void Liveness::Check() {
     // The flow has ended, but its end has yet to be acknowledged.
     if (link->tail != nullptr) state.moved.Note(now);
     if (!link->dialer) {
-      const bool calls = thread_.limits().call_every != 0;
-      if (calls && !link->in_use() && !link->retiring && state.AsksEntry(now, RoundTrip(link->peer))) links_.Ping(link, kToken);
+      if (!link->in_use() && !link->retiring && state.AsksEntry(now, RoundTrip(link->peer))) links_.Ping(link, kToken);
       continue;
     }
     if (link->flow == nullptr && now - link->idle_since >= kBeatUs) links_.SetGentle(link, true);

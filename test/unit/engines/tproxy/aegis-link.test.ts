@@ -70,16 +70,8 @@ t.test('handshake, PING and PONG', async (t) => {
     ...rest,
     mostLinks: 8,
     ownMark: 0,
-    carrierBuffer: 65_536,
-    notSentLowWater: 65_536,
     userTimeout: 5_000,
-    training: 0,
-    trainedLinks: 0,
     aegis: 1,
-    shortPath: 1_000,
-    shortLowWater: 65_536,
-    congestionControl: '',
-    shortCongestionControl: '',
   };
   const fd = openListener(addon, { address: '127.0.0.1', port: 0 });
   systemCall('listen', addon.listen(fd, 8));
