@@ -159,6 +159,11 @@ class Tcp {
   bool AsksExit(int64_t now, int64_t rtt_us) {
     return !cut() && now - watched <= 2 * kBeatUs && now - heard_ >= QuietFor(now) && pinged_.Due(now, kBeatUs / 2 + rtt_us);
   }
+  // The kernel has delivered an OPEN or RESUME, so it would not notice that the link has died with the answer. Each PING doubles
+  // the wait, because the destination may only be slow.
+  static bool AsksAgain(int64_t now, int64_t asked_at, int64_t pinged_at, int64_t rtt_us) {
+    return now - std::max(asked_at, pinged_at) >= std::max(kOutageUs + 2 * rtt_us, pinged_at - asked_at);
+  }
   // An exit asks a little later. Its entry may be content with other signs of life, such as links in the other direction.
   bool AsksEntry(int64_t now, int64_t rtt_us) {
     return now - served <= 2 * kBeatUs && now - opener_heard >= QuietFor(now) + kExitWaitsUs &&

@@ -100,6 +100,23 @@ scene('a firewall that refuses new links during an outage does not end a flow', 
   t.equal(String(await readAll(client)), 'still here');
 });
 
+scene('an answer that is lost with its link is asked for again, also in a crowd', async (t) => {
+  const { lab, line } = await sceneOf(t, 'tcp');
+  await lab.serve(4, 4_000, (socket) => socket.write('hello'));
+  await Promise.all(Array.from({ length: 600 }, () => once(lab.dial(SERVER.v4, 4_000), 'data')));
+  // Only a RESET frame has this length. Its sender loses the link, and the other end notices nothing.
+  const mend = await line.fault(
+    'answer',
+    `meta length ${20 + 32 + 4 + 6 + 16} counter reject with tcp reset`,
+  );
+  const forbidden = failure(lab.dial(SERVER.v4, 8_000).end('x').resume());
+  const cut = async () => /packets [1-9]/.test(await lab.spaces.entry.exec('nft', 'list table inet answer'));
+  await until(cut, 'the refusal is lost');
+  await mend();
+  // The keepalives of so many links are 160 s apart.
+  t.equal(await forbidden, 'ECONNRESET');
+});
+
 scene('a flow leaves KCP while UDP is blocked, and returns', async (t) => {
   const { lab, line, connect } = await sceneOf(t, 'kcp');
   const { client, server } = await connect();

@@ -121,8 +121,8 @@ struct Link : Pollable {
   // Seconds of silence before the kernel's keepalives begin, and when Watchdog last saw an answer to one.
   int keep_idle = 0;
   int64_t checked_at = 0;
-  // When its dial began.
-  int64_t begun_at = 0;
+  // When its dial began, and when it got its last OPEN or RESUME to send.
+  int64_t begun_at = 0, asked_at = 0;
   // Received and not yet taken: in[begin, end). Only there while needed.
   BufferPool::Buffer in;
   size_t begin = 0, end = 0;

@@ -65,6 +65,7 @@ void Flows::Join(Flow* flow, Link* link) {
 void Flows::Attach(Flow* flow, Link* link) {
   flow->open.flow = ++link->number;
   Join(flow, link);
+  link->asked_at = thread_.now();
   links_.SetGentle(link, false);
   const uint8_t dscp = flow->open.way.dscp;
   if (link->stream == nullptr && std::exchange(link->dscp, dscp) != dscp) SetDscp(link->fd, dscp);

@@ -56,6 +56,8 @@ void Liveness::Check() {
     if (state.cut() && link->flow != nullptr && link->flow->service->config->peer != link->peer->id && IsReplaceable(link)) {
       links_.Close(link, kSilent);
     }
+    const bool unanswered = link->flow != nullptr && (link->flow->suspended() || !link->flow->connected);
+    if (unanswered && CanAsk(link) && state.AsksAgain(now, link->asked_at, link->pinged_at, RoundTrip(link->peer))) Ping(link);
     // A PING on a flow's link would hide from the exit that its data does not arrive.
     if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->path().counters->idle > 0)) continue;
     // The links take turns, so that each is tried in time.
