@@ -44,6 +44,11 @@ bool Caller::IsOverdue(const Peer* peer) const {
   return now - state.served <= 2 * path::kBeatUs && state.Overdue(now, state.opener_heard, rtt_us);
 }
 
+// The entry is known to answer, and has flows that may need a link.
+bool Caller::IsUrgent(const Peer* peer, const State& state) const {
+  return state.answered && (IsOverdue(peer) || thread_.now() - peer->path.tcp->moved < path::kRestUs);
+}
+
 void Caller::Review(Peer* peer, State& state) {
   const int64_t now = thread_.now(), dialed_in = peer->path.tcp->dialed_in;
   if (state.missed_since != 0 && dialed_in > state.missed_since) HangUp(peer, state);
@@ -57,10 +62,10 @@ void Caller::Review(Peer* peer, State& state) {
     return;
   }
   // A dial that began in an outage would repeat its SYN only seconds later.
-  if (now >= state.dial_at && (state.dials.empty() || (state.answered && IsOverdue(peer)))) Dial(peer, state);
+  if (now >= state.dial_at && (state.dials.empty() || IsUrgent(peer, state))) Dial(peer, state);
 }
 
-// Only a packet from here finds out that a NAT has forgotten the link.
+// Only a packet from here finds out that a NAT has forgotten the link. While flows move, the entry may need it at any moment.
 bool Caller::Works(Peer* peer, Link* link) {
   const int64_t now = thread_.now();
   if (link->pinged_at > link->heard_at) {
@@ -68,7 +73,8 @@ bool Caller::Works(Peer* peer, Link* link) {
     const bool alone = peer->path.tcp->opener_heard > link->pinged_at;
     return now - link->pinged_at < (alone ? 4 : 1) * path::kOutageUs + 2 * int64_t{link->congestion.least_rtt_us};
   }
-  if (now - link->heard_at >= kCallEveryUs || IsOverdue(peer)) {
+  const int64_t quiet = peer->path.tcp->moved > link->heard_at ? kHurriedUs : kCallEveryUs;
+  if (now - link->heard_at >= quiet || IsOverdue(peer)) {
     link->pinged_at = std::max(now, link->heard_at + 1);
     links_.Ping(link, 0);
   }
@@ -78,7 +84,7 @@ bool Caller::Works(Peer* peer, Link* link) {
 void Caller::Dial(Peer* peer, State& state) {
   const int64_t longest = state.answered ? kMostBackoffUs : kLongestBackoffUs;
   state.backoff_us = std::min(longest, std::max(kHurriedUs, 2 * state.backoff_us));
-  state.dial_at = thread_.now() + (state.answered && IsOverdue(peer) ? kHurriedUs : state.backoff_us);
+  state.dial_at = thread_.now() + (IsUrgent(peer, state) ? kHurriedUs : state.backoff_us);
   if (peer->current == nullptr) return thread_.Emit("want\t" + peer->id);
   if (!peer->current->resumes) return;
   if (Link* link = links_.Dial(peer, Link::Use::kCalls)) state.dials.insert(link);

@@ -41,6 +41,7 @@ class Caller {
 
   void Review(Peer* peer, State& state);
   bool IsOverdue(const Peer* peer) const;
+  bool IsUrgent(const Peer* peer, const State& state) const;
   bool Works(Peer* peer, Link* link);
   void Dial(Peer* peer, State& state);
   void SetWitness(Peer* peer, bool wanted);

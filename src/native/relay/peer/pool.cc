@@ -152,6 +152,8 @@ void Pool::NoteFailed(Stock& stock, size_t count, bool full) {
 }
 
 void Pool::Beat(Peer* peer) {
+  // A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
+  if (!StockOf(peer).waiting.empty()) peer->path.tcp->awaited.Note(thread_.now());
   if (!thread_.first() || !peer->wanted) return;
   path::Tcp& state = *peer->path.tcp;
   if (!peer->configured || peer->current == nullptr) state.OnFailed(thread_.now());
