@@ -27,8 +27,8 @@ export interface KcpStats {
   readonly repeatedBytes: number;
 }
 
-/** In the order of `kcp::Standing` (src/native/kcp/endpoint.h). */
-const STATES: readonly KcpStats['state'][] = ['trying', 'trying', 'up', 'unreachable'];
+/** By `path::Phase` (src/native/path/state.h). The relay itself leads flows past a suspect association, so the choice stays. */
+const STATES: readonly KcpStats['state'][] = ['trying', 'up', 'up', 'unreachable'];
 
 /** Fields of a `kcp` line of `Shared::Stats` (src/native/relay/relay.cc) behind the peer. */
 export function readKcpStats(fields: readonly string[]): KcpStats {

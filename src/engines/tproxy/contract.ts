@@ -1,4 +1,4 @@
-import type { EngineRoutes } from '../contract.ts';
+import type { EngineRoutes, Phase } from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
@@ -272,7 +272,7 @@ export interface TproxyStats {
         readonly turnedAway: number;
         /** This entry cannot dial the peer, which dials the links instead. */
         readonly calledBack?: boolean;
-        readonly phase?: (typeof PHASES)[number];
+        readonly phase?: Phase;
         /** This side's sending, sampled: seconds behind. */
         readonly path?: {
           readonly rttMs: number;
@@ -344,6 +344,3 @@ export interface TproxyEngine {
   /** Whether the engine serves the packet queue with the number `listenPort`, in which captured SYNs wait. */
   readonly holdsSyns: boolean;
 }
-
-/** Of the path to a peer over TCP, in the order of `path::Phase` (src/native/path/state.h). */
-export const PHASES = ['probing', 'up', 'suspect', 'down'] as const;

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
-import type { LineLogger } from '../contract.ts';
+import { isFailing, type LineLogger, PHASES } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection, trafficTo } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
@@ -30,7 +30,6 @@ import type {
   TproxyEngine,
   TproxyStats,
 } from './contract.ts';
-import { PHASES } from './contract.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
@@ -156,7 +155,6 @@ export function createTproxyEngine(
   const notices = createServiceNotices(clock, failures.lostDials);
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
   const known = new Map<string, boolean>();
-  const failedDials = new Map<string, number>();
 
   function command(bytes: Buffer, wipe = false): void {
     if (slot === undefined) return;
@@ -221,22 +219,17 @@ export function createTproxyEngine(
       else if (!UNLOGGED.includes(kind)) {
         logEvent(kind, subject, rest);
         if (kind === 'kcp') selection.review();
-        noteDoubt(kind, subject, rest);
+        if (isDoubt(kind, subject, rest)) deps.doubt?.(subject);
       }
     }
   }
 
   /** The one place that turns the relay's events into doubts about a peer's address. */
-  function noteDoubt(kind: string, peerId: string, [standing]: readonly string[]): void {
-    if (kind === 'handshake') {
-      // Only a link that this host has dialed counts. An accepted one may be a probe, even this host's own.
-      const failed = counters().carriers[peerId]?.failed ?? 0;
-      if (failed === (failedDials.get(peerId) ?? 0)) return;
-      failedDials.set(peerId, failed);
-    } else if (kind === 'phase') {
-      if (PHASES[Number(standing)] !== 'suspect') return;
-    } else if (kind === 'kcp' ? standing !== '3' : kind !== 'dial' && kind !== 'suspended') return;
-    deps.doubt?.(peerId);
+  function isDoubt(kind: string, peerId: string, [phase]: readonly string[]): boolean {
+    if (kind === 'phase' || kind === 'kcp') return isFailing(PHASES[Number(phase)]);
+    // Each failed dial renews the doubt, so the search stays eager during an outage.
+    if (kind === 'handshake') return isFailing(counters().carriers[peerId]?.phase);
+    return kind === 'dial' || kind === 'suspended';
   }
 
   const chosenEntries = (wanted: TproxyConfig): readonly ChosenService[] =>
@@ -402,8 +395,7 @@ export function createTproxyEngine(
     callsBack: (peerId) => counters().carriers[peerId]?.calledBack === true,
     silentOverKcp() {
       const { kcp, carriers } = counters();
-      // Some links are always kept ready; those in use may stand for long after the path is gone.
-      const answers = (peerId: string): boolean => (carriers[peerId]?.idle ?? 0) > 0;
+      const answers = (peerId: string): boolean => carriers[peerId]?.phase === 'up';
       return config.peers.filter(({ peerId }) => kcp[peerId]?.state === 'unreachable' && answers(peerId));
     },
     throttle: selection.throttle,

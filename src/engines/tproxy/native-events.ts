@@ -1,8 +1,7 @@
 /** Logs the events of the relay's threads. */
 
 import { errnoName } from '../../native/addon.ts';
-import type { LineLogger } from '../contract.ts';
-import { PHASES } from './contract.ts';
+import { type LineLogger, PHASES } from '../contract.ts';
 import type { WarnSeldom } from './rate-limited-log.ts';
 
 export type LogEvent = (kind: string, subject: string, rest: readonly string[]) => void;
@@ -137,13 +136,14 @@ export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogE
         );
         return;
       case 'kcp':
-        if (first === '3') {
+        if (PHASES[Number(first)] === 'down') {
           warnSeldom(
             `kcp ${subject}`,
             { peer: subject },
             'the peer does not answer over KCP: its services are carried over TCP until it does',
           );
-        } else if (first === '2') logger.info({ peer: subject }, 'the peer answers over KCP');
+        } else if (PHASES[Number(first)] === 'up')
+          logger.info({ peer: subject }, 'the peer answers over KCP');
         return;
       case 'descriptors':
         warnSeldom('descriptors', {}, 'new connections are delayed: the process is out of file descriptors');

@@ -1,8 +1,9 @@
 /** The counters of the native relay: lines of tab-separated fields (`Counters::Stats` in src/native/relay/config/counters.cc). */
+import { PHASES } from '../contract.ts';
 import { type KcpStats, readKcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
 import { readLineDirection } from '../line/stats.ts';
-import { type FlowCounters, OPEN_BOUNDS, PHASES, type TproxyStats } from './contract.ts';
+import { type FlowCounters, OPEN_BOUNDS, type TproxyStats } from './contract.ts';
 
 type Sides = TproxyStats['services'][string];
 

@@ -116,14 +116,8 @@ class Association {
   const Totals& totals() const { return totals_; }
   // Segments in memory, of both directions.
   size_t held() const { return pool_.holdings().segments; }
-  // The peer has acknowledged something on this one when it had been silent on the other for long: it no longer has the other.
-  bool Outlives(const Association& other) const {
-    return other.unanswered_since_ != kNever && confirmed_at_ - other.unanswered_since_ > kDoubtUs;
-  }
   // Share of parity in the groups sent now.
   size_t parity() const { return saturated_ ? 0 : ParityOf(kGroup, false); }
-  // The peer has acknowledged nothing for so long that whoever can should go another way.
-  bool Doubtful(int64_t now_us) const { return unanswered_since_ != kNever && now_us - unanswered_since_ > kDoubtUs; }
   int64_t UnansweredFor(int64_t now_us) const { return unanswered_since_ == kNever ? 0 : now_us - unanswered_since_ + 1; }
   int64_t confirmed_at() const { return confirmed_at_; }
   int64_t heard_at() const { return heard_at_; }
@@ -149,8 +143,6 @@ class Association {
   // How far ahead of the last one a conversation may be numbered: that many first segments may overtake each other.
   static constexpr uint32_t kMostAhead = 8192;
   static constexpr size_t kMostMissing = 2 * kMostAhead;
-  // Some repetitions on any path that people still use.
-  static constexpr int64_t kDoubtUs = 2'000'000;
 
   struct Ref {
     uint32_t conversation, number;

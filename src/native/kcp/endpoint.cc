@@ -12,7 +12,6 @@ namespace {
 
 constexpr int kMostRounds = 8;
 constexpr int kMostUnknown = 32;
-constexpr int64_t kHurriedUs = 900 * 1000;
 
 }  // namespace
 
@@ -192,7 +191,6 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
     before->retiring = true;
     EndWhenEmpty(before);
   }
-  SetStanding(dial, Standing::kUp);
   owner_->OnLineUp(dial->peer);
 }
 
@@ -227,19 +225,14 @@ Line* Endpoint::Add(std::shared_ptr<Session> session, const UdpPath& path, int s
   return raw;
 }
 
-void Endpoint::SetStanding(Dial* dial, Standing standing) {
-  if (dial->standing == standing) return;
-  dial->standing = standing;
-  owner_->OnStanding(dial->peer, standing);
-}
-
 void Endpoint::Want(const std::string& peer, const sockaddr_storage& to, socklen_t length, std::shared_ptr<Session> session,
-                    bool probed) {
+                    bool probed, path::Kcp* state) {
   std::unique_ptr<Dial>& dial = dials_[peer];
   const bool known = dial != nullptr;
   if (!known) {
     dial = std::make_unique<Dial>();
     dial->peer = peer;
+    dial->state = state;
   }
   const bool moved = dial->to_length != length || memcmp(&dial->to, &to, length) != 0;
   memcpy(&dial->to, &to, length);
@@ -263,18 +256,18 @@ void Endpoint::Renew(const std::string& peer, std::shared_ptr<Session> session) 
 
 void Endpoint::Hurry(const std::string& peer, bool at_once) {
   const auto found = dials_.find(peer);
-  if (found == dials_.end() || (!at_once && *now_us_ - found->second->sent_at < kHurriedUs)) return;
+  if (found == dials_.end() || (!at_once && *now_us_ - found->second->sent_at < path::kHurriedUs)) return;
   Dial* dial = found->second.get();
   if (dial->asking) return SayHello(dial);
   // A NAT may have forgotten the line, and its own retransmissions have backed off.
-  if (dial->up != nullptr && dial->up->association->Doubtful(*now_us_)) Begin(dial);
+  if (dial->up != nullptr && path::Kcp::Doubts(dial->up->association->UnansweredFor(*now_us_))) Begin(dial);
 }
 
 void Endpoint::Unwant(const std::string& peer) {
   const auto found = dials_.find(peer);
   if (found == dials_.end()) return;
   Line* line = found->second->up;
-  SetStanding(found->second.get(), Standing::kNone);
+  found->second->state->Restart();
   dials_.erase(found);
   if (line == nullptr) return;
   line->retiring = true;
@@ -293,7 +286,7 @@ void Endpoint::Retire(const std::shared_ptr<Session>& session) {
     if (serves && dial->second->session != nullptr) continue;
     if (serves) {
       dial->second->up = nullptr;
-      SetStanding(dial->second.get(), Standing::kTrying);
+      dial->second->state->Restart();
     }
     line->retiring = true;
     EndWhenEmpty(line);
@@ -323,10 +316,7 @@ std::vector<Line*> Endpoint::LinesOf(const std::function<bool(const Line&)>& whi
 
 void Endpoint::Begin(Dial* dial) {
   dial->timer.Cancel();
-  if (SocketFor(dial->to) < 0) {
-    SetStanding(dial, Standing::kUnreachable);
-    return;
-  }
+  if (SocketFor(dial->to) < 0) return dial->state->OnFailingFor(Association::kNever);
   if (dial->session == nullptr) return;
   dial->name = FreshName();
   RAND_bytes(dial->nonce.data(), static_cast<int>(dial->nonce.size()));
@@ -341,18 +331,16 @@ void Endpoint::Begin(Dial* dial) {
   dial->asking = true;
   dial->attempts = 0;
   dial->began_at = *now_us_;
-  if (dial->standing != Standing::kUp && dial->standing != Standing::kUnreachable) SetStanding(dial, Standing::kTrying);
   SayHello(dial);
 }
 
 void Endpoint::SayHello(Dial* dial) {
-  if (*now_us_ - dial->began_at >= kUnreachableUs && dial->up == nullptr) SetStanding(dial, Standing::kUnreachable);
+  if (dial->up == nullptr) dial->state->OnFailingFor(*now_us_ - dial->began_at);
   dial->attempts += 1;
   dial->sent_at = *now_us_;
   sendto(SocketFor(dial->to), dial->hello, sizeof dial->hello, 0, reinterpret_cast<const sockaddr*>(&dial->to), dial->to_length);
   owner_->AskForKnock(dial->peer, dial->token);
-  const int64_t wait = dial->attempts < 8 ? std::min<int64_t>(200'000 << dial->attempts / 2, kSlowRetryUs) : kSlowRetryUs;
-  dial->timer.Set(timers_, *now_us_ + wait, [this, dial] { SayHello(dial); });
+  dial->timer.Set(timers_, *now_us_ + path::Kcp::HelloWait(dial->attempts), [this, dial] { SayHello(dial); });
 }
 
 Line* Endpoint::UpTo(const std::string& peer) {
@@ -394,7 +382,9 @@ void Endpoint::Pump(Line* line) {
   if (association.ended() && !line->retiring) Succeed(line);
   const auto dial = line->retiring ? dials_.find(line->session->peer) : dials_.end();
   const Line* successor = dial == dials_.end() ? nullptr : dial->second->up;
-  if (successor != nullptr && association.dialer() && successor->association->Outlives(association)) {
+  // The peer answers on the successor long after it fell silent here, so it no longer has this one.
+  if (successor != nullptr && association.dialer() &&
+      path::Kcp::Doubts(association.UnansweredFor(successor->association->confirmed_at()))) {
     End(line, "the peer has started again");
     return;
   }
@@ -450,11 +440,11 @@ void Endpoint::Succeed(Line* line) {
     dial->up = nullptr;
     if (line->association->unusable()) {
       // Handshakes would get through, and nothing after them.
-      SetStanding(dial.get(), Standing::kUnreachable);
-      if (!dial->asking) dial->timer.Set(timers_, *now_us_ + kUnusableUs, [this, one = dial.get()] { Begin(one); });
+      dial->state->OnFailingFor(Association::kNever);
+      if (!dial->asking) dial->timer.Set(timers_, *now_us_ + path::Kcp::kUnusableUs, [this, one = dial.get()] { Begin(one); });
       continue;
     }
-    SetStanding(dial.get(), Standing::kTrying);
+    dial->state->Restart();
     if (!dial->asking) Begin(dial.get());
   }
 }

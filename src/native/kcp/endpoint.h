@@ -14,12 +14,10 @@
 #include "../base/timers.h"
 #include "../base/udp_path.h"
 #include "../crypto/session.h"
+#include "../path/state.h"
 #include "association.h"
 
 namespace arctic::kcp {
-
-// Where a peer stands. `kRefused` is for the dialer who got no answer for a while; it goes on trying.
-enum class Standing : uint8_t { kNone = 0, kTrying = 1, kUp = 2, kUnreachable = 3 };
 
 // An association and where its datagrams go.
 struct Line {
@@ -55,7 +53,6 @@ class Owner {
   virtual void OnLineUp(const std::string& peer) = 0;
   // A peer that cannot be dialed sends a knock with this token, if the relay has a way to ask it.
   virtual void AskForKnock(const std::string& /*peer*/, uint64_t /*token*/) {}
-  virtual void OnStanding(const std::string& peer, Standing standing) = 0;
   // `opened`, `readable`, `writable` or `killed` of the association is not empty.
   virtual void OnStreams(Line* line) = 0;
   // It is over: every stream has to be let go before this returns.
@@ -92,8 +89,9 @@ class Endpoint {
   void Flush();
 
   // Keeps a line to the peer from now on, with `probed` one that measures the loss at once; `session` null while there is none.
+  // The endpoint tells `state` of failed dials and lost lines, and the owner tells it of answers.
   void Want(const std::string& peer, const sockaddr_storage& to, socklen_t length, std::shared_ptr<Session> session,
-            bool probed);
+            bool probed, path::Kcp* state);
   void Renew(const std::string& peer, std::shared_ptr<Session> session);
   // Asks a silent peer for a new line once a second, whatever the backoff says.
   void Hurry(const std::string& peer, bool at_once = false);
@@ -118,7 +116,7 @@ class Endpoint {
     sockaddr_storage to{};
     socklen_t to_length = 0;
     std::shared_ptr<Session> session;
-    Standing standing = Standing::kNone;
+    path::Kcp* state = nullptr;
     uint32_t name = 0;
     Nonce nonce{};
     // Only the peer learns it, over its call link.
@@ -136,10 +134,6 @@ class Endpoint {
   static constexpr int kBatch = 16;
   static constexpr size_t kBuffer = 65536;
   static constexpr size_t kMostPendingOfOne = 4;
-  static constexpr int64_t kUnreachableUs = 3'000'000;
-  static constexpr int64_t kSlowRetryUs = 5'000'000;
-  // A path that does not even carry what IPv6 promises is left alone for so long.
-  static constexpr int64_t kUnusableUs = 600'000'000;
 
   void Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket, int64_t waited_us);
   void OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket);
@@ -151,7 +145,6 @@ class Endpoint {
   void Forget(Dial* dial);
   std::vector<Line*> LinesOf(const std::function<bool(const Line&)>& which) const;
   void SayHello(Dial* dial);
-  void SetStanding(Dial* dial, Standing standing);
   uint32_t FreshName();
   Settings SettingsFor(Suite suite, const std::string& peer);
   Line* Add(std::shared_ptr<Session> session, const UdpPath& path, int socket, uint32_t name);

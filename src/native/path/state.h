@@ -1,12 +1,14 @@
-// The state of the path to a peer over TCP, and every verdict on silence: when to ask, to give up a link, to dial, and to give
-// up a flow. It has no socket and no clock. All threads of the relay share it. Times are in microseconds.
+// The state of a path over TCP and over KCP, and every verdict on silence: when to ask, to give up a link, to dial, to move a
+// flow and to give one up. It has no socket and no clock. All threads of the relay share it. Times are in microseconds.
 //
-//   probing --a link is made--> up --all links are silent, or a dial fails--> suspect --dials fail for 5 s--> down
-//                               ^------------------------a link is made------------------------------------------'
+//   probing --a dial succeeds--> up --silence--> suspect --dials keep failing--> down
+//      |                         ^-----------an answer-----------------------------'^
+//      '------------------------------dials keep failing----------------------------'
 #pragma once
 
 #include <algorithm>
 #include <mutex>
+#include <utility>
 
 #include "../base/latest.h"
 
@@ -29,10 +31,55 @@ constexpr uint8_t kDoublingStrikes = 3;
 constexpr int64_t kProvenUs = 60 * kSecond;
 // A flow that has carried nothing for so long is at rest.
 constexpr int64_t kRestUs = 10 * kSecond;
-// With more flows than one round of dials serves, the links of those at rest are left alone, as direct connections would be.
-constexpr size_t kCrowd = 64;
+// While flows wait for a link, a dial begins so often in spite of the backoff.
+constexpr int64_t kHurriedUs = kSecond * 9 / 10;
 
 enum class Phase : uint8_t { kProbing, kUp, kSuspect, kDown };
+
+// The phase of one transport. Tcp and Kcp decide what counts as an answer and as silence.
+class Transport {
+ public:
+  explicit Transport(int64_t down_us) : down_us_(down_us) {}
+
+  Phase phase() const { return phase_; }
+  // For the one thread that reports phases.
+  bool TakeChange() {
+    const Phase current = phase_;
+    return std::exchange(reported_, current) != current;
+  }
+
+  void OnAnswer() { phase_ = Phase::kUp; }
+  void OnSilence() {
+    Phase up = Phase::kUp;
+    phase_.compare_exchange_strong(up, Phase::kSuspect);
+  }
+  void OnFailingFor(int64_t us) {
+    if (us < down_us_) return OnSilence();
+    phase_ = Phase::kDown;
+  }
+  // No link is left, and the dials begin anew.
+  void Restart() { phase_ = Phase::kProbing; }
+
+ private:
+  const int64_t down_us_;
+  std::atomic<Phase> phase_{Phase::kProbing};
+  Phase reported_ = Phase::kProbing;
+};
+
+// All flows of an entry share one association, so its state is that of the transport.
+class Kcp : public Transport {
+ public:
+  // A path that does not even carry the datagrams that IPv6 promises is down, and gets no dial for so long.
+  static constexpr int64_t kUnusableUs = 600 * kSecond;
+
+  Kcp() : Transport(3 * kSecond) {}
+
+  // Flows leave an association that has had no acknowledgement for so long: some repetitions on any path that people still use.
+  static bool Doubts(int64_t unanswered_us) { return unanswered_us > 2 * kSecond; }
+  void OnUnansweredFor(int64_t us) { Doubts(us) ? OnSilence() : OnAnswer(); }
+  // The wait after so many HELLOs.
+  static int64_t HelloWait(int attempts) { return attempts < 8 ? kSecond / 5 << attempts / 2 : 5 * kSecond; }
+};
 
 // A link on which the peer's kernel owes an acknowledgement.
 struct Silence {
@@ -60,9 +107,12 @@ struct Silence {
 // kOutage closes all links that can be replaced. kDoubt closes the idle ones. kStrike closes this one, and asks the others.
 enum class Verdict { kWait, kOutage, kDoubt, kClose, kStrike, kTimeOut };
 
-class Tcp {
+class Tcp : private Transport {
  public:
-  Phase phase() const { return phase_; }
+  Tcp() : Transport(kDownUs) {}
+
+  using Transport::phase;
+  using Transport::TakeChange;
   // Nothing has come since the last outage was found.
   bool cut() const { return cut_at_ > heard_; }
   // When a link was last made, and when its dial began.
@@ -85,12 +135,12 @@ class Tcp {
   void OnMade(int64_t now, int64_t begun_at) {
     made_at_ = now;
     dialed_at_ = begun_at;
-    OnFull();
+    OnReached();
   }
-  // A host without room is not down: load must never send traffic past the exit, unencrypted.
-  void OnFull() {
+  // Also for a dial that either host had no room for: load must never send traffic past the exit, unencrypted.
+  void OnReached() {
     const std::lock_guard lock(mutex_);
-    phase_ = Phase::kUp;
+    OnAnswer();
     failing_since_ = 0;
   }
   // No link could be made. On a line that is only slow, handshakes time out too.
@@ -99,11 +149,11 @@ class Tcp {
     const std::lock_guard lock(mutex_);
     if (failing_since_ == 0) failing_since_ = now;
     fault_at_ = now;
-    phase_ = now - failing_since_ >= kDownUs ? Phase::kDown : Phase::kSuspect;
+    OnFailingFor(now - failing_since_);
   }
   // Idle links stand. Those to a vanished host do so until a PING finds out, so they count only once no dial has failed for long.
-  void OnStanding(int64_t now) {
-    if (phase_ != Phase::kUp && now - fault_at_ >= kForgottenUs) OnFull();
+  void OnIdleLinks(int64_t now) {
+    if (phase() != Phase::kUp && now - fault_at_ >= kForgottenUs) OnReached();
   }
 
   // An exit that ends its links and then refuses new ones is gone. A refusal after silence may come from any host on the way.
@@ -196,25 +246,67 @@ class Tcp {
   static constexpr int64_t kForgottenUs = 10 * kSecond;
   static constexpr int64_t kWatchedUs = 5 * kSecond;
   static constexpr int64_t kExitWaitsUs = 3 * kBeatUs;
-  static constexpr int64_t kHurriedUs = kSecond * 9 / 10;
 
   // The finding holds for as long as a link may wait by it, and only while the line delivers.
   bool Slow(int64_t now) const {
     return heard_since_ < survived_at_ && !Silent(now) && now - survived_at_ < kLatelyUs + 3 * survived_us_;
   }
   Verdict Cut(int64_t now) {
-    const std::lock_guard lock(mutex_);
     cut_at_ = fault_at_ = now;
-    if (phase_ == Phase::kUp) phase_ = Phase::kSuspect;
+    OnSilence();
     return Verdict::kOutage;
   }
 
   std::mutex mutex_;
-  std::atomic<Phase> phase_{Phase::kProbing};
   int64_t failing_since_ = 0;
   Latest heard_, heard_since_, alive_, doubted_, pinged_, asked_, probed_;
   std::atomic<int64_t> made_at_{0}, dialed_at_{0}, fault_at_{0}, cut_at_{0}, ended_at_{0}, gone_at_{0}, survived_us_{0},
       survived_at_{0};
+};
+
+// The resumable flows to one peer. With more than one round of dials serves, those at rest are left alone, as direct ones would
+// be.
+struct Crowd {
+  static constexpr size_t kLeast = 65;
+  // A thin line would drop a larger burst.
+  static constexpr size_t kMostProbes = 256;
+  size_t flows = 0;
+
+  // The link of a flow that has been quiet for so long outlasts an outage.
+  bool Spares(int64_t quiet_us) const { return flows >= kLeast && quiet_us >= kSecond; }
+  // After a new session each link is probed once. `probes` have left in this round.
+  bool Probes(size_t probes) const { return flows >= kLeast && probes < kMostProbes; }
+  // Keepalives are so many times further apart, so that all of them cost no more than those of a few flows.
+  int64_t Spread() const { return flows < kLeast ? 1 : 2 * Crowd{flows / 2}.Spread(); }
+};
+
+// When one flow moves to its service's transport. An idle flow stays, unless the loss of a link has put it on TCP.
+class Placement {
+ public:
+  struct Stay {
+    bool on_kcp = false;
+    // Its service has the other transport, that one works, and the flow can be resumed.
+    bool may_move = false;
+    bool resumed = false;
+    // The time on its link, and since it last had data to carry.
+    int64_t lasted_us = 0, quiet_us = 0;
+  };
+
+  bool Moves(const Stay& stay) {
+    if (stay.on_kcp && stay.lasted_us >= kProvenUs) returns_ = 0;
+    if (!stay.may_move) return false;
+    const bool active = stay.quiet_us < kSecond;
+    if (stay.on_kcp) return active && stay.lasted_us >= kLeastStayUs;
+    if ((!active && !stay.resumed) || stay.lasted_us < kLeastStayUs << returns_) return false;
+    if (returns_ < kMostDoublings) returns_ += 1;
+    return true;
+  }
+
+ private:
+  // Each return to KCP doubles the next stay on TCP.
+  static constexpr int64_t kLeastStayUs = kSecond / 2;
+  static constexpr uint8_t kMostDoublings = 9;
+  uint8_t returns_ = 0;
 };
 
 }  // namespace arctic::path

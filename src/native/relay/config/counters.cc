@@ -98,8 +98,9 @@ std::string Counters::Stats(int64_t now_us) const {
   }
   for (const auto& [id, counters] : lines_) {
     text += "kcp\t" + id;
+    Field(&text, static_cast<uint64_t>(peers_.at(id)->kcp.phase()));
     for (const auto* value :
-         {&counters->standing, &counters->rtt_us, &counters->loss_ppm, &counters->samples, &counters->streams, &counters->bandwidth,
+         {&counters->rtt_us, &counters->loss_ppm, &counters->samples, &counters->streams, &counters->bandwidth,
           &counters->parity, &counters->sent, &counters->sent_bytes, &counters->received, &counters->received_bytes,
           &counters->missing, &counters->recovered, &counters->repeated,
           &counters->repeated_bytes}) {

@@ -47,6 +47,7 @@ struct PathCounters {
   // 1 while this entry calls for its links instead of dialing them.
   std::atomic<uint64_t> called{0};
   path::Tcp tcp;
+  path::Kcp kcp;
   // Watchdog: when an idle link last had its turn, and when one was lost.
   Latest polled, lost;
   // When a bulk flow last ended, and when the peer last got a report of the line.
@@ -55,7 +56,7 @@ struct PathCounters {
 
 // One peer over KCP; see src/engines/tproxy/native-stats.ts.
 struct LineCounters {
-  std::atomic<uint64_t> standing{0}, rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
+  std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
       sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
 };
 

@@ -120,6 +120,7 @@ Peer* Directory::PeerOf(const std::string& id) {
     path.counters = counters_.Peer(id);
     path.ledger = counters_.atlas->Of(id);
     path.tcp = &path.counters->tcp;
+    path.kcp = &path.counters->kcp;
   }
   return peer.get();
 }

@@ -16,6 +16,7 @@ struct Path {
   std::shared_ptr<PathCounters> counters;
   std::shared_ptr<line::Ledger> ledger;
   path::Tcp* tcp = nullptr;
+  path::Kcp* kcp = nullptr;
 };
 
 }  // namespace arctic::relay

@@ -23,9 +23,9 @@ bool CanMove(const Link& link, int64_t now_us) {
 }
 
 // Only the first thread can move a flow to KCP.
-bool AwaitsKcp(const Link& link, Counters& counters) {
+bool AwaitsKcp(const Link& link) {
   if (!link.dialer || link.flow == nullptr || !link.flow->resumable() || !link.flow->service->config->kcp) return false;
-  return link.flow->resume.attempt > 0 || counters.Line(link.peer->id)->standing == static_cast<uint64_t>(kcp::Standing::kUp);
+  return link.flow->resume.attempt > 0 || link.path().kcp->phase() == path::Phase::kUp;
 }
 
 }  // namespace
@@ -82,7 +82,7 @@ std::vector<Balancer::Move> Balancer::Review() {
     load.Add(link->work);
     ++one;
     if (!CanMove(*link, thread_.now())) continue;
-    if (!AwaitsKcp(*link, thread_.counters())) {
+    if (!AwaitsKcp(*link)) {
       movable.push_back(link);
     } else if (!thread_.first()) {
       moves.push_back({link, kFirstThread});

@@ -48,8 +48,9 @@ struct Continuity {
   bool given_up = false;
   // The number of its last RESUME, and how many have succeeded.
   uint32_t attempt = 0, count = 0;
-  // Its links that died while the line worked (liveness.cc), its moves back to KCP (resumption.cc), and its repeated OPENs.
-  uint8_t strikes = 0, returns = 0, reopens = 0;
+  // Its links that died while the line worked (liveness.cc), and its repeated OPENs.
+  uint8_t strikes = 0, reopens = 0;
+  path::Placement placement;
   // When it last began to work on a link. `suspended_at` is 0 while it does.
   int64_t joined_at = 0, suspended_at = 0;
   // While it waits: the first sign of life of the exit that has replaced its own.

@@ -8,13 +8,6 @@ namespace {
 // A RESUME asks again for a flow that was on its way to some thread.
 constexpr int64_t kAskAgainUs = 50 * 1000;
 constexpr int64_t kMissingEveryUs = 1000 * 1000;
-// A flow that has had to leave KCP tries it again after this time, doubled with each return.
-constexpr int64_t kReturnUs = 500 * 1000;
-constexpr uint8_t kMostDoublings = 9;
-// A flow that has stayed on KCP for so long starts again with the least wait.
-constexpr int64_t kSettledUs = 60 * 1000 * 1000;
-// A flow that has carried data within this time is active.
-constexpr int64_t kActiveUs = 1000 * 1000;
 
 }  // namespace
 
@@ -202,24 +195,19 @@ void Resumption::ReviewWaiting(Flow* flow) {
   if (!flow->waiting()) entry_.Lease(flow);
 }
 
-// A flow moves to its service's transport by losing its link. An idle flow stays, unless an earlier loss has put it on TCP.
+// A flow moves to its service's transport by losing its link.
 void Resumption::FollowTransport(Flow* flow) {
   Link* link = flow->link;
   if (link == nullptr) return;
-  Continuity& resume = flow->resume;
-  const int64_t stayed = thread_.now() - resume.joined_at;
-  const bool on_kcp = link->stream != nullptr;
-  if (on_kcp && stayed >= kSettledUs) resume.returns = 0;
-  if (on_kcp == flow->service->config->kcp || !flow->connected || link->stalled || !flows_.CanResume(flow)) return;
-  const bool active = thread_.now() - flow->moved_at < kActiveUs || !link->writable;
-  if (on_kcp) {
-    // An idle link shows that TCP works, and many flows move only as fast as the pool refills.
-    if (!active || stayed < kReturnUs || link->path().counters->idle == 0) return;
-  } else {
-    if ((!active && resume.attempt == 0) || stayed < kReturnUs << resume.returns || !lines_.Reaches(link->peer)) return;
-    resume.returns = std::min<uint8_t>(resume.returns + 1, kMostDoublings);
-  }
-  links_.Close(link, nullptr);
+  path::Placement::Stay stay;
+  stay.on_kcp = link->stream != nullptr;
+  // Many flows move to TCP only as fast as the pool refills.
+  stay.may_move = stay.on_kcp != flow->service->config->kcp && flow->connected && !link->stalled && flows_.CanResume(flow) &&
+                  (stay.on_kcp ? link->path().counters->idle > 0 : lines_.Reaches(link->peer));
+  stay.resumed = flow->resume.attempt > 0;
+  stay.lasted_us = thread_.now() - flow->resume.joined_at;
+  stay.quiet_us = link->writable ? thread_.now() - flow->moved_at : 0;
+  if (flow->resume.placement.Moves(stay)) links_.Close(link, nullptr);
 }
 
 }  // namespace arctic::relay

@@ -12,8 +12,6 @@ namespace {
 // When so many flows have gone, what their buffers took is given back to the system.
 constexpr size_t kCrowd = 512;
 constexpr int kKeepAliveProbes = 5;
-// Links of a crowd that are probed at once. A thin line would drop a larger burst.
-constexpr size_t kMostChecks = 256;
 
 // Nothing has come on the link since the peer's newest session began. The peer may have lost power, and its flows would fill
 // this host's limits until their slow keepalives find that out.
@@ -75,10 +73,10 @@ void Watchdog::Check() {
       }
     }
     if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || link->use != Link::Use::kCarrier) continue;
-    const size_t crowd = link->flow != nullptr && flows_.CanResume(link->flow) ? link->peer->roster->size() : 0;
-    const bool checked = crowd > path::kCrowd && checks < kMostChecks && IsOfEarlierSession(link, thread_.now());
+    const path::Crowd crowd{link->flow != nullptr && flows_.CanResume(link->flow) ? link->peer->roster->size() : 0};
+    const bool checked = crowd.Probes(checks) && IsOfEarlierSession(link, thread_.now());
     checks += checked ? 1 : 0;
-    links_.ScheduleKeepalive(link, checked ? 0 : crowd);
+    links_.ScheduleKeepalive(link, checked ? 1 : crowd.Spread());
     if (link->out.empty() && !link->sending) link->out.shrink_to_fit();
     if (link->in_use()) continue;
     if (!link->dialer) {

@@ -18,8 +18,8 @@ constexpr size_t kBulkRead = 8 * 1024;
 constexpr int64_t kSilenceUs = 1000 * 1000;
 // A faster handshake means a short path, until SetPath tells its kind. SHORT_RTT_MS of path-kind.ts.
 constexpr uint32_t kShortPathUs = 1000;
-// Unsent bytes in a socket. Without a bound, large buffers are slower and unsteady. On a short path, data that outlasts the caches
-// is copied at half the speed.
+// Unsent bytes in a socket. Without a bound, large buffers are slower and unsteady. On a short path, data that outlasts the
+// caches is copied at half the speed.
 constexpr int kLowWater = 1024 * 1024, kShortLowWater = 128 * 1024;
 
 }  // namespace

@@ -90,11 +90,10 @@ void Links::Tune(int fd) {
   congestion_.Set(fd, true);
 }
 
-// PINGs watch an idle link. The keepalives of a crowd are far apart, so that all of them cost no more than those of a few flows.
-// Unlike SO_KEEPALIVE, this option counts the silence so far.
-void Links::ScheduleKeepalive(Link* link, size_t crowd) {
-  int seconds = link->in_use() || link->tail != nullptr ? KeepIdle(thread_.limits()) : kLongestKeepIdle;
-  for (size_t left = crowd; left > path::kCrowd; left /= 2) seconds = std::min(2 * seconds, kLongestKeepIdle);
+// PINGs watch an idle link. Unlike SO_KEEPALIVE, this option counts the silence so far.
+void Links::ScheduleKeepalive(Link* link, int64_t spread) {
+  const int64_t wanted = link->in_use() || link->tail != nullptr ? KeepIdle(thread_.limits()) * spread : kLongestKeepIdle;
+  const int seconds = static_cast<int>(std::min<int64_t>(wanted, kLongestKeepIdle));
   if (std::exchange(link->keep_idle, seconds) != seconds) SetInt(link->fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
 }
 

@@ -52,8 +52,8 @@ class Links {
   bool IsBackedUp(const Link* link) const;
   // Whether the kernel closes the link with FIN if the agent dies. On a dialer's idle link, that tells the exit.
   void SetGentle(Link* link, bool gentle);
-  // `crowd`: the peer's flows, if the link's flow is one that can resume.
-  void ScheduleKeepalive(Link* link, size_t crowd);
+  // `spread`: the keepalives are so many times further apart than usual.
+  void ScheduleKeepalive(Link* link, int64_t spread);
   // The agent stops for good: its idle links end without BYE.
   void Leave() { leaving_ = true; }
   // Room for kMaxPayload bytes, which SendData can seal in place.

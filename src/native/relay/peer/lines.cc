@@ -6,7 +6,7 @@ namespace {
 // Named this often, this soon after the time before, a socket is no longer waited for.
 constexpr int kBusy = 16;
 constexpr int64_t kSoonUs = 700, kLeastPauseUs = 500;
-constexpr int64_t kCountEveryUs = 200'000;
+constexpr int64_t kReviewEveryUs = 200'000;
 // An accepted conversation that brings no OPEN.
 constexpr int64_t kOpenWithinUs = 10'000'000;
 
@@ -82,9 +82,10 @@ void Lines::Want() {
     }
     sockaddr_storage to;
     const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
-    endpoint_->Want(id, to, length, peer->current, probed);
+    endpoint_->Want(id, to, length, peer->current, probed, peer->path.kcp);
+    thread_.counters().Line(id);
   }
-  if (!counting_.armed()) Count();
+  if (!reviewing_.armed()) Review();
 }
 
 void Lines::Renew(const Peer* peer) {
@@ -98,7 +99,8 @@ void Lines::Retire(const relay::Retire& retire, const std::shared_ptr<Session>& 
 
 kcp::Line* Lines::LineTo(const Peer* peer) {
   kcp::Line* line = endpoint_ == nullptr ? nullptr : endpoint_->UpTo(peer->id);
-  return line == nullptr || line->association->Doubtful(thread_.now()) ? nullptr : line;
+  if (line != nullptr) peer->path.kcp->OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
+  return peer->path.kcp->phase() == path::Phase::kUp ? line : nullptr;
 }
 
 void Lines::Hurry(const Peer* peer, bool at_once) {
@@ -130,12 +132,9 @@ std::shared_ptr<Session> Lines::FindSession(const SessionId& id, bool ask) {
   return session;
 }
 
-void Lines::OnLineUp(const std::string& peer) { on_up_(directory_.PeerOf(peer)); }
-
-void Lines::OnStanding(const std::string& peer, kcp::Standing standing) {
-  if (standing == kcp::Standing::kUp) Count();
-  if (standing != kcp::Standing::kNone) thread_.counters().Line(peer)->standing = static_cast<uint64_t>(standing);
-  thread_.Emit("kcp\t" + peer + '\t' + std::to_string(static_cast<int>(standing)));
+void Lines::OnLineUp(const std::string& peer) {
+  Review();
+  on_up_(directory_.PeerOf(peer));
 }
 
 void Lines::OnStreams(kcp::Line* line) {
@@ -175,33 +174,39 @@ void Lines::OnLineDown(kcp::Line* line, const char* reason) {
   if (reason != nullptr) thread_.Emit(std::string(lost > 0 ? "lost" : "idle") + '\t' + line->session->peer + '\t' + reason);
 }
 
-void Lines::Count() {
-  thread_.After(&counting_, kCountEveryUs, [this] { Count(); });
+void Lines::Review() {
+  thread_.After(&reviewing_, kReviewEveryUs, [this] { Review(); });
   for (const auto& [id, peer] : directory_.peers()) {
-    const kcp::Line* line = endpoint_->UpTo(id);
-    if (line == nullptr) continue;
-    const kcp::Association& association = *line->association;
-    const std::optional<double> loss_there = association.allowance().own_loss;
-    const kcp::Totals& totals = association.totals();
-    LineCounters& counters = *thread_.counters().Line(id);
-    counters.rtt_us = static_cast<uint64_t>(association.smoothed_rtt());
-    // Loss on the way here includes congestion, unless the peer has told the two apart.
-    const line::View here = peer->path.ledger->Incoming();
-    const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
-    counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there.value_or(0), loss_here) * 1e6);
-    counters.samples = loss_there ? std::max(totals.sent, line::kLossSamples) : 0;
-    counters.streams = association.streams();
-    counters.bandwidth = peer->path.ledger->Outgoing(thread_.now()).bytes_per_second * 8;
-    counters.parity = association.parity();
-    counters.sent = totals.sent;
-    counters.sent_bytes = totals.sent_bytes;
-    counters.received = totals.received;
-    counters.received_bytes = totals.received_bytes;
-    counters.missing = totals.missing;
-    counters.recovered = totals.recovered;
-    counters.repeated = totals.repeated;
-    counters.repeated_bytes = totals.repeated_bytes;
+    path::Kcp& state = *peer->path.kcp;
+    if (const kcp::Line* line = endpoint_->UpTo(id)) {
+      Count(peer.get(), *line->association);
+      state.OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
+    }
+    if (state.TakeChange()) thread_.Emit("kcp\t" + id + '\t' + std::to_string(static_cast<int>(state.phase())));
   }
+}
+
+void Lines::Count(const Peer* peer, const kcp::Association& association) {
+  const std::optional<double> loss_there = association.allowance().own_loss;
+  const kcp::Totals& totals = association.totals();
+  LineCounters& counters = *thread_.counters().Line(peer->id);
+  counters.rtt_us = static_cast<uint64_t>(association.smoothed_rtt());
+  // Loss on the way here includes congestion, unless the peer has told the two apart.
+  const line::View here = peer->path.ledger->Incoming();
+  const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
+  counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there.value_or(0), loss_here) * 1e6);
+  counters.samples = loss_there ? std::max(totals.sent, line::kLossSamples) : 0;
+  counters.streams = association.streams();
+  counters.bandwidth = peer->path.ledger->Outgoing(thread_.now()).bytes_per_second * 8;
+  counters.parity = association.parity();
+  counters.sent = totals.sent;
+  counters.sent_bytes = totals.sent_bytes;
+  counters.received = totals.received;
+  counters.received_bytes = totals.received_bytes;
+  counters.missing = totals.missing;
+  counters.recovered = totals.recovered;
+  counters.repeated = totals.repeated;
+  counters.repeated_bytes = totals.repeated_bytes;
 }
 
 }  // namespace arctic::relay

@@ -48,12 +48,12 @@ class Lines : private kcp::Owner {
   void ReadClock() override { thread_.ReadClock(); }
   void OnLineUp(const std::string& peer) override;
   void AskForKnock(const std::string& peer, uint64_t token) override { ask_(peer, token); }
-  void OnStanding(const std::string& peer, kcp::Standing standing) override;
   void OnStreams(kcp::Line* line) override;
   void OnLineDown(kcp::Line* line, const char* reason) override;
   kcp::Line* LineTo(const Peer* peer);
   void Pause(DatagramSocket* socket, int64_t us);
-  void Count();
+  void Review();
+  void Count(const Peer* peer, const kcp::Association& association);
 
   Thread& thread_;
   Directory& directory_;
@@ -63,7 +63,7 @@ class Lines : private kcp::Owner {
   const KnockAsker ask_;
   std::vector<std::unique_ptr<DatagramSocket>> datagram_sockets_;
   std::unique_ptr<kcp::Endpoint> endpoint_;
-  Timer counting_;
+  Timer reviewing_;
 };
 
 }  // namespace arctic::relay

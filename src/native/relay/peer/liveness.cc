@@ -92,7 +92,7 @@ void Liveness::CheckStream(Link* link) {
   // The flow may soon need a TCP link that works.
   if (link->dialer && unanswered > kBeatUs + association.smoothed_rtt()) state.watched.Note(now);
   if (!link->dialer && state.Overdue(now, association.heard_at(), association.smoothed_rtt())) state.served.Note(now);
-  if (association.Doubtful(now)) links_.Close(link, "the peer does not answer over KCP");
+  if (path::Kcp::Doubts(unanswered)) links_.Close(link, "the peer does not answer over KCP");
 }
 
 // Asks the kernel about a link that has sent, and has not heard for a while.
@@ -163,7 +163,7 @@ void Liveness::Report(const Link* link, Verdict verdict) {
 }
 
 void Liveness::OnSilent(Peer* peer, const LinksSilent& silent) {
-  const bool crowded = peer->roster->size() > path::kCrowd;
+  const path::Crowd crowd{peer->roster->size()};
   std::vector<Link*> links = links_.Snapshot();
   std::partition(links.begin(), links.end(), [](const Link* link) { return link->flow == nullptr && link->tail == nullptr; });
   for (Link* link : links) {
@@ -174,8 +174,7 @@ void Liveness::OnSilent(Peer* peer, const LinksSilent& silent) {
       continue;
     }
     // The unread data of a stalled link may hide the news that the peer cannot send it again.
-    const bool spared =
-        link->stalled || (crowded && link->flow != nullptr && thread_.now() - link->flow->moved_at >= path::kSecond);
+    const bool spared = link->stalled || (link->flow != nullptr && crowd.Spares(thread_.now() - link->flow->moved_at));
     if (!link->resumes() || (spared && link->unanswered_at == 0)) continue;
     link->suspect = true;
     if (silent.verdict == Verdict::kOutage) {

@@ -148,7 +148,7 @@ void Pool::NoteFailed(Stock& stock, size_t count, bool full) {
   stock.peer->path.counters->failed += count;
   if (!full) return stock.peer->path.tcp->OnFailed(thread_.now());
   stock.peer->path.counters->turned_away += count;
-  stock.peer->path.tcp->OnFull();
+  stock.peer->path.tcp->OnReached();
 }
 
 void Pool::Beat(Peer* peer) {
@@ -157,9 +157,8 @@ void Pool::Beat(Peer* peer) {
   if (!thread_.first() || !peer->wanted) return;
   path::Tcp& state = *peer->path.tcp;
   if (!peer->configured || peer->current == nullptr) state.OnFailed(thread_.now());
-  if (peer->path.counters->idle > 0) state.OnStanding(thread_.now());
-  const path::Phase phase = state.phase();
-  if (std::exchange(StockOf(peer).phase, phase) != phase) thread_.Emit("phase\t" + peer->id + '\t' + std::to_string(static_cast<int>(phase)));
+  if (peer->path.counters->idle > 0) state.OnIdleLinks(thread_.now());
+  if (state.TakeChange()) thread_.Emit("phase\t" + peer->id + '\t' + std::to_string(static_cast<int>(state.phase())));
 }
 
 void Pool::OnSwitched(Peer* peer) {

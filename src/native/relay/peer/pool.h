@@ -62,8 +62,6 @@ class Pool {
     Timer backoff;
     int64_t backoff_at = 0;
     bool changed = false;
-    // As TypeScript last heard it.
-    path::Phase phase = path::Phase::kProbing;
   };
   using Place = std::deque<Link*>::iterator;
 
