@@ -1,5 +1,6 @@
 /** The choice of `auto` on lines that throttle one protocol, under a virtual clock. THROTTLE_SEEDS=FIRST,COUNT draws other lines. */
 import t from 'tap';
+import type { Phase } from '../../src/engines/contract.ts';
 import { THROTTLE_HOLDS_MS } from '../../src/engines/kcp/compare.ts';
 import { createSelection } from '../../src/engines/kcp/selection.ts';
 import type { Line } from '../../src/engines/line/contract.ts';
@@ -23,7 +24,7 @@ function pair(seed: number) {
     tcp: Infinity,
     policer: between(0, 2) < 1,
     demand: Infinity,
-    tcpAnswers: true,
+    tcpPhase: 'up' as Phase,
     modelled: true,
   };
   const time = new VirtualTime();
@@ -40,7 +41,7 @@ function pair(seed: number) {
       path: { state: 'up', roundTripMs: rtt, loss: 0.05, lossSamples: state.modelled ? 0 : 1_000 },
       line,
       modelled: state.modelled,
-      traffic: { carried: { ...carried }, tcpAnswers: state.tcpAnswers },
+      traffic: { carried: { ...carried }, tcp: state.tcpPhase },
     }),
     changed(_, choice) {
       ({ transport } = choice);
@@ -167,8 +168,8 @@ onEveryLine('nothing is compared without need or means', ({ state, run }) => {
   const changes = [
     { demand: 0 },
     { demand: 1e6 },
-    { demand: Infinity, tcpAnswers: false },
-    { tcpAnswers: true, modelled: false },
+    { demand: Infinity, tcpPhase: 'down' },
+    { tcpPhase: 'up', modelled: false },
   ].map((change) => {
     Object.assign(state, change);
     return run(3 * MINUTE).changes;
@@ -180,10 +181,12 @@ t.test('throttled KCP carries the transfer while TCP does not answer', async (t)
   const { state, run } = pair(1);
   Object.assign(state, { policer: true, kcp: 1e6 });
   run(20_000);
-  Object.assign(state, { tcp: 0, tcpAnswers: false });
-  run(14_000);
+  state.tcpPhase = 'suspect';
+  t.has(run(10_000), { changes: 0, tcp: 1 }, 'a gap changes nothing');
+  Object.assign(state, { tcp: 0, tcpPhase: 'down' });
+  run(4_000);
   t.has(run(MINUTE), { changes: 0, tcp: 0 });
-  Object.assign(state, { tcp: Infinity, tcpAnswers: true });
+  Object.assign(state, { tcp: Infinity, tcpPhase: 'up' });
   t.ok(run(20_000).tcp > 0.8);
 });
 

@@ -5,6 +5,7 @@
  *
  * A trial that fails returns to the state before it. Every trial makes the wait for the next one longer.
  */
+import type { Phase } from '../contract.ts';
 import type { Line, LineDirection } from '../line/contract.ts';
 
 type Way = keyof Line;
@@ -12,7 +13,7 @@ type Way = keyof Line;
 export interface Traffic {
   /** Bytes that the peer's `auto` services have carried so far. */
   readonly carried: Readonly<Record<Way, number>>;
-  readonly tcpAnswers: boolean;
+  readonly tcp: Phase;
 }
 
 export interface Throttle {
@@ -36,6 +37,13 @@ interface Load {
   readonly trials: number;
 }
 
+/** One direction since the last look. */
+interface Look {
+  readonly ms: number;
+  readonly bits: number;
+  readonly line: LineDirection | undefined;
+}
+
 interface Trial {
   readonly way: Way;
   readonly since: number;
@@ -46,11 +54,9 @@ interface Trial {
   readonly ahead: boolean;
 }
 
-export interface Comparison {
+/** With the traffic of the last look. */
+export interface Comparison extends Traffic {
   readonly at: number;
-  readonly carried: Traffic['carried'];
-  /** When TCP last had an idle link, or carried data. */
-  readonly answeredAt: number;
   readonly loads: Readonly<Record<Way, Load>>;
   /** Of KCP while there is a throttle, and of TCP otherwise. */
   readonly trial?: Trial | undefined;
@@ -74,17 +80,17 @@ const RETRY_MS = [10_000, ...ROUTINE_MS];
 export const THROTTLE_HOLDS_MS = 6 * 3_600_000;
 /** A shorter look has too few bytes, and the peer reports its direction only once a second. */
 const LEAST_LOOK_MS = 1_500;
-/** Throttled KCP is better than TCP that has not answered for so many milliseconds. */
-const SILENT_MS = 10_000;
 const RECENT_LOOKS = 15;
 /** The model keeps 16 ms in a queue that has room. */
 const NO_QUEUE_MS = 4;
 const POLICED_LOSS = 0.005;
 
 const NO_LOAD: Load = { ms: 0, recent: [], best: 0, policed: 0, trials: 0 };
+const isPoliced = (load: Load): boolean => load.policed >= 2;
 
-export const prefersTcp = ({ trial, throttle, at, answeredAt }: Comparison): boolean =>
-  (trial === undefined) !== (throttle === undefined) && at - answeredAt < SILENT_MS;
+/** Throttled KCP is better than TCP that is down. */
+export const prefersTcp = ({ trial, throttle, tcp }: Comparison): boolean =>
+  tcp !== 'down' && (throttle ? trial === undefined : trial !== undefined);
 
 /** `wantsKcp`: KCP works, and is the choice unless it is throttled. */
 export function compare(
@@ -94,102 +100,101 @@ export function compare(
   wantsKcp: boolean,
   now: number,
 ): Comparison {
-  const { carried, tcpAnswers } = traffic;
-  if (last === undefined) return { at: now, answeredAt: now, carried, loads: { out: NO_LOAD, in: NO_LOAD } };
+  if (last === undefined || (last.throttle && now - last.throttle.at >= THROTTLE_HOLDS_MS))
+    return { ...traffic, at: now, loads: { out: NO_LOAD, in: NO_LOAD } };
   const ms = now - last.at;
   if (ms < LEAST_LOOK_MS) return last;
   // Buffers inflate the count, and other senders the model's rate. The line has carried at least the smaller one.
-  const bits = (way: Way): number =>
-    Math.min((Math.max(carried[way] - last.carried[way], 0) * 8_000) / ms, line[way]?.rateBits ?? 0);
-  const answered = tcpAnswers || (prefersTcp(last) && bits('in') + bits('out') > 0);
-  const next = { ...last, at: now, carried, answeredAt: answered ? now : last.answeredAt };
-  const may = wantsKcp && tcpAnswers;
+  const look = (way: Way): Look => {
+    const counted = (Math.max(traffic.carried[way] - last.carried[way], 0) * 8_000) / ms;
+    return { ms, line: line[way], bits: Math.min(counted, line[way]?.rateBits ?? 0) };
+  };
   const { trial, throttle } = last;
-  if (trial !== undefined) return judge(next, trial, line[trial.way], bits(trial.way));
-  if (throttle === undefined) {
-    return may ? watch(watch(next, 'in', line.in, bits('in'), ms), 'out', line.out, bits('out'), ms) : next;
+  let next = { ...last, ...traffic, at: now };
+  if (trial && throttle) return judgeKcp(next, trial, throttle, look(trial.way));
+  if (trial) return judgeTcp(next, trial, look(trial.way));
+  if (throttle) next.throttle = { ...throttle, tcpBits: Math.max(throttle.tcpBits, look(throttle.way).bits) };
+  if (!wantsKcp || traffic.tcp !== 'up') return next;
+  for (const way of throttle ? [throttle.way] : (['in', 'out'] as const)) {
+    const load = addLoad(last.loads[way], look(way), throttle);
+    if (load === undefined) continue;
+    const toBeat = rateToBeat(load, throttle);
+    const kept = toBeat === undefined ? load : { ...NO_LOAD, trials: load.trials + 1 };
+    next = { ...next, loads: { ...next.loads, [way]: kept } };
+    if (toBeat !== undefined)
+      return { ...next, trial: { way, since: now, bits: toBeat, policed: isPoliced(load), ahead: false } };
   }
-  if (now - throttle.at >= THROTTLE_HOLDS_MS) return compare(undefined, line, traffic, wantsKcp, now);
-  const { way } = throttle;
-  const seen = { ...next, throttle: { ...throttle, tcpBits: Math.max(throttle.tcpBits, bits(way)) } };
-  return may ? watch(seen, way, line[way], bits(way), ms) : seen;
+  return next;
 }
 
-/** Counts the load in one direction, and begins a trial when it is due. */
-function watch(
-  state: Comparison,
-  way: Way,
-  line: LineDirection | undefined,
-  bits: number,
-  ms: number,
-): Comparison {
-  const { throttle, trial, loads } = state;
-  if (line === undefined || trial !== undefined) return state;
+/** Undefined if the look shows too little load to count. */
+function addLoad(before: Load, { line, bits, ms }: Look, throttle: Throttle | undefined): Load | undefined {
+  if (line === undefined) return undefined;
   const fills = line.full && line.limitFound && bits > line.rateBits / GROSS;
-  if (!fills && !(throttle && bits > FASTER * throttle.kcpBits)) return state;
-  // Both figures favour KCP: the most that it could carry, and the least that TCP can.
-  const rate = throttle ? bits : line.rateBits;
-  const drops = line.queueMs < NO_QUEUE_MS && line.congestionLoss > POLICED_LOSS;
-  const before = loads[way];
-  const load: Load = {
+  if (!fills && !(throttle && bits > FASTER * throttle.kcpBits)) return undefined;
+  const drops = !throttle && line.queueMs < NO_QUEUE_MS && line.congestionLoss > POLICED_LOSS;
+  return {
     ms: before.ms + ms,
-    recent: [rate, ...before.recent].slice(0, RECENT_LOOKS),
+    // Both figures favour KCP: the least that TCP can carry, and the most that KCP could.
+    recent: [throttle ? bits : line.rateBits, ...before.recent].slice(0, RECENT_LOOKS),
     best: Math.max(before.best, bits),
-    policed: !throttle && drops ? before.policed + 1 : 0,
+    policed: drops ? before.policed + 1 : 0,
     trials: before.trials,
   };
-  const waited = (waits: readonly number[], trials = load.trials): boolean =>
-    load.ms >= (waits[Math.min(Math.max(trials, 0), waits.length - 1)] ?? 0);
-  const policed = load.policed >= 2;
+}
+
+/** The rate of the transport in use, once a trial of the other is due. */
+function rateToBeat(load: Load, throttle: Throttle | undefined): number | undefined {
+  const { recent, best, trials } = load;
+  const waited = (waits: readonly number[], nth: number): boolean =>
+    load.ms >= (waits[Math.min(Math.max(nth, 0), waits.length - 1)] ?? 0);
+  const policed = isPoliced(load);
   // Some lines fade often, so a fall has to last longer with each trial.
-  const lately = Math.max(...load.recent.slice(0, policed ? 2 : 3 + 6 * load.trials));
-  const suspect =
-    (policed && Math.max(lately, load.best) < SLOW_BITS && waited(POLICED_MS)) ||
-    (lately < load.best / GROSS && waited(FALLEN_MS, load.trials - (policed ? 1 : 0)));
-  const routine = throttle ? waited(RETRY_MS, throttle.confirmations) : waited(ROUTINE_MS);
-  if (!suspect && !routine) return { ...state, loads: { ...loads, [way]: load } };
-  const toBeat = throttle
-    ? Math.min(...load.recent.slice(0, 5))
-    : suspect
-      ? lately
-      : Math.max(...load.recent);
+  const lately = Math.max(...recent.slice(0, policed ? 2 : 3 + 6 * trials));
+  const fallen = lately < best / GROSS && waited(FALLEN_MS, policed ? trials - 1 : trials);
+  if (throttle)
+    return fallen || waited(RETRY_MS, throttle.confirmations) ? Math.min(...recent.slice(0, 5)) : undefined;
+  if (fallen || (policed && Math.max(lately, best) < SLOW_BITS && waited(POLICED_MS, trials))) return lately;
+  return waited(ROUTINE_MS, trials) ? Math.max(...recent) : undefined;
+}
+
+/** The flows have moved, and a whole look has passed since. */
+const hasSettled = ({ since }: Trial, line: LineDirection | undefined, now: number): boolean =>
+  now - since >= 3_000 + 6 * (line?.baseRttMs ?? 0);
+
+function judgeTcp(state: Comparison, trial: Trial, { line, bits }: Look): Comparison {
+  const { at } = state;
+  const { way, policed } = trial;
+  const ahead = bits > FASTER * trial.bits;
+  if (ahead && (trial.ahead || bits > GROSS * trial.bits)) {
+    const throttle = { way, kcpBits: trial.bits, tcpBits: bits, confirmations: policed ? 1 : 0, at };
+    return { ...state, trial: undefined, throttle };
+  }
+  // The model holds TCP to KCP's rate at first. Behind a policer it raises that rate only after seconds without loss.
+  const mayGrow =
+    bits > trial.bits * (policed ? 0.5 : 1.25) && at - trial.since < 9_000 + 20 * (line?.baseRttMs ?? 0);
   return {
     ...state,
-    loads: { ...loads, [way]: { ...NO_LOAD, trials: load.trials + 1 } },
-    trial: { way, since: state.at, bits: toBeat, policed, ahead: false },
+    trial: ahead || mayGrow || !hasSettled(trial, line, at) ? { ...trial, ahead } : undefined,
   };
 }
 
-function judge(state: Comparison, trial: Trial, line: LineDirection | undefined, bits: number): Comparison {
-  const { at, throttle } = state;
-  const { way } = trial;
-  const ended = { ...state, trial: undefined };
-  const rtt = line?.baseRttMs ?? 0;
-  // The flows have moved, and a whole look has passed since.
-  const settled = at - trial.since >= 3_000 + 6 * rtt;
-  if (throttle !== undefined) {
-    const { confirmations } = throttle;
-    if (settled && bits > FREE * trial.bits) return { ...ended, throttle: undefined };
-    // A throttle has the same rate each time, and a fading line has not.
-    const most = Math.min(trial.bits / FASTER, confirmations > 0 ? Infinity : 1.25 * throttle.kcpBits);
-    if (line?.full && line.rateBits < most) {
-      return {
-        ...ended,
-        throttle: { way, kcpBits: line.rateBits, tcpBits: trial.bits, confirmations: confirmations + 1, at },
-      };
-    }
-    if (!settled) return state;
-    // The load has ended, or the rates are too close to call.
-    return confirmations > 0 ? ended : { ...ended, throttle: undefined };
-  }
-  const ahead = bits > FASTER * trial.bits;
-  if (ahead && (trial.ahead || bits > GROSS * trial.bits)) {
-    return {
-      ...ended,
-      throttle: { way, kcpBits: trial.bits, tcpBits: bits, confirmations: trial.policed ? 1 : 0, at },
-    };
-  }
-  // The model holds TCP to KCP's rate at first. Behind a policer it raises that rate only after seconds without loss.
-  const mayGrow = bits > trial.bits * (trial.policed ? 0.5 : 1.25) && at - trial.since < 9_000 + 20 * rtt;
-  return ahead || mayGrow || !settled ? { ...state, trial: { ...trial, ahead } } : ended;
+function judgeKcp(state: Comparison, trial: Trial, throttle: Throttle, { line, bits }: Look): Comparison {
+  const { at } = state;
+  const { way, confirmations } = throttle;
+  const endWith = (found?: Throttle): Comparison => ({ ...state, trial: undefined, throttle: found });
+  const settled = hasSettled(trial, line, at);
+  if (settled && bits > FREE * trial.bits) return endWith();
+  // A throttle has the same rate each time, and a fading line has not.
+  const most = Math.min(trial.bits / FASTER, confirmations > 0 ? Infinity : 1.25 * throttle.kcpBits);
+  if (line?.full && line.rateBits < most)
+    return endWith({
+      way,
+      kcpBits: line.rateBits,
+      tcpBits: trial.bits,
+      confirmations: confirmations + 1,
+      at,
+    });
+  // The load has ended, or the rates are too close to call.
+  return settled ? endWith(confirmations > 0 ? throttle : undefined) : state;
 }

@@ -45,7 +45,7 @@ export function trafficTo(
     carried.out += services[entry.serviceId]?.entry.bytesIn ?? 0;
     carried.in += services[entry.serviceId]?.entry.bytesOut ?? 0;
   }
-  return { carried, tcpAnswers: (carriers[peerId]?.idle ?? 0) > 0 };
+  return { carried, tcp: carriers[peerId]?.phase ?? 'probing' };
 }
 
 export function createSelection({ clock, peers, evidence, changed }: SelectionDependencies): Selection {
