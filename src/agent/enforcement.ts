@@ -9,7 +9,6 @@ import { createDesired } from '../desired-state/desired.ts';
 import { createFailover } from '../desired-state/failover.ts';
 import { observed } from '../desired-state/observed.ts';
 import { serviceState } from '../desired-state/service-state.ts';
-import { createTunnelWatch } from '../desired-state/tunnel-watch.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
@@ -55,13 +54,9 @@ export function wireEnforcement(
             'the exit has not completed a handshake with this host')
           : undefined,
     }),
-    tunnels: createTunnelWatch({
-      clock,
-      engine: tunnel,
-      doubt: addresses.doubt,
-      answersProbes: (exit) =>
-        supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
-    }),
+    tunnel,
+    answersProbes: (exit) =>
+      supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
     record,
   });
   const { detours } = failover;

@@ -5,25 +5,36 @@ import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Projections } from '../../projections/runner.ts';
+import type { TunnelEngine, TunnelStats } from '../engines/iptun/contract.ts';
 import { type Recurring, recurring } from '../engines/recurring.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
 import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contract.ts';
 import { observed } from './observed.ts';
-import type { TunnelWatch } from './tunnel-watch.ts';
 
 export interface FailoverDeps {
   readonly clock: Pick<Clock, 'after' | 'now'>;
   readonly projections: Pick<Projections, 'desired'>;
   readonly outages: Outages;
-  readonly tunnels: TunnelWatch;
+  readonly tunnel: Pick<TunnelEngine, 'review' | 'stats'>;
+  readonly answersProbes: (exit: PeerId) => boolean;
   /** Must not throw: a switch does not wait for the log. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
 const REVIEW_EVERY_MS = 1_000;
 const PLANES = ['tcp', 'tunnel'] as const;
+/** While TCP is down, one missing keepalive of the tunnel suffices. */
+const SILENT_WITH_TCP_MS = 30_000;
+
+function tunnelFault({ port, peers }: TunnelStats, exit: PeerId, tcpIsDown: boolean): string | null {
+  const peer = peers.find(({ peerId }) => peerId === exit);
+  if (peer === undefined) return null;
+  const silent = tcpIsDown && (peer.heardAgoMs ?? Number.POSITIVE_INFINITY) >= SILENT_WITH_TCP_MS;
+  const [, host = 'the exit', at = port] = /^(.+):(\d+)$/.exec(peer.endpoint ?? '') ?? [];
+  return silent || peer.phase === 'down' ? `UDP port ${at} of ${host} does not answer` : null;
+}
 
 const lacksTunnelOnly = (paths: ServicePaths | undefined) => (paths?.tcp.fault ? null : paths?.tunnel.fault);
 
@@ -56,7 +67,7 @@ const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skippe
 export function createFailover(
   deps: FailoverDeps,
 ): Recurring & ExitWatch & { readonly detours: Observed<Detours> } {
-  const { clock, projections, outages, tunnels, record } = deps;
+  const { clock, projections, outages, tunnel, answersProbes, record } = deps;
   const detours = observed<Detours>(new Map());
   /** By service, plane and exit. */
   let known = new Map<string, Outage>();
@@ -72,7 +83,8 @@ export function createFailover(
         .services.flatMap((one) => (one.on_failure === 'reject' ? one.service_id : [])),
     );
     const tcpReasons = outages.review();
-    const tunnelReason = tunnels.review(new Set(entries.flatMap(exitsOfEntry)));
+    tunnel.review(new Map(entries.flatMap(exitsOfEntry).map((exit) => [exit, answersProbes(exit)])));
+    const tunnels = tunnel.stats();
     const since = isoTime(clock.now());
     const last = known;
     known = new Map();
@@ -89,7 +101,7 @@ export function createFailover(
       const keyOf = (plane: Plane, exit: PeerId): string => `${service_id} ${plane} ${exit}`;
       for (const exit of exits)
         for (const plane of PLANES) {
-          const reason = plane === 'tcp' ? tcp[exit] : tunnelReason(exit, tcp[exit] != null);
+          const reason = plane === 'tcp' ? tcp[exit] : tunnelFault(tunnels, exit, tcp[exit] != null);
           const outage = nextOutage(last.get(keyOf(plane, exit)), reason == null ? null : { since, reason });
           if (outage !== undefined) known.set(keyOf(plane, exit), outage);
         }

@@ -3,7 +3,7 @@
  * enter JavaScript.
  */
 
-import type { EngineRoutes } from '../contract.ts';
+import type { EngineRoutes, Phase } from '../contract.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
@@ -66,8 +66,7 @@ export interface TunnelPeerStats {
   readonly endpoint: string | null;
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
-  /** Answers to our keepalives and probes: each proves both directions. Peers before version 1.5 send none. */
-  readonly answers: number;
+  readonly phase: Phase;
   readonly mtu: number;
   readonly sent: {
     readonly packets: number;
@@ -127,7 +126,7 @@ export interface TunnelEngine {
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */
   devices(): ReadonlyMap<string, TunnelDevice>;
-  /** Sends the peer an empty datagram now, which peers from version 1.5 answer. Does nothing without keys. */
-  keepalive(peerId: string): void;
+  /** Call once a second with this host's exits, and whether each answers probes. Only their tunnels can be down. */
+  review(exits: ReadonlyMap<string, boolean>): void;
   stats(): TunnelStats;
 }

@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { inSlices } from '../../../events/slices.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, systemCall } from '../../native/addon.ts';
+import type { Phase } from '../contract.ts';
 import type {
   TunnelConfig,
   TunnelDevice,
@@ -43,7 +44,7 @@ export interface TunnelDeps {
     info(fields: object, text: string): void;
     warn(fields: object, text: string): void;
   };
-  /** A peer that used to answer has fallen silent. */
+  /** The tunnel to a peer has become suspect. */
   readonly doubt?: (peerId: string) => void;
 }
 
@@ -72,6 +73,8 @@ interface PeerState {
   endpoint: { readonly address: string; readonly port: number; readonly token: number } | undefined;
   checkedAt: number;
   readonly liveness: Liveness;
+  /** As of the last tick. */
+  phase: Phase;
   readonly size: PathSize;
   totals: PeerTotals | undefined;
 }
@@ -133,6 +136,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       endpoint: undefined,
       checkedAt: Number.NEGATIVE_INFINITY,
       liveness: new Liveness(),
+      phase: 'probing',
       size: new PathSize(),
       totals: undefined,
     };
@@ -194,6 +198,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     aead: aegis && totals?.opensAegis === true ? AEGIS_128L : keyringOptions.aead,
     endpoint: state.endpoint,
     heardAt: state.liveness.heardAt,
+    phase: state.liveness.phase,
     mtu: state.fit.mtu,
   });
 
@@ -232,19 +237,17 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     }
     if (dirty || behind) publishOrSay();
     for (const state of states.values()) {
+      const { phase } = state.liveness;
+      if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(state.peerId);
+      state.phase = phase;
       if (state.keyring.send === undefined) continue;
-      const answers = (state.totals?.answers ?? 0) > 0;
-      const targets = state.liveness.due(now, answers);
-      for (const target of targets) probe(state, target);
-      if (answers && targets.includes('configured') && state.liveness.unanswered === 2)
-        deps.doubt?.(state.peerId);
+      for (const target of state.liveness.due(now, (state.totals?.answers ?? 0) > 0)) probe(state, target);
       for (const { size, ticket } of state.size.due(now, state.totals?.answered ?? 0))
         addon.tunnelProbe(slot, state.number, size, ticket, 0);
     }
   }
 
-  function probe(state: PeerState | undefined, target: ProbeTarget): void {
-    if (state === undefined) return;
+  function probe(state: PeerState, target: ProbeTarget): void {
     // A probe without an address would count as a dropped packet.
     if (state.endpoint === undefined && (target === 'configured' || state.liveness.heardAt === undefined))
       return;
@@ -416,7 +419,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         config && policy ? { ...config, policy } : [],
       ),
     }),
-    keepalive: (peerId) => probe(states.get(peerId), 'current'),
+    review(exits) {
+      if (life === 'running' && slot >= 0) read();
+      for (const { peerId, number, config, liveness } of states.values()) {
+        const [probed, totals] = [config && exits.get(peerId), counted.get(number)];
+        if (probed === undefined) liveness.stopReviews();
+        else liveness.review((probed ? totals?.answers : totals?.receivedDatagrams) ?? 0, probed);
+      }
+    },
 
     devices() {
       const held = new Map<string, TunnelDevice>();

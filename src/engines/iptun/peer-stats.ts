@@ -20,6 +20,7 @@ export interface PeerFacts {
   readonly aead: number;
   readonly endpoint: { readonly address: string; readonly port: number } | undefined;
   readonly heardAt: number | undefined;
+  readonly phase: TunnelPeerStats['phase'];
   readonly mtu: number;
 }
 
@@ -37,7 +38,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
         ? null
         : `${endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address}:${endpoint.port}`,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
-    answers: totals?.answers ?? 0,
+    phase: facts.phase,
     mtu: facts.mtu,
     sent: {
       packets: totals?.sentPackets ?? 0,

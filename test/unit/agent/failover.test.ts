@@ -7,7 +7,8 @@ import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { serviceState } from '../../../src/desired-state/service-state.ts';
-import { createTunnelWatch } from '../../../src/desired-state/tunnel-watch.ts';
+import { Liveness } from '../../../src/engines/iptun/liveness.ts';
+import { recurring } from '../../../src/engines/recurring.ts';
 import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
@@ -30,24 +31,23 @@ function createWorld({ answersProbes = true } = {}) {
   projections.start();
 
   const down = { tcp: new Set<string>(), udp: new Set<string>(), answering: new Set<string>() };
-  const heardAt = new Map<PeerId, number>();
-  const answers = new Map<string, number>();
   const line = { probes: 0, passesOneIn: 1 };
-  const keepalive = (exit: string): void => {
-    line.probes += 1;
-    if (!down.udp.has(exit) && line.probes % line.passesOneIn === 0) answers.set(exit, line.probes);
-  };
-  const tunnelTo = (peerId: PeerId) => {
-    if (!down.udp.has(peerId)) heardAt.set(peerId, clock.monotonic());
-    const at = heardAt.get(peerId) ?? 0;
-    return {
-      peerId,
-      endpoint: '192.0.2.2:4500',
-      heardAgoMs: clock.monotonic() - at,
-      answers: answers.get(peerId) ?? 0,
-      received: { datagrams: at },
-    };
-  };
+  const tunnels = [paris, rome].map((peerId) => ({ peerId, liveness: new Liveness(), answers: 0 }));
+  recurring(clock, 100, () => {
+    for (const one of tunnels) {
+      const passes = !down.udp.has(one.peerId);
+      if (passes) one.liveness.heard(clock.monotonic());
+      if (one.liveness.due(clock.monotonic()).length === 0) continue;
+      line.probes += 1;
+      if (passes && line.probes % line.passesOneIn === 0) one.answers += 1;
+    }
+  }).start();
+  const statsOf = ({ peerId, liveness }: (typeof tunnels)[number]) => ({
+    peerId,
+    endpoint: '192.0.2.2:4500',
+    heardAgoMs: clock.monotonic() - (liveness.heardAt ?? 0),
+    phase: liveness.phase,
+  });
   const tcpFault = (exit: string) => (down.tcp.has(exit) ? 'TCP port 61000 cannot be reached' : null);
   const events: string[] = [];
   const { detours, start } = createFailover({
@@ -58,11 +58,17 @@ function createWorld({ answersProbes = true } = {}) {
       review: () =>
         new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
     },
-    tunnels: createTunnelWatch({
-      clock,
-      answersProbes: () => answersProbes,
-      engine: { keepalive, stats: () => ({ port: 4500, peers: [paris, rome].map(tunnelTo) }) as never },
-    }),
+    answersProbes: () => answersProbes,
+    tunnel: {
+      review(exits) {
+        for (const { peerId, liveness, answers } of tunnels) {
+          const probed = exits.get(peerId);
+          if (probed === undefined) liveness.stopReviews();
+          else liveness.review(probed ? answers : (liveness.heardAt ?? 0), probed);
+        }
+      },
+      stats: () => ({ port: 4500, peers: tunnels.map(statsOf) }) as never,
+    },
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });
   start();

@@ -38,7 +38,7 @@ const tunnel = {
   device: 'arctun00001',
   handshakeAgeMs: 12_000,
   heardAgoMs: null,
-  answers: 0,
+  phase: 'probing' as const,
   endpoint: '192.0.2.7:51840',
   aead: 'AEGIS-128L' as const,
   mtu: 1_436,
@@ -61,7 +61,7 @@ t.test('traffic tells how each tunnel stands', async (t) => {
   const { admin, send } = createHarness(t, {
     tunnels: { stats: () => ({ port: 51_840, peers: [measured] }) },
   });
-  const { peerId, handshakeAgeMs, heardAgoMs, answers: _, ...same } = tunnel;
+  const { peerId, handshakeAgeMs, heardAgoMs, phase: _, ...same } = tunnel;
   t.match((await send('GET', '/v1/traffic', { token: await admin() })).body, {
     tunnels: [{ peer_id: peerId, handshake_age_ms: handshakeAgeMs, heard_ago_ms: heardAgoMs, ...same }],
   });

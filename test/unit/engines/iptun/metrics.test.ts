@@ -12,6 +12,7 @@ const facts = {
   aead: 3,
   endpoint: { address: 'fd00::1', port: 51_840 },
   heardAt: undefined,
+  phase: 'probing' as const,
   mtu: 1_416,
 };
 
