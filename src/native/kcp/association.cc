@@ -150,10 +150,7 @@ bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us, int64_t
   DatagramHeader header;
   if (dead() || !DecodeHeader(bytes, length, &header)) return false;
   const size_t text = length - kHeader - kTag;
-  if (!opener_.Open(header, bytes, text, now_us)) {
-    totals_.forged += 1;
-    return false;
-  }
+  if (!opener_.Open(header, bytes, text, now_us)) return false;
   NoteLossHere();
   const bool local = allowance_.base_rtt_us > 0 && allowance_.base_rtt_us < line::kLocalUs;
   // A busy host is no queue on the line. On a local path it is the only queue there is.
@@ -422,7 +419,6 @@ void Association::FindLost(int64_t now_us) {
 void Association::Lose(uint64_t counter, Sent* sent, int64_t now_us) {
   sent->lost = true;
   in_flight_ -= sent->bytes;
-  totals_.lost += 1;
   path_.OnLost(counter, sent->bytes, sent->at, now_us);
   for (uint64_t ref = sent->refs; ref < sent->refs + sent->ref_count; ref += 1) {
     const Ref& of = refs_[ref - refs_base_];

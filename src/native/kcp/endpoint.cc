@@ -42,20 +42,11 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int 
     return;
   }
   DatagramHeader header;
-  if (!DecodeHeader(bytes, length, &header)) {
-    refused_ += 1;
-    return;
-  }
+  if (!DecodeHeader(bytes, length, &header)) return;
   const auto found = lines_.find(header.association);
-  if (found == lines_.end()) {
-    refused_ += 1;
-    return;
-  }
+  if (found == lines_.end()) return;
   Line* line = found->second.get();
-  if (!line->association->Receive(bytes, length, *now_us_, waited_us)) {
-    refused_ += 1;
-    return;
-  }
+  if (!line->association->Receive(bytes, length, *now_us_, waited_us)) return;
   if (!line->confirmed) {
     line->confirmed = true;
     line->timer.Cancel();
@@ -77,10 +68,7 @@ void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int 
 
 void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
   Hello hello;
-  if (!PeekHello(bytes, length, &hello)) {
-    refused_ += 1;
-    return;
-  }
+  if (!PeekHello(bytes, length, &hello)) return;
   if (*now_us_ - unknown_since_ > 1'000'000) {
     unknown_since_ = *now_us_;
     unknown_ = 0;
@@ -89,15 +77,11 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   const std::shared_ptr<Session> session = owner_->FindSession(hello.session, unknown_ < kMostUnknown);
   if (session == nullptr) {
     unknown_ += 1;
-    refused_ += 1;
     return;
   }
   // The dialer is the initiator of the session when this host is not.
   const bool initiator = !session->initiator;
-  if (session->retired || !ProveHello(bytes, session->key, initiator)) {
-    refused_ += 1;
-    return;
-  }
+  if (session->retired || !ProveHello(bytes, session->key, initiator)) return;
   size_t waiting = 0;
   for (auto& [name, line] : lines_) {
     if (line->gone || line->session != session || line->association->dialer()) continue;
@@ -110,10 +94,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
     }
     if (!line->confirmed) waiting += 1;
   }
-  if (waiting >= kMostPendingOfOne || pending_ >= most_handshakes_) {
-    refused_ += 1;
-    return;
-  }
+  if (waiting >= kMostPendingOfOne || pending_ >= most_handshakes_) return;
   Welcome welcome;
   const bool aegis = aegis_ && OffersAegis(session->key, initiator, session->id, hello.nonce);
   welcome.suite = aegis ? Suite::kAegis128L : Suite::kAes256Gcm;
@@ -153,7 +134,6 @@ void Endpoint::OnKnock(const uint8_t* bytes, size_t length, UdpPath from, int so
     SendUdp(socket, &from, dial->hello, sizeof dial->hello);
     return;
   }
-  refused_ += 1;
 }
 
 void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket) {
@@ -164,17 +144,11 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
       if (one->asking && one->name == welcome.dialer) dial = one.get();
     }
   }
-  if (dial == nullptr || dial->session == nullptr) {
-    refused_ += 1;
-    return;
-  }
+  if (dial == nullptr || dial->session == nullptr) return;
   Secrets secrets;
   DeriveSecrets(dial->session->key, dial->session->id, dial->session->initiator, dial->nonce, welcome.nonce, &secrets);
   // A suite that was not offered is nothing the peer would choose.
-  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && !dial->offered)) {
-    refused_ += 1;
-    return;
-  }
+  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && !dial->offered)) return;
   dial->asking = false;
   dial->timer.Cancel();
   Line* line = Add(dial->session, from, socket, dial->name);

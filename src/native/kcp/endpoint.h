@@ -106,7 +106,6 @@ class Endpoint {
   // The line for new flows to the peer; null while there is none.
   Line* UpTo(const std::string& peer);
   void Touch(Line* line);
-  uint64_t refused() const { return refused_; }
   // Conversations, those included that only wait for what was sent last to be acknowledged.
   size_t streams() const { return streams_; }
 
@@ -176,7 +175,6 @@ class Endpoint {
   // Sessions that somebody named and nobody here knew, within this second.
   int64_t unknown_since_ = 0;
   int unknown_ = 0;
-  uint64_t refused_ = 0;
 };
 
 }  // namespace arctic::kcp

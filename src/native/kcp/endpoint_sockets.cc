@@ -67,7 +67,6 @@ int Endpoint::Listen(uint16_t port, int mark, const std::function<void(int)>& wa
     watched(fd);
   }
   buffers_.resize(static_cast<size_t>(kBatch) * kBuffer);
-  for (auto& [id, dial] : dials_) Begin(dial.get());
   return error;
 }
 

@@ -318,7 +318,6 @@ void Association::CloseGroup(int64_t now_us, Batch* out) {
     header.counter = counter_;
     memcpy(out->next() + kHeader, encoder_.shard(index), encoder_.length());
     Leave(now_us, header, encoder_.length(), out);
-    totals_.parity_sent += 1;
   }
   for (uint64_t counter = group_base_; counter <= end; counter += 1) {
     Sent* sent = SentOf(counter);

@@ -62,7 +62,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Links links_{thread_, *this, directory_, shared_.capacity, congestion_, memory_, balancer_};
   Pacing pacing_{thread_, links_.all()};
   LineReports line_reports_{thread_, links_};
-  Training training_{thread_, links_, shared_.trainings};
+  Training training_{thread_, links_};
   Flows flows_{thread_, links_, congestion_, shared_.capacity, shared_.replays};
   Watchdog watchdog_{thread_, links_, flows_, congestion_};
   Pool pool_{thread_, links_, flows_, training_, shared_.mail};

@@ -6,7 +6,6 @@
 #include "core/mail.h"
 #include "ends/admission.h"
 #include "ends/junction.h"
-#include "link/training.h"
 
 namespace arctic::relay {
 
@@ -22,7 +21,6 @@ struct Shared {
   ReplayMemory replays{counters.retained};
   ByPeer<Roster> rosters;
   ByPeer<PoolLedger> pools;
-  ByPeer<TrainingQuota> trainings;
   Destinations destinations;
   // The connections that the exit has dialed.
   KeySet dialed;

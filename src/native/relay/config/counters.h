@@ -52,6 +52,9 @@ struct PathCounters {
   Latest polled, lost;
   // When a bulk flow last ended, and when the peer last got a report of the line.
   Latest bulk_ended, reported;
+  // Training: the links that came up for it, and those that got it since that time.
+  std::atomic<uint64_t> trainable{0}, trained{0};
+  Latest trained_since;
 };
 
 // One peer over KCP; see src/engines/tproxy/native-stats.ts.

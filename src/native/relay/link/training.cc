@@ -17,22 +17,15 @@ constexpr int64_t kNeededUs = int64_t{3600} * 1000 * 1000;
 
 }  // namespace
 
-bool TrainingQuota::Take(bool needed, int64_t now_us) {
-  const std::lock_guard lock(mutex_);
-  if (ever_++ >= kTrainedLinks && !needed) return false;
-  if (now_us - since_ >= kTrainingsPerUs) {
-    since_ = now_us;
-    taken_ = 0;
-  }
-  return taken_++ < kTrainedLinks;
-}
-
 void Training::Start(Link* link) {
   PathSample path;
   if (!SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
-  const int64_t bulk_ended = link->path().counters->bulk_ended;
-  const bool needed = bulk_ended != 0 && thread_.now() - bulk_ended < kNeededUs;
-  if (!quotas_.Of(link->peer->id).Take(needed, thread_.now())) return;
+  PathCounters& counters = *link->path().counters;
+  const bool needed = counters.bulk_ended != 0 && thread_.now() - counters.bulk_ended < kNeededUs;
+  // Without that need, only the path's first links are trained.
+  if (counters.trainable++ >= kTrainedLinks && !needed) return;
+  if (counters.trained_since.Due(thread_.now(), kTrainingsPerUs)) counters.trained = 0;
+  if (counters.trained++ >= kTrainedLinks) return;
   link->training = kFirstTraining;
   link->training_at = thread_.now();
   SendRound(link);

@@ -6,22 +6,9 @@
 
 namespace arctic::relay {
 
-// Limits the trainings of links to one peer, for all threads together.
-class TrainingQuota {
- public:
-  // Without `needed`, only the peer's first links are trained.
-  bool Take(bool needed, int64_t now_us);
-
- private:
-  std::mutex mutex_;
-  uint32_t taken_ = 0;
-  uint64_t ever_ = 0;
-  int64_t since_ = 0;
-};
-
 class Training {
  public:
-  Training(Thread& thread, Links& links, ByPeer<TrainingQuota>& quotas) : thread_(thread), links_(links), quotas_(quotas) {}
+  Training(Thread& thread, Links& links) : thread_(thread), links_(links) {}
 
   void Start(Link* link);
   void Continue(Link* link);
@@ -32,7 +19,6 @@ class Training {
 
   Thread& thread_;
   Links& links_;
-  ByPeer<TrainingQuota>& quotas_;
 };
 
 }  // namespace arctic::relay
