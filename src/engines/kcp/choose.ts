@@ -65,6 +65,11 @@ export const LEAST_SAMPLES = 256;
 /** Milliseconds a choice made by figures stands at least. */
 export const DWELL_MS = 30_000;
 
+export const WAITING = {
+  trying: 'the peer has not answered over UDP yet',
+  unreachable: 'the peer does not answer over UDP',
+};
+
 const DIRECTIONS = ['out', 'in'] as const;
 const percent = (share: number): string => `${(share * 100).toFixed(1)} %`;
 const megabits = (bits: number): string => `${(bits / 1e6).toFixed(bits < 10e6 ? 1 : 0)} Mbit/s`;
@@ -86,8 +91,7 @@ export function chooseTransport(seen: Evidence, last: Choice | undefined, now: n
     memory,
     comparison,
   });
-  if (seen.path.state === 'unreachable') return decide('tcp', 'the peer does not answer over UDP');
-  if (seen.path.state === 'trying') return decide('tcp', 'the peer has not answered over UDP yet');
+  if (seen.path.state !== 'up') return decide('tcp', WAITING[seen.path.state]);
   const wish = usual && comparison ? wishByComparison(usual, comparison, last?.comparison) : usual;
   if (wish === undefined) return decide(current, 'the path is being measured');
   // The first figures decide at once: what stood before them was no choice.
