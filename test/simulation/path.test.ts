@@ -1,4 +1,4 @@
-/** The state machine of a path (src/native/path/state.h) on seeded lines, ten minutes each. */
+/** The state machine of a path (src/native/path/state.h) on seeded lines, over TCP and over KCP. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,32 +8,38 @@ import t from 'tap';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-path-'));
 t.teardown(() => rmSync(directory, { recursive: true }));
-const program = join(directory, 'simulate');
-const source = fileURLToPath(new URL('./path/simulate.cc', import.meta.url));
-execFileSync('g++', ['-std=c++17', '-O1', '-Wall', '-Wextra', '-Werror', source, '-o', program]);
 
-type Outcome = Record<
-  'rtt' | 'links' | 'faults' | 'closed' | 'givenUp' | 'gone' | 'pause' | 'shortestGapDown' | 'longestGapUp',
-  number
->;
+type Promises<Outcome> = Record<string, (outcome: Outcome) => boolean>;
 
-function scene(name: string, word: string, promises: Record<string, (outcome: Outcome) => boolean>): void {
-  t.test(name, async (t) => {
-    const outcomes = Array.from({ length: word === 'slow' ? 10 : 60 }, (_, seed) => ({
-      seed,
-      ...(JSON.parse(execFileSync(program, [word, `${seed}`], { encoding: 'utf8' })) as Outcome),
-    }));
-    const kept = { 'no flow is given up': (one: Outcome) => one.givenUp + one.gone === 0, ...promises };
-    for (const [promise, holds] of Object.entries(kept))
-      t.same(
-        outcomes.filter((one) => !holds(one)),
-        [],
-        promise,
-      );
-  });
+/** Builds a simulator. Its scenes all keep the promises `always`. */
+function scenesOf<Outcome>(file: string, seeds: number, always: Promises<Outcome>) {
+  const program = join(directory, file);
+  const source = fileURLToPath(new URL(`./path/${file}.cc`, import.meta.url));
+  execFileSync('g++', ['-std=c++17', '-O1', '-Wall', '-Wextra', '-Werror', source, '-o', program]);
+  return (name: string, word: string, promises: Promises<Outcome>): void =>
+    void t.test(name, async (t) => {
+      const outcomes = Array.from({ length: word === 'slow' ? 10 : seeds }, (_, seed) => ({
+        seed,
+        ...(JSON.parse(execFileSync(program, [word, `${seed}`], { encoding: 'utf8' })) as Outcome),
+      }));
+      for (const [promise, holds] of Object.entries({ ...always, ...promises }))
+        t.same(
+          outcomes.filter((one) => !holds(one)),
+          [],
+          promise,
+        );
+    });
 }
 
-const OUTAGES: Record<string, (outcome: Outcome) => boolean> = {
+type Shared = 'rtt' | 'faults' | 'pause' | 'shortestGapDown' | 'longestGapUp';
+type OverTcp = Record<Shared | 'links' | 'closed' | 'givenUp' | 'gone', number>;
+type OverKcp = Record<Shared | 'left' | 'away', number>;
+
+const scene = scenesOf<OverTcp>('simulate', 60, {
+  'no flow is given up': (one) => one.givenUp + one.gone === 0,
+});
+
+const OUTAGES: Promises<OverTcp> = {
   'links are replaced': ({ closed }) => closed > 0,
   'flows move again within 2.5 s and six round trips': ({ pause, rtt }) => pause <= 2_500 + 6 * rtt,
   'a gap under 10 s is not down': ({ shortestGapDown }) => shortestGapDown >= 10_000,
@@ -48,4 +54,23 @@ scene('a NAT forgets the links, or the peer moves', 'moves', OUTAGES);
 scene('hundreds of links on a line that loses up to half', 'slow', {
   'few are taken for dead': ({ closed, links }) => closed < 2 * links,
   'the path is never down': ({ shortestGapDown }) => shortestGapDown > 600_000,
+});
+
+const kcpScene = scenesOf<OverKcp>('kcp', 15, {
+  'the flow pauses for 2.5 s at most': ({ pause, faults }) => pause <= 2_500 && faults > 0,
+  'a gap under 12 s is not down': ({ shortestGapDown }) => shortestGapDown >= 12_000,
+});
+const STAYS: Promises<OverKcp> = { 'the flow stays on KCP': ({ left }) => left === 0 };
+
+kcpScene('gaps that KCP gets over', 'blips', STAYS);
+kcpScene('a throttle drops four of five datagrams', 'throttle', STAYS);
+kcpScene('UDP has gaps of up to a minute', 'gaps', {
+  'the flow is back on KCP within 5.5 s and a round trip': ({ away, rtt }) => away <= 5_500 + rtt,
+  'a gap of 15 s is down': ({ longestGapUp }) => longestGapUp < 15_000,
+});
+kcpScene('a NAT forgets the association, or the peer moves', 'moves', {
+  'the flow is back on KCP within 11 s': ({ away, left, faults }) => away <= 11_000 && left >= faults - 1,
+});
+kcpScene('UDP has a gap every few seconds', 'flaps', {
+  'the flow moves ever less often': ({ left, faults }) => left <= 20 && faults > 200,
 });
