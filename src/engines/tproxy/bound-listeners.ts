@@ -44,7 +44,7 @@ export function bindCarriers(addon: NativeAddon, port: number, mark: number): re
       mark,
       receiveBuffer: CARRIER_BUFFER,
     });
-    // Accepted links begin as on a short path (src/native/relay/link/paths.h). A kernel that refuses keeps its default.
+    // Accepted links begin as on a short path (src/native/relay/link/congestion.h). A kernel that refuses keeps its default.
     addon.setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, Buffer.from('cubic'));
     return fd;
   });
