@@ -14,7 +14,6 @@ export interface EngineRoute extends Addressed {
 /** Immutable classes in order of evaluation. Of routes with equal addresses the first that takes a packet counts. */
 export type EngineRoutes = readonly Omit<SortedClass<EngineRoute>, 'sum'>[];
 
-/** The state of one transport on the path to a peer, in the order of `path::Phase` (src/native/path/state.h). */
-export const PHASES = ['probing', 'up', 'suspect', 'down'] as const;
-export type Phase = (typeof PHASES)[number];
+/** The state of one transport on the path to a peer (src/native/path/state.h). */
+export type Phase = 'probing' | 'up' | 'suspect' | 'down';
 export const isFailing = (phase: Phase | undefined): boolean => phase === 'suspect' || phase === 'down';

@@ -53,7 +53,6 @@
         "line/model.cc",
         "relay/binding.cc",
         "relay/config/capacity.cc",
-        "relay/config/commands.cc",
         "relay/config/counters.cc",
         "relay/config/directory.cc",
         "relay/config/events.cc",

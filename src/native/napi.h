@@ -15,6 +15,20 @@ struct Bytes {
   size_t length = 0;
 };
 
+// Both answer false for a value of another type.
+inline bool ReadBytes(napi_env env, napi_value from, Bytes* to) {
+  bool is_buffer = false;
+  napi_is_buffer(env, from, &is_buffer);
+  return is_buffer && napi_get_buffer_info(env, from, reinterpret_cast<void**>(&to->data), &to->length) == napi_ok;
+}
+
+inline bool ReadText(napi_env env, napi_value from, std::string* to) {
+  size_t length = 0;
+  if (napi_get_value_string_utf8(env, from, nullptr, 0, &length) != napi_ok) return false;
+  to->resize(length);
+  return napi_get_value_string_utf8(env, from, to->data(), length + 1, &length) == napi_ok;
+}
+
 // The arguments of one call. After a failed conversion `ok` is false and a TypeError is pending.
 class Arguments {
  public:
@@ -49,25 +63,13 @@ class Arguments {
 
   Bytes Buffer(size_t index) {
     Bytes bytes;
-    bool is_buffer = false;
-    if (index < count_) napi_is_buffer(env_, values_[index], &is_buffer);
-    void* data = nullptr;
-    if (!is_buffer || napi_get_buffer_info(env_, values_[index], &data, &bytes.length) != napi_ok) {
-      Fail("a Buffer is expected");
-      return Bytes{};
-    }
-    bytes.data = static_cast<uint8_t*>(data);
+    if (index >= count_ || !ReadBytes(env_, values_[index], &bytes)) Fail("a Buffer is expected");
     return bytes;
   }
 
   std::string Text(size_t index) {
-    size_t length = 0;
-    if (index >= count_ || napi_get_value_string_utf8(env_, values_[index], nullptr, 0, &length) != napi_ok) {
-      Fail("a string is expected");
-      return {};
-    }
-    std::string text(length, '\0');
-    napi_get_value_string_utf8(env_, values_[index], text.data(), length + 1, &length);
+    std::string text;
+    if (index >= count_ || !ReadText(env_, values_[index], &text)) Fail("a string is expected");
     return text;
   }
 

@@ -26,29 +26,3 @@ export interface KcpStats {
   readonly repeated: number;
   readonly repeatedBytes: number;
 }
-
-/** By `path::Phase` (src/native/path/state.h). The relay itself leads flows past a suspect association, so the choice stays. */
-const STATES: readonly KcpStats['state'][] = ['trying', 'up', 'up', 'unreachable'];
-
-/** Fields of a `kcp` line of `Shared::Stats` (src/native/relay/relay.cc) behind the peer. */
-export function readKcpStats(fields: readonly string[]): KcpStats {
-  const number = (index: number): number => Number(fields[index] ?? 0);
-  return {
-    state: STATES[number(0)] ?? 'trying',
-    roundTripMs: number(1) / 1_000,
-    // What this host misses itself is known before the peer has reported on enough.
-    loss: number(2) === 0 && number(3) === 0 ? null : number(2) / 1e6,
-    lossSamples: number(3),
-    flows: number(4),
-    bandwidthBits: number(5),
-    parity: number(6),
-    sentDatagrams: number(7),
-    sentBytes: number(8),
-    receivedDatagrams: number(9),
-    receivedBytes: number(10),
-    missing: number(11),
-    recovered: number(12),
-    repeated: number(13),
-    repeatedBytes: number(14),
-  };
-}

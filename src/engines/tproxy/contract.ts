@@ -167,6 +167,15 @@ export interface FlowCounters {
   readonly failed: number;
 }
 
+export const NO_FLOWS: FlowCounters = {
+  connections: 0,
+  active: 0,
+  bytesIn: 0,
+  bytesOut: 0,
+  refused: 0,
+  failed: 0,
+};
+
 /** Upper bounds of the buckets of open latency, seconds; one more bucket is beyond. `kOpenBounds` of the native relay. */
 export const OPEN_BOUNDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
@@ -292,6 +301,18 @@ export interface TproxyStats {
   /** What belongs to no service: connections nobody redirected, carriers without a session, flows no rule allows. */
   readonly refused: { readonly connections: number; readonly carriers: number; readonly flows: number };
 }
+
+/** Of a relay that does not run. */
+export const NO_STATS: TproxyStats = {
+  congestionControl: 'unknown',
+  threads: [],
+  services: {},
+  carriers: {},
+  kcp: {},
+  lines: {},
+  retained: { bytes: 0, budget: 0, overflows: 0 },
+  refused: { connections: 0, carriers: 0, flows: 0 },
+};
 
 /** A flow between the two agents of a service, for a line test. Its owner closes `fd`, a local socket. */
 export interface TestFlow {

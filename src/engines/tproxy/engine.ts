@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
-import { isFailing, type LineLogger, PHASES } from '../contract.ts';
+import { isFailing, type LineLogger } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection, trafficTo } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
@@ -30,30 +30,19 @@ import type {
   TproxyEngine,
   TproxyStats,
 } from './contract.ts';
+import { NO_FLOWS, NO_STATS } from './contract.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
 import {
-  type ChosenService,
-  encodeConfigure,
-  encodeLimits,
-  encodeListen,
-  encodeListenDatagrams,
-  encodeListenSyns,
-  encodeNoSession,
-  encodeOwnVerdict,
-  encodeResetAll,
-  encodeResetFlows,
-  encodeRetire,
-  encodeSampleFlows,
-  encodeSetPath,
-  encodeSetRules,
-  encodeSetSession,
-  encodeStopAccepting,
+  changedRules,
+  type RelayCommand,
   type RulesOfExit,
+  relayPeer,
+  relayRules,
+  relayService,
 } from './native-commands.ts';
-import { createEventLog } from './native-events.ts';
+import { logEvent, type RelayEvent } from './native-events.ts';
 import { createFlowViews } from './native-flows.ts';
-import { NO_FLOWS, parseStats } from './native-stats.ts';
 import { exitsOf } from './outages.ts';
 import { ownVerdict } from './own-verdict.ts';
 import type { PathSeen } from './path-kind.ts';
@@ -87,8 +76,8 @@ export interface TproxyEngineDependencies {
 const EMPTY: TproxyConfig = { entries: [], exits: [], peers: [] };
 /** Milliseconds between looks at what is left while stopping. */
 const DRAIN_POLL = 20;
-/** The empty last line of the relay's events, and the notices that are no fault. */
-const UNLOGGED = ['', 'client', 'found', 'broken'];
+
+const fromHex = (sessionId: string): Buffer => Buffer.from(sessionId, 'hex');
 
 const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen])[] =>
   Object.entries(carriers).flatMap(([peerId, { path }]) =>
@@ -113,7 +102,6 @@ export function createTproxyEngine(
   const { addon, relay, keys, ownServices, clock, logger } = deps;
   const chosen = completeOptions(options);
   const warnSeldom = createWarnSeldom(logger, clock);
-  const logEvent = createEventLog(logger, warnSeldom);
   let config: TproxyConfig = EMPTY;
   /** The exits whose rules the relay has. */
   let ruled: readonly RulesOfExit[] = config.exits;
@@ -124,7 +112,7 @@ export function createTproxyEngine(
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
   let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
-  const counters = oncePerTick(() => parseStats(slot === undefined ? '' : relay.relayStats(slot)));
+  const counters = oncePerTick(readStats);
   const selection = createSelection({
     clock,
     peers: () => config.entries.filter(({ transport }) => transport === 'auto').flatMap(exitsOf),
@@ -148,7 +136,7 @@ export function createTproxyEngine(
     paths: () => pathsOf(counters().carriers).filter(([peerId]) => keys.current(peerId) !== undefined),
     changed(peerId, { kind, reason }) {
       logger.debug({ peer: peerId, path: kind, reason }, 'congestion control follows the path');
-      command(encodeSetPath(peerId, kind));
+      command({ kind: 'setPath', peerId, short: kind === 'short' });
     },
   });
   const failures = createFailures({ clock, services: () => counters().services });
@@ -156,16 +144,17 @@ export function createTproxyEngine(
   /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
   const known = new Map<string, boolean>();
 
-  function command(bytes: Buffer, wipe = false): void {
-    if (slot === undefined) return;
-    systemCall('relayCommand', relay.relayCommand(slot, bytes));
-    if (wipe) bytes.fill(0);
+  function command(given: RelayCommand): void {
+    if (slot !== undefined) systemCall('relayCommand', relay.relayCommand(slot, given));
   }
 
-  const views = createFlowViews(
-    clock,
-    (token, serviceId) => command(encodeSampleFlows(token, serviceId)),
-    (token) => (slot === undefined ? '' : relay.relayFlows(slot, token)),
+  /** `flows` includes the conversations of KCP. Stopping loses nothing when it is 0. */
+  function readStats(): TproxyStats & { readonly flows?: number } {
+    return slot === undefined ? NO_STATS : JSON.parse(relay.relayStats(slot));
+  }
+
+  const views = createFlowViews(clock, (token, serviceId) =>
+    command({ kind: 'sampleFlows', token, serviceId }),
   );
 
   const pathTo = (peerId: string): KcpStats | undefined => counters().kcp[peerId];
@@ -173,12 +162,13 @@ export function createTproxyEngine(
   function handOver(sessionId: string): void {
     const session = keys.byId(sessionId);
     if (session === undefined) {
-      command(encodeNoSession(sessionId));
+      command({ kind: 'noSession', id: fromHex(sessionId) });
       return;
     }
-    const current = keys.current(session.peerId)?.sessionId === sessionId;
-    known.set(session.peerId, session.resumes === true);
-    command(encodeSetSession(session, current), true);
+    const { peerId, key, initiator, resumes = false } = session;
+    const current = keys.current(peerId)?.sessionId === sessionId;
+    known.set(peerId, resumes);
+    command({ kind: 'setSession', id: fromHex(sessionId), key, peerId, initiator, current, resumes });
   }
 
   function handOverCurrent(peerId: string): void {
@@ -188,84 +178,69 @@ export function createTproxyEngine(
 
   async function answerOwn(question: string, clientPort: number): Promise<void> {
     const resolved = { exits: config.exits, peers: resolvedPeers(config) };
-    command(
-      encodeOwnVerdict(
-        question,
-        await ownVerdict(question, clientPort, resolved, { ownServices, warnSeldom }),
-      ),
-    );
-  }
-
-  function takeTestFlows(from: number): void {
-    for (const line of relay.relayTestFlows(from).split('\n').slice(0, -1)) {
-      const [fd, peerId = '', serviceId = ''] = line.split('\t');
-      receiveTestFlow({ fd: Number(fd), peerId, serviceId });
-    }
+    const errno = await ownVerdict(question, clientPort, resolved, { ownServices, warnSeldom });
+    command({ kind: 'ownVerdict', question, errno, onward: 0 });
   }
 
   function drainEvents(): void {
     if (slot === undefined) return;
-    for (const line of relay.relayEvents(slot).split('\n')) {
-      const [kind = '', subject = '', ...rest] = line.split('\t');
-      notices.take(kind, subject, rest);
-      failures.note(kind, subject, rest);
-      if (kind === 'session') handOver(subject);
-      else if (kind === 'want') handOverCurrent(subject);
-      else if (kind === 'flows') views.ready(Number(subject));
-      else if (kind === 'test') takeTestFlows(slot);
-      else if (kind === 'path') pathKinds.review();
-      else if (kind === 'own') void answerOwn(subject, Number(rest[0]));
-      else if (kind === 'hub') command(hubVerdict(subject, config, warnSeldom));
-      else if (!UNLOGGED.includes(kind)) {
-        logEvent(kind, subject, rest);
-        if (kind === 'kcp') selection.review();
-        if (isDoubt(kind, subject, rest)) deps.doubt?.(subject);
-      }
+    for (const event of JSON.parse(relay.relayEvents(slot)) as RelayEvent[]) {
+      notices.take(event);
+      failures.note(event);
+      logEvent(event, logger, warnSeldom);
+      if (event.kind === 'session') handOver(event.id);
+      else if (event.kind === 'want') handOverCurrent(event.peer);
+      else if (event.kind === 'flows') views.ready(event.token, event.flows);
+      else if (event.kind === 'test') receiveTestFlow(event);
+      else if (event.kind === 'path') pathKinds.review();
+      else if (event.kind === 'kcp') selection.review();
+      else if (event.kind === 'own') void answerOwn(event.question, event.clientPort);
+      else if (event.kind === 'hub')
+        command({
+          kind: 'ownVerdict',
+          question: event.question,
+          ...hubVerdict(event.question, config, warnSeldom),
+        });
+      if ('peer' in event && isDoubt(event)) deps.doubt?.(event.peer);
     }
   }
 
   /** The one place that turns the relay's events into doubts about a peer's address. */
-  function isDoubt(kind: string, peerId: string, [phase]: readonly string[]): boolean {
-    if (kind === 'phase' || kind === 'kcp') return isFailing(PHASES[Number(phase)]);
+  function isDoubt(event: RelayEvent): boolean {
+    if (event.kind === 'phase' || event.kind === 'kcp') return isFailing(event.state);
     // Each failed dial renews the doubt, so the search stays eager during an outage.
-    if (kind === 'handshake') return isFailing(counters().carriers[peerId]?.phase);
-    return kind === 'dial' || kind === 'suspended';
+    if (event.kind === 'handshake') return isFailing(counters().carriers[event.peer]?.phase);
+    return event.kind === 'dial' || event.kind === 'suspended';
   }
-
-  const chosenEntries = (wanted: TproxyConfig): readonly ChosenService[] =>
-    wanted.entries.map((service) => ({
-      ...service,
-      chosen: selection.of(service.peerId)?.transport ?? 'tcp',
-      avoidsUdp: selection.avoidsUdp(service.peerId),
-    }));
 
   function sendRules({ exits, hub }: TproxyConfig): void {
     const wanted = hub ? [...exits, { serviceId: '', allowed: hub.routes }] : exits;
-    command(encodeSetRules(ruled, wanted));
+    command({ kind: 'setRules', services: changedRules(ruled, wanted) });
     ruled = wanted;
   }
 
   function sendConfig(wanted: TproxyConfig): void {
-    command(
-      encodeConfigure({
-        ...wanted,
-        entries: chosenEntries(wanted),
-        peers: resolvedPeers(wanted),
-      }),
-    );
+    command({
+      kind: 'configure',
+      entries: wanted.entries.map((one) =>
+        relayService(one, selection.of(one.peerId)?.transport, selection.avoidsUdp(one.peerId)),
+      ),
+      exits: wanted.exits.map((one) => relayService(one)),
+      peers: resolvedPeers(wanted).map(relayPeer),
+    });
   }
 
   function handListeners(bound: readonly BoundListener[], captured: boolean): void {
     for (const { fd, port } of bound) {
       systemCall('listen', addon.listen(fd, BACKLOG), portInWords(port));
-      command(encodeListen(fd, captured, port));
+      command({ kind: 'listen', fd, captured, port });
     }
   }
 
   function handQueue(): void {
     const fd = relay.relayBindQueue(listenPort);
     holdsSyns = fd >= 0;
-    if (holdsSyns) command(encodeListenSyns(fd, listenPort));
+    if (holdsSyns) command({ kind: 'listenSyns', fd, queue: listenPort });
     else
       logger.warn(
         { queue: listenPort, error: errnoName(-fd) },
@@ -277,8 +252,8 @@ export function createTproxyEngine(
     const captured = bindCaptured(addon, chosen.listenPort);
     try {
       // A port that is closed for an instant would tell the peers that this host has lost its flows.
-      const fds = parcel === undefined ? [] : relay.relayTakeListeners(parcel).split('\n').slice(0, -1);
-      const inherited = inheritCarriers(addon, fds.map(Number), chosen.carrierPort);
+      const fds: number[] = parcel === undefined ? [] : JSON.parse(relay.relayTakeListeners(parcel));
+      const inherited = inheritCarriers(addon, fds, chosen.carrierPort);
       return {
         captured,
         carriers: inherited ?? bindCarriers(addon, chosen.carrierPort, options.sockets.ownMark),
@@ -292,9 +267,9 @@ export function createTproxyEngine(
   /** Lets flows finish, calls `last` with the relay's slot, and ends the relay. */
   async function end<Result>(graceMs: number, last: (slot: number) => Result): Promise<Result | undefined> {
     if (slot === undefined) return undefined;
-    command(encodeStopAccepting());
+    command({ kind: 'stopAccepting' });
     const until = clock.monotonic() + graceMs;
-    while (clock.monotonic() < until && parseStats(relay.relayStats(slot)).flows > 0) {
+    while (clock.monotonic() < until && readStats().flows !== 0) {
       await new Promise<void>((resolve) => {
         clock.after(Math.min(DRAIN_POLL, graceMs), resolve);
       });
@@ -325,20 +300,11 @@ export function createTproxyEngine(
         relay.relayInherit(slot, parcel);
         addon.close(parcel);
       }
-      command(
-        encodeLimits({
-          ...chosen.pool,
-          mostLinks: chosen.pool.most,
-          ...chosen.link,
-          ...chosen,
-          ownMark: options.sockets.ownMark,
-          aegis: options.sockets.aegis === false ? 0 : 1,
-        }),
-      );
+      command({ kind: 'limits', ...chosen, aegis: true, ...options.sockets });
       ruled = [];
       sendRules(config);
       sendConfig(config);
-      command(encodeListenDatagrams(carriers[0]?.port ?? chosen.carrierPort));
+      command({ kind: 'listenDatagrams', port: carriers[0]?.port ?? chosen.carrierPort });
       poll = systemCall(
         'pollStart',
         addon.pollStart(relay.relayEventFd(slot), READABLE, () => drainEvents()),
@@ -348,7 +314,7 @@ export function createTproxyEngine(
           if (known.has(peerId)) handOverCurrent(peerId);
         }),
         keys.onRetired((sessionId, reason, peerId) =>
-          command(encodeRetire(sessionId, peerId, reason === 'removed')),
+          command({ kind: 'retire', id: fromHex(sessionId), peerId, removed: reason === 'removed' }),
         ),
       ];
       unsubscribe = () => {
@@ -364,7 +330,7 @@ export function createTproxyEngine(
     adopt() {
       if (slot !== undefined) relay.relayAdopt(slot);
     },
-    stop: (graceMs = 0) => end(graceMs, () => command(encodeResetAll())),
+    stop: (graceMs = 0) => end(graceMs, () => command({ kind: 'resetAll' })),
     async handOver(graceMs = 0) {
       if (slot !== undefined) relay.relayHoldListeners(slot);
       // New connections are not carried meanwhile, so only flows that cannot be stored are worth a wait.
@@ -391,7 +357,14 @@ export function createTproxyEngine(
       selection.review();
     },
     configured: () => config,
-    resetFlows: (flows) => command(encodeResetFlows(flows)),
+    resetFlows: ({ serviceId, chosen, sparedMs, allowed }) =>
+      command({
+        kind: 'resetFlows',
+        serviceId,
+        chosen: relayRules(chosen),
+        sparedMs: Math.min(sparedMs, 0xffff_ffff),
+        allowed: relayRules(allowed),
+      }),
     callsBack: (peerId) => counters().carriers[peerId]?.calledBack === true,
     silentOverKcp() {
       const { kcp, carriers } = counters();

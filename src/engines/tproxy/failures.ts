@@ -5,6 +5,7 @@
 import type { Clock } from '../../../events/clock.ts';
 import { errnoName } from '../../native/addon.ts';
 import type { Failures, LostDials, TproxyStats } from './contract.ts';
+import type { RelayEvent } from './native-events.ts';
 
 /** Dials in a row, and the time without an answer, before they count: a browser opens six connections to a dead host at once. */
 const LEAST_DIALS = 3;
@@ -54,12 +55,13 @@ export function createFailures({ clock, services }: FailureDeps) {
     return exit?.detail && ({ side: 'exit', received: exit.bytesIn, ...exit.detail } as const);
   }
 
-  function noteDial(serviceId: string, flow: Flow, [errno, inRow, waitedUs]: readonly string[]): void {
+  function noteDial(event: Extract<RelayEvent, { kind: 'dial-failed' }>): void {
+    const { service: serviceId, flow, inRow, waitedMs } = event;
     const now = clock.monotonic();
-    const first = now - Number(waitedUs) / 1_000;
-    const error = errnoName(Number(errno));
+    const first = now - waitedMs;
+    const error = errnoName(event.error);
     const streak = streaks.get(serviceId);
-    if (streak === undefined || inRow === '1') {
+    if (streak === undefined || inRow === 1) {
       streaks.set(serviceId, {
         count: 1,
         taken: 0,
@@ -114,22 +116,13 @@ export function createFailures({ clock, services }: FailureDeps) {
 
   return {
     /** Takes an event of the relay, and ignores the kinds that are not about a failure. */
-    note(
-      kind: string,
-      serviceId: string,
-      [source = '', destination = '', port, ...rest]: readonly string[],
-    ): void {
-      const flow = { source, destination, port: Number(port) };
-      if (kind === 'found') streaks.delete(serviceId);
-      else if (kind === 'dial-failed') noteDial(serviceId, flow, rest);
-      else if (kind === 'broken') {
+    note(event: RelayEvent): void {
+      if (event.kind === 'found') streaks.delete(event.service);
+      else if (event.kind === 'dial-failed') noteDial(event);
+      else if (event.kind === 'broken') {
+        const { service, flow, reason } = event;
         const last = clock.monotonic();
-        resets.set(serviceId, {
-          first: resets.get(serviceId)?.first ?? last,
-          last,
-          flow,
-          reason: rest[0] ?? '',
-        });
+        resets.set(service, { first: resets.get(service)?.first ?? last, last, flow, reason });
       }
     },
 

@@ -1,159 +1,151 @@
-/** Logs the events of the relay's threads. */
+/** The events of the relay's threads, and their lines in the log. */
 
 import { errnoName } from '../../native/addon.ts';
-import { type LineLogger, PHASES } from '../contract.ts';
+import type { LineLogger, Phase } from '../contract.ts';
+import type { Failures, FlowView, TestFlow } from './contract.ts';
 import type { WarnSeldom } from './rate-limited-log.ts';
 
-export type LogEvent = (kind: string, subject: string, rest: readonly string[]) => void;
+type Peer = { peer: string };
+type Service = { service: string };
+type Ended = Peer & { reason: string };
 
-/** Kinds are those `Events::Emit` is called with in src/native/relay. */
-export function createEventLog(logger: LineLogger, warnSeldom: WarnSeldom): LogEvent {
-  return (kind, subject, [first = '', second = '', third = '', fourth = '']) => {
-    switch (kind) {
-      case 'stray':
-        warnSeldom(
-          `stray ${subject}`,
-          { client: subject, mark: Number(first) },
-          'connection refused: no service captured it',
-        );
-        return;
-      case 'full':
-        warnSeldom(
-          `full ${subject}`,
-          { limit: subject, service: first },
-          'connection refused: a limit is reached',
-        );
-        return;
-      case 'exit-full':
-        warnSeldom(
-          `exit-full ${first}`,
-          { service: subject, peer: first },
-          'connection refused: the exit is full',
-        );
-        return;
-      case 'timeout':
-        warnSeldom(
-          `timeout ${subject}`,
-          { service: subject, destination: first },
-          'the exit timed out dialing a destination',
-        );
-        return;
-      case 'dial-failed':
-        if (errnoName(Number(fourth)) !== 'ETIMEDOUT')
-          warnSeldom(
-            `no-route ${subject}`,
-            { service: subject, destination: `${second} port ${third}` },
-            'the exit found no route to a destination',
-          );
-        return;
-      case 'budget':
-        warnSeldom(
-          'budget',
-          { flows: Number(subject), wanted: Number(first) },
-          'the limit of open files allows fewer connections than configured; raise LimitNOFILE',
-        );
-        return;
-      case 'refused':
-        warnSeldom(
-          `refused ${subject}`,
-          { peer: subject, service: first, destination: second, source: third },
-          'flow refused: no service and route of this peer allow the destination',
-        );
-        return;
-      case 'looped':
-        warnSeldom(
-          `looped ${first}`,
-          { peer: subject, service: first, destination: second },
-          third === 'swapped'
-            ? 'flow refused: the service loops back to its source; check whether its source and target are swapped'
-            : "flow refused: it goes in a loop; 'arctic doctor' has the remedy",
-        );
-        return;
-      case 'called':
-        logger.info(
-          { peer: subject },
-          first === '1' ? 'the peer cannot be dialed, and calls back' : 'the peer no longer calls back',
-        );
-        return;
-      case 'dial':
-        warnSeldom(
-          `dial ${subject}`,
-          { peer: subject, error: errnoName(Number(first)) },
-          'cannot dial a link to the peer',
-        );
-        return;
-      case 'unreachable':
-        warnSeldom(
-          `unreachable ${subject}`,
-          { peer: subject, service: first },
-          'connection reset: timed out waiting for a link to the peer',
-        );
-        return;
-      case 'lost':
-        warnSeldom(
-          `lost ${subject}`,
-          { peer: subject, reason: first },
-          'connection reset: its link to the peer was lost',
-        );
-        return;
-      case 'suspended':
-        warnSeldom(
-          `suspended ${subject}`,
-          { peer: subject, reason: first },
-          'connections have lost their link to the peer, and wait for another',
-        );
-        return;
-      case 'resumed':
-        logger.info({ peer: subject }, 'connections have resumed on new links');
-        return;
-      case 'not-resumed':
-        warnSeldom(
-          `not-resumed ${subject} ${first}`,
-          { peer: subject, reason: first },
-          'connection reset: it cannot be resumed',
-        );
-        return;
-      case 'reset':
-        logger.info({ service_id: subject, connections: Number(first) }, 'connections reset');
-        return;
-      case 'handed-over':
-        logger.info({ connections: Number(subject) }, 'handed over connections');
-        return;
-      case 'adopted':
-        logger.info({ connections: Number(subject), reset: Number(first) }, 'took over connections');
-        return;
-      case 'handshake':
-        // Port checks, and dials that a peer no longer needs, end before they name a session.
-        if (subject === '' && /peer closed the link|reset by peer/.test(first))
-          logger.debug({ reason: first }, 'carrier closed before its handshake');
-        else warnSeldom(`handshake ${subject}`, { peer: subject, reason: first }, 'carrier handshake failed');
-        return;
-      case 'datagrams':
-        warnSeldom(
-          'datagrams',
-          { port: Number(subject), error: errnoName(Number(first)) },
-          'the UDP port cannot be opened: services with transport kcp are carried over TCP',
-        );
-        return;
-      case 'kcp':
-        if (PHASES[Number(first)] === 'down') {
-          warnSeldom(
-            `kcp ${subject}`,
-            { peer: subject },
-            'the peer does not answer over KCP: its services are carried over TCP until it does',
-          );
-        } else if (PHASES[Number(first)] === 'up')
-          logger.info({ peer: subject }, 'the peer answers over KCP');
-        return;
-      case 'descriptors':
-        warnSeldom('descriptors', {}, 'new connections are delayed: the process is out of file descriptors');
-        return;
-      case 'phase':
-        logger.debug({ peer: subject, state: PHASES[Number(first)] }, 'the path over TCP has a new state');
-        return;
-      case 'idle':
-        logger.debug({ peer: subject, reason: first }, 'idle carrier link closed');
-        return;
+/** The calls of `Events::Emit` in src/native/relay. An `error` is an errno. */
+interface Events {
+  // Questions and answers.
+  session: { id: string };
+  want: Peer;
+  own: { question: string; clientPort: number };
+  hub: { question: string };
+  flows: { token: number; flows: FlowView[] };
+  test: TestFlow;
+  // About a service.
+  client: Service & { address: string };
+  found: Service;
+  full: Service & { limit: string };
+  'exit-full': Service & Peer;
+  timeout: Service & { destination: string };
+  'dial-failed': Service & { flow: Failures['flow']; error: number; inRow: number; waitedMs: number };
+  broken: Service & { flow: Failures['flow']; reason: string };
+  refused: Service & Peer & { destination: string; source: string };
+  looped: Service & Peer & { destination: string; loop: string };
+  unreachable: Service & Peer;
+  reset: { service_id: string; connections: number };
+  // About a peer.
+  path: unknown;
+  phase: Peer & { state: Phase };
+  kcp: Peer & { state: Phase };
+  called: Peer & { called: boolean };
+  dial: Peer & { error: number };
+  handshake: Ended;
+  idle: Ended;
+  lost: Ended;
+  suspended: Ended;
+  resumed: Peer;
+  'not-resumed': Ended;
+  // About this host.
+  stray: { client: string; mark: number };
+  budget: { flows: number; wanted: number };
+  datagrams: { port: number; error: number };
+  descriptors: unknown;
+  'handed-over': { connections: number };
+  adopted: { connections: number; reset: number };
+}
+
+export type RelayEvent = { [Kind in keyof Events]: { kind: Kind } & Events[Kind] }[keyof Events];
+
+/** A line of the log has the fields of its event, unless it names others. Warnings with one `subject` are rate-limited together. */
+interface Line {
+  readonly level: 'debug' | 'info' | 'warn';
+  readonly text: string;
+  readonly subject?: string;
+  readonly fields?: object;
+}
+
+const warn = (subject: string, text: string): Line => ({ level: 'warn', subject, text });
+const info = (text: string): Line => ({ level: 'info', text });
+const debug = (text: string): Line => ({ level: 'debug', text });
+
+export function logEvent(event: RelayEvent, logger: LineLogger, warnSeldom: WarnSeldom): void {
+  const line = lineOf(event);
+  if (line === undefined) return;
+  const { kind, ...fields } = 'error' in event ? { ...event, error: errnoName(event.error) } : event;
+  if (line.level === 'warn') warnSeldom(`${kind} ${line.subject}`, line.fields ?? fields, line.text);
+  else logger[line.level](fields, line.text);
+}
+
+function lineOf(event: RelayEvent): Line | undefined {
+  switch (event.kind) {
+    case 'stray':
+      return warn(event.client, 'connection refused: no service captured it');
+    case 'full':
+      return warn(event.limit, 'connection refused: a limit is reached');
+    case 'exit-full':
+      return warn(event.peer, 'connection refused: the exit is full');
+    case 'timeout':
+      return warn(event.service, 'the exit timed out dialing a destination');
+    case 'dial-failed': {
+      if (errnoName(event.error) === 'ETIMEDOUT') return undefined;
+      const { service, flow } = event;
+      const destination = `${flow.destination} port ${flow.port}`;
+      return {
+        ...warn(service, 'the exit found no route to a destination'),
+        fields: { service, destination },
+      };
     }
-  };
+    case 'budget':
+      return warn('', 'the limit of open files allows fewer connections than configured; raise LimitNOFILE');
+    case 'refused':
+      return warn(event.peer, 'flow refused: no service and route of this peer allow the destination');
+    case 'looped':
+      return warn(
+        event.service,
+        event.loop === 'swapped'
+          ? 'flow refused: the service loops back to its source; check whether its source and target are swapped'
+          : "flow refused: it goes in a loop; 'arctic doctor' has the remedy",
+      );
+    case 'called':
+      return info(
+        event.called ? 'the peer cannot be dialed, and calls back' : 'the peer no longer calls back',
+      );
+    case 'dial':
+      return warn(event.peer, 'cannot dial a link to the peer');
+    case 'unreachable':
+      return warn(event.peer, 'connection reset: timed out waiting for a link to the peer');
+    case 'lost':
+      return warn(event.peer, 'connection reset: its link to the peer was lost');
+    case 'suspended':
+      return warn(event.peer, 'connections have lost their link to the peer, and wait for another');
+    case 'resumed':
+      return info('connections have resumed on new links');
+    case 'not-resumed':
+      return warn(`${event.peer} ${event.reason}`, 'connection reset: it cannot be resumed');
+    case 'reset':
+      return info('connections reset');
+    case 'handed-over':
+      return info('handed over connections');
+    case 'adopted':
+      return info('took over connections');
+    case 'handshake':
+      // Port checks, and dials that a peer no longer needs, end before they name a session.
+      if (event.peer === '' && /peer closed the link|reset by peer/.test(event.reason))
+        return debug('carrier closed before its handshake');
+      return warn(event.peer, 'carrier handshake failed');
+    case 'datagrams':
+      return warn('', 'the UDP port cannot be opened: services with transport kcp are carried over TCP');
+    case 'kcp':
+      if (event.state === 'up') return info('the peer answers over KCP');
+      if (event.state !== 'down') return undefined;
+      return warn(
+        event.peer,
+        'the peer does not answer over KCP: its services are carried over TCP until it does',
+      );
+    case 'descriptors':
+      return warn('', 'new connections are delayed: the process is out of file descriptors');
+    case 'phase':
+      return debug('the path over TCP has a new state');
+    case 'idle':
+      return debug('idle carrier link closed');
+    default:
+      return undefined;
+  }
 }

@@ -2,6 +2,7 @@
 import type { Clock } from '../../../events/clock.ts';
 import type { TproxyStats } from './contract.ts';
 import type { createFailures } from './failures.ts';
+import type { RelayEvent } from './native-events.ts';
 
 /** More timeouts of a service that has never connected are a scan, unless its destinations are tried again. */
 const FIRST_TRIES = 3;
@@ -21,7 +22,7 @@ interface Notices {
 
 export interface ServiceNotices {
   /** Takes an event of the relay, and ignores the kinds that are not about a service. */
-  take(kind: string, subject: string, rest: readonly string[]): void;
+  take(event: RelayEvent): void;
   addTo(stats: ServiceStats, service: { serviceId: string; fullyTransparent: boolean }): ServiceStats;
 }
 
@@ -35,13 +36,15 @@ export function createServiceNotices(
   const aged = <Fields>({ at, ...fields }: Dated<Fields>) => ({ ...fields, agoMs: clock.monotonic() - at });
 
   return {
-    take(kind, subject, [first = '', second = '', third = '']) {
+    take(event) {
       const at = clock.monotonic();
-      if (kind === 'client') note(subject, { firstClient: first });
-      else if (kind === 'full') note(first, { full: { limit: subject, at } });
-      else if (kind === 'exit-full') note(subject, { full: { limit: 'the exit', at } });
-      else if (kind === 'timeout') note(subject, { timeout: { destination: first, at } });
-      else if (kind === 'looped') note(first, { loop: { kind: third, destination: second, at } });
+      if (event.kind === 'client') note(event.service, { firstClient: event.address });
+      else if (event.kind === 'full') note(event.service, { full: { limit: event.limit, at } });
+      else if (event.kind === 'exit-full') note(event.service, { full: { limit: 'the exit', at } });
+      else if (event.kind === 'timeout')
+        note(event.service, { timeout: { destination: event.destination, at } });
+      else if (event.kind === 'looped')
+        note(event.service, { loop: { kind: event.loop, destination: event.destination, at } });
     },
     addTo(stats, { serviceId, fullyTransparent }) {
       const { full, timeout, loop, firstClient } = services.get(serviceId) ?? {};

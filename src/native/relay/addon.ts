@@ -11,23 +11,19 @@ export interface RelayAddon {
   relayBindQueue(number: number): number;
   /** Readable when there are events. Owned by the relay: poll it, do not close it. */
   relayEventFd(slot: number): number;
-  /** One command as `native-commands.ts` encodes it; -EINVAL when it does not decode. */
-  relayCommand(slot: number, command: Uint8Array): number;
-  /** Lines of tab-separated fields since the last call. */
+  /** One `RelayCommand` of src/engines/tproxy. Throws TypeError for a malformed one. */
+  relayCommand(slot: number, command: object): number;
+  /** The `RelayEvent`s since the last call, as a JSON array. The caller owns the descriptors in them. */
   relayEvents(slot: number): string;
-  /** All counters, as lines of tab-separated fields. */
+  /** All counters, as JSON. */
   relayStats(slot: number): string;
-  /** The view of flows that the event `flows` announced with this token; once. */
-  relayFlows(slot: number, token: number): string;
   /** Enters the service of this mark with a flow of a line test; answers the caller's socket. */
   relayOpenTestFlow(slot: number, mark: number): number;
-  /** The flows that the event `test` announced: lines of descriptor, peer and service. The caller owns the descriptors. */
-  relayTestFlows(slot: number): string;
   /** Keeps the carrier listeners open when the relay stops accepting. */
   relayHoldListeners(slot: number): number;
   /** Joins the threads; answers a parcel with the resumable flows, or -ENOENT if there are none. `relayStop` still follows. */
   relayHandOver(slot: number): number;
-  /** The carrier listeners of a parcel, a descriptor a line. Comes before `relayInherit`. The caller owns them. */
+  /** The carrier listeners of a parcel, a JSON array of descriptors. Comes before `relayInherit`. The caller owns them. */
   relayTakeListeners(parcel: number): string;
   /** Takes the flows out of a parcel. */
   relayInherit(slot: number, parcel: number): number;

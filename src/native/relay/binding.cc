@@ -1,4 +1,4 @@
-// The relay's face to JavaScript: slots, commands as Buffers, events and counters as text. No callback enters V8 from
+// The relay's face to JavaScript: slots, commands as objects, events and counters as JSON. No callback enters V8 from
 // the relay's threads; they signal `relayEventFd`, which TypeScript polls.
 #include <errno.h>
 
@@ -10,12 +10,14 @@
 #include "../napi.h"
 #include "core/parcel.h"
 #include "ends/syn_queue.h"
+#include "read_command.h"
 #include "relay.h"
 
 namespace {
 
 using arctic::Arguments;
 using arctic::Number;
+using arctic::relay::Json;
 using arctic::relay::Relay;
 
 std::mutex mutex;
@@ -40,9 +42,11 @@ std::unique_ptr<Relay> Remove(int slot) {
 // The environment goes (process exit, end of a worker): the threads must not outlive it.
 void OnEnvironmentEnd(void* data) { Remove(static_cast<int>(reinterpret_cast<intptr_t>(data))); }
 
-napi_value Text(napi_env env, const std::string& text) {
+napi_value Result(napi_env env, int number) { return Number(env, number); }
+
+napi_value Result(napi_env env, const Json& json) {
   napi_value result = nullptr;
-  napi_create_string_utf8(env, text.data(), text.size(), &result);
+  napi_create_string_utf8(env, json.text().data(), json.text().size(), &result);
   return result;
 }
 
@@ -73,97 +77,57 @@ napi_value RelayBindQueue(napi_env env, napi_callback_info info) {
   return Number(env, arctic::relay::SynQueue::Bind(number));
 }
 
-napi_value RelayEventFd(napi_env env, napi_callback_info info) {
+// Calls a function with the relay whose slot is the first argument. A wrong second argument throws before the call.
+template <auto kCall>
+napi_value OnRelay(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   Relay* relay = Find(args.Int(0));
+  const int64_t number = args.Has(1) ? args.Long(1) : -1;
   if (!args.ok()) return nullptr;
-  return Number(env, relay == nullptr ? -EBADF : relay->events().fd());
+  return relay == nullptr ? Number(env, -EBADF) : Result(env, kCall(*relay, number));
 }
 
-// One command (native-commands.ts); 0 or -errno.
+int EventFd(Relay& relay, int64_t) { return relay.events().fd(); }
+Json Stats(Relay& relay, int64_t) { return relay.Stats(); }
+int OpenTestFlow(Relay& relay, int64_t mark) { return relay.OpenTestFlow(static_cast<uint32_t>(mark)); }
+int HandOver(Relay& relay, int64_t) { return relay.HandOver(); }
+
+Json Events(Relay& relay, int64_t) {
+  Json events = relay.events().Drain();
+  relay.events().TakeTestFlows(&events);
+  return events;
+}
+
+int Inherit(Relay& relay, int64_t parcel) {
+  relay.Inherit(static_cast<int>(parcel));
+  return 0;
+}
+
+template <void (Relay::*kMethod)()>
+int Call(Relay& relay, int64_t) {
+  (relay.*kMethod)();
+  return 0;
+}
+
 napi_value RelayCommand(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   Relay* relay = Find(args.Int(0));
-  const arctic::Bytes bytes = args.Buffer(1);
   if (!args.ok()) return nullptr;
-  if (relay == nullptr) return Number(env, -EBADF);
-  auto command = arctic::relay::DecodeCommand(bytes.data, bytes.length);
-  if (!command) return Number(env, -EINVAL);
-  relay->Post(std::move(*command));
-  return Number(env, 0);
-}
-
-napi_value RelayEvents(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->events().Drain());
-}
-
-napi_value RelayStats(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->Stats());
-}
-
-// The view that an event `flows` has announced.
-napi_value RelayFlows(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  const uint32_t token = static_cast<uint32_t>(args.Int(1));
-  if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->events().TakeSample(token));
-}
-
-napi_value RelayOpenTestFlow(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  const auto mark = static_cast<uint32_t>(args.Long(1));
-  if (!args.ok()) return nullptr;
-  return Number(env, relay == nullptr ? -EBADF : relay->OpenTestFlow(mark));
-}
-
-napi_value RelayTestFlows(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  if (!args.ok()) return nullptr;
-  return Text(env, relay == nullptr ? std::string() : relay->events().TakeTestFlows());
-}
-
-// A call without further arguments; 0 or -errno.
-template <void (Relay::*kCall)()>
-napi_value RelayCall(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  if (!args.ok()) return nullptr;
-  if (relay != nullptr) (relay->*kCall)();
+  arctic::relay::Command command;
+  arctic::relay::Fields fields(env, args.raw(1));
+  Read(fields, command);
+  if (!fields.ok()) return nullptr;
+  if (relay != nullptr) relay->Post(std::move(command));
   return Number(env, relay == nullptr ? -EBADF : 0);
-}
-
-napi_value RelayHandOver(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  if (!args.ok()) return nullptr;
-  return Number(env, relay == nullptr ? -EBADF : relay->HandOver());
 }
 
 napi_value RelayTakeListeners(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int parcel = args.Int(0);
   if (!args.ok()) return nullptr;
-  std::string text;
-  for (auto& listener : arctic::relay::TakeListeners(parcel)) text += std::to_string(listener.Release()) + '\n';
-  return Text(env, text);
-}
-
-napi_value RelayInherit(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  Relay* relay = Find(args.Int(0));
-  const int parcel = args.Int(1);
-  if (!args.ok()) return nullptr;
-  if (relay != nullptr) relay->Inherit(parcel);
-  return Number(env, relay == nullptr ? -EBADF : 0);
+  Json listeners = Json::Array();
+  for (auto& listener : arctic::relay::TakeListeners(parcel)) listeners.Push(listener.Release());
+  return Result(env, listeners);
 }
 
 // Ends the threads and closes every descriptor.
@@ -182,18 +146,16 @@ NAPI_MODULE_INIT() {
   arctic::Export(env, exports, "relayAtlas", arctic::NewAtlas);
   arctic::Export(env, exports, "relayStart", RelayStart);
   arctic::Export(env, exports, "relayBindQueue", RelayBindQueue);
-  arctic::Export(env, exports, "relayEventFd", RelayEventFd);
+  arctic::Export(env, exports, "relayEventFd", OnRelay<EventFd>);
   arctic::Export(env, exports, "relayCommand", RelayCommand);
-  arctic::Export(env, exports, "relayEvents", RelayEvents);
-  arctic::Export(env, exports, "relayStats", RelayStats);
-  arctic::Export(env, exports, "relayFlows", RelayFlows);
-  arctic::Export(env, exports, "relayOpenTestFlow", RelayOpenTestFlow);
-  arctic::Export(env, exports, "relayTestFlows", RelayTestFlows);
-  arctic::Export(env, exports, "relayHoldListeners", RelayCall<&Relay::HoldListeners>);
-  arctic::Export(env, exports, "relayHandOver", RelayHandOver);
+  arctic::Export(env, exports, "relayEvents", OnRelay<Events>);
+  arctic::Export(env, exports, "relayStats", OnRelay<Stats>);
+  arctic::Export(env, exports, "relayOpenTestFlow", OnRelay<OpenTestFlow>);
+  arctic::Export(env, exports, "relayHoldListeners", OnRelay<Call<&Relay::HoldListeners>>);
+  arctic::Export(env, exports, "relayHandOver", OnRelay<HandOver>);
   arctic::Export(env, exports, "relayTakeListeners", RelayTakeListeners);
-  arctic::Export(env, exports, "relayInherit", RelayInherit);
-  arctic::Export(env, exports, "relayAdopt", RelayCall<&Relay::Adopt>);
+  arctic::Export(env, exports, "relayInherit", OnRelay<Inherit>);
+  arctic::Export(env, exports, "relayAdopt", OnRelay<Call<&Relay::Adopt>>);
   arctic::Export(env, exports, "relayStop", RelayStop);
   return exports;
 }

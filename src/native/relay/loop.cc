@@ -108,7 +108,7 @@ void Loop::Inherit(Inheritance& inheritance) {
     if (stored.has_socket) (flow == nullptr || flow->dead ? reset : kept) += 1;
   }
   if (!inheritance.heirs().empty()) inheritance.DismissWitnesses();
-  thread_.Emit("adopted\t" + std::to_string(kept) + '\t' + std::to_string(reset));
+  thread_.Emit("adopted", {{"connections", kept}, {"reset", reset}});
 }
 
 void Loop::OnDialed(Link* link) {
@@ -203,7 +203,7 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   const bool lost = flow != nullptr && !(pooled && reason != nullptr && entry_.Retry(flow));
   if (reason != nullptr) {
     const char* how = lost || (over_kcp && !had_tail) ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
-    if (lost || !quit_) thread_.Emit(std::string(how) + '\t' + (link->peer == nullptr ? "" : link->peer->id) + '\t' + reason);
+    if (lost || !quit_) thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
   }
   if (lost && reason != nullptr && !quit_ && !flow->resume.given_up) flows_.NoteBroken(flow, reason);
   if (lost) flows_.Reset(flow, ECONNRESET);

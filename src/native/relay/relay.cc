@@ -23,7 +23,7 @@ Relay::~Relay() { Stop(); }
 
 Counters& Relay::counters() { return shared_->counters; }
 
-std::string Relay::Stats() { return counters().Stats(MonotonicUs()); }
+Json Relay::Stats() { return counters().Stats(MonotonicUs()); }
 
 Events& Relay::events() { return shared_->events; }
 
@@ -63,7 +63,7 @@ int Relay::HandOver() {
   for (const std::shared_ptr<Descriptor>& listener : held_listeners_) listeners.push_back(listener->fd());
   shared_->rosters.ForEach([&](const std::string& peer, Roster& roster) { parcel.AddRecollection(peer, roster.Save()); });
   const int sealed = parcel.Seal(listeners);
-  if (sealed >= 0) events().Emit("handed-over\t" + std::to_string(parcel.connections()));
+  if (sealed >= 0) events().Emit("handed-over", {{"connections", parcel.connections()}});
   return sealed;
 }
 
@@ -103,7 +103,7 @@ void Relay::Post(Command command) {
   const Overloaded prepare{
       [this](Limits& limits) -> Order {
         shared_->capacity.SetLimits(limits);
-        counters().retained.budget = limits.resume_timeout == 0 ? 0 : uint64_t{limits.resume_kilobytes} * 1024;
+        counters().retained.budget = limits.resume_timeout == 0 ? 0 : limits.resume_budget;
         return limits;
       },
       [this](Configure& config) -> Order {

@@ -40,7 +40,7 @@ class Relay {
   // Enters the service of this mark with a flow of a line test. Answers the caller's end of it, or -errno.
   int OpenTestFlow(uint32_t mark);
   Counters& counters();
-  std::string Stats();
+  Json Stats();
   Events& events();
 
  private:

@@ -31,9 +31,7 @@ const below = (folder: string, leave: readonly string[] = []): string[] =>
 
 /** What the decoders alone need. */
 export const DECODERS = [
-  ...['config/commands', 'core/replay', 'core/stored_flow', 'ends/syn_queue'].map((name) =>
-    join(NATIVE, 'relay', `${name}.cc`),
-  ),
+  ...['core/replay', 'core/stored_flow', 'ends/syn_queue'].map((name) => join(NATIVE, 'relay', `${name}.cc`)),
   ...below('relay/wire'),
   ...below('crypto'),
 ];

@@ -112,14 +112,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     EncodeWelcome(nonce, suite, again);
     Require(memcmp(again, bytes.data(), sizeof again) == 0);
   }
-  if (const std::optional<Command> command = DecodeCommand(bytes.data(), size); command && std::holds_alternative<SetRules>(*command)) {
-    for (const auto& service : std::get<SetRules>(*command).services) {
-      for (const RuleClass& one : *service.second) {
-        Open dial;
-        dial.source.width = dial.destination.width = one.width;
-        dial.destination.bytes[0] = 10;
-        Require(!one.Allows(dial) || !one.keys.empty());
-      }
+  if (size >= 4 && size >= 4u + bytes[3]) {
+    // Width, prefix lengths and the length of the keys; then the keys and the choices.
+    const uint8_t *keys = bytes.data() + 4, *choices = keys + bytes[3];
+    RuleClass one{bytes[0], bytes[1], bytes[2], {keys, choices}, {}};
+    if (one.Complete(Reader(choices, size - 4 - bytes[3]))) {
+      Open dial;
+      dial.source.width = dial.destination.width = one.width;
+      dial.destination.bytes[0] = 10;
+      Require(!one.Allows(dial) || !one.keys.empty());
     }
   }
   Syn syn;

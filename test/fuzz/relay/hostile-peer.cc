@@ -128,11 +128,12 @@ void BeHonest(uint16_t carriers, uint16_t server) {
 
 // What TypeScript does: a session nobody knows is no session.
 void AnswerEvents(Relay* relay) {
-  const std::string events = relay->events().Drain();
-  for (size_t at = 0; (at = events.find("session\t", at)) != std::string::npos; at += 8) {
+  constexpr std::string_view kAsked = R"({"id":")";
+  const std::string events = relay->events().Drain().text();
+  for (size_t at = 0; (at = events.find(kAsked, at)) != std::string::npos; at += kAsked.size()) {
     NoSession none;
     for (size_t index = 0; index < none.id.size(); index += 1) {
-      none.id[index] = static_cast<uint8_t>(strtoul(events.substr(at + 8 + 2 * index, 2).c_str(), nullptr, 16));
+      none.id[index] = static_cast<uint8_t>(strtoul(events.substr(at + kAsked.size() + 2 * index, 2).c_str(), nullptr, 16));
     }
     relay->Post(none);
   }
@@ -188,10 +189,10 @@ int main(int count, char** arguments) {
     limits.most_flows = 512;
     limits.most_handshakes = limits.most_source_handshakes = 64;
     limits.user_timeout = 5000;
-    limits.aegis = 1;
+    limits.aegis = true;
     limits.warm = 2;
     limits.resume_timeout = 100;
-    limits.resume_kilobytes = 64;
+    limits.resume_budget = 64 * 1024;
     limits.most_service_flows = limits.most_peer_flows = 512;
     relay.Post(limits);
     Configure config;

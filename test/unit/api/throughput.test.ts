@@ -4,8 +4,7 @@ import { limitOf, type Observed } from '../../../src/api/traffic/bottleneck.ts';
 import { createThroughputMeter } from '../../../src/api/traffic/throughput.ts';
 import { lineOf } from '../../../src/api/traffic/traffic.ts';
 import type { Line } from '../../../src/engines/line/contract.ts';
-import { readLineDirection } from '../../../src/engines/line/stats.ts';
-import { NO_FLOWS, parseStats } from '../../../src/engines/tproxy/native-stats.ts';
+import { NO_FLOWS, NO_STATS } from '../../../src/engines/tproxy/contract.ts';
 import { direction } from '../engines/line/direction.ts';
 import { createVirtualClock } from '../engines/tproxy/virtual-clock.ts';
 
@@ -58,7 +57,15 @@ t.test('without figures nothing is guessed', async (t) => {
   t.equal(download(20, { out: FULL }), 'unknown', 'an older peer sends');
   t.equal(download(20, { out: ROOM }, { way: 'out' }), 'unknown', 'an older peer may lack CPU time');
   t.equal(download(28, { out: FULL }, { way: 'out' }), 'line');
-  const old = readLineDirection(['3750000', '60000', '20000', '0', '0', '31', '200000000']);
+  const old = direction({
+    rateBits: 30e6,
+    limitFound: true,
+    baseRttMs: 60,
+    queueMs: 20,
+    ownLoss: 0,
+    ageMs: 200_000,
+    fresh: false,
+  });
   t.equal(download(28, { out: old, in: old }), 'unknown', 'an old report');
   const { out } = lineOf({ out: old });
   t.same(out && LINE_ROWS.map(([, text]) => text(out)), [
@@ -85,7 +92,7 @@ t.test('the meter turns counters into rates, by side, and counts the tunnel as a
     clock,
     traffic: {
       stats: () => ({
-        ...parseStats(''),
+        ...NO_STATS,
         services: {
           web: { entry: moving(0, 2), exit: NO_FLOWS },
           back: { entry: NO_FLOWS, exit: moving(5, 0) },

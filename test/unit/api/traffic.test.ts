@@ -1,5 +1,5 @@
 import t from 'tap';
-import { readKcpStats } from '../../../src/engines/kcp/stats.ts';
+import { IDLE_KCP } from '../engines/kcp/idle-stats.ts';
 import { createHarness } from './harness.ts';
 
 const counters = { connections: 3, active: 1, bytesIn: 700, bytesOut: 9_000, refused: 1, failed: 0 };
@@ -132,7 +132,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
         threads: [],
         kcp: {
           peer_x: {
-            ...readKcpStats([]),
+            ...IDLE_KCP,
             state: 'up',
             flows: 3,
             roundTripMs: 101,
@@ -141,7 +141,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
             repeatedBytes: 90,
           },
           peer_y: {
-            ...readKcpStats([]),
+            ...IDLE_KCP,
             state: 'unreachable',
             flows: 0,
             roundTripMs: 0,

@@ -10,7 +10,7 @@ import { observed } from '../../../src/desired-state/observed.ts';
 import type { TunnelConfig, TunnelDevice, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
 import { encodePolicy } from '../../../src/engines/iptun/snapshot.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
-import { encodeSetRules } from '../../../src/engines/tproxy/native-commands.ts';
+import { changedRules } from '../../../src/engines/tproxy/native-commands.ts';
 import { KernelError } from '../../../src/kernel/contract.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
@@ -109,7 +109,7 @@ async function makeHost() {
           JSON.stringify((await kernel.nft.readTable('inet', name)).table, withoutRoute),
         ),
       ),
-      rules: encodeSetRules([], engines.relay.exits),
+      rules: changedRules([], engines.relay.exits),
       policies: policiesOf(engines.tunnel),
     }),
   };
@@ -165,10 +165,11 @@ t.test('one route among many costs the work of one', async (t) => {
         `${event.type} at the ${side}`,
       );
       t.ok(policiesOf(engines.tunnel, tunnel).length < 2_500, 'the tunnel gets one block');
-      t.ok(
-        encodeSetRules(relay.exits, engines.relay.exits).length < 500,
-        'the relay gets one service at most',
+      const changed = changedRules(relay.exits, engines.relay.exits);
+      const bytes = Buffer.concat(
+        changed.flatMap(({ rules }) => rules.flatMap(({ keys, choices }) => [keys, choices])),
       );
+      t.ok(changed.length <= 1 && bytes.length < 450, 'the relay gets one service at most');
     }
   }
 

@@ -25,7 +25,7 @@ void Capacity::SetLimits(const Limits& limits) {
   }
   // A flow is a connection and a link.
   const size_t flows = descriptors_ / 2;
-  if (flows < limits.most_flows) events_.Emit("budget\t" + std::to_string(flows) + '\t' + std::to_string(limits.most_flows));
+  if (flows < limits.most_flows) events_.Emit("budget", {{"flows", flows}, {"wanted", limits.most_flows}});
   most_service_flows_ = std::min<size_t>({limits.most_flows, limits.most_service_flows, flows});
 }
 
@@ -47,7 +47,7 @@ bool Capacity::AdmitFlow(const ServiceState& service, Side side) {
     }
   }
   service.counters->refused += 1;
-  events_.Emit(std::string("full\t") + limit + '\t' + service.config->id);
+  events_.Emit("full", {{"limit", limit}, {"service", service.config->id}});
   return false;
 }
 

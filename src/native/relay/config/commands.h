@@ -1,8 +1,7 @@
-// What TypeScript tells the relay: plain records, and their decoding from the bytes of src/engines/tproxy/native-commands.ts.
+// What TypeScript tells the relay: plain records, which read_command.h fills.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -30,7 +29,12 @@ struct Service {
 
   bool HasExit(const std::string& one) const { return one == peer || std::count(standby.begin(), standby.end(), one) > 0; }
   // An exit dials only if this and its RuleBook allow it. Nothing that a peer sends widens either.
-  bool Allows(const std::string& from_peer, const Open& open) const;
+  bool Allows(const std::string& from_peer, const Open& open) const {
+    if (from_peer != peer || open.service != id || open.destination_port == 0) return false;
+    if (open.source.width != open.destination.width) return false;
+    // Nobody's client has such an address; a server of the exit itself would take it for the exit.
+    return !transparent || SpecialPrefix(open.source) < 0;
+  }
 };
 
 struct PeerAddress {
@@ -99,7 +103,7 @@ struct SetPath {
   std::string peer;
   PathKind kind = PathKind::kUnknown;
 };
-// Asks for a view of the flows; Events::TakeSample has it once the event `flows` with this token is out.
+// Asks for a view of the flows; the event `flows` with this token brings it.
 struct SampleFlows {
   uint32_t token = 0;
   // Empty: of all services.
@@ -108,8 +112,5 @@ struct SampleFlows {
 
 using Command = std::variant<Limits, Configure, SetSession, NoSession, Retire, Listen, StopAccepting, ResetAll, ListenDatagrams,
                              SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, ResetFlows>;
-
-// Nothing for bytes that are not exactly one command.
-std::optional<Command> DecodeCommand(const uint8_t* bytes, size_t length);
 
 }  // namespace arctic::relay

@@ -3,33 +3,102 @@
 namespace arctic::relay {
 namespace {
 
-void Field(std::string* line, uint64_t value) {
-  *line += '\t';
-  *line += std::to_string(value);
+// Three of a peer's reports.
+constexpr int64_t kFreshUs = 3'000'000;
+
+// Each function here makes the type of src/engines that has its name.
+Json FlowCounters(const ServiceCounters& of) {
+  return {{"connections", of.connections}, {"active", of.active},   {"bytesIn", of.bytes_in},
+          {"bytesOut", of.bytes_out},      {"refused", of.refused}, {"failed", of.failed}};
 }
 
-void AddLine(std::string* text, const std::string& peer, const char* direction, const line::View& view, int64_t now_us) {
-  if (view.at == 0) return;
-  *text += "line\t" + peer + '\t' + direction;
-  Field(text, view.bytes_per_second);
-  for (const uint32_t value : {view.base_rtt_us, view.queue_us, view.own_loss_ppm, view.congestion_loss_ppm}) Field(text, value);
-  Field(text, view.flags);
-  Field(text, static_cast<uint64_t>(std::max<int64_t>(now_us - view.at, 0)));
-  *text += '\n';
+Json FlowDetail(const ServiceCounters& of) {
+  Json opened = Json::Array();
+  for (const auto& bucket : of.opened) opened.Push(bucket);
+  return {{"reused", of.reused},
+          {"timedOut", of.timed_out},
+          {"limiterWaits", of.limiter_waits},
+          {"limiterWaitMs", Millis(of.limiter_wait_us)},
+          {"openMs", Millis(of.open_us)},
+          {"opened", opened},
+          {"unanswered", of.unanswered},
+          {"suspended", of.suspended},
+          {"resumed", of.resumed},
+          {"notResumed", of.not_resumed},
+          {"broken", of.broken}};
+}
+
+Json CarrierStats(const PathCounters& of) {
+  const Json path{{"rttMs", Millis(of.rtt_us)},
+                  {"leastRttMs", Millis(of.least_rtt_us)},
+                  {"bytesSent", of.sent},
+                  {"bytesRetransmitted", of.retransmitted}};
+  return {{"idle", of.idle},
+          {"leased", of.leased},
+          {"dialed", of.dialed},
+          {"accepted", of.accepted},
+          {"reused", of.reused},
+          {"failed", of.failed},
+          {"turnedAway", of.turned_away},
+          {"calledBack", of.called != 0},
+          {"phase", NameOf(of.tcp.phase())},
+          {"path", path}};
+}
+
+Json KcpStats(const LineCounters& of, path::Phase phase) {
+  // The relay itself leads flows past a suspect association, so the choice of the transport stays.
+  return {{"state", phase == path::Phase::kProbing ? "trying" : phase == path::Phase::kDown ? "unreachable" : "up"},
+          {"roundTripMs", Millis(of.rtt_us)},
+          // What this host misses itself is known before the peer has reported on enough.
+          {"loss", of.loss_ppm == 0 && of.samples == 0 ? Json(nullptr) : static_cast<double>(of.loss_ppm) / 1e6},
+          {"lossSamples", of.samples},
+          {"flows", of.streams},
+          {"bandwidthBits", of.bandwidth},
+          {"parity", of.parity},
+          {"sentDatagrams", of.sent},
+          {"sentBytes", of.sent_bytes},
+          {"receivedDatagrams", of.received},
+          {"receivedBytes", of.received_bytes},
+          {"missing", of.missing},
+          {"recovered", of.recovered},
+          {"repeated", of.repeated},
+          {"repeatedBytes", of.repeated_bytes}};
+}
+
+Json LineDirection(const line::View& view, int64_t now_us) {
+  const auto has = [&view](line::View::Flag flag) { return (view.flags & flag) != 0; };
+  const bool fresh = now_us - view.at < kFreshUs;
+  return {{"rateBits", view.bytes_per_second * 8},
+          {"limitFound", has(line::View::kLimitFound)},
+          {"baseRttMs", Millis(view.base_rtt_us)},
+          {"queueMs", Millis(view.queue_us)},
+          {"ownLoss", has(line::View::kLossKnown) ? view.own_loss_ppm / 1e6 : Json(nullptr)},
+          {"congestionLoss", view.congestion_loss_ppm / 1e6},
+          {"full", fresh && has(line::View::kFull)},
+          {"shared", fresh && has(line::View::kShared)},
+          {"cpuBound", fresh && has(line::View::kCpuBound)},
+          {"ageMs", Millis(std::max<int64_t>(now_us - view.at, 0))},
+          {"fresh", fresh}};
 }
 
 }  // namespace
 
+const char* NameOf(path::Phase phase) {
+  static constexpr const char* kNames[] = {"probing", "up", "suspect", "down"};
+  return kNames[static_cast<size_t>(phase)];
+}
+
 std::shared_ptr<ServiceCounters> Counters::Service(const std::string& id, const char* side) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  auto& counters = services_[{id, side}];
+  auto& counters = services_[id][side];
   if (counters == nullptr) counters = std::make_shared<ServiceCounters>();
   return counters;
 }
 
 void Counters::ForgetService(const std::string& id, const char* side) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  services_.erase({id, side});
+  services_[id].erase(side);
+  if (services_[id].empty()) services_.erase(id);
 }
 
 std::shared_ptr<PathCounters> Counters::Peer(const std::string& id) {
@@ -56,63 +125,38 @@ void Counters::SetCongestionControl(const std::string& name) {
   congestion_control_ = name;
 }
 
-std::string Counters::Stats(int64_t now_us) const {
+Json Counters::Stats(int64_t now_us) const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  std::string text = "congestion\t" + congestion_control_ + "\nrefused";
-  Field(&text, stray_connections);
-  Field(&text, refused_carriers);
-  Field(&text, refused_flows);
-  text += "\nretained";
-  for (const auto* value : {&retained.bytes, &retained.budget, &retained.overflows}) Field(&text, *value);
-  text += "\nflows";
-  Field(&text, flows + streams);
-  for (const ThreadCounters& thread : threads) {
-    text += "\nthread";
-    Field(&text, thread.busy_us);
-    Field(&text, thread.flows);
-  }
-  text += '\n';
-  for (const auto& [name, counters] : services_) {
-    text += "service\t" + name.first + '\t' + name.second;
-    for (const auto* value : {&counters->connections, &counters->active, &counters->bytes_in, &counters->bytes_out,
-                              &counters->refused, &counters->failed, &counters->reused, &counters->timed_out,
-                              &counters->limiter_waits, &counters->limiter_wait_us, &counters->open_us}) {
-      Field(&text, *value);
+  Json loads = Json::Array(), services = Json::Object(), carriers = Json::Object(), kcp = Json::Object(), lines = Json::Object();
+  for (const ThreadCounters& thread : threads) loads.Push({{"busyMs", Millis(thread.busy_us)}, {"flows", thread.flows}});
+  const Json unused = FlowCounters({});
+  for (const auto& [id, sides] : services_) {
+    Json entry = unused, exit = unused;
+    for (const auto& [name, counters] : sides) {
+      Json& side = name == "entry" ? entry : exit;
+      side = FlowCounters(*counters);
+      side.Set("detail", FlowDetail(*counters));
     }
-    for (const auto& value : counters->opened) Field(&text, value);
-    for (const auto* value : {&counters->unanswered, &counters->suspended, &counters->resumed, &counters->not_resumed, &counters->broken}) {
-      Field(&text, *value);
-    }
-    text += '\n';
+    services.Set(id, {{"entry", entry}, {"exit", exit}});
   }
-  for (const auto& [id, counters] : peers_) {
-    text += "peer\t" + id;
-    for (const auto* value :
-         {&counters->idle, &counters->leased, &counters->dialed, &counters->accepted, &counters->reused, &counters->failed,
-          &counters->rtt_us, &counters->sent, &counters->retransmitted, &counters->least_rtt_us, &counters->turned_away,
-          &counters->called}) {
-      Field(&text, *value);
-    }
-    Field(&text, static_cast<uint64_t>(counters->tcp.phase()));
-    text += '\n';
-  }
-  for (const auto& [id, counters] : lines_) {
-    text += "kcp\t" + id;
-    Field(&text, static_cast<uint64_t>(peers_.at(id)->kcp.phase()));
-    for (const auto* value :
-         {&counters->rtt_us, &counters->loss_ppm, &counters->samples, &counters->streams, &counters->bandwidth,
-          &counters->parity, &counters->sent, &counters->sent_bytes, &counters->received, &counters->received_bytes,
-          &counters->missing, &counters->recovered, &counters->repeated,
-          &counters->repeated_bytes}) {
-      Field(&text, *value);
-    }
-    text += '\n';
-  }
+  for (const auto& [id, counters] : peers_) carriers.Set(id, CarrierStats(*counters));
+  for (const auto& [id, counters] : lines_) kcp.Set(id, KcpStats(*counters, peers_.at(id)->kcp.phase()));
   for (const auto& [id, ledger] : atlas->All()) {
-    AddLine(&text, id, "out", ledger->Outgoing(now_us), now_us);
-    AddLine(&text, id, "in", ledger->Incoming(), now_us);
+    const line::View out = ledger->Outgoing(now_us), in = ledger->Incoming();
+    Json line = Json::Object();
+    if (out.at != 0) line.Set("out", LineDirection(out, now_us));
+    if (in.at != 0) line.Set("in", LineDirection(in, now_us));
+    if (out.at != 0 || in.at != 0) lines.Set(id, line);
   }
-  return text;
+  return {{"congestionControl", congestion_control_},
+          {"refused", {{"connections", stray_connections}, {"carriers", refused_carriers}, {"flows", refused_flows}}},
+          {"retained", {{"bytes", retained.bytes}, {"budget", retained.budget}, {"overflows", retained.overflows}}},
+          {"flows", flows + streams},
+          {"threads", loads},
+          {"services", services},
+          {"carriers", carriers},
+          {"kcp", kcp},
+          {"lines", lines}};
 }
 
 }  // namespace arctic::relay

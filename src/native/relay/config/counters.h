@@ -1,4 +1,4 @@
-// The relay's counters. All threads write them, and TypeScript reads them as text.
+// The relay's counters. All threads write them, and TypeScript reads them as JSON.
 #pragma once
 
 #include <atomic>
@@ -11,6 +11,7 @@
 
 #include "../../line/ledger.h"
 #include "../../path/state.h"
+#include "json.h"
 
 namespace arctic::relay {
 
@@ -57,7 +58,7 @@ struct PathCounters {
   Latest trained_since;
 };
 
-// One peer over KCP; see src/engines/tproxy/native-stats.ts.
+// One peer over KCP; see src/engines/kcp/stats.ts.
 struct LineCounters {
   std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
       sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
@@ -74,6 +75,8 @@ struct alignas(64) ThreadCounters {
   std::atomic<uint64_t> busy_us{0}, flows{0};
 };
 
+const char* NameOf(path::Phase phase);
+
 class Counters {
  public:
   Counters(size_t count, std::shared_ptr<line::Atlas> lines) : atlas(std::move(lines)), threads(count) {}
@@ -84,8 +87,8 @@ class Counters {
   std::shared_ptr<LineCounters> Line(const std::string& peer);
   void ForgetLine(const std::string& peer);
   void SetCongestionControl(const std::string& name);
-  // Lines of tab-separated fields; see src/engines/tproxy/native-stats.ts.
-  std::string Stats(int64_t now_us) const;
+  // `TproxyStats`, and the number of `flows`.
+  Json Stats(int64_t now_us) const;
 
   std::atomic<uint64_t> stray_connections{0}, refused_carriers{0}, refused_flows{0};
   // Flows and KCP conversations. Stopping loses nothing when both are 0.
@@ -96,7 +99,8 @@ class Counters {
 
  private:
   mutable std::mutex mutex_;
-  std::map<std::pair<std::string, std::string>, std::shared_ptr<ServiceCounters>> services_;
+  // By id, then by side.
+  std::map<std::string, std::map<std::string, std::shared_ptr<ServiceCounters>>> services_;
   std::map<std::string, std::shared_ptr<PathCounters>> peers_;
   std::map<std::string, std::shared_ptr<LineCounters>> lines_;
   std::string congestion_control_ = "unknown";

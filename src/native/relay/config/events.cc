@@ -7,46 +7,45 @@ namespace arctic::relay {
 namespace {
 
 constexpr size_t kMostEvents = 1024;
-// Complete samples that TypeScript has not taken.
-constexpr size_t kMostSamples = 8;
 // A line test opens one flow at a time.
 constexpr size_t kMostTestFlows = 8;
 
 }  // namespace
 
-void Events::Emit(std::string line) {
+void Events::Emit(const char* kind, Json fields) {
+  fields.Set("kind", kind);
   {
     const std::lock_guard lock(mutex_);
-    if (lines_.size() >= kMostEvents) return;
-    lines_.push_back(std::move(line));
+    if (events_.size() >= kMostEvents) return;
+    events_.push_back(std::move(fields));
   }
   signal_.Raise();
 }
 
-std::string Events::Drain() {
+Json Events::Drain() {
   signal_.Clear();
   const std::lock_guard lock(mutex_);
-  std::string text;
-  for (const std::string& line : std::exchange(lines_, {})) text += line + '\n';
-  if (!test_flows_.empty()) text += "test\n";
-  return text;
+  Json all = Json::Array();
+  for (const Json& event : std::exchange(events_, {})) all.Push(event);
+  return all;
 }
 
 bool Events::AddTestFlow(Descriptor socket, const std::string& peer, const std::string& service) {
   {
     const std::lock_guard lock(mutex_);
     if (test_flows_.size() >= kMostTestFlows) return false;
-    test_flows_.emplace_back(std::move(socket), peer + '\t' + service);
+    test_flows_.emplace_back(std::move(socket), Json{{"kind", "test"}, {"peerId", peer}, {"serviceId", service}});
   }
   signal_.Raise();
   return true;
 }
 
-std::string Events::TakeTestFlows() {
+void Events::TakeTestFlows(Json* events) {
   const std::lock_guard lock(mutex_);
-  std::string text;
-  for (auto& [socket, names] : std::exchange(test_flows_, {})) text += std::to_string(socket.Release()) + '\t' + names + '\n';
-  return text;
+  for (auto& [socket, event] : std::exchange(test_flows_, {})) {
+    event.Set("fd", socket.Release());
+    events->Push(event);
+  }
 }
 
 void Events::AddToSample(uint32_t token, std::vector<Listed> flows) {
@@ -54,20 +53,12 @@ void Events::AddToSample(uint32_t token, std::vector<Listed> flows) {
   Sample& sample = samples_[token];
   std::move(flows.begin(), flows.end(), std::back_inserter(sample.flows));
   std::sort(sample.flows.begin(), sample.flows.end(), [](const Listed& one, const Listed& other) { return one.bytes > other.bytes; });
-  sample.flows.resize(std::min(sample.flows.size(), kMostListed));
+  if (sample.flows.size() > kMostListed) sample.flows.erase(sample.flows.begin() + kMostListed, sample.flows.end());
   if (++sample.answers < threads_) return;
-  // Tokens count up, and samples complete in that order.
-  samples_.erase(static_cast<uint32_t>(token - kMostSamples));
-  Emit("flows\t" + std::to_string(token));
-}
-
-std::string Events::TakeSample(uint32_t token) {
-  const std::lock_guard lock(samples_mutex_);
-  std::string text;
-  if (const auto sample = samples_.extract(token)) {
-    for (const Listed& flow : sample.mapped().flows) text += flow.line + '\n';
-  }
-  return text;
+  Json views = Json::Array();
+  for (const Listed& flow : sample.flows) views.Push(flow.view);
+  samples_.erase(token);
+  Emit("flows", {{"token", token}, {"flows", views}});
 }
 
 }  // namespace arctic::relay

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "../wire/sockets.h"
+#include "json.h"
 
 namespace arctic::relay {
 
@@ -16,23 +17,23 @@ class Events {
   static constexpr size_t kMostListed = 1000;
   struct Listed {
     uint64_t bytes;
-    std::string line;
+    Json view;
   };
 
   explicit Events(size_t threads) : threads_(threads) {}
 
   // Readable when there are events.
   int fd() const { return signal_.fd(); }
-  // A line of tab-separated fields. It is dropped if too many wait.
-  void Emit(std::string line);
-  std::string Drain();
+  // An event of native-events.ts. It is dropped if too many wait.
+  void Emit(const char* kind, Json fields = Json::Object());
+  // The events since the last call, as an array.
+  Json Drain();
   // Each thread answers a SampleFlows once. The last answer emits `flows`.
   void AddToSample(uint32_t token, std::vector<Listed> flows);
-  std::string TakeSample(uint32_t token);
-  // Keeps the agent's end of a line test's flow, and emits `test`. False if too many wait.
+  // Keeps the agent's end of a line test's flow. False if too many wait.
   bool AddTestFlow(Descriptor socket, const std::string& peer, const std::string& service);
-  // Lines of descriptor, peer and service. The caller owns the descriptors.
-  std::string TakeTestFlows();
+  // Adds an event `test` for each. The caller owns the descriptors in them.
+  void TakeTestFlows(Json* events);
 
  private:
   struct Sample {
@@ -43,9 +44,9 @@ class Events {
   const size_t threads_;
   Signal signal_;
   std::mutex mutex_, samples_mutex_;
-  std::vector<std::string> lines_;
+  std::vector<Json> events_;
   std::map<uint32_t, Sample> samples_;
-  std::vector<std::pair<Descriptor, std::string>> test_flows_;
+  std::vector<std::pair<Descriptor, Json>> test_flows_;
 };
 
 }  // namespace arctic::relay

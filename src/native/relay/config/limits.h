@@ -13,13 +13,15 @@ constexpr int64_t kCallEveryUs = 5'000'000;
 // The wait after a failed dial doubles from the first value to the second.
 constexpr int64_t kLeastBackoffUs = 50'000, kMostBackoffUs = 2'000'000;
 
-// `RelayOptions` of src/engines/tproxy/relay-options.ts describes each. Times in milliseconds, sizes in bytes.
+// src/engines/tproxy/relay-options.ts describes each. Times in milliseconds, sizes in bytes.
 struct Limits {
   uint32_t warm = 0, most_links = 0, wait_timeout = 0, idle_timeout = 0, ping_every = 0;
   uint32_t handshake_timeout = 0, rekey_frames = 0, rekey_after = 0, user_timeout = 0, silence_timeout = 0;
   uint32_t most_flows = 0, most_service_flows = 0, most_peer_flows = 0, flow_idle_timeout = 0, keepalive = 0;
   uint32_t most_handshakes = 0, most_source_handshakes = 0;
-  uint32_t unread = 0, resume_timeout = 0, resume_kilobytes = 0, own_mark = 0, aegis = 0;
+  uint32_t resume_timeout = 0, own_mark = 0;
+  uint64_t unread = 0, resume_budget = 0;
+  bool aegis = false;
   // Only for the fuzzer, which fails a dial with most of its inputs.
   int64_t most_backoff_us = kMostBackoffUs;
 };

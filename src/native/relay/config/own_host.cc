@@ -47,7 +47,7 @@ std::optional<Ruling> OwnHost::Verdict(const Open& open, bool matches_own_route,
   Answer& answer = answers_[question];
   if (now_us >= answer.until) {
     answer = {std::nullopt, now_us + kHoldsUs};
-    events_.Emit((foreign ? "hub\t" : "own\t") + question + '\t' + std::to_string(open.source_port));
+    events_.Emit(foreign ? "hub" : "own", {{"question", question}, {"clientPort", open.source_port}});
   }
   return answer.ruling;
 }

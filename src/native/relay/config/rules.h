@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "../../base/route_choice.h"
-#include "../wire/frames.h"
+#include "../wire/reader.h"
 
 namespace arctic::relay {
 
@@ -33,8 +33,6 @@ inline int SpecialPrefix(const Address& address) {
 struct RuleClass {
   // In place of a length: the routes do not look at that side.
   static constexpr uint8_t kAny = 0xff;
-  // Added to the encoded width: the choices follow the keys.
-  static constexpr uint8_t kNarrowed = 0x80;
 
   uint8_t width = 4, source = kAny, destination = kAny;
   // The networks of each route, source first. Sorted.
@@ -43,6 +41,16 @@ struct RuleClass {
   std::vector<RouteChoice> choices;
 
   size_t key_length() const { return (source == kAny ? 0 : width) + (destination == kAny ? 0 : width); }
+
+  // Reads the choices, if there are any. False if the class is malformed.
+  bool Complete(Reader in) {
+    if ((width != 4 && width != 16) || key_length() == 0 || keys.size() % key_length() != 0) return false;
+    if ((source != kAny && source > width * 8) || (destination != kAny && destination > width * 8)) return false;
+    while (!in.done()) {
+      if (!choices.emplace_back().Read(in, width)) return false;
+    }
+    return choices.empty() || choices.size() == keys.size() / key_length();
+  }
 
   bool Allows(const Open& open) const {
     const size_t length = key_length();
@@ -84,9 +92,11 @@ inline bool AnyAllows(const Rules& rules, const Open& open) {
   return std::any_of(rules.begin(), rules.end(), [&open](const RuleClass& one) { return one.Allows(open); });
 }
 
+using ServiceRules = std::pair<std::string, std::shared_ptr<const Rules>>;
+
 // Replaces the rules of these services, by id.
 struct SetRules {
-  std::vector<std::pair<std::string, std::shared_ptr<const Rules>>> services;
+  std::vector<ServiceRules> services;
 };
 
 // The rules in force on one thread.

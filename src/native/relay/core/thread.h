@@ -73,7 +73,7 @@ class Thread {
   void SetLimits(const Limits& limits) { limits_ = limits; }
   Counters& counters() { return counters_; }
   Events& events() { return events_; }
-  void Emit(std::string line) { events_.Emit(std::move(line)); }
+  void Emit(const char* kind, Json fields = Json::Object()) { events_.Emit(kind, std::move(fields)); }
   Timers* timers() { return &timers_; }
   void After(Timer* timer, int64_t us, std::function<void()> run) { timer->Set(&timers_, now_us_ + us, std::move(run)); }
 

@@ -67,7 +67,7 @@ void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
 
 void Entry::RefuseStray(Captured captured) {
   thread_.counters().stray_connections += 1;
-  thread_.Emit("stray\t" + AddressText(captured.open.source) + '\t' + std::to_string(captured.mark));
+  thread_.Emit("stray", {{"client", AddressText(captured.open.source)}, {"mark", captured.mark}});
   ResetAndClose(captured.socket.Release());
 }
 
@@ -122,7 +122,7 @@ void Entry::NoteClient(const ServiceState& service, const Address& source) {
   if (own_host_.Has(source)) {
     own_source_ = KeyOf(source);
   } else if (!service.counters->has_client.exchange(true)) {
-    thread_.Emit("client\t" + service.config->id + '\t' + AddressText(source));
+    thread_.Emit("client", {{"service", service.config->id}, {"address", AddressText(source)}});
   }
 }
 
@@ -182,8 +182,9 @@ void Entry::OnClosing(Flow* flow, int error) {
   const Service& service = *flow->service->config;
   if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
   if (!flow->connected) {
-    if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full\t" + service.id + '\t' + service.peer);
-    if (error == ELOOP) thread_.Emit("looped\t" + service.peer + '\t' + service.id + '\t' + AddressText(flow->open.destination) + "\treported");
+    if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
+    if (error == ELOOP) thread_.Emit("looped", {{"peer", service.peer}, {"service", service.id}, {"destination", AddressText(flow->open.destination)},
+                                                {"loop", "reported"}});
     if (flow->open.way.hubs > 0) {
       Junction::Report(flow->fd, error == 0 ? ECONNRESET : error);
     } else if (destinations_.in_use()) {

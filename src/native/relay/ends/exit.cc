@@ -69,8 +69,8 @@ void Exit::RefuseOpen(Link* link, const Open& open) {
   const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
   thread_.counters().refused_flows += 1;
   if (state != nullptr && state->config->peer == peer) state->counters->refused += 1;
-  thread_.Emit("refused\t" + peer + '\t' + open.service + '\t' + AddressText(open.destination) + " port " +
-                std::to_string(open.destination_port) + '\t' + AddressText(open.source));
+  thread_.Emit("refused", {{"peer", peer}, {"service", open.service}, {"destination", DestinationText(open)},
+                           {"source", AddressText(open.source)}});
   Refuse(link, EACCES);
 }
 
@@ -115,7 +115,8 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   if (const char* loop = LoopOf(open, *verdict)) {
     state->counters->refused += 1;
-    thread_.Emit("looped\t" + link->session->peer + '\t' + state->config->id + '\t' + AddressText(open.destination) + '\t' + loop);
+    thread_.Emit("looped", {{"peer", link->session->peer}, {"service", state->config->id},
+                            {"destination", AddressText(open.destination)}, {"loop", loop}});
     Refuse(link, ELOOP);
     return true;
   }

@@ -19,7 +19,7 @@ inline void ResetChosen(Thread& thread, Flows& flows, const ResetFlows& order) {
     // With this error a client whose SYN still waits repeats it, and takes the new path.
     flows.Reset(flow, ECONNABORTED);
   }
-  if (count > 0) thread.Emit("reset\t" + order.service + '\t' + std::to_string(count));
+  if (count > 0) thread.Emit("reset", {{"service_id", order.service}, {"connections", count}});
 }
 
 }  // namespace arctic::relay

@@ -178,7 +178,7 @@ bool Flows::Suspend(Flow* flow, const char* reason) {
   flow->resume.suspended_at = thread_.now();
   flow->service->counters->suspended += 1;
   if (reason != nullptr && peer->roster->told_suspended.Due(thread_.now(), kLogEveryUs)) {
-    thread_.Emit("suspended\t" + peer->id + '\t' + reason);
+    thread_.Emit("suspended", {{"peer", peer->id}, {"reason", reason}});
   }
   if (!frozen_) flow->owner->OnSuspended(flow);
   return true;
@@ -222,7 +222,7 @@ void Flows::Proceed(Flow* flow) {
   if (flow->fd >= 0) {
     resume.count += 1;
     flow->service->counters->resumed += 1;
-    if (resume.peer->roster->told_resumed.Due(thread_.now(), kLogEveryUs)) thread_.Emit("resumed\t" + resume.peer->id);
+    if (resume.peer->roster->told_resumed.Due(thread_.now(), kLogEveryUs)) thread_.Emit("resumed", {{"peer", resume.peer->id}});
   }
   thread_.Queue(flow);
   ReleaseWhenDone(flow);
@@ -254,7 +254,7 @@ void Flows::NoteNotResumed(Flow* flow, const char* reason) {
   NoteBroken(flow, reason);
   if (flow->fd < 0) return;
   flow->service->counters->not_resumed += 1;
-  thread_.Emit("not-resumed\t" + flow->resume.peer->id + '\t' + reason);
+  thread_.Emit("not-resumed", {{"peer", flow->resume.peer->id}, {"reason", reason}});
 }
 
 void Flows::GiveUp(Flow* flow, const char* reason) {

@@ -25,12 +25,8 @@ std::atomic<uint32_t>& PlaceOf(ServiceCounters& counters, uint32_t hash) {
   return counters.expected[(hash ^ hash >> 16) % std::size(counters.expected)];
 }
 
-std::string DestinationText(const Open& open) {
-  return AddressText(open.destination) + " port " + std::to_string(open.destination_port);
-}
-
-std::string EndsText(const Open& open) {
-  return AddressText(open.source) + '\t' + AddressText(open.destination) + '\t' + std::to_string(open.destination_port);
+Json EndsOf(const Open& open) {
+  return {{"source", AddressText(open.source)}, {"destination", AddressText(open.destination)}, {"port", open.destination_port}};
 }
 
 // A route of type prohibit gives EACCES, and a blackhole EINVAL.
@@ -101,7 +97,7 @@ void Flows::NoteOpened(Flow* flow) {
   counters.unanswered = 0;
   const uint32_t hash = HashOfDestination(flow->open);
   PlaceOf(counters, hash).store(hash, std::memory_order_relaxed);
-  if (counters.lost != 0 && counters.lost.exchange(0) != 0) thread_.Emit("found\t" + flow->service->config->id);
+  if (counters.lost != 0 && counters.lost.exchange(0) != 0) thread_.Emit("found", {{"service", flow->service->config->id}});
 }
 
 void Flows::NoteFailed(const ServiceState& service, const Open& open, int error, int64_t waited_us) {
@@ -109,20 +105,20 @@ void Flows::NoteFailed(const ServiceState& service, const Open& open, int error,
   ServiceCounters& counters = *service.counters;
   if (error == ECONNREFUSED) {
     counters.unanswered = 0;
-    if (counters.lost.exchange(0) != 0) thread_.Emit("found\t" + id);
+    if (counters.lost.exchange(0) != 0) thread_.Emit("found", {{"service", id}});
   }
   // An exit gives the same error at once for a port that its own firewall drops.
   const bool timed_out = error == ETIMEDOUT && waited_us >= kConnectUs / 2;
   if (timed_out) {
     counters.unanswered += 1;
-    thread_.Emit("timeout\t" + id + '\t' + DestinationText(open));
+    thread_.Emit("timeout", {{"service", id}, {"destination", DestinationText(open)}});
   }
   if (!timed_out && !IsFaultOfPath(error)) return;
   // A scan meets absent hosts too, so only a destination that has worked counts. Until one has, one that is tried again counts.
   const uint32_t hash = HashOfDestination(open);
   if (PlaceOf(counters, hash) == hash) {
-    thread_.Emit("dial-failed\t" + id + '\t' + EndsText(open) + '\t' + std::to_string(error) + '\t' + std::to_string(++counters.lost) +
-                 '\t' + std::to_string(waited_us));
+    thread_.Emit("dial-failed", {{"service", id}, {"flow", EndsOf(open)}, {"error", error}, {"inRow", ++counters.lost},
+                                 {"waitedMs", Millis(waited_us)}});
   } else if (counters.open_us == 0) {
     PlaceOf(counters, hash) = hash;
   }
@@ -133,7 +129,7 @@ void Flows::NoteBroken(Flow* flow, const char* reason) {
   ServiceCounters& counters = *flow->service->counters;
   counters.broken += 1;
   if (int64_t told = counters.told_broken; thread_.now() - told >= kTellBrokenUs && counters.told_broken.compare_exchange_strong(told, thread_.now())) {
-    thread_.Emit("broken\t" + flow->service->config->id + '\t' + EndsText(flow->open) + '\t' + reason);
+    thread_.Emit("broken", {{"service", flow->service->config->id}, {"flow", EndsOf(flow->open)}, {"reason", reason}});
   }
 }
 

@@ -19,7 +19,7 @@ int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.
 
 }  // namespace
 
-Suite BestSuite(const Limits& limits) { return limits.aegis != 0 && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm; }
+Suite BestSuite(const Limits& limits) { return limits.aegis && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm; }
 
 Link* Links::Dial(Peer* peer, Link::Use use) {
   if (!capacity_.HasRoomForSocket()) {

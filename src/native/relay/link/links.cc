@@ -22,7 +22,7 @@ void Links::OnEvents(Link* link) {
     if (error != 0) {
       if (link->pooled()) {
         if (error == ECONNREFUSED) link->path().tcp->OnRefused(thread_.now());
-        thread_.Emit("dial\t" + link->peer->id + '\t' + std::to_string(error));
+        thread_.Emit("dial", {{"peer", link->peer->id}, {"error", error}});
       }
       Close(link, nullptr);
       return;
@@ -159,7 +159,7 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
         return !link->dead;
       }
       link->stage = Link::Stage::kAwaitSession;
-      thread_.Emit("session\t" + Hex(link->wanted_session));
+      thread_.Emit("session", {{"id", Hex(link->wanted_session)}});
       return true;
     }
     case Link::Stage::kWelcome: {

@@ -96,7 +96,8 @@ void Callbacks::OnProbed(Link* link) {
 // Calls over an earlier link are lost, so the pool makes them again.
 void Callbacks::Switch(Peer* peer, bool called) {
   states_[peer].fresh = !called && !peer->warm;
-  if (peer->path.counters->called.exchange(called) != called) thread_.Emit("called\t" + peer->id + '\t' + (called ? '1' : '0'));
+  if (peer->path.counters->called.exchange(called) != called)
+    thread_.Emit("called", {{"peer", peer->id}, {"called", called != 0}});
   PoolLedger& ledger = *peer->path.pool;
   for (size_t count = ledger.calls.Remove(INT64_MAX, SIZE_MAX); count > 0; count -= 1) ledger.RemoveLink(true);
   Announce(CallNews::Kind::kSwitched, peer);

@@ -85,7 +85,7 @@ void Caller::Dial(Peer* peer, State& state) {
   const int64_t longest = state.answered ? kMostBackoffUs : kLongestBackoffUs;
   state.backoff_us = std::min(longest, std::max(kHurriedUs, 2 * state.backoff_us));
   state.dial_at = thread_.now() + (IsUrgent(peer, state) ? kHurriedUs : state.backoff_us);
-  if (peer->current == nullptr) return thread_.Emit("want\t" + peer->id);
+  if (peer->current == nullptr) return thread_.Emit("want", {{"peer", peer->id}});
   if (!peer->current->resumes) return;
   if (Link* link = links_.Dial(peer, Link::Use::kCalls)) state.dials.insert(link);
 }

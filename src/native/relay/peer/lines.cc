@@ -29,7 +29,7 @@ void Lines::Listen(const ListenDatagrams& listen) {
     datagram_sockets_.back()->fd = fd;
     thread_.Watch(datagram_sockets_.back().get());
   });
-  if (error != 0) thread_.Emit("datagrams\t" + std::to_string(listen.port) + '\t' + std::to_string(error));
+  if (error != 0) thread_.Emit("datagrams", {{"port", listen.port}, {"error", error}});
   Want();
 }
 
@@ -128,7 +128,7 @@ void Lines::Flush() {
 
 std::shared_ptr<Session> Lines::FindSession(const SessionId& id, bool ask) {
   std::shared_ptr<Session> session = directory_.FindSession(id);
-  if (session == nullptr && ask) thread_.Emit("session\t" + Hex(id));
+  if (session == nullptr && ask) thread_.Emit("session", {{"id", Hex(id)}});
   return session;
 }
 
@@ -171,7 +171,7 @@ void Lines::OnLineDown(kcp::Line* line, const char* reason) {
     if (link->tail == nullptr && (link->flow == nullptr || !link->flow->resumable())) lost += 1;
     links_.Close(link, nullptr);
   }
-  if (reason != nullptr) thread_.Emit(std::string(lost > 0 ? "lost" : "idle") + '\t' + line->session->peer + '\t' + reason);
+  if (reason != nullptr) thread_.Emit(lost > 0 ? "lost" : "idle", {{"peer", line->session->peer}, {"reason", reason}});
 }
 
 void Lines::Review() {
@@ -182,7 +182,7 @@ void Lines::Review() {
       Count(peer.get(), *line->association);
       state.OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
     }
-    if (state.TakeChange()) thread_.Emit("kcp\t" + id + '\t' + std::to_string(static_cast<int>(state.phase())));
+    if (state.TakeChange()) thread_.Emit("kcp", {{"peer", id}, {"state", NameOf(state.phase())}});
   }
 }
 

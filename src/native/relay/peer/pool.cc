@@ -62,7 +62,7 @@ void Pool::Await(Flow* flow, int64_t since) {
   const int64_t left = since + Micros(thread_.limits().wait_timeout) - thread_.now();
   thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
     if (const int64_t made_at = flow->waits_for->path.tcp->made_at(); made_at > since) return Await(flow, made_at);
-    thread_.Emit("unreachable\t" + flow->waits_for->id + '\t' + flow->service->config->id);
+    thread_.Emit("unreachable", {{"peer", flow->waits_for->id}, {"service", flow->service->config->id}});
     flows_.NoteBroken(flow, "no link came in time");
     flows_.Reset(flow, ECONNRESET);
   });
@@ -158,7 +158,7 @@ void Pool::Beat(Peer* peer) {
   path::Tcp& state = *peer->path.tcp;
   if (!peer->configured || peer->current == nullptr) state.OnFailed(thread_.now());
   if (peer->path.counters->idle > 0) state.OnIdleLinks(thread_.now());
-  if (state.TakeChange()) thread_.Emit("phase\t" + peer->id + '\t' + std::to_string(static_cast<int>(state.phase())));
+  if (state.TakeChange()) thread_.Emit("phase", {{"peer", peer->id}, {"state", NameOf(state.phase())}});
 }
 
 void Pool::OnSwitched(Peer* peer) {
@@ -263,7 +263,7 @@ void Pool::Dial(Stock& stock) {
   Peer* peer = stock.peer;
   if (peer->current == nullptr) {
     // TypeScript answers with the newest session, if there is one.
-    thread_.Emit("want\t" + peer->id);
+    thread_.Emit("want", {{"peer", peer->id}});
   } else if (peer->path.counters->called != 0) {
     if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now())) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer->id});
     return;
@@ -271,7 +271,7 @@ void Pool::Dial(Stock& stock) {
     if (links_.Dial(peer) != nullptr) return;
     const int error = errno;
     NoteFailed(stock, 1, error == EMFILE || error == ENFILE);
-    thread_.Emit("dial\t" + peer->id + '\t' + std::to_string(error));
+    thread_.Emit("dial", {{"peer", peer->id}, {"error", error}});
   }
   BackOff(stock);
   stock.ledger->RemoveLink(true);

@@ -143,5 +143,8 @@ void EncodeLine(const line::View& view, uint8_t* payload);
 
 bool IsServiceId(std::string_view text);
 std::string AddressText(const Address& address);
+inline std::string DestinationText(const Open& open) {
+  return AddressText(open.destination) + " port " + std::to_string(open.destination_port);
+}
 
 }  // namespace arctic::relay

@@ -6,7 +6,6 @@
 #include <array>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "frames.h"
 
@@ -46,21 +45,6 @@ class Reader {
   void Array(std::array<uint8_t, N>* out) {
     const uint8_t* from = Take(N);
     if (from != nullptr) memcpy(out->data(), from, N);
-  }
-  std::vector<uint8_t> Bytes(size_t length) {
-    const uint8_t* from = Take(length);
-    return from == nullptr ? std::vector<uint8_t>() : std::vector<uint8_t>(from, from + length);
-  }
-  Address Ip() {
-    Address address;
-    address.width = U8();
-    if (address.width != 4 && address.width != 16) {
-      ok_ = false;
-      address.width = 4;
-    }
-    const uint8_t* from = Take(address.width);
-    if (from != nullptr) memcpy(address.bytes, from, address.width);
-    return address;
   }
 
  private:

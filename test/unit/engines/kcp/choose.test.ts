@@ -13,7 +13,6 @@ import {
   type PathMeasure,
 } from '../../../../src/engines/kcp/choose.ts';
 import { createSelection } from '../../../../src/engines/kcp/selection.ts';
-import { readKcpStats } from '../../../../src/engines/kcp/stats.ts';
 import { createVirtualClock } from '../tproxy/virtual-clock.ts';
 
 const path = fc.record({
@@ -135,20 +134,6 @@ t.test('what is carried now, and why', async (t) => {
   });
   t.match(carriageOf('kcp', up(0), undefined), { transport: 'kcp', reason: 'transport_type is kcp' });
   t.match(carriageOf('tcp', undefined, undefined), { transport: 'tcp', reason: 'transport_type is tcp' });
-});
-
-t.test('the relay says one line for each peer', async (t) => {
-  const stats = readKcpStats('2 100500 51000 400 3 187000000 4 10 20 30 40 5 6 7'.split(' '));
-  t.match(stats, {
-    state: 'up',
-    roundTripMs: 100.5,
-    loss: 0.051,
-    lossSamples: 400,
-    flows: 3,
-    parity: 4,
-    repeated: 7,
-  });
-  t.equal(readKcpStats([]).state, 'trying');
 });
 
 t.test('a selection looks from time to time, and says only changes', async (t) => {

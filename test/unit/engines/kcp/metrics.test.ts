@@ -1,14 +1,14 @@
 import { Registry } from 'prom-client';
 import t from 'tap';
 import { registerKcpMetrics } from '../../../../src/engines/kcp/metrics.ts';
-import { readKcpStats } from '../../../../src/engines/kcp/stats.ts';
+import { IDLE_KCP } from './idle-stats.ts';
 
 t.test('each peer over KCP is shown, and whether it answers', async (t) => {
   const registry = new Registry();
   const kcp = {
-    near: readKcpStats('2 1500 20000 300 4 1000000 3 10 11 12 13 14 15 16'.split(' ')),
-    far: readKcpStats(['3']),
-  };
+    near: { ...IDLE_KCP, state: 'up', roundTripMs: 1.5, loss: 0.02, repeated: 16 },
+    far: { ...IDLE_KCP, state: 'unreachable' },
+  } as const;
   registerKcpMetrics(registry, { stats: () => ({ kcp }) });
   const text = await registry.metrics();
   for (const line of [

@@ -5,12 +5,7 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import {
-  encodeLimits,
-  encodeListen,
-  encodeSetSession,
-  type NativeLimits,
-} from '../../../../src/engines/tproxy/native-commands.ts';
+import type { RelayCommand } from '../../../../src/engines/tproxy/native-commands.ts';
 import { completeOptions } from '../../../../src/engines/tproxy/relay-options.ts';
 import { loadAddon, systemCall } from '../../../../src/native/addon.ts';
 import { loadRelayAddon } from '../../../../src/native/relay/addon.ts';
@@ -63,26 +58,16 @@ t.test('handshake, PING and PONG', async (t) => {
   const relay = loadRelayAddon();
   const slot = systemCall('relayStart', relay.relayStart(1));
   t.teardown(() => relay.relayStop(slot));
-  const { pool, link, ...rest } = completeOptions({ carrierPort: 0 });
-  const limits: NativeLimits = {
-    ...pool,
-    ...link,
-    ...rest,
-    mostLinks: 8,
-    ownMark: 0,
-    userTimeout: 5_000,
-    aegis: 1,
-  };
   const fd = openListener(addon, { address: '127.0.0.1', port: 0 });
   systemCall('listen', addon.listen(fd, 8));
   const name = Buffer.alloc(SOCKADDR_LENGTH);
   systemCall('getsockname', addon.getsockname(fd, name));
   const port = decodeSockaddr(name)?.port ?? 0;
   for (const command of [
-    encodeLimits(limits),
-    encodeSetSession(session, true),
-    encodeListen(fd, false, port),
-  ]) {
+    { kind: 'limits', ...completeOptions({ carrierPort: 0 }), ownMark: 0, aegis: true },
+    { kind: 'setSession', ...session, id: hex(session.sessionId), current: true, resumes: false },
+    { kind: 'listen', fd, captured: false, port },
+  ] satisfies RelayCommand[]) {
     systemCall('relayCommand', relay.relayCommand(slot, command));
   }
 

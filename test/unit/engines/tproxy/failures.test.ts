@@ -3,6 +3,8 @@ import t from 'tap';
 import type { TproxyStats } from '../../../../src/engines/tproxy/contract.ts';
 import { createFailures } from '../../../../src/engines/tproxy/failures.ts';
 
+const flowTo = (destination: string) => ({ source: '10.1.0.2', destination, port: 80 });
+
 function scene() {
   let [now, inRow] = [0, 0];
   const entry = { bytesOut: 0, detail: { broken: 0 } };
@@ -15,18 +17,18 @@ function scene() {
     failures,
     fail(...hosts: string[]) {
       for (const host of hosts)
-        failures.note('dial-failed', 'svc', [
-          '10.1.0.2',
-          host,
-          '80',
-          `${constants.errno.EHOSTUNREACH}`,
-          `${++inRow}`,
-          '0',
-        ]);
+        failures.note({
+          kind: 'dial-failed',
+          service: 'svc',
+          flow: flowTo(host),
+          error: constants.errno.EHOSTUNREACH,
+          inRow: ++inRow,
+          waitedMs: 0,
+        });
     },
     answer() {
       inRow = 0;
-      failures.note('found', 'svc', []);
+      failures.note({ kind: 'found', service: 'svc' });
     },
     look(seconds: number, each = () => {}) {
       return Array.from({ length: seconds }, () => {
@@ -83,7 +85,12 @@ t.test('one event stands for all the resets that the relay counted', async (t) =
     [5_002, 2],
   ]) {
     entry.detail.broken = total as number;
-    failures.note('broken', 'svc', ['10.1.0.2', '10.2.0.9', '80', 'no link came in time']);
+    failures.note({
+      kind: 'broken',
+      service: 'svc',
+      flow: flowTo('10.2.0.9'),
+      reason: 'no link came in time',
+    });
     t.match(look(3), { length: 1, 0: { count, reason: 'reset: no link came in time' } });
   }
 });

@@ -1,0 +1,150 @@
+// Reads a `RelayCommand` of src/engines/tproxy/native-commands.ts, field by field.
+#pragma once
+
+#include "../napi.h"
+#include "config/commands.h"
+
+namespace arctic::relay {
+
+// A JavaScript object. Its first missing or malformed field throws a TypeError with that field's name.
+class Fields {
+ public:
+  Fields(napi_env env, napi_value object) : env_(env), object_(object) {}
+
+  bool ok() const { return ok_; }
+  template <typename Value>
+  Fields& operator()(const char* name, Value& to) {
+    napi_value value = nullptr;
+    return Require(name, ok_ && napi_get_named_property(env_, object_, name, &value) == napi_ok && Convert(value, to));
+  }
+  Fields& Require(const char* name, bool valid) {
+    if (ok_ && !valid) napi_throw_type_error(env_, nullptr, (std::string("the relay got no valid ") + name).c_str());
+    ok_ = ok_ && valid;
+    return *this;
+  }
+
+ private:
+  bool Convert(napi_value from, bool& to) { return napi_get_value_bool(env_, from, &to) == napi_ok; }
+  bool Convert(napi_value from, std::string& to) { return ReadText(env_, from, &to); }
+  bool Convert(napi_value from, Bytes& to) { return ReadBytes(env_, from, &to); }
+  template <size_t kLength>
+  bool Convert(napi_value from, std::array<uint8_t, kLength>& to) {
+    Bytes bytes;
+    if (!Convert(from, bytes) || bytes.length != kLength) return false;
+    std::copy_n(bytes.data, kLength, to.begin());
+    return true;
+  }
+  template <typename Element>
+  bool Convert(napi_value from, std::vector<Element>& to) {
+    uint32_t length = 0;
+    if (napi_get_array_length(env_, from, &length) != napi_ok) return false;
+    for (uint32_t index = 0; index < length; index += 1) {
+      napi_value element = nullptr;
+      if (napi_get_element(env_, from, index, &element) != napi_ok || !Convert(element, to.emplace_back())) return false;
+    }
+    return true;
+  }
+  // A number that fits, or a record with a function Read.
+  template <typename Value>
+  bool Convert(napi_value from, Value& to) {
+    if constexpr (std::is_integral_v<Value>) {
+      int64_t number = -1;
+      napi_get_value_int64(env_, from, &number);
+      to = static_cast<Value>(number);
+      return number >= 0 && static_cast<int64_t>(to) == number;
+    } else {
+      Fields inner(env_, from);
+      Read(inner, to);
+      return inner.ok();
+    }
+  }
+
+  const napi_env env_;
+  const napi_value object_;
+  bool ok_ = true;
+};
+
+// clang-format off
+inline void Read(Fields& in, Limits& to) {
+  in("warm", to.warm)("most", to.most_links)("waitTimeout", to.wait_timeout)("idleTimeout", to.idle_timeout)
+    ("pingEvery", to.ping_every)("handshakeTimeout", to.handshake_timeout)("rekeyFrames", to.rekey_frames)
+    ("rekeyAfter", to.rekey_after)("userTimeout", to.user_timeout)("silenceTimeout", to.silence_timeout)
+    ("mostFlows", to.most_flows)("mostServiceFlows", to.most_service_flows)("mostPeerFlows", to.most_peer_flows)
+    ("flowIdleTimeout", to.flow_idle_timeout)("keepalive", to.keepalive)("mostHandshakes", to.most_handshakes)
+    ("mostSourceHandshakes", to.most_source_handshakes)("unread", to.unread)("resumeTimeout", to.resume_timeout)
+    ("resumeBudget", to.resume_budget)("ownMark", to.own_mark)("aegis", to.aegis);
+}
+// clang-format on
+
+inline void Read(Fields& in, Service& to) {
+  in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
+  in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
+  in.Require("serviceId", IsServiceId(to.id));
+}
+
+inline void Read(Fields& in, PeerAddress& to) {
+  Bytes address;
+  in("peerId", to.id)("address", address)("port", to.port).Require("address", address.length == 4 || address.length == 16);
+  to.address.width = static_cast<uint8_t>(address.length);
+  if (in.ok()) std::copy_n(address.data, address.length, to.address.bytes);
+}
+
+inline void Read(Fields& in, RuleClass& to) {
+  Bytes keys, choices;
+  in("width", to.width)("source", to.source)("destination", to.destination)("keys", keys)("choices", choices);
+  to.keys.assign(keys.data, keys.data + keys.length);
+  in.Require("routes", to.Complete(Reader(choices.data, choices.length)));
+}
+
+inline void Read(Fields& in, ServiceRules& to) {
+  Rules rules;
+  in("serviceId", to.first)("rules", rules);
+  to.second = std::make_shared<Rules>(std::move(rules));
+}
+
+inline void Read(Fields& in, SetSession& to) {
+  in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current)("resumes", to.resumes);
+}
+
+inline void Read(Fields& in, SetPath& to) {
+  bool is_short = false;
+  in("peerId", to.peer)("short", is_short);
+  to.kind = is_short ? PathKind::kShort : PathKind::kLong;
+}
+
+inline void Read(Fields& in, ResetFlows& to) {
+  in("serviceId", to.service)("chosen", to.chosen)("sparedMs", to.spared_ms)("allowed", to.allowed);
+}
+
+inline void Read(Fields& in, Configure& to) { in("entries", to.entries)("exits", to.exits)("peers", to.peers); }
+inline void Read(Fields& in, SetRules& to) { in("services", to.services); }
+inline void Read(Fields& in, NoSession& to) { in("id", to.id); }
+inline void Read(Fields& in, Retire& to) { in("id", to.id)("peerId", to.peer)("removed", to.removed); }
+inline void Read(Fields& in, Listen& to) { in("fd", to.fd)("captured", to.captured)("port", to.port); }
+inline void Read(Fields& in, ListenDatagrams& to) { in("port", to.port); }
+inline void Read(Fields& in, ListenSyns& to) { in("fd", to.fd)("queue", to.queue); }
+inline void Read(Fields& in, OwnVerdict& to) { in("question", to.question)("errno", to.error)("onward", to.onward); }
+inline void Read(Fields& in, SampleFlows& to) { in("token", to.token)("serviceId", to.service); }
+
+inline void Read(Fields& in, Command& to) {
+  std::string kind;
+  in("kind", kind);
+  if (kind == "limits") return Read(in, to.emplace<Limits>());
+  if (kind == "configure") return Read(in, to.emplace<Configure>());
+  if (kind == "setRules") return Read(in, to.emplace<SetRules>());
+  if (kind == "setSession") return Read(in, to.emplace<SetSession>());
+  if (kind == "noSession") return Read(in, to.emplace<NoSession>());
+  if (kind == "retire") return Read(in, to.emplace<Retire>());
+  if (kind == "listen") return Read(in, to.emplace<Listen>());
+  if (kind == "listenDatagrams") return Read(in, to.emplace<ListenDatagrams>());
+  if (kind == "listenSyns") return Read(in, to.emplace<ListenSyns>());
+  if (kind == "ownVerdict") return Read(in, to.emplace<OwnVerdict>());
+  if (kind == "setPath") return Read(in, to.emplace<SetPath>());
+  if (kind == "sampleFlows") return Read(in, to.emplace<SampleFlows>());
+  if (kind == "resetFlows") return Read(in, to.emplace<ResetFlows>());
+  if (kind == "resetAll") return void(to.emplace<ResetAll>());
+  in.Require("kind", kind == "stopAccepting");
+  to.emplace<StopAccepting>();
+}
+
+}  // namespace arctic::relay
