@@ -19,6 +19,7 @@ export const FEATURES = {
   narrowedRoutes: { since: '1.6.0', title: 'routes with a protocol, ports or exceptions' },
   resumption: { since: '1.6.0', title: 'connections that outlive their link' },
   heldConnections: { since: '1.6.0', title: 'requests to peers that cannot be dialed' },
+  chacha: { since: '1.7.0', title: 'ChaCha20-Poly1305 on links and KCP' },
   outcomes: { since: '1.7.0', title: 'counts of traffic and the history of problems' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

@@ -123,6 +123,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       initiator: session.side === 'initiator',
       version: session.version,
       resumes: supports(session.version, 'resumption'),
+      chacha: supports(session.version, 'chacha'),
     };
 
   return {

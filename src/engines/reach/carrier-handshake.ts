@@ -1,4 +1,4 @@
-/** The dialer's side of a link handshake with AES-256-GCM (`ops/docs/carrier-format.md`). Pure. */
+/** The dialer's side of a link handshake that offers AES-256-GCM (`ops/docs/carrier-format.md`). Pure. */
 import { createCipheriv, createHash, hkdfSync, timingSafeEqual } from 'node:crypto';
 import type { CarrierSession } from '../tproxy/contract.ts';
 
@@ -26,16 +26,24 @@ export function confirmAnswer(session: Session, nonce: Uint8Array, answer: Buffe
   ]);
   const secrets = Buffer.from(hkdfSync('sha256', session.key, salt, info, 64));
   const transcript = createHash('sha256').update(encodeHello(session, nonce)).update(welcome).digest();
-  const expected = sealConfirm(secrets.subarray(32), transcript);
+  // The choice of an acceptor without AES instructions.
+  const chacha = welcome.toString('latin1', 0, MAGIC.length) === 'ARC3';
+  const expected = sealConfirm(secrets.subarray(32), transcript, chacha);
   return timingSafeEqual(answer.subarray(WELCOME_LENGTH, ANSWER_LENGTH), expected)
-    ? sealConfirm(secrets.subarray(0, 32), transcript)
+    ? sealConfirm(secrets.subarray(0, 32), transcript, chacha)
     : undefined;
 }
 
 /** CONFIRM is frame 0 of its direction, so its nonce is the IV itself. */
-function sealConfirm(secret: Buffer, transcript: Buffer): Buffer {
+function sealConfirm(secret: Buffer, transcript: Buffer, chacha: boolean): Buffer {
   const expand = (label: string, length: number): Buffer =>
-    Buffer.from(hkdfSync('sha256', secret, '', `arctic v1 carrier ${label}`, length));
-  const cipher = createCipheriv('aes-256-gcm', expand('key', 32), expand('iv', 12)).setAAD(CONFIRM_HEADER);
+    Buffer.from(
+      hkdfSync('sha256', secret, '', `arctic v1 carrier ${chacha ? 'chacha ' : ''}${label}`, length),
+    );
+  const [key, iv] = [expand('key', 32), expand('iv', 12)];
+  const cipher = chacha
+    ? createCipheriv('chacha20-poly1305', key, iv)
+    : createCipheriv('aes-256-gcm', key, iv);
+  cipher.setAAD(CONFIRM_HEADER, { plaintextLength: transcript.length });
   return Buffer.concat([CONFIRM_HEADER, cipher.update(transcript), cipher.final(), cipher.getAuthTag()]);
 }

@@ -43,7 +43,7 @@ export function encodeKcpHello(session: CarrierSession, association: number, non
 
 /** Whether this is the answer to that HELLO by one who holds the session's key. In constant time. */
 export function provesKcpWelcome(bytes: Buffer, hello: Buffer, session: CarrierSession): boolean {
-  if (bytes.length !== WELCOME_LENGTH || bytes.readUInt32BE(0) !== WELCOME * 2 ** 24) return false;
+  if (bytes.length !== WELCOME_LENGTH || bytes.readUIntBE(0, 3) !== WELCOME * 2 ** 16) return false;
   if (!bytes.subarray(4, 8).equals(hello.subarray(4, 8))) return false;
   const text = bytes.subarray(0, WELCOME_LENGTH - MAC);
   const salt = Buffer.concat([hello.subarray(24, 24 + NONCE_LENGTH), bytes.subarray(12, 12 + NONCE_LENGTH)]);

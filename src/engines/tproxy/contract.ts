@@ -149,6 +149,8 @@ export interface CarrierSession {
   readonly initiator: boolean;
   /** The peer's agent has the feature `resumption`. */
   readonly resumes?: boolean;
+  /** The peer's agent has the feature `chacha`. */
+  readonly chacha?: boolean;
 }
 
 export interface FlowCounters {

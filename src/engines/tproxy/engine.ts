@@ -165,10 +165,10 @@ export function createTproxyEngine(
       command({ kind: 'noSession', id: fromHex(sessionId) });
       return;
     }
-    const { peerId, key, initiator, resumes = false } = session;
+    const { peerId, key, initiator, resumes = false, chacha = false } = session;
     const current = keys.current(peerId)?.sessionId === sessionId;
     known.set(peerId, resumes);
-    command({ kind: 'setSession', id: fromHex(sessionId), key, peerId, initiator, current, resumes });
+    command({ kind: 'setSession', id: fromHex(sessionId), key, peerId, initiator, current, resumes, chacha });
   }
 
   function handOverCurrent(peerId: string): void {

@@ -20,6 +20,7 @@ interface Commands {
     initiator: boolean;
     current: boolean;
     resumes: boolean;
+    chacha: boolean;
   };
   noSession: { id: Buffer };
   retire: { id: Buffer; peerId: string; removed: boolean };

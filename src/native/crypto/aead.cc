@@ -3,6 +3,7 @@
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/params.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <array>
@@ -34,7 +35,10 @@ CipherNonce NonceOf(Aead aead, uint64_t counter) {
 
 bool HasAesInstructions() {
 #if defined(__x86_64__)
-  return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
+  // AES-NI and PCLMULQDQ, unless the environment hides them from OpenSSL (OPENSSL_ia32cap(3)).
+  constexpr uint64_t kBoth = uint64_t{1} << 57 | uint64_t{1} << 33;
+  const char* vector = strstr(OpenSSL_version(OPENSSL_CPU_INFO), "ia32cap=");
+  return vector != nullptr && (strtoull(vector + strlen("ia32cap="), nullptr, 16) & kBoth) == kBoth;
 #elif defined(__aarch64__)
   return (getauxval(AT_HWCAP) & HWCAP_AES) != 0;
 #else

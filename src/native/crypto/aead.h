@@ -14,7 +14,7 @@ constexpr int kAeads = 3;
 constexpr size_t kKeyLength = 32;
 constexpr size_t kTagLength = 16;
 
-// Whether this processor has AES instructions.
+// Whether OpenSSL seals AES-256-GCM with AES instructions.
 bool HasAesInstructions();
 
 struct CipherNonce {

@@ -4,6 +4,7 @@
 #include <openssl/hmac.h>
 #include <string.h>
 
+#include "aead.h"
 #include "aegis128l.h"
 #include "session.h"
 
@@ -40,7 +41,10 @@ void Hkdf(const uint8_t* ikm, size_t ikm_length, const uint8_t* salt, size_t sal
   OPENSSL_cleanse(input, sizeof input);
 }
 
-bool HasSuite(Suite suite) { return suite == Suite::kAes256Gcm || HasAegis(); }
+Suite FastestSuite(bool aegis) {
+  if (aegis && HasAegis()) return Suite::kAegis128L;
+  return HasAesInstructions() ? Suite::kAes256Gcm : Suite::kChaCha20Poly1305;
+}
 
 Session::~Session() { OPENSSL_cleanse(key.data(), key.size()); }
 

@@ -18,10 +18,10 @@ using Nonce = std::array<uint8_t, kNonceLength>;
 void Hkdf(const uint8_t* ikm, size_t ikm_length, const uint8_t* salt, size_t salt_length, const uint8_t* info, size_t info_length,
           uint8_t* out, size_t length);
 
-// How frames are sealed. A dialer that has AEGIS offers it in HELLO; the acceptor chooses in WELCOME.
-enum class Suite : uint8_t { kAes256Gcm = 1, kAegis128L = 2 };
+// How frames are sealed. The dialer makes an offer in HELLO, and the acceptor chooses in WELCOME (session.h).
+enum class Suite : uint8_t { kAes256Gcm = 1, kAegis128L = 2, kChaCha20Poly1305 = 3 };
 
-// Whether this host can.
-bool HasSuite(Suite suite);
+// The fastest on this host. `aegis`: AEGIS-128L is allowed.
+Suite FastestSuite(bool aegis);
 
 }  // namespace arctic

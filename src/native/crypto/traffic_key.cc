@@ -10,11 +10,15 @@ namespace arctic {
 
 TrafficKey::TrafficKey(std::string_view label, const Key& secret, bool sealing, Suite suite)
     : label_(label), sealing_(sealing), suite_(suite), secret_(secret) {
-  const bool aegis = suite == Suite::kAegis128L;
+  const bool aegis = suite == Suite::kAegis128L, chacha = suite == Suite::kChaCha20Poly1305;
+  const std::string name = aegis ? " aegis" : chacha ? " chacha" : "";
   Key key{};
-  Expand(aegis ? " aegis key" : " key", key.data(), aegis ? 16 : key.size());
-  Expand(aegis ? " aegis iv" : " iv", iv_.bytes, aegis ? 16 : 12);
-  cipher_ = std::make_unique<Cipher>(aegis ? Aead::kAegis128L : Aead::kAes256Gcm, key.data(), sealing);
+  Expand(name + " key", key.data(), aegis ? 16 : key.size());
+  Expand(name + " iv", iv_.bytes, aegis ? 16 : 12);
+  cipher_ = std::make_unique<Cipher>(aegis    ? Aead::kAegis128L
+                                     : chacha ? Aead::kChaCha20Poly1305
+                                              : Aead::kAes256Gcm,
+                                     key.data(), sealing);
   OPENSSL_cleanse(key.data(), key.size());
 }
 

@@ -96,8 +96,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   }
   if (waiting >= kMostPendingOfOne || pending_ >= most_handshakes_) return;
   Welcome welcome;
-  const bool aegis = aegis_ && OffersAegis(session->key, initiator, session->id, hello.nonce);
-  welcome.suite = aegis ? Suite::kAegis128L : Suite::kAes256Gcm;
+  welcome.suite = session->Choose(settings_.suite, ReadOffer(hello, session->key, initiator));
   welcome.dialer = hello.association;
   welcome.acceptor = FreshName();
   RAND_bytes(welcome.nonce.data(), static_cast<int>(welcome.nonce.size()));
@@ -147,8 +146,8 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
   if (dial == nullptr || dial->session == nullptr) return;
   Secrets secrets;
   DeriveSecrets(dial->session->key, dial->session->id, dial->session->initiator, dial->nonce, welcome.nonce, &secrets);
-  // A suite that was not offered is nothing the peer would choose.
-  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && !dial->offered)) return;
+  // The peer chooses AEGIS-128L only if it was offered.
+  if (!ProveWelcome(bytes, dial->hello, secrets) || (welcome.suite == Suite::kAegis128L && settings_.suite != welcome.suite)) return;
   dial->asking = false;
   dial->timer.Cancel();
   Line* line = Add(dial->session, from, socket, dial->name);
@@ -295,12 +294,12 @@ void Endpoint::Begin(Dial* dial) {
   dial->name = FreshName();
   RAND_bytes(dial->nonce.data(), static_cast<int>(dial->nonce.size()));
   RAND_bytes(reinterpret_cast<uint8_t*>(&dial->token), sizeof dial->token);
-  dial->offered = aegis_;
-  if (aegis_) OfferAegis(dial->session->key, dial->session->initiator, dial->session->id, &dial->nonce);
   Hello hello;
   hello.association = dial->name;
   hello.session = dial->session->id;
   hello.nonce = dial->nonce;
+  WriteOffer(dial->session->Offer(settings_.suite), dial->session->key, dial->session->initiator, &hello);
+  dial->nonce = hello.nonce;
   EncodeHello(hello, dial->session->key, dial->session->initiator, dial->hello);
   dial->asking = true;
   dial->attempts = 0;

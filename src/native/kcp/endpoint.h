@@ -67,10 +67,9 @@ class Endpoint {
   Endpoint(const Endpoint&) = delete;
   Endpoint& operator=(const Endpoint&) = delete;
 
-  // `aegis`: this host can seal with AEGIS-128L, and may.
-  void Configure(const Settings& settings, int64_t handshake_us, size_t most_handshakes, bool aegis) {
+  // The suite of `settings` is the fastest on this host.
+  void Configure(const Settings& settings, int64_t handshake_us, size_t most_handshakes) {
     settings_ = settings;
-    aegis_ = aegis;
     handshake_us_ = handshake_us;
     most_handshakes_ = most_handshakes;
   }
@@ -123,8 +122,6 @@ class Endpoint {
     uint8_t hello[kHelloLength] = {};
     int64_t began_at = 0, sent_at = 0;
     int attempts = 0;
-    // HELLO says that this host has AEGIS-128L.
-    bool offered = false;
     bool asking = false, probed = false;
     Line* up = nullptr;
     Timer timer;
@@ -162,7 +159,6 @@ class Endpoint {
   int64_t handshake_us_ = 5'000'000;
   size_t most_handshakes_ = 512, pending_ = 0;
   int sockets_[2] = {-1, -1};
-  bool aegis_ = false;
   std::vector<uint8_t> buffers_;
   Batch batch_;
   std::unordered_map<uint32_t, std::unique_ptr<Line>> lines_;

@@ -45,8 +45,9 @@ void HelloMac(const uint8_t* bytes, const Key& carrier_key, bool initiator, uint
   LabelledMac("arctic v1 kcp hello", carrier_key, initiator, id, bytes, kHelloLength - kMac, out);
 }
 
-void OfferMac(const Key& carrier_key, bool initiator, const SessionId& id, const Nonce& nonce, uint8_t* out) {
-  LabelledMac("arctic v1 kcp aegis offer", carrier_key, initiator, id, nonce.data(), nonce.size() - kOffer, out);
+void OfferMac(Suite suite, const Hello& hello, const Key& carrier_key, bool initiator, uint8_t* out) {
+  const char* label = suite == Suite::kAegis128L ? "arctic v1 kcp aegis offer" : "arctic v1 kcp chacha offer";
+  LabelledMac(label, carrier_key, initiator, hello.session, hello.nonce.data(), kNonceLength - kOffer, out);
 }
 
 void WelcomeMac(const uint8_t* bytes, const uint8_t* hello, const Secrets& secrets, uint8_t* out) {
@@ -84,16 +85,20 @@ bool ProveHello(const uint8_t* bytes, const Key& carrier_key, bool initiator) {
   return CRYPTO_memcmp(mac, bytes + kHelloLength - kMac, kMac) == 0;
 }
 
-void OfferAegis(const Key& carrier_key, bool initiator, const SessionId& id, Nonce* nonce) {
+void WriteOffer(Suite suite, const Key& carrier_key, bool initiator, Hello* hello) {
+  if (suite == Suite::kAes256Gcm) return;
   uint8_t mac[kMac];
-  OfferMac(carrier_key, initiator, id, *nonce, mac);
-  memcpy(nonce->data() + nonce->size() - kOffer, mac, kOffer);
+  OfferMac(suite, *hello, carrier_key, initiator, mac);
+  memcpy(hello->nonce.data() + kNonceLength - kOffer, mac, kOffer);
 }
 
-bool OffersAegis(const Key& carrier_key, bool initiator, const SessionId& id, const Nonce& nonce) {
-  uint8_t mac[kMac];
-  OfferMac(carrier_key, initiator, id, nonce, mac);
-  return CRYPTO_memcmp(mac, nonce.data() + nonce.size() - kOffer, kOffer) == 0;
+Suite ReadOffer(const Hello& hello, const Key& carrier_key, bool initiator) {
+  for (const Suite suite : {Suite::kAegis128L, Suite::kChaCha20Poly1305}) {
+    uint8_t mac[kMac];
+    OfferMac(suite, hello, carrier_key, initiator, mac);
+    if (CRYPTO_memcmp(mac, hello.nonce.data() + kNonceLength - kOffer, kOffer) == 0) return suite;
+  }
+  return Suite::kAes256Gcm;
 }
 
 Secrets::~Secrets() {
@@ -115,8 +120,7 @@ void DeriveSecrets(const Key& carrier_key, const SessionId& id, bool initiator, 
 }
 
 void EncodeWelcome(const Welcome& welcome, const uint8_t* hello, const Secrets& secrets, uint8_t* to) {
-  // Nothing but zeros for a dialer that has offered nothing.
-  Store32(to, static_cast<uint32_t>(Type::kWelcome) << 24 | (welcome.suite == Suite::kAegis128L ? 1 : 0));
+  Store32(to, static_cast<uint32_t>(Type::kWelcome) << 24 | (static_cast<uint32_t>(welcome.suite) - 1));
   Store32(to + 4, welcome.dialer);
   Store32(to + 8, welcome.acceptor);
   memcpy(to + 12, welcome.nonce.data(), welcome.nonce.size());
@@ -124,8 +128,8 @@ void EncodeWelcome(const Welcome& welcome, const uint8_t* hello, const Secrets& 
 }
 
 bool PeekWelcome(const uint8_t* bytes, size_t length, Welcome* welcome) {
-  if (length != kWelcomeLength || !StartsLike(bytes, Type::kWelcome) || bytes[3] > 1) return false;
-  welcome->suite = bytes[3] == 1 ? Suite::kAegis128L : Suite::kAes256Gcm;
+  if (length != kWelcomeLength || !StartsLike(bytes, Type::kWelcome) || bytes[3] > 2) return false;
+  welcome->suite = static_cast<Suite>(bytes[3] + 1);
   welcome->dialer = Load32(bytes + 4);
   welcome->acceptor = Load32(bytes + 8);
   memcpy(welcome->nonce.data(), bytes + 12, welcome->nonce.size());

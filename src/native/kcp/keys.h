@@ -21,10 +21,10 @@ struct Hello {
   Nonce nonce{};
 };
 
-// A dialer that has AEGIS-128L says so inside its nonce, where an acceptor that knows nothing of it sees random bytes: the
-// last 8 are a MAC of the others under HELLO's key. The other 24 stay random.
-void OfferAegis(const Key& carrier_key, bool initiator, const SessionId& id, Nonce* nonce);
-bool OffersAegis(const Key& carrier_key, bool initiator, const SessionId& id, const Nonce& nonce);
+// A dialer offers a suite other than AES-256-GCM inside its nonce, where an acceptor that does not know the suite sees random
+// bytes: the last 8 are a MAC of the others under a key for that suite. The other 24 stay random.
+void WriteOffer(Suite suite, const Key& carrier_key, bool initiator, Hello* hello);
+Suite ReadOffer(const Hello& hello, const Key& carrier_key, bool initiator);
 
 struct Welcome {
   uint32_t dialer = 0, acceptor = 0;

@@ -66,13 +66,15 @@ class Fields {
 
 // clang-format off
 inline void Read(Fields& in, Limits& to) {
+  bool aegis = false;
   in("warm", to.warm)("most", to.most_links)("waitTimeout", to.wait_timeout)("idleTimeout", to.idle_timeout)
     ("pingEvery", to.ping_every)("handshakeTimeout", to.handshake_timeout)("rekeyFrames", to.rekey_frames)
     ("rekeyAfter", to.rekey_after)("userTimeout", to.user_timeout)("silenceTimeout", to.silence_timeout)
     ("mostFlows", to.most_flows)("mostServiceFlows", to.most_service_flows)("mostPeerFlows", to.most_peer_flows)
     ("flowIdleTimeout", to.flow_idle_timeout)("keepalive", to.keepalive)("mostHandshakes", to.most_handshakes)
     ("mostSourceHandshakes", to.most_source_handshakes)("unread", to.unread)("resumeTimeout", to.resume_timeout)
-    ("resumeBudget", to.resume_budget)("ownMark", to.own_mark)("aegis", to.aegis);
+    ("resumeBudget", to.resume_budget)("ownMark", to.own_mark)("aegis", aegis);
+  to.suite = FastestSuite(aegis);
 }
 // clang-format on
 
@@ -103,7 +105,8 @@ inline void Read(Fields& in, ServiceRules& to) {
 }
 
 inline void Read(Fields& in, SetSession& to) {
-  in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current)("resumes", to.resumes);
+  in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
+  in("resumes", to.resumes)("chacha", to.chacha);
 }
 
 inline void Read(Fields& in, SetPath& to) {

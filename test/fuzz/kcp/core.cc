@@ -87,7 +87,8 @@ void TestCode(std::mt19937_64& random) {
 
 // One of those that this processor has.
 Suite AnySuite(std::mt19937_64& random) {
-  return random() % 2 == 0 && arctic::HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm;
+  const Suite suites[] = {Suite::kAes256Gcm, Suite::kChaCha20Poly1305, arctic::FastestSuite(true)};
+  return suites[random() % 3];
 }
 
 // Flows in both directions over a link that loses, reorders and repeats: every byte arrives once and in order.
@@ -421,13 +422,12 @@ void TestHandshake(std::mt19937_64& random) {
   hello.association = static_cast<uint32_t>(random());
   hello.session.fill(static_cast<uint8_t>(random()));
   hello.nonce.fill(static_cast<uint8_t>(random()));
-  Check(!OffersAegis(KeyOf(1), true, hello.session, hello.nonce), "a random nonce offers nothing");
-  if (random() % 2 == 0) {
-    OfferAegis(KeyOf(1), true, hello.session, &hello.nonce);
-    Check(OffersAegis(KeyOf(1), true, hello.session, hello.nonce), "the offer");
-    Check(!OffersAegis(KeyOf(2), true, hello.session, hello.nonce) && !OffersAegis(KeyOf(1), false, hello.session, hello.nonce),
-          "an offer to somebody else");
-  }
+  Check(ReadOffer(hello, KeyOf(1), true) == Suite::kAes256Gcm, "a random nonce offers nothing");
+  const Suite offered = AnySuite(random);
+  WriteOffer(offered, KeyOf(1), true, &hello);
+  Check(ReadOffer(hello, KeyOf(1), true) == offered, "the offer");
+  Check(ReadOffer(hello, KeyOf(2), true) == Suite::kAes256Gcm && ReadOffer(hello, KeyOf(1), false) == Suite::kAes256Gcm,
+        "an offer to somebody else");
   uint8_t bytes[kHelloLength], answer[kWelcomeLength];
   EncodeHello(hello, KeyOf(1), true, bytes);
   Hello read;
@@ -438,7 +438,7 @@ void TestHandshake(std::mt19937_64& random) {
   nonce.fill(9);
   DeriveSecrets(KeyOf(1), hello.session, true, hello.nonce, nonce, &secrets);
   Check(secrets.to_acceptor != secrets.to_dialer, "a key each way");
-  const Suite suite = random() % 2 == 0 ? Suite::kAegis128L : Suite::kAes256Gcm;
+  const Suite suite = static_cast<Suite>(1 + random() % 3);
   EncodeWelcome({hello.association, 5, nonce, suite}, bytes, secrets, answer);
   Welcome welcome;
   Check(PeekWelcome(answer, sizeof answer, &welcome) && welcome.acceptor == 5 && ProveWelcome(answer, bytes, secrets), "WELCOME");

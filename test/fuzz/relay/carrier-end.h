@@ -81,8 +81,8 @@ struct End {
     Nonce nonce;
     for (uint8_t& byte : nonce) byte = static_cast<uint8_t>(rng());
     uint8_t hello[kHelloLength];
-    // Half of them can do better than the least.
-    const Suite best = rng() % 2 == 0 && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm;
+    const Suite offers[] = {Suite::kAes256Gcm, Suite::kChaCha20Poly1305, FastestSuite(true)};
+    const Suite best = offers[rng() % 3];
     EncodeHello(kSession, nonce, best, hello);
     send(fd, hello, sizeof hello, MSG_NOSIGNAL);
     uint8_t welcome[kWelcomeLength], confirm[kHeaderLength + 32 + kTagLength];

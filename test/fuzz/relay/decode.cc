@@ -127,7 +127,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (DecodeSyn(bytes.data(), size, &syn) && syn.mark != 0) Require(syn.quoted >= 40 && syn.quoted <= sizeof syn.quote);
   if (size >= kHeaderLength + kTagLength && size <= kMaxFrame) {
     // A forged frame never opens.
-    for (const Suite one : {Suite::kAes256Gcm, Suite::kAegis128L}) {
+    for (const Suite one : {Suite::kAes256Gcm, Suite::kAegis128L, Suite::kChaCha20Poly1305}) {
       Direction direction(Key{}, Direction::Use::kOpen, one);
       std::vector<uint8_t> frame = bytes;
       Require(!direction.OpenFrame(frame.data(), static_cast<uint32_t>(size - kHeaderLength - kTagLength)));

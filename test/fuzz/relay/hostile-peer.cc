@@ -189,7 +189,7 @@ int main(int count, char** arguments) {
     limits.most_flows = 512;
     limits.most_handshakes = limits.most_source_handshakes = 64;
     limits.user_timeout = 5000;
-    limits.aegis = true;
+    limits.suite = FastestSuite(true);
     limits.warm = 2;
     limits.resume_timeout = 100;
     limits.resume_budget = 64 * 1024;

@@ -66,7 +66,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   Decode(data, size);
   if (size < 1) return 0;
   Settings settings;
-  if ((data[0] & 2) != 0 && arctic::HasSuite(Suite::kAegis128L)) settings.suite = Suite::kAegis128L;
+  if ((data[0] & 2) != 0) settings.suite = arctic::FastestSuite(true);
   Association end((data[0] & 1) != 0, KeyOf(1), KeyOf(2), 7, 0, 1000, settings);
   Sealer sealer(KeyOf(2), settings.suite);
   Batch batch;

@@ -37,7 +37,7 @@ struct World {
     limits.most_flows = limits.most_service_flows = limits.most_peer_flows = 64;
     limits.most_handshakes = limits.most_source_handshakes = 64;
     limits.user_timeout = 5000;
-    limits.aegis = true;
+    limits.suite = FastestSuite(true);
     limits.resume_timeout = 100;
     limits.resume_budget = 64 * 1024;
     relay.Post(limits);

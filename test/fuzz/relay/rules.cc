@@ -27,7 +27,7 @@ Limits Few() {
   limits.most_peer_flows = kPeerFlows;
   limits.most_source_handshakes = kSourceHandshakes;
   limits.user_timeout = 5000;
-  limits.aegis = true;
+  limits.suite = FastestSuite(true);
   return limits;
 }
 

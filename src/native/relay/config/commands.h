@@ -54,7 +54,7 @@ struct SetSession {
   bool initiator = false;
   // Dial under this one from now on.
   bool current = false;
-  bool resumes = false;
+  bool resumes = false, chacha = false;
 };
 struct NoSession {
   SessionId id{};

@@ -134,6 +134,7 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->peer = given.peer;
     session->initiator = given.initiator;
     session->resumes = given.resumes;
+    session->chacha = given.chacha;
     PeerOf(given.peer)->roster->AddSession(given.id);
   }
   if (given.current) PeerOf(given.peer)->current = session;

@@ -1,8 +1,7 @@
 // The relay's limits and timeouts.
 #pragma once
 
-#include <cstddef>
-#include <cstdint>
+#include "../../crypto/keys.h"
 
 namespace arctic::relay {
 
@@ -21,7 +20,8 @@ struct Limits {
   uint32_t most_handshakes = 0, most_source_handshakes = 0;
   uint32_t resume_timeout = 0, own_mark = 0;
   uint64_t unread = 0, resume_budget = 0;
-  bool aegis = false;
+  // The fastest on this host.
+  Suite suite = Suite::kAes256Gcm;
   // Only for the fuzzer, which fails a dial with most of its inputs.
   int64_t most_backoff_us = kMostBackoffUs;
 };

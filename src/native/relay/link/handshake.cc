@@ -19,8 +19,6 @@ int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.
 
 }  // namespace
 
-Suite BestSuite(const Limits& limits) { return limits.aegis && HasSuite(Suite::kAegis128L) ? Suite::kAegis128L : Suite::kAes256Gcm; }
-
 Link* Links::Dial(Peer* peer, Link::Use use) {
   if (!capacity_.HasRoomForSocket()) {
     errno = EMFILE;
@@ -100,7 +98,7 @@ void Links::ScheduleKeepalive(Link* link, int64_t spread) {
 void Links::StartHello(Link* link) {
   RAND_bytes(link->dialer_nonce.data(), static_cast<int>(link->dialer_nonce.size()));
   uint8_t hello[kHelloLength];
-  link->offered = BestSuite(thread_.limits());
+  link->offered = link->session->Offer(thread_.limits().suite);
   EncodeHello(link->session->id, link->dialer_nonce, link->offered, hello);
   link->stage = Link::Stage::kWelcome;
   AppendRaw(link, hello, sizeof hello);
@@ -130,7 +128,7 @@ void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
   RAND_bytes(nonce.data(), static_cast<int>(nonce.size()));
   const bool awaited = link->stage == Link::Stage::kAwaitSession;
   link->stage = Link::Stage::kConfirm;
-  const Suite suite = link->offered == BestSuite(thread_.limits()) ? link->offered : Suite::kAes256Gcm;
+  const Suite suite = link->session->Choose(thread_.limits().suite, link->offered);
   Agree(link, !link->session->initiator, nonce, suite);
   uint8_t welcome[kWelcomeLength];
   EncodeWelcome(nonce, suite, welcome);

@@ -166,7 +166,7 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
       if (have < kWelcomeLength) return true;
       Nonce acceptor;
       Suite suite;
-      if (!DecodeWelcome(at, &acceptor, &suite) || (suite != link->offered && suite != Suite::kAes256Gcm)) {
+      if (!DecodeWelcome(at, &acceptor, &suite) || (suite == Suite::kAegis128L && link->offered != suite)) {
         Close(link, "the answer is not a carrier");
         return false;
       }

@@ -108,6 +108,4 @@ class Links {
   std::unique_ptr<uint8_t[]> scratch_{new uint8_t[kMaxFrame]}, stream_scratch_{new uint8_t[kMaxFrame]};
 };
 
-Suite BestSuite(const Limits& limits);
-
 }  // namespace arctic::relay

@@ -22,8 +22,8 @@ void Lines::Listen(const ListenDatagrams& listen) {
   settings.ping_every = Micros(thread_.limits().ping_every) / 3;
   settings.silence = Micros(thread_.limits().user_timeout) / 3;
   settings.most_streams = thread_.limits().most_flows;
-  endpoint_->Configure(settings, Micros(thread_.limits().handshake_timeout), thread_.limits().most_handshakes,
-                       BestSuite(thread_.limits()) == Suite::kAegis128L);
+  settings.suite = thread_.limits().suite;
+  endpoint_->Configure(settings, Micros(thread_.limits().handshake_timeout), thread_.limits().most_handshakes);
   const int error = endpoint_->Listen(listen.port, static_cast<int>(thread_.limits().own_mark), [this](int fd) {
     datagram_sockets_.push_back(std::make_unique<DatagramSocket>());
     datagram_sockets_.back()->fd = fd;

@@ -20,7 +20,7 @@ void EncodeMagic(Suite suite, uint8_t* bytes) {
 
 bool DecodeMagic(const uint8_t* bytes, Suite* suite) {
   const uint8_t digit = bytes[sizeof kMagic];
-  if (memcmp(bytes, kMagic, sizeof kMagic) != 0 || (digit != '1' && digit != '2')) return false;
+  if (memcmp(bytes, kMagic, sizeof kMagic) != 0 || digit < '1' || digit > '3') return false;
   *suite = static_cast<Suite>(digit - '0');
   return true;
 }

@@ -65,7 +65,14 @@ t.test('handshake, PING and PONG', async (t) => {
   const port = decodeSockaddr(name)?.port ?? 0;
   for (const command of [
     { kind: 'limits', ...completeOptions({ carrierPort: 0 }), ownMark: 0, aegis: true },
-    { kind: 'setSession', ...session, id: hex(session.sessionId), current: true, resumes: false },
+    {
+      kind: 'setSession',
+      ...session,
+      id: hex(session.sessionId),
+      current: true,
+      resumes: false,
+      chacha: false,
+    },
     { kind: 'listen', fd, captured: false, port },
   ] satisfies RelayCommand[]) {
     systemCall('relayCommand', relay.relayCommand(slot, command));
