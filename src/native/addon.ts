@@ -48,8 +48,6 @@ export interface NativeAddon {
   socketInNamespace(netnsPath: string, domain: number, type: number, protocol: number): number;
   /** open(2) seen from another network namespace: how /proc/sys/net shows that namespace's keys. */
   openInNamespace(netnsPath: string, path: string, flags: number): number;
-  /** Moves the calling thread for good. For a test's child process, never for the agent. */
-  enterNamespace(netnsPath: string): number;
   /** Watches `fd`; answers a slot or -errno. Survives overruns; ends by `pollStop` or with the thread. */
   pollStart(fd: number, events: number, callback: PollCallback): number;
   /** Stops a watch; the descriptor stays open and may be closed after this. */

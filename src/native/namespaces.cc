@@ -12,7 +12,7 @@ namespace arctic {
 namespace {
 
 template <typename Call>
-int64_t Inside(napi_env env, const std::string& netns_path, Call call) {
+int64_t Inside(const std::string& netns_path, Call call) {
   // Taken before setns: afterwards /proc/thread-self/ns/net is already the other one.
   const int home = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
   if (home < 0) return -errno;
@@ -35,45 +35,23 @@ int64_t Inside(napi_env env, const std::string& netns_path, Call call) {
   }
   close(there);
   close(home);
-  (void)env;
   return result;
 }
 
-napi_value SocketInNamespace(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const std::string path = args.Text(0);
-  const int domain = args.Int(1), type = args.Int(2), protocol = args.Int(3);
-  if (!args.ok()) return nullptr;
-  return Number(env, Inside(env, path, [&] { return socket(domain, type | SOCK_CLOEXEC, protocol); }));
+int64_t SocketInNamespace(const std::string& path, int domain, int type, int protocol) {
+  return Inside(path, [&] { return socket(domain, type | SOCK_CLOEXEC, protocol); });
 }
 
 // For /proc/sys/net: the kernel shows the keys of the namespace of the thread that opens the file.
-napi_value OpenInNamespace(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const std::string netns_path = args.Text(0), path = args.Text(1);
-  const int flags = args.Int(2);
-  if (!args.ok()) return nullptr;
-  return Number(env, Inside(env, netns_path, [&] { return open(path.c_str(), flags | O_CLOEXEC); }));
-}
-
-// Moves the calling thread for good; for a test's worker thread or a child process, never for the agent.
-napi_value EnterNamespace(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const std::string path = args.Text(0);
-  if (!args.ok()) return nullptr;
-  const int there = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (there < 0) return Number(env, -errno);
-  const int result = setns(there, CLONE_NEWNET) < 0 ? -errno : 0;
-  close(there);
-  return Number(env, result);
+int64_t OpenInNamespace(const std::string& netns_path, const std::string& path, int flags) {
+  return Inside(netns_path, [&] { return open(path.c_str(), flags | O_CLOEXEC); });
 }
 
 }  // namespace
 
 void RegisterNamespaces(napi_env env, napi_value exports) {
-  Export(env, exports, "socketInNamespace", SocketInNamespace);
-  Export(env, exports, "openInNamespace", OpenInNamespace);
-  Export(env, exports, "enterNamespace", EnterNamespace);
+  Export<SocketInNamespace>(env, exports, "socketInNamespace");
+  Export<OpenInNamespace>(env, exports, "openInNamespace");
 }
 
 }  // namespace arctic

@@ -6,7 +6,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <tuple>
+#include <type_traits>
+#include <utility>
 
 namespace arctic {
 
@@ -35,42 +39,38 @@ class Arguments {
   static constexpr size_t kMax = 8;
 
   Arguments(napi_env env, napi_callback_info info) : env_(env) {
-    count_ = kMax;
-    if (napi_get_cb_info(env, info, &count_, values_, nullptr, nullptr) != napi_ok) Fail("arguments are not readable");
+    // Absent arguments are undefined.
+    size_t count = kMax;
+    if (napi_get_cb_info(env, info, &count, values_, nullptr, nullptr) != napi_ok) Fail("arguments are not readable");
   }
 
   bool ok() const { return ok_; }
   napi_value raw(size_t index) const { return values_[index]; }
 
   bool Has(size_t index) const {
-    if (index >= count_) return false;
     napi_valuetype type = napi_undefined;
     napi_typeof(env_, values_[index], &type);
     return type != napi_undefined && type != napi_null;
   }
 
-  int32_t Int(size_t index) {
-    int32_t value = 0;
-    if (index >= count_ || napi_get_value_int32(env_, values_[index], &value) != napi_ok) Fail("a number is expected");
+  int32_t Int(size_t index) { return As<int32_t>(index); }
+
+  // An integer, Bytes, optional Bytes or a string.
+  template <typename Value>
+  Value As(size_t index) {
+    Value value{};
+    if constexpr (std::is_same_v<Value, std::optional<Bytes>>) {
+      if (Has(index)) value = As<Bytes>(index);
+    } else if constexpr (std::is_same_v<Value, Bytes>) {
+      if (!ReadBytes(env_, values_[index], &value)) Fail("a Buffer is expected");
+    } else if constexpr (std::is_same_v<Value, std::string>) {
+      if (!ReadText(env_, values_[index], &value)) Fail("a string is expected");
+    } else {
+      int64_t number = 0;
+      if (napi_get_value_int64(env_, values_[index], &number) != napi_ok) Fail("a number is expected");
+      value = static_cast<Value>(number);
+    }
     return value;
-  }
-
-  int64_t Long(size_t index) {
-    int64_t value = 0;
-    if (index >= count_ || napi_get_value_int64(env_, values_[index], &value) != napi_ok) Fail("a number is expected");
-    return value;
-  }
-
-  Bytes Buffer(size_t index) {
-    Bytes bytes;
-    if (index >= count_ || !ReadBytes(env_, values_[index], &bytes)) Fail("a Buffer is expected");
-    return bytes;
-  }
-
-  std::string Text(size_t index) {
-    std::string text;
-    if (index >= count_ || !ReadText(env_, values_[index], &text)) Fail("a string is expected");
-    return text;
   }
 
  private:
@@ -81,7 +81,6 @@ class Arguments {
 
   napi_env env_;
   napi_value values_[kMax] = {};
-  size_t count_ = 0;
   bool ok_ = true;
 };
 
@@ -95,6 +94,32 @@ inline void Export(napi_env env, napi_value exports, const char* name, napi_call
   napi_value function = nullptr;
   napi_create_function(env, name, NAPI_AUTO_LENGTH, call, nullptr, &function);
   napi_set_named_property(env, exports, name, function);
+}
+
+template <typename Result, typename... Parameters>
+constexpr auto IndexesOf(Result (*)(Parameters...)) {
+  return std::index_sequence_for<Parameters...>{};
+}
+
+template <typename Result, typename... Parameters, size_t... kIndexes>
+napi_value Invoke(napi_env env, napi_callback_info info, Result (*call)(Parameters...), std::index_sequence<kIndexes...>) {
+  Arguments args(env, info);
+  std::tuple<std::decay_t<Parameters>...> values{args.As<std::decay_t<Parameters>>(kIndexes)...};
+  if (!args.ok()) return nullptr;
+  const Result result = std::apply(call, std::move(values));
+  if constexpr (std::is_same_v<Result, std::string>) {
+    napi_value text = nullptr;
+    napi_create_string_utf8(env, result.data(), result.size(), &text);
+    return text;
+  } else {
+    return Number(env, static_cast<int64_t>(result));
+  }
+}
+
+// Exports a plain function: its parameters say how the arguments are read, and it answers a number or a string.
+template <auto kCall>
+void Export(napi_env env, napi_value exports, const char* name) {
+  Export(env, exports, name, [](napi_env of, napi_callback_info info) { return Invoke(of, info, kCall, IndexesOf(kCall)); });
 }
 
 // Each part adds its functions to the exports of the add-on.

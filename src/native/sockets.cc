@@ -25,108 +25,65 @@ int64_t Retry(Call call) {
   }
 }
 
-napi_value Socket(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int domain = args.Int(0), type = args.Int(1), protocol = args.Int(2);
-  if (!args.ok()) return nullptr;
-  return Number(env, Retry([&] { return socket(domain, type | SOCK_CLOEXEC, protocol); }));
+int64_t Socket(int domain, int type, int protocol) {
+  return Retry([&] { return socket(domain, type | SOCK_CLOEXEC, protocol); });
 }
 
-napi_value SocketPair(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const Bytes ends = args.Buffer(0);
-  if (!args.ok()) return nullptr;
+int64_t SocketPair(Bytes ends) {
   int fds[2];
-  if (ends.length != sizeof fds) return Number(env, -EINVAL);
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) return Number(env, -errno);
+  if (ends.length != sizeof fds) return -EINVAL;
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) return -errno;
   memcpy(ends.data, fds, sizeof fds);
-  return Number(env, 0);
+  return 0;
 }
 
-napi_value Bind(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes address = args.Buffer(1);
-  if (!args.ok()) return nullptr;
-  return Number(env, Retry([&] {
-                  return bind(fd, reinterpret_cast<const sockaddr*>(address.data), static_cast<socklen_t>(address.length));
-                }));
+int64_t Bind(int fd, Bytes address) {
+  return Retry([&] {
+    return bind(fd, reinterpret_cast<const sockaddr*>(address.data), static_cast<socklen_t>(address.length));
+  });
 }
 
-napi_value Connect(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes address = args.Buffer(1);
-  if (!args.ok()) return nullptr;
+int64_t Connect(int fd, Bytes address) {
   // Not retried: connect interrupted by a signal goes on by itself, a second call would answer EALREADY.
   const int result = connect(fd, reinterpret_cast<const sockaddr*>(address.data), static_cast<socklen_t>(address.length));
-  return Number(env, result < 0 ? -errno : 0);
+  return result < 0 ? -errno : 0;
 }
 
-napi_value Listen(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0), backlog = args.Int(1);
-  if (!args.ok()) return nullptr;
-  return Number(env, Retry([&] { return listen(fd, backlog); }));
+int64_t Listen(int fd, int backlog) {
+  return Retry([&] { return listen(fd, backlog); });
 }
 
-napi_value SocketName(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes address = args.Buffer(1);
-  if (!args.ok()) return nullptr;
+int64_t SocketName(int fd, Bytes address) {
   socklen_t length = static_cast<socklen_t>(address.length);
   const int result = getsockname(fd, reinterpret_cast<sockaddr*>(address.data), &length);
-  return Number(env, result < 0 ? -errno : static_cast<int64_t>(length));
+  return result < 0 ? -errno : static_cast<int64_t>(length);
 }
 
-napi_value SetOption(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0), level = args.Int(1), option = args.Int(2);
-  const Bytes value = args.Buffer(3);
-  if (!args.ok()) return nullptr;
+int64_t SetOption(int fd, int level, int option, Bytes value) {
   const int result = setsockopt(fd, level, option, value.data, static_cast<socklen_t>(value.length));
-  return Number(env, result < 0 ? -errno : 0);
+  return result < 0 ? -errno : 0;
 }
 
-napi_value GetOption(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0), level = args.Int(1), option = args.Int(2);
-  const Bytes value = args.Buffer(3);
-  if (!args.ok()) return nullptr;
+int64_t GetOption(int fd, int level, int option, Bytes value) {
   socklen_t length = static_cast<socklen_t>(value.length);
   const int result = getsockopt(fd, level, option, value.data, &length);
-  return Number(env, result < 0 ? -errno : static_cast<int64_t>(length));
+  return result < 0 ? -errno : static_cast<int64_t>(length);
 }
 
-napi_value AttachFilter(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes code = args.Buffer(1);
-  if (!args.ok()) return nullptr;
+int64_t AttachFilter(int fd, Bytes code) {
   sock_fprog program{};
   program.len = static_cast<unsigned short>(code.length / sizeof(sock_filter));
   program.filter = reinterpret_cast<sock_filter*>(code.data);
   const int result = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
-  return Number(env, result < 0 ? -errno : 0);
+  return result < 0 ? -errno : 0;
 }
 
-napi_value Send(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes bytes = args.Buffer(1);
-  const int flags = args.Int(2);
-  if (!args.ok()) return nullptr;
-  return Number(env, Retry([&] { return send(fd, bytes.data, bytes.length, flags | MSG_NOSIGNAL); }));
+int64_t Send(int fd, Bytes bytes, int flags) {
+  return Retry([&] { return send(fd, bytes.data, bytes.length, flags | MSG_NOSIGNAL); });
 }
 
 // One message with a copy of the descriptor `passed`.
-napi_value SendDescriptor(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes bytes = args.Buffer(1);
-  const int flags = args.Int(2), passed = args.Int(3);
-  if (!args.ok()) return nullptr;
+int64_t SendDescriptor(int fd, Bytes bytes, int flags, int passed) {
   iovec data{bytes.data, bytes.length};
   alignas(cmsghdr) char control[CMSG_SPACE(sizeof passed)] = {};
   msghdr message{};
@@ -139,23 +96,17 @@ napi_value SendDescriptor(napi_env env, napi_callback_info info) {
   header->cmsg_type = SCM_RIGHTS;
   header->cmsg_len = CMSG_LEN(sizeof passed);
   memcpy(CMSG_DATA(header), &passed, sizeof passed);
-  return Number(env, Retry([&] { return sendmsg(fd, &message, flags | MSG_NOSIGNAL); }));
+  return Retry([&] { return sendmsg(fd, &message, flags | MSG_NOSIGNAL); });
 }
 
-napi_value Recv(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  const Bytes bytes = args.Buffer(1);
-  const int flags = args.Int(2);
-  const bool wants_address = args.Has(3);
-  const Bytes address = wants_address ? args.Buffer(3) : Bytes{};
-  if (!args.ok()) return nullptr;
-  if (wants_address) memset(address.data, 0, address.length);
-  return Number(env, Retry([&] {
-                  socklen_t length = static_cast<socklen_t>(address.length);
-                  return recvfrom(fd, bytes.data, bytes.length, flags, reinterpret_cast<sockaddr*>(address.data),
-                                  wants_address ? &length : nullptr);
-                }));
+int64_t Recv(int fd, Bytes bytes, int flags, std::optional<Bytes> sender) {
+  const Bytes address = sender.value_or(Bytes{});
+  if (sender) memset(address.data, 0, address.length);
+  return Retry([&] {
+    socklen_t length = static_cast<socklen_t>(address.length);
+    return recvfrom(fd, bytes.data, bytes.length, flags, reinterpret_cast<sockaddr*>(address.data),
+                    sender ? &length : nullptr);
+  });
 }
 
 // One send on the thread pool: a large nf_tables commit blocks in sendmsg for hundreds of milliseconds.
@@ -188,7 +139,7 @@ void CompleteSend(napi_env env, napi_status status, void* data) {
 napi_value SendAsync(napi_env env, napi_callback_info info) {
   Arguments args(env, info);
   const int fd = args.Int(0);
-  const Bytes bytes = args.Buffer(1);
+  const Bytes bytes = args.As<Bytes>(1);
   const int flags = args.Int(2);
   if (!args.ok()) return nullptr;
   auto* pending = new PendingSend{};
@@ -204,77 +155,64 @@ napi_value SendAsync(napi_env env, napi_callback_info info) {
   return promise;
 }
 
-napi_value Close(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int fd = args.Int(0);
-  if (!args.ok()) return nullptr;
+int64_t Close(int fd) {
   // Never retried: Linux has released the descriptor even when it answers EINTR.
-  return Number(env, close(fd) < 0 && errno != EINTR ? -errno : 0);
+  return close(fd) < 0 && errno != EINTR ? -errno : 0;
 }
 
 // Opens or attaches to the TUN device `name`; `flags` adds to IFF_TUN | IFF_NO_PI (IFF_VNET_HDR, IFF_MULTI_QUEUE).
-napi_value OpenTun(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const std::string name = args.Text(0);
-  const int flags = args.Int(1);
-  if (!args.ok()) return nullptr;
-  if (name.empty() || name.size() >= IFNAMSIZ) return Number(env, -EINVAL);
+int64_t OpenTun(const std::string& name, int flags) {
+  if (name.empty() || name.size() >= IFNAMSIZ) return -EINVAL;
   const int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0) return Number(env, -errno);
+  if (fd < 0) return -errno;
   ifreq request{};
   memcpy(request.ifr_name, name.data(), name.size());
   request.ifr_flags = static_cast<short>(IFF_TUN | IFF_NO_PI | flags);
   if (ioctl(fd, TUNSETIFF, &request) < 0) {
     const int error = errno;
     close(fd);
-    return Number(env, -error);
+    return -error;
   }
-  return Number(env, fd);
+  return fd;
 }
 
 // Raises the soft limit of open files to `wanted`, at most to the hard limit; answers the limit in force.
-napi_value RaiseFileLimit(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const int64_t wanted = args.Long(0);
-  if (!args.ok()) return nullptr;
+int64_t RaiseFileLimit(int64_t wanted) {
   rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) < 0) return Number(env, -errno);
+  if (getrlimit(RLIMIT_NOFILE, &limit) < 0) return -errno;
   const rlim_t target = static_cast<rlim_t>(wanted) < limit.rlim_max ? static_cast<rlim_t>(wanted) : limit.rlim_max;
   if (wanted > 0 && limit.rlim_cur < target) {
     limit.rlim_cur = target;
-    if (setrlimit(RLIMIT_NOFILE, &limit) < 0) return Number(env, -errno);
+    if (setrlimit(RLIMIT_NOFILE, &limit) < 0) return -errno;
   }
-  return Number(env, static_cast<int64_t>(limit.rlim_cur));
+  return static_cast<int64_t>(limit.rlim_cur);
 }
 
-napi_value InterfaceIndex(napi_env env, napi_callback_info info) {
-  Arguments args(env, info);
-  const std::string name = args.Text(0);
-  if (!args.ok()) return nullptr;
+int64_t InterfaceIndex(const std::string& name) {
   const unsigned index = if_nametoindex(name.c_str());
-  return Number(env, index == 0 ? -errno : static_cast<int64_t>(index));
+  return index == 0 ? -errno : static_cast<int64_t>(index);
 }
 
 }  // namespace
 
 void RegisterSockets(napi_env env, napi_value exports) {
-  Export(env, exports, "socket", Socket);
-  Export(env, exports, "socketPair", SocketPair);
-  Export(env, exports, "bind", Bind);
-  Export(env, exports, "connect", Connect);
-  Export(env, exports, "listen", Listen);
-  Export(env, exports, "getsockname", SocketName);
-  Export(env, exports, "setsockopt", SetOption);
-  Export(env, exports, "getsockopt", GetOption);
-  Export(env, exports, "attachFilter", AttachFilter);
-  Export(env, exports, "send", Send);
+  Export<Socket>(env, exports, "socket");
+  Export<SocketPair>(env, exports, "socketPair");
+  Export<Bind>(env, exports, "bind");
+  Export<Connect>(env, exports, "connect");
+  Export<Listen>(env, exports, "listen");
+  Export<SocketName>(env, exports, "getsockname");
+  Export<SetOption>(env, exports, "setsockopt");
+  Export<GetOption>(env, exports, "getsockopt");
+  Export<AttachFilter>(env, exports, "attachFilter");
+  Export<Send>(env, exports, "send");
   Export(env, exports, "sendAsync", SendAsync);
-  Export(env, exports, "sendDescriptor", SendDescriptor);
-  Export(env, exports, "recv", Recv);
-  Export(env, exports, "close", Close);
-  Export(env, exports, "openTun", OpenTun);
-  Export(env, exports, "raiseFileLimit", RaiseFileLimit);
-  Export(env, exports, "interfaceIndex", InterfaceIndex);
+  Export<SendDescriptor>(env, exports, "sendDescriptor");
+  Export<Recv>(env, exports, "recv");
+  Export<Close>(env, exports, "close");
+  Export<OpenTun>(env, exports, "openTun");
+  Export<RaiseFileLimit>(env, exports, "raiseFileLimit");
+  Export<InterfaceIndex>(env, exports, "interfaceIndex");
 }
 
 }  // namespace arctic
