@@ -2,9 +2,8 @@
 #pragma once
 
 #include <sched.h>
-#include <time.h>
 
-#include <cstdint>
+#include "clock.h"
 
 namespace arctic {
 
@@ -36,11 +35,7 @@ class ShortSleeps {
   // A sleep that ended so soon is likely to be followed by another such; then this long is looked before sleeping again.
   static constexpr int64_t kSoonNs = 100'000, kLookNs = 30'000;
 
-  static int64_t Now() {
-    timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;
-  }
+  static int64_t Now() { return ClockNs(CLOCK_MONOTONIC); }
 
   // The last sleep was short.
   bool soon_ = false;

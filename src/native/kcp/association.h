@@ -64,7 +64,7 @@ class Batch {
 
 struct Totals {
   uint64_t sent = 0, sent_bytes = 0, received = 0, received_bytes = 0;
-  // Datagrams that never arrived (as the peer reports), and were worked out from parity here.
+  // Datagrams that never arrived (as the peer reports), and those that were worked out from parity here.
   uint64_t missing = 0, recovered = 0;
   // Segments sent again, and the bytes in them.
   uint64_t repeated = 0, repeated_bytes = 0;

@@ -1,7 +1,6 @@
 #include "ledger.h"
 
-#include <time.h>
-
+#include "../base/clock.h"
 #include "model.h"
 
 namespace arctic::line {
@@ -13,12 +12,6 @@ constexpr double kFadeUs = 200'000;
 
 double Faded(double bytes, int64_t passed_us) {
   return bytes * std::exp(-static_cast<double>(std::max<int64_t>(passed_us, 0)) / kFadeUs);
-}
-
-int64_t Micros(clockid_t clock) {
-  timespec now;
-  clock_gettime(clock, &now);
-  return int64_t{now.tv_sec} * 1'000'000 + now.tv_nsec / 1000;
 }
 
 }  // namespace
@@ -137,7 +130,7 @@ View Share::Show(int64_t now_us) const {
   return ledger_->ModelOf(*account_)->Show(now_us);
 }
 
-int64_t WallOffset() { return Micros(CLOCK_REALTIME) - Micros(CLOCK_MONOTONIC); }
+int64_t WallOffset() { return ClockUs(CLOCK_REALTIME) - ClockUs(CLOCK_MONOTONIC); }
 
 std::shared_ptr<Ledger> Atlas::Of(const std::string& peer) {
   const std::lock_guard lock(mutex_);

@@ -8,7 +8,7 @@
 
 #include "../base/route_choice.h"
 #include "packet.h"
-#include "reader.h"
+#include "../base/reader.h"
 
 namespace arctic::tunnel {
 

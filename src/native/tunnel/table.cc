@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "datagram.h"
-#include "reader.h"
+#include "../base/reader.h"
 
 namespace arctic::tunnel {
 

@@ -9,8 +9,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "../../base/reader.h"
 #include "../../base/route_choice.h"
-#include "../wire/reader.h"
+#include "../wire/frames.h"
 
 namespace arctic::relay {
 

@@ -1,6 +1,6 @@
 #include "stored_flow.h"
 
-#include "../wire/reader.h"
+#include "../../base/reader.h"
 
 namespace arctic::relay {
 namespace {

@@ -1,6 +1,5 @@
 #include "thread.h"
 
-#include <time.h>
 
 namespace arctic::relay {
 namespace {
@@ -10,12 +9,6 @@ constexpr int kEventBatch = 256;
 constexpr int kCrowd = 4;
 
 }  // namespace
-
-int64_t MonotonicUs() {
-  timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return static_cast<int64_t>(now.tv_sec) * 1000000 + now.tv_nsec / 1000;
-}
 
 void Thread::RunRound(Handler* handler) {
   epoll_event events[kEventBatch];

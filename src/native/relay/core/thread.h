@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "../../base/clock.h"
 #include "../../base/short_sleeps.h"
 #include "../../base/timers.h"
 #include "../config/commands.h"
@@ -20,7 +21,6 @@ constexpr size_t kFirstThread = 0;
 constexpr size_t kBudget = 512 * 1024;
 
 constexpr int64_t Micros(uint32_t milliseconds) { return int64_t{milliseconds} * 1000; }
-int64_t MonotonicUs();
 
 // Something epoll watches, edge-triggered but for listeners. `readable` and `writable` stay until a call says EAGAIN.
 struct Pollable {

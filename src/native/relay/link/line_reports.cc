@@ -1,7 +1,5 @@
 #include "line_reports.h"
 
-#include <time.h>
-
 namespace arctic::relay {
 namespace {
 
@@ -12,9 +10,7 @@ constexpr double kBusy = 0.8;
 }  // namespace
 
 bool LineReports::IsCpuBound() {
-  timespec used;
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-  const uint64_t busy = static_cast<uint64_t>(used.tv_sec) * 1'000'000 + static_cast<uint64_t>(used.tv_nsec) / 1000;
+  const auto busy = static_cast<uint64_t>(ClockUs(CLOCK_THREAD_CPUTIME_ID));
   const int64_t passed = thread_.now() - std::exchange(looked_at_, thread_.now());
   return static_cast<double>(busy - std::exchange(busy_us_, busy)) > kBusy * static_cast<double>(passed);
 }
