@@ -154,13 +154,18 @@ void LineTests(World* world) {
   send(&addressed, "svc", 127);
   Require(Refused(&foreign, EACCES), "a test of another peer's service");
   Require(Refused(&addressed, EACCES), "a destination without a port");
-  Require(world->relay.events().TakeTestFlows().empty(), "the agent gets neither");
+  Json events = Json::Array();
+  const auto taken = [&] {
+    world->relay.events().TakeTestFlows(&events);
+    return events.text() != "[]";
+  };
+  Require(!taken(), "the agent gets neither");
   send(&own, "narrow", 0);
-  std::string line;
-  World::Soon([&] { return !(line = world->relay.events().TakeTestFlows()).empty(); }, "the agent gets the test");
-  Require(line.substr(line.find('\t')) == "\tpeer\tnarrow\n", "with its peer and service");
+  World::Soon(taken, "the agent gets the test");
+  const std::string named = R"([{"kind":"test","peerId":"peer","serviceId":"narrow","fd":)";
+  Require(events.text().rfind(named, 0) == 0, "with its peer and service");
   Require(!world->Dialed(0), "nobody is dialed");
-  close(std::stoi(line));
+  close(std::stoi(events.text().substr(named.size())));
 }
 
 Address Ip(const char* text) {
