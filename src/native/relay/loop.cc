@@ -55,7 +55,7 @@ void Loop::OnEvents(Pollable* one, uint32_t events) {
       auto* flow = static_cast<Flow*>(one);
       if ((events & EPOLLPRI) != 0) flow->urgent = true;
       if (flow->junction != 0) return exit_.OnJunction(flow);
-      if (!flow->connecting) return flows_.OnEvents(flow, events);
+      if (!flow->connecting()) return flows_.OnEvents(flow, events);
       if (flow->writable) exit_.FinishConnect(flow);
     }
   }
@@ -87,7 +87,7 @@ void Loop::Adopt(Link* link) {
   if (link->tail != nullptr) Adopt(link->tail, link->peer);
   if (link->flow != nullptr) {
     Adopt(link->flow, link->peer);
-  } else if (link->dialer) {
+  } else if (link->dialer()) {
     pool_.OnArrived(link);
   }
 }
@@ -112,23 +112,23 @@ void Loop::Inherit(Inheritance& inheritance) {
 }
 
 void Loop::OnDialed(Link* link) {
-  if (link->use == Link::Use::kCalls) return caller_.OnDialed(link);
-  if (link->use == Link::Use::kProbe) return callbacks_.OnProbed(link);
-  if (link->turned) return pool_.OnUnasked(link);
+  if (link->role == Link::Role::kCaller) return caller_.OnDialed(link);
+  if (link->role == Link::Role::kProbe) return callbacks_.OnProbed(link);
+  if (link->role == Link::Role::kCalledFor) return pool_.OnUnasked(link);
   pool_.OnDialed(link);
 }
 
 void Loop::OnAccepted(Link* link) {
-  if (link->use == Link::Use::kCalls) return callbacks_.OnCallLink(link);
-  if (link->turned) caller_.OnDialed(link);
+  if (link->role == Link::Role::kCallee) return callbacks_.OnCallLink(link);
+  if (link->role == Link::Role::kTurned) caller_.OnDialed(link);
   resumption_.AskForMissing(link);
 }
 
 bool Loop::OnCallFrame(Link* link, FrameType type, const uint8_t* payload) {
-  if (type == FrameType::kBye && !link->dialer) links_.Close(link, nullptr);
+  if (type == FrameType::kBye && !link->dialer()) links_.Close(link, nullptr);
   if (type != FrameType::kCall) return link->dead || type == FrameType::kPing || type == FrameType::kPong;
   const Call call{Load16(payload), Load64(payload + 2)};
-  if (link->dialer) {
+  if (link->dialer()) {
     caller_.OnCall(link, call);
   } else {
     callbacks_.OnCall(link, call);
@@ -137,13 +137,13 @@ bool Loop::OnCallFrame(Link* link, FrameType type, const uint8_t* payload) {
 }
 
 bool Loop::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
-  if (link->use == Link::Use::kCalls) return OnCallFrame(link, type, payload);
+  if (!link->carrier()) return OnCallFrame(link, type, payload);
   if (!Dispatch(link, type, payload, length)) {
     // The peer would send the same on another link.
     if (link->flow != nullptr) link->flow->resume.given_up = true;
     return false;
   }
-  if (!link->dead && !link->dialer) resumption_.AskForMissing(link);
+  if (!link->dead && !link->dialer()) resumption_.AskForMissing(link);
   return true;
 }
 
@@ -159,7 +159,7 @@ bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t l
       return DecodeAck(payload, &ack) && flows_.OnAck(link, ack);
     }
     case FrameType::kBye:
-      if (link->dialer || link->flow != nullptr) return false;
+      if (link->dialer() || link->flow != nullptr) return false;
       links_.Close(link, nullptr);
       return true;
     case FrameType::kOpen:
@@ -184,15 +184,14 @@ bool Loop::Dispatch(Link* link, FrameType type, const uint8_t* payload, size_t l
     return true;
   }
   if (link->refusing) return exit_.OnRefusedFrame(link, type, payload, length);
-  if (type == FrameType::kOpen && !link->dialer) return exit_.HandleOpen(link, payload, length);
+  if (type == FrameType::kOpen && !link->dialer()) return exit_.HandleOpen(link, payload, length);
   // The RESET of a flow that both sides have finished may still be on its way.
   return type == FrameType::kReset && Load32(payload) == link->number;
 }
 
 void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
-  if (link->use != Link::Use::kCarrier) {
-    return link->dialer && link->use != Link::Use::kProbe ? caller_.OnClosed(link) : callbacks_.OnClosed(link);
-  }
+  if (link->role == Link::Role::kCaller || link->role == Link::Role::kTurning) return caller_.OnClosed(link);
+  if (!link->carrier()) return callbacks_.OnClosed(link);
   exit_.TakeEarly(link);
   resumption_.OnClosed(link);
   const bool over_kcp = link->line != nullptr, pooled = link->pooled();
@@ -316,7 +315,7 @@ void Loop::Apply(const Retire& retire) {
     if (link->dead || link->session == nullptr) continue;
     if (retire.removed) {
       if (link->session->peer == retire.peer) links_.Close(link, nullptr);
-    } else if (!link->dialer && link->session->id == retire.id) {
+    } else if (!link->dialer() && link->session->id == retire.id) {
       link->retiring = true;
       // The dialer's grace period begins.
       link->idle_since = thread_.now();
@@ -331,11 +330,11 @@ void Loop::Apply(const SetPath& given) {
   LinkSet paced;
   for (Link* link : links_.all()) {
     if (link->peer != peer || link->stream != nullptr || link->stage != Link::Stage::kEstablished) continue;
-    if (!link->short_path) paced.insert(link);
+    if (!link->options.short_path) paced.insert(link);
     congestion_.Choose(link);
   }
   // A socket that BBR has paced stays paced.
-  pool_.Retire([&](Link* link) { return link->short_path && paced.count(link) > 0; });
+  pool_.Retire([&](Link* link) { return link->options.short_path && paced.count(link) > 0; });
 }
 
 void Loop::Beat() {

@@ -17,14 +17,14 @@ constexpr size_t kMostMoves = 128;
 bool CanMove(const Link& link, int64_t now_us) {
   if (link.stream != nullptr || link.stage != Link::Stage::kEstablished || link.timer.armed()) return false;
   const Flow* flow = link.flow;
-  if (flow == nullptr) return !link.dialer && link.use == Link::Use::kCarrier;
+  if (flow == nullptr) return !link.dialer() && link.carrier();
   if (flow->suspended()) return false;
-  return flow->fd >= 0 && flow->connected && !flow->timer.armed() && (!link.dialer || now_us - flow->begun_at >= kEveryUs / 2);
+  return flow->fd >= 0 && flow->connected() && !flow->timer.armed() && (!link.dialer() || now_us - flow->begun_at >= kEveryUs / 2);
 }
 
 // Only the first thread can move a flow to KCP.
 bool AwaitsKcp(const Link& link) {
-  if (!link.dialer || link.flow == nullptr || !link.flow->resumable() || !link.flow->service->config->kcp) return false;
+  if (!link.dialer() || link.flow == nullptr || !link.flow->resumable() || !link.flow->service->config->kcp) return false;
   return link.flow->resume.attempt > 0 || link.path().kcp->phase() == path::Phase::kUp;
 }
 

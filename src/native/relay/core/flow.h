@@ -68,6 +68,24 @@ struct Continuity {
 
 enum class Ended { kNo, kFinished, kReset };
 
+// The flow's connection to its client or server.
+enum class Local {
+  // Entry: dialed for a SYN, and without a socket until the client completes its handshake.
+  kHeld,
+  // Exit: its SYN has no answer yet.
+  kConnecting,
+  // Exit of a hub: connected to the junction, which has yet to report the outcome.
+  kJoining,
+  kOpen,
+  kClosed,
+};
+
+// The entry knows this by the exit's word. kAbandoned: the entry has reset the flow before that came.
+enum class Destination { kAwaited, kAbandoned, kConnected };
+
+// The PING that has gone behind all that the flow has said.
+enum class Receipt { kNone, kAsked, kAnswered };
+
 struct Flow : Pollable {
   Flow() : Pollable(Kind::kFlow) {}
 
@@ -76,13 +94,8 @@ struct Flow : Pollable {
   std::shared_ptr<ServiceState> service;
   Link* link = nullptr;
   Open open;
-  bool connecting = false;
-  // The destination is connected: at the entry by the exit's word.
-  bool connected = false;
-  // Entry: this end reset it, so that OPENED is not waited for.
-  bool left = false;
-  // Entry: dialed for a SYN, and without a socket until the client completes its handshake.
-  bool held = false;
+  Local local = Local::kOpen;
+  Destination destination = Destination::kAwaited;
   // Exit of a hub: the port of its connection to the junction, until the outcome has come.
   uint16_t junction = 0;
   // Entry: it waits for a link to this peer.
@@ -108,8 +121,7 @@ struct Flow : Pollable {
   int untaken = 0;
   // The last time that the local side owed no acknowledgement; 0 while it has acknowledged everything.
   int64_t alive_at = 0;
-  // Whether a PING has gone behind all that was said, which `asked_behind` tells, and has been answered.
-  bool asked = false, answered = false;
+  Receipt receipt = Receipt::kNone;
   uint64_t asked_behind = 0;
   // Microseconds from then to the connection at the exit, 0 before.
   uint64_t open_us = 0;
@@ -125,6 +137,9 @@ struct Flow : Pollable {
   // Waiting for a link or for the client's handshake, connecting, or discarding after our reset.
   Timer timer;
 
+  bool held() const { return local == Local::kHeld; }
+  bool connecting() const { return local == Local::kConnecting; }
+  bool connected() const { return destination == Destination::kConnected; }
   bool waiting() const { return waits_for != nullptr; }
   bool resumable() const { return open.id != 0 && !resume.given_up && sent != Ended::kReset && received != Ended::kReset; }
   // It has no link, or its RESUME has no answer yet.
@@ -136,8 +151,8 @@ struct Flow : Pollable {
   bool behind() const { return sent != Ended::kReset && (suspended() || told < said()); }
   // Whether a frame of this type has to wait for the local connection.
   bool Delays(FrameType type) const {
-    if (type == FrameType::kReset) return held && connected;
-    return (type == FrameType::kData || type == FrameType::kFinish) && (held || connecting || !parked.empty());
+    if (type == FrameType::kReset) return held() && connected();
+    return (type == FrameType::kData || type == FrameType::kFinish) && (held() || connecting() || !parked.empty());
   }
 };
 

@@ -53,19 +53,54 @@ struct LinkBuffer {
   int64_t looked_at = 0;
 };
 
+// The notes of Liveness and Watchdog on a link.
+struct LinkWatch {
+  // Has sent since its path was last counted, or had something under way then.
+  bool sending = false;
+  // When it first sent after it last heard; 0 once that is known to have arrived.
+  int64_t unanswered_at = 0;
+  // Its silence at the last beat.
+  int64_t overdue_us = 0;
+  // When Watchdog first saw it stalled behind the peer's end.
+  int64_t hangup_at = 0;
+  // Silent since another link to its peer died.
+  bool suspect = false;
+  // When Watchdog last saw an answer to a keepalive.
+  int64_t checked_at = 0;
+};
+
+// The options of its socket as they were last set.
+struct LinkOptions {
+  uint8_t dscp = 0;
+  // It has the congestion control of a short path, as every socket at first.
+  bool short_path = true;
+  // The kernel would close it with FIN, not RST.
+  bool gentle = false;
+  // Seconds of silence before the kernel's keepalives begin.
+  int keep_idle = 0;
+};
+
 struct Link : Pollable {
   enum class Stage { kConnect, kHello, kAwaitSession, kWelcome, kConfirm, kEstablished };
-  // A call link (kCalls) never carries a flow. The other two become carriers when their handshake ends.
-  enum class Use { kCarrier, kCalls, kTurning, kProbe };
+  enum class Role {
+    // The entry's end of a carrier, which opens the flows. It has dialed, or the exit has answered its call.
+    kDialed,
+    kCalledFor,
+    // The exit's end of those two.
+    kAccepted,
+    kTurned,
+    // The exit's and the entry's end of a call link, which never carries a flow.
+    kCaller,
+    kCallee,
+    // These become kTurned and kDialed when their handshake ends.
+    kTurning,
+    kProbe,
+  };
   Link() : Pollable(Kind::kLink) {}
 
-  // This side opens the flows. It has made the connection, unless the link is `turned`.
-  bool dialer = false;
-  Use use = Use::kCarrier;
-  bool turned = false;
+  Role role = Role::kAccepted;
   // It counts among the peer's links at this exit.
   bool admitted = false;
-  uint8_t dscp = 0;
   Stage stage = Stage::kHello;
   Peer* peer = nullptr;
   std::shared_ptr<Session> session;
@@ -92,8 +127,8 @@ struct Link : Pollable {
   // It gets no further flow. The end of such a dial is no failure.
   bool retiring = false;
   LinkBuffer buffer;
-  // Has the congestion control of a short path, as every socket at first.
-  bool short_path = true;
+  LinkOptions options;
+  LinkWatch watch;
   // A frame waits in `in` because the local side is blocked.
   bool stalled = false;
   int64_t heard_at = 0, idle_since = 0, pinged_at = 0;
@@ -106,21 +141,6 @@ struct Link : Pollable {
   int64_t training_at = 0;
   // Address it came from; in the count of handshakes by source until it is established.
   std::string source;
-  // Has sent since its path was last counted, or had something under way then.
-  bool sending = false;
-  // When it first sent after it last heard; 0 once that is known to have arrived.
-  int64_t unanswered_at = 0;
-  // Its silence at the last beat.
-  int64_t overdue_us = 0;
-  // When Watchdog first saw it stalled behind the peer's end.
-  int64_t hangup_at = 0;
-  // Silent since another link to its peer died.
-  bool suspect = false;
-  // The kernel would close it with FIN, not RST.
-  bool gentle = false;
-  // Seconds of silence before the kernel's keepalives begin, and when Watchdog last saw an answer to one.
-  int keep_idle = 0;
-  int64_t checked_at = 0;
   // When its dial began, and when it got its last OPEN or RESUME to send.
   int64_t begun_at = 0, asked_at = 0;
   // Received and not yet taken: in[begin, end). Only there while needed.
@@ -142,7 +162,10 @@ struct Link : Pollable {
   std::vector<uint8_t> head;
 
   Path& path() const { return peer->path; }
-  bool pooled() const { return dialer && line == nullptr && use == Use::kCarrier; }
+  bool carrier() const { return role <= Role::kTurned; }
+  // It has the dialer's part in the format.
+  bool dialer() const { return role != Role::kAccepted && role != Role::kTurned && role != Role::kCallee; }
+  bool pooled() const { return dialer() && carrier() && line == nullptr; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool in_use() const { return flow != nullptr || undecided() || refusing; }
   bool resumes() const { return stage == Stage::kEstablished && session->resumes; }

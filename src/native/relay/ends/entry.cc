@@ -37,7 +37,7 @@ void Entry::OnSyns() {
     }
     Flow* flow = flows_.Begin(-1, Side::kEntry, this, state);
     flow->open = syn.open;
-    flow->held = true;
+    flow->local = Local::kHeld;
     admission_->Hold(syn, service, flow);
     Lease(flow);
   }
@@ -95,10 +95,10 @@ void Entry::Take(Captured captured) {
   NoteClient(*service, open.source);
   const int fd = captured.socket.Release();
   if (Flow* flow = admission_ == nullptr || open.way.hubs > 0 ? nullptr : admission_->Take(open)) {
-    flow->held = false;
+    flow->local = Local::kOpen;
     flow->fd = fd;
     flow->readable = flow->writable = true;
-    if (flow->connected) flow->timer.Cancel();
+    if (flow->connected()) flow->timer.Cancel();
     thread_.Watch(flow);
     thread_.Queue(flow);
     // The server may have spoken first.
@@ -141,7 +141,7 @@ void Entry::Reopen(Flow* flow) {
 
 bool Entry::Retry(Flow* flow) {
   // Only OPEN may have left. Data is never sent twice: the destination may have acted on it.
-  const bool begun = flow->connected || flow->bytes_in > 0 || flow->sent != Ended::kNo || flow->received != Ended::kNo;
+  const bool begun = flow->connected() || flow->bytes_in > 0 || flow->sent != Ended::kNo || flow->received != Ended::kNo;
   if (stopped_ || begun || flow->open.id != 0 || std::exchange(flow->retried, true)) return false;
   Lease(flow);
   return true;
@@ -165,7 +165,7 @@ void Entry::Stop() {
   stopped_ = true;
   pool_.StopDialing();
   for (Flow* flow : flows_.Snapshot()) {
-    if ((flow->waiting() && !flow->suspended()) || flow->held) flows_.Reset(flow, ECONNABORTED);
+    if ((flow->waiting() && !flow->suspended()) || flow->held()) flows_.Reset(flow, ECONNABORTED);
   }
   syns_.dead = true;
   admission_.reset();
@@ -173,7 +173,7 @@ void Entry::Stop() {
 
 void Entry::OnOpened(Flow* flow) {
   if (flow->open.way.hubs > 0) return Junction::Report(flow->fd, 0);
-  if (flow->held) thread_.After(&flow->timer, kHandshakeUs, [this, flow] { flows_.Reset(flow, ECONNRESET); });
+  if (flow->held()) thread_.After(&flow->timer, kHandshakeUs, [this, flow] { flows_.Reset(flow, ECONNRESET); });
   destinations_.Connected(flow->open, *flow->service->config, flow->begun_at, thread_.now());
   if (admission_ != nullptr) admission_->Connected(flow->open);
 }
@@ -181,7 +181,7 @@ void Entry::OnOpened(Flow* flow) {
 void Entry::OnClosing(Flow* flow, int error) {
   const Service& service = *flow->service->config;
   if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
-  if (!flow->connected) {
+  if (!flow->connected()) {
     if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
     if (error == ELOOP) thread_.Emit("looped", {{"peer", service.peer}, {"service", service.id}, {"destination", AddressText(flow->open.destination)},
                                                 {"loop", "reported"}});
@@ -194,7 +194,7 @@ void Entry::OnClosing(Flow* flow, int error) {
       SetInt(flow->fd, SOL_SOCKET, SO_MARK, kRefusedMark);
     }
   }
-  if (flow->held) admission_->Release(flow->open, error);
+  if (flow->held()) admission_->Release(flow->open, error);
 }
 
 void Entry::OnEnded(Flow* flow) {

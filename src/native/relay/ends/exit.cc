@@ -163,7 +163,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     dialed_.Add(flow->ends);
   }
   flow->open = std::move(open);
-  flow->connecting = true;
+  flow->local = Local::kConnecting;
   flow->ack_held = data_follows;
   flows_.Join(flow, link);
   flows_.Enlist(flow);
@@ -184,7 +184,7 @@ void Exit::ServeTest(Link* link, Open open) {
   Flow* flow = flows_.Begin(own.Release(), Side::kExit, this, state);
   flow->open = std::move(open);
   // The socket is writable at once, which FinishConnect takes for a connection.
-  flow->connecting = true;
+  flow->local = Local::kConnecting;
   flows_.Join(flow, link);
   thread_.Watch(flow);
 }
@@ -238,12 +238,12 @@ void Exit::OnJunction(Flow* flow) {
     }
   }
   if (!flow->writable) return;
-  if (std::exchange(flow->connecting, false) && flow->link != nullptr) return links_.Read(flow->link);
+  if (std::exchange(flow->local, Local::kJoining) == Local::kConnecting && flow->link != nullptr) return links_.Read(flow->link);
   if (!flow->parked.empty()) flows_.FlushParked(flow);
 }
 
 void Exit::Opened(Flow* flow) {
-  flow->connecting = false;
+  flow->local = Local::kOpen;
   flows_.NoteOpened(flow);
   flow->timer.Cancel();
   Link* link = flow->link;

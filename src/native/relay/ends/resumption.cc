@@ -12,7 +12,7 @@ constexpr int64_t kMissingEveryUs = 1000 * 1000;
 }  // namespace
 
 bool Resumption::OnFrame(Link* link, FrameType type, const uint8_t* payload) {
-  if (link->dialer != (type == FrameType::kMissing)) return false;
+  if (link->dialer() != (type == FrameType::kMissing)) return false;
   Roster& roster = *link->peer->roster;
   if (type == FrameType::kMissing) {
     const Missing missing = DecodeMissing(payload);
@@ -59,7 +59,7 @@ void Resumption::Serve(Link* link) {
   flows_.Acknowledge(flow, true);
   if (flow->link == nullptr) return;
   // The first OPENED may have been lost with the link.
-  if (flow->connected && resume.offset == 0) exit_.AppendOpened(link);
+  if (flow->connected() && resume.offset == 0) exit_.AppendOpened(link);
   if (flow->link != nullptr) links_.Flush(link);
   if (flow->link != nullptr) flows_.Proceed(flow);
 }
@@ -174,7 +174,7 @@ void Resumption::ReviewWaiting(Flow* flow) {
   const bool entry = flow->side == Side::kEntry;
   const bool replaced = entry && flow->service->config->peer != peer->id;
   // No byte has left and none has come, so the flow is as good as a new connection.
-  const bool fresh = entry && !flow->connected && flow->said() == 0;
+  const bool fresh = entry && !flow->connected() && flow->said() == 0;
   if (fresh && (gone || replaced) && flow->link == nullptr && flow->may_reopen()) return entry_.Reopen(flow);
   if (gone) return flows_.GiveUp(flow, "the peer's agent has ended");
   if (waited >= Micros(thread_.limits().resume_timeout)) return flows_.GiveUp(flow, "no link came in time");
@@ -202,7 +202,7 @@ void Resumption::FollowTransport(Flow* flow) {
   path::Placement::Stay stay;
   stay.on_kcp = link->stream != nullptr;
   // Many flows move to TCP only as fast as the pool refills.
-  stay.may_move = stay.on_kcp != flow->service->config->kcp && flow->connected && !link->stalled && flows_.CanResume(flow) &&
+  stay.may_move = stay.on_kcp != flow->service->config->kcp && flow->connected() && !link->stalled && flows_.CanResume(flow) &&
                   (stay.on_kcp ? link->path().counters->idle > 0 : lines_.Reaches(link->peer));
   stay.resumed = flow->resume.attempt > 0;
   stay.lasted_us = thread_.now() - flow->resume.joined_at;

@@ -37,7 +37,7 @@ Json PathUnder(const Link& link) {
 // A `FlowView`.
 Json DescribeFlow(const Flow& flow, bool resumable, int64_t now_us) {
   const bool closing = flow.sent != Ended::kNo || flow.received != Ended::kNo;
-  const bool connecting = !flow.connected && flow.sent != Ended::kReset;
+  const bool connecting = !flow.connected() && flow.sent != Ended::kReset;
   return {{"serviceId", flow.service->config->id},
           {"side", flow.side == Side::kEntry ? "entry" : "exit"},
           {"client", {{"address", AddressText(flow.open.source)}, {"port", flow.open.source_port}}},

@@ -169,7 +169,7 @@ void Flows::SuspendTail(Link* link) {
 
 bool Flows::Suspend(Flow* flow, const char* reason) {
   if (!flow->resumable() || thread_.limits().resume_timeout == 0) return false;
-  flow->asked = flow->answered = false;
+  flow->receipt = Receipt::kNone;
   limiter_.Settle(flow);
   Peer* peer = flow->resume.peer;
   if (flow->side == Side::kExit) peer->roster->AddMissing({flow->open.id, flow->resume.attempt});
@@ -234,7 +234,7 @@ bool Flows::OnResumeRefused(Flow* flow, int error) {
   const bool never_dialed = error == ENOENT && thread_.now() - flow->begun_at < Roster::kRememberedUs;
   // An agent that has crashed may have dialed. Its connection was reset, and has carried nothing.
   const bool harmless = error == ESTALE && flow->said() == 0;
-  if (flow->connected || !flow->resume.whole() || !flow->may_reopen() || !(never_dialed || harmless)) {
+  if (flow->connected() || !flow->resume.whole() || !flow->may_reopen() || !(never_dialed || harmless)) {
     NoteNotResumed(flow, "the peer no longer has it");
     return false;
   }

@@ -40,6 +40,7 @@ Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceS
   service->counters->connections += 1;
   auto* flow = new Flow();
   flow->fd = fd;
+  if (fd < 0) flow->local = Local::kClosed;
   flow->side = side;
   flow->owner = owner;
   flow->begun_at = flow->moved_at = flow->resume.joined_at = thread_.now();
@@ -64,7 +65,7 @@ void Flows::Attach(Flow* flow, Link* link) {
   link->asked_at = thread_.now();
   links_.SetGentle(link, false);
   const uint8_t dscp = flow->open.way.dscp;
-  if (link->stream == nullptr && std::exchange(link->dscp, dscp) != dscp) SetDscp(link->fd, dscp);
+  if (link->stream == nullptr && std::exchange(link->options.dscp, dscp) != dscp) SetDscp(link->fd, dscp);
   if (flow->suspended()) return SendResume(flow);
   if (link->session->resumes && thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
   uint8_t payload[kMaxOpen];
@@ -84,7 +85,7 @@ void Flows::AwaitConnection(Flow* flow) {
 // Entry: from the client's connection to OPENED, which the exit holds back for an answer: up to 2 ms, up to 10 with
 // much else to do. Exit: from OPEN to the destination's.
 void Flows::NoteOpened(Flow* flow) {
-  flow->connected = true;
+  flow->destination = Destination::kConnected;
   flow->open_us = static_cast<uint64_t>(std::max<int64_t>(thread_.now() - flow->begun_at, 1));
   // A line test says nothing about the destinations.
   if (flow->open.IsLineTest()) return;
@@ -125,7 +126,7 @@ void Flows::NoteFailed(const ServiceState& service, const Open& open, int error,
 }
 
 void Flows::NoteBroken(Flow* flow, const char* reason) {
-  if ((flow->fd < 0 && !flow->held) || flow->open.IsLineTest()) return;
+  if (flow->local == Local::kClosed || flow->open.IsLineTest()) return;
   ServiceCounters& counters = *flow->service->counters;
   counters.broken += 1;
   if (int64_t told = counters.told_broken; thread_.now() - told >= kTellBrokenUs && counters.told_broken.compare_exchange_strong(told, thread_.now())) {
@@ -164,7 +165,7 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
       return true;
     case FrameType::kOpened:
       if (flow->side != Side::kEntry || Load32(payload) != number) return false;
-      if (flow->connected) return true;
+      if (flow->connected()) return true;
       NoteOpened(flow);
       flow->owner->OnOpened(flow);
       return true;
@@ -195,7 +196,7 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
     }
     case FrameType::kPong:
       if (Load64(payload) != flow->asked_behind) return true;
-      flow->answered = true;
+      if (flow->receipt == Receipt::kAsked) flow->receipt = Receipt::kAnswered;
       ReleaseWhenDone(flow);
       return true;
     default:
@@ -206,7 +207,7 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
 void Flows::Read(Flow* flow) {
   if (flow->behind() && !Repeat(flow)) return;
   size_t budget = kBudget;
-  while (!flow->dead && flow->link != nullptr && flow->sent == Ended::kNo && flow->readable && !flow->connecting && flow->junction == 0 &&
+  while (!flow->dead && flow->link != nullptr && flow->sent == Ended::kNo && flow->readable && flow->local == Local::kOpen &&
          flow->link->writable && !flow->behind()) {
     ServiceState& service = *flow->service;
     const bool limited = service.bucket != nullptr;
@@ -328,13 +329,12 @@ bool Flows::AwaitsReader(Flow* flow) {
   if (link == nullptr || link->stalled) return false;
   if (flow->behind()) return true;
   const uint64_t said = flow->bytes_in + (flow->sent == Ended::kNo ? 0 : 1);
-  if (flow->asked && flow->asked_behind == said) {
-    if (flow->answered) return false;
+  if (flow->receipt != Receipt::kNone && flow->asked_behind == said) {
+    if (flow->receipt == Receipt::kAnswered) return false;
     flow->moved_at = thread_.now();
     return true;
   }
-  flow->asked = true;
-  flow->answered = false;
+  flow->receipt = Receipt::kAsked;
   flow->asked_behind = said;
   links_.Ping(link, said);
   return true;
@@ -352,7 +352,7 @@ void Flows::Reset(Flow* flow, int error) {
     return;
   }
   // A client that leaves while the exit connects is no failure.
-  if (flow->side == Side::kEntry) flow->left = true;
+  if (flow->side == Side::kEntry && !flow->connected()) flow->destination = Destination::kAbandoned;
   if (flow->sent != Ended::kReset) {
     flow->sent = Ended::kReset;
     SendReset(link, error);
@@ -378,19 +378,17 @@ void Flows::Review() {
 }
 
 void Flows::CloseLocal(Flow* flow, int error) {
-  if (flow->fd < 0 && !flow->held) return;
-  if (!flow->connected) NoteFailed(*flow->service, flow->open, error, thread_.now() - flow->begun_at);
+  if (flow->local == Local::kClosed) return;
+  if (!flow->connected()) NoteFailed(*flow->service, flow->open, error, thread_.now() - flow->begun_at);
   flow->owner->OnClosing(flow, error);
-  if (flow->held) {
-    flow->held = false;
-  } else if (error != 0) {
+  if (!flow->held() && error != 0) {
     ResetAndClose(flow->fd);
-  } else {
-    if (!flow->connecting) SetResetOnClose(flow->fd, false);
+  } else if (!flow->held()) {
+    if (!flow->connecting()) SetResetOnClose(flow->fd, false);
     close(flow->fd);
   }
   flow->fd = -1;
-  flow->connecting = false;
+  flow->local = Local::kClosed;
   flow->readable = flow->writable = false;
   flow->parked.clear();
   flow->parked_at = 0;
@@ -426,7 +424,7 @@ void Flows::ReleaseWhenDone(Flow* flow) {
 
 void Flows::End(Flow* flow) {
   if (flow->dead) return;
-  if (!flow->connected && !flow->left) flow->service->counters->failed += 1;
+  if (flow->destination == Destination::kAwaited) flow->service->counters->failed += 1;
   Delist(flow);
   Uncount(flow);
   thread_.Bury(flow);
@@ -465,7 +463,7 @@ void Flows::Adopt(Flow* flow, FlowOwner* owner, std::shared_ptr<ServiceState> se
   if (flow->resume.rests_on != nullptr) return;
   flows_.insert(flow);
   Count();
-  if (flow->connecting || flow->junction != 0) AwaitConnection(flow);
+  if (flow->connecting() || flow->local == Local::kJoining) AwaitConnection(flow);
   thread_.Watch(flow);
   thread_.Queue(flow);
 }

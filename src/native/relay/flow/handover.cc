@@ -15,7 +15,7 @@ void CloseLinks(Thread& thread, Links& links, ParcelWriter& parcel) {
     if (link->dead) continue;
     const bool quiet = link->flow == nullptr && link->tail == nullptr && link->pinged_at <= link->heard_at && link->out.empty();
     const bool witness =
-        quiet && link->dialer && link->resumes() && link->stream == nullptr && witnesses[link->peer]++ < kWitnesses;
+        quiet && link->dialer() && link->resumes() && link->stream == nullptr && witnesses[link->peer]++ < kWitnesses;
     Descriptor copy(witness ? fcntl(link->fd, F_DUPFD_CLOEXEC, 0) : -1);
     thread.Unwatch(link);
     links.Close(link, "the agent restarts");
@@ -33,8 +33,8 @@ void Store(Flow* flow, ParcelWriter& parcel) {
   stored.open = flow->open;
   stored.has_socket = flow->fd >= 0;
   stored.transparent = flow->service->config->transparent;
-  stored.connecting = flow->connecting;
-  stored.connected = flow->connected;
+  stored.connecting = flow->connecting();
+  stored.connected = flow->connected();
   stored.urgent = flow->urgent;
   stored.sent_finish = flow->sent == Ended::kFinished;
   stored.received_finish = flow->received == Ended::kFinished;
@@ -62,7 +62,7 @@ void HandOver(Thread& thread, Links& links, Flows& flows, ParcelWriter& parcel) 
   }
   CloseLinks(thread, links, parcel);
   for (Flow* flow : flows.all()) {
-    if (flow->suspended() && !flow->held) Store(flow, parcel);
+    if (flow->suspended() && !flow->held()) Store(flow, parcel);
   }
 }
 
@@ -75,8 +75,8 @@ Flow* TakeOver(Inheritance::Heir& heir, FlowOwner* owner, Directory& directory, 
   }
   Flow* flow = flows.Begin(heir.socket.Release(), stored.side, owner, service);
   flow->open = stored.open;
-  flow->connecting = stored.connecting;
-  flow->connected = stored.connected;
+  if (stored.connecting) flow->local = Local::kConnecting;
+  if (stored.connected) flow->destination = Destination::kConnected;
   flow->urgent = stored.urgent;
   flow->sent = stored.sent_finish ? Ended::kFinished : Ended::kNo;
   flow->received = stored.received_finish ? Ended::kFinished : Ended::kNo;

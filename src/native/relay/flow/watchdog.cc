@@ -18,9 +18,9 @@ constexpr int kKeepAliveProbes = 5;
 bool IsOfEarlierSession(Link* link, int64_t now_us) {
   const int64_t since = link->peer->agreed_at;
   PathSample path;
-  if (std::max(link->heard_at, link->checked_at) >= since) return false;
+  if (std::max(link->heard_at, link->watch.checked_at) >= since) return false;
   if (!SamplePath(link->fd, &path) || now_us - int64_t{path.heard_ms} * 1000 < since) return true;
-  link->checked_at = now_us;
+  link->watch.checked_at = now_us;
   return false;
 }
 
@@ -61,29 +61,29 @@ void Watchdog::Check() {
   size_t checks = 0;
   for (Link* link : links_.Snapshot()) {
     if (link->dead) continue;
-    if (link->sending) congestion_.Count(link);
+    if (link->watch.sending) congestion_.Count(link);
     // A stalled link is not read, which would tell of its end. What has come is handed over for as long as somebody takes it.
     if (link->stalled && link->hangup && link->flow != nullptr) {
       // The peer waits only so long for a slow reader's flow to resume.
-      if (link->hangup_at == 0) link->hangup_at = thread_.now();
-      const bool overdue = flows_.CanResume(link->flow) && thread_.now() - link->hangup_at >= Micros(limits.resume_timeout) / 2;
+      if (link->watch.hangup_at == 0) link->watch.hangup_at = thread_.now();
+      const bool overdue = flows_.CanResume(link->flow) && thread_.now() - link->watch.hangup_at >= Micros(limits.resume_timeout) / 2;
       if (overdue || thread_.now() - MovedAt(link->flow) >= unanswered) {
         links_.Close(link, "the peer closed the link");
         continue;
       }
     }
-    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || link->use != Link::Use::kCarrier) continue;
+    if (link->stage != Link::Stage::kEstablished || link->stream != nullptr || !link->carrier()) continue;
     const path::Crowd crowd{link->flow != nullptr && flows_.CanResume(link->flow) ? link->peer->roster->size() : 0};
     const bool checked = crowd.Probes(checks) && IsOfEarlierSession(link, thread_.now());
     checks += checked ? 1 : 0;
     links_.ScheduleKeepalive(link, checked ? 1 : crowd.Spread());
-    if (link->out.empty() && !link->sending) link->out.shrink_to_fit();
+    if (link->out.empty() && !link->watch.sending) link->out.shrink_to_fit();
     if (link->in_use()) continue;
-    if (!link->dialer) {
+    if (!link->dialer()) {
       // An OPEN of the dialer, who may hear of a renewal later, can be on its way; and so can the end of the last flow to it.
       // The dialer may learn of a renewal later, and use the link meanwhile.
       const int64_t patience = link->retiring ? Micros(limits.handshake_timeout) : silence;
-      if (!link->sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience) links_.Close(link, nullptr);
+      if (!link->watch.sending && thread_.now() - std::max(link->heard_at, link->idle_since) >= patience) links_.Close(link, nullptr);
       continue;
     }
     if (link->retiring) {
@@ -147,8 +147,8 @@ void Watchdog::CheckFlows() {
   for (Flow* flow : flows_.Snapshot()) {
     if (flow->parked.empty()) flow->parked.shrink_to_fit();
     // No client can end a held flow, and an exit that hangs never answers it.
-    if (flow->held && thread_.now() - flow->begun_at >= longest_dial) flows_.Reset(flow, ECONNABORTED);
-    if (flow->dead || flow->held || flow->waiting() || flow->suspended() || flow->connecting) continue;
+    if (flow->held() && thread_.now() - flow->begun_at >= longest_dial) flows_.Reset(flow, ECONNABORTED);
+    if (flow->dead || flow->held() || flow->waiting() || flow->suspended() || flow->connecting()) continue;
     // Not read while its link is full: recv does not tell of a reset.
     if (flow->hangup && flow->sent == Ended::kNo && flow->link != nullptr && !flow->link->writable) {
       const int error = PendingError(flow->fd);

@@ -46,8 +46,8 @@ void Congestion::Choose(Link* link) {
     PathSample path;
     short_path = SamplePath(link->fd, &path) && path.min_rtt_us > 0 && path.min_rtt_us < kShortPathUs;
   }
-  if (short_path == link->short_path) return;
-  link->short_path = short_path;
+  if (short_path == link->options.short_path) return;
+  link->options.short_path = short_path;
   Set(link->fd, short_path);
 }
 
@@ -55,7 +55,7 @@ void Congestion::Review(const LinkSet& links) {
   for (Link* link : links) {
     const bool sends =
         link->congestion.sent_at > 0 && (!link->writable || thread_.now() - link->congestion.sent_at < 2 * kSilenceUs);
-    if (link->dead || !link->sending || !sends) continue;
+    if (link->dead || !link->watch.sending || !sends) continue;
     Follow(link);
     // Also a link that another thread has sampled so far.
     if (link->share.bulk || !link->writable) NoteBulk(link);
@@ -78,15 +78,15 @@ void Congestion::Follow(Link* link) {
   if (before == 0 || path.min_rtt_us < std::max(kLongerPath * before, kLongPathUs)) return;
   // BBR has sized its window by the old round trip.
   if (path.bbr) RestartBbr(link->fd);
-  if (link->short_path) thread_.Emit("path");
+  if (link->options.short_path) thread_.Emit("path");
 }
 
 bool Congestion::Count(Link* link, PathSample* sample) {
-  link->sending = false;
+  link->watch.sending = false;
   PathSample own;
   PathSample& path = sample == nullptr ? own : *sample;
   if (link->peer == nullptr || !SamplePath(link->fd, &path)) return false;
-  link->sending = path.UnderWay();
+  link->watch.sending = path.UnderWay();
   PathCounters& counters = *link->path().counters;
   counters.sent += path.bytes_sent - link->congestion.counted_sent;
   counters.retransmitted += path.bytes_retransmitted - link->congestion.counted_retransmitted;

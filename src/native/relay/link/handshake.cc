@@ -17,9 +17,14 @@ constexpr int kLongestKeepIdle = 32767;
 
 int KeepIdle(const Limits& limits) { return std::max(1, static_cast<int>(limits.user_timeout / 3000)); }
 
+FrameType ConfirmationOf(Link::Role role) {
+  if (role == Link::Role::kCaller) return FrameType::kCalls;
+  return role == Link::Role::kTurning ? FrameType::kTurn : FrameType::kConfirm;
+}
+
 }  // namespace
 
-Link* Links::Dial(Peer* peer, Link::Use use) {
+Link* Links::Dial(Peer* peer, Link::Role role) {
   if (!capacity_.HasRoomForSocket()) {
     errno = EMFILE;
     return nullptr;
@@ -31,11 +36,10 @@ Link* Links::Dial(Peer* peer, Link::Use use) {
   const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
   if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return nullptr;
   Link* link = Begin(dialed.Release());
-  link->dialer = true;
   link->stage = Link::Stage::kConnect;
   link->peer = peer;
   link->session = peer->current;
-  link->use = use;
+  link->role = role;
   return link;
 }
 
@@ -60,7 +64,7 @@ Link* Links::Begin(int fd) {
   auto* link = new Link();
   link->fd = fd;
   link->heard_at = link->begun_at = thread_.now();
-  link->keep_idle = KeepIdle(thread_.limits());
+  link->options.keep_idle = KeepIdle(thread_.limits());
   links_.insert(link);
   capacity_.AddSocket();
   thread_.Watch(link);
@@ -92,7 +96,7 @@ void Links::Tune(int fd) {
 void Links::ScheduleKeepalive(Link* link, int64_t spread) {
   const int64_t wanted = link->in_use() || link->tail != nullptr ? KeepIdle(thread_.limits()) * spread : kLongestKeepIdle;
   const int seconds = static_cast<int>(std::min<int64_t>(wanted, kLongestKeepIdle));
-  if (std::exchange(link->keep_idle, seconds) != seconds) SetInt(link->fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
+  if (std::exchange(link->options.keep_idle, seconds) != seconds) SetInt(link->fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
 }
 
 void Links::StartHello(Link* link) {
@@ -106,7 +110,7 @@ void Links::StartHello(Link* link) {
 
 void Links::OnSession(const SessionId& id, const std::shared_ptr<Session>& session) {
   for (Link* link : Snapshot()) {
-    if (link->dead || link->dialer || link->stage != Link::Stage::kAwaitSession || link->wanted_session != id) continue;
+    if (link->dead || link->dialer() || link->stage != Link::Stage::kAwaitSession || link->wanted_session != id) continue;
     if (session == nullptr) {
       Close(link, "the carrier names a session that is not known here");
     } else {
@@ -142,8 +146,8 @@ void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, S
   Secrets secrets;
   DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered,
                 suite, &secrets);
-  const Key& ours = link->dialer ? secrets.to_acceptor : secrets.to_dialer;
-  const Key& theirs = link->dialer ? secrets.to_dialer : secrets.to_acceptor;
+  const Key& ours = link->dialer() ? secrets.to_acceptor : secrets.to_dialer;
+  const Key& theirs = link->dialer() ? secrets.to_dialer : secrets.to_acceptor;
   link->seal = std::make_unique<Direction>(ours, Direction::Use::kSeal, suite);
   link->open = std::make_unique<Direction>(theirs, Direction::Use::kOpen, suite);
   link->transcript = secrets.transcript;
@@ -152,14 +156,14 @@ void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, S
 
 bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
-  if (type != FrameType::kConfirm && (link->dialer || !link->session->resumes)) return false;
+  if (type != FrameType::kConfirm && (link->dialer() || !link->session->resumes)) return false;
   link->timer.Cancel();
   congestion_.OnEstablished(link);
   memory_.Resize(link, 0);
   link->path().tcp->OnConnected(thread_.now(), link->begun_at);
   link->path().tcp->OnHeard(thread_.now());
-  if (link->dialer) {
-    type = link->use == Link::Use::kCalls ? FrameType::kCalls : link->use == Link::Use::kTurning ? FrameType::kTurn : FrameType::kConfirm;
+  if (link->dialer()) {
+    type = ConfirmationOf(link->role);
     Append(link, type, link->transcript.data(), link->transcript.size());
     Flush(link);
     if (link->dead) return true;
@@ -168,21 +172,19 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     if (type == FrameType::kConfirm) link->path().tcp->dialed_in.Note(thread_.now());
   }
   link->stage = Link::Stage::kEstablished;
-  if (type == FrameType::kCalls) link->use = Link::Use::kCalls;
-  if (link->dialer == (type != FrameType::kConfirm)) link->path().tcp->opener_heard.Note(thread_.now());
+  if (type == FrameType::kCalls && !link->dialer()) link->role = Link::Role::kCallee;
+  if (link->dialer() == (type != FrameType::kConfirm)) link->path().tcp->opener_heard.Note(thread_.now());
   if (type == FrameType::kTurn) {
-    link->turned = true;
-    link->use = Link::Use::kCarrier;
-    link->dialer = !link->dialer;
-    if (link->dialer && std::exchange(link->admitted, false)) capacity_.EndLink(link->peer->id);
+    link->role = link->dialer() ? Link::Role::kTurned : Link::Role::kCalledFor;
+    if (link->dialer() && std::exchange(link->admitted, false)) capacity_.EndLink(link->peer->id);
   }
-  if (link->dialer) {
+  if (link->dialer()) {
     if (link->session->retired) link->retiring = true;
     SetGentle(link, link->session->resumes);
     handler_.OnDialed(link);
     return true;
   }
-  if (link->use == Link::Use::kCarrier) link->path().counters->accepted += 1;
+  if (link->carrier()) link->path().counters->accepted += 1;
   handler_.OnAccepted(link);
   // Retired between HELLO and CONFIRM.
   if (!link->dead && link->session->retired) Close(link, "the session of the carrier has been retired");

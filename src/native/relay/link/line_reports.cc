@@ -22,9 +22,9 @@ void LineReports::Send() {
   const int64_t now = thread_.now();
   std::unordered_map<Peer*, Way> ways;
   for (Link* link : links_.all()) {
-    if (link->dead || !link->resumes() || link->retiring || link->use != Link::Use::kCarrier) continue;
+    if (link->dead || !link->resumes() || link->retiring || !link->carrier()) continue;
     if (link->flow == nullptr) {
-      if (link->stream == nullptr && link->training == 0 && !link->suspect) ways[link->peer].idle = link;
+      if (link->stream == nullptr && link->training == 0 && !link->watch.suspect) ways[link->peer].idle = link;
     } else if (now - link->flow->moved_at < kEveryUs || !link->writable) {
       ways[link->peer].moving = link;
     }

@@ -78,13 +78,13 @@ void Links::Read(Link* link) {
     if (got > 0) {
       link->end += static_cast<size_t>(got);
       link->heard_at = thread_.now();
-      link->unanswered_at = 0;
-      link->suspect = false;
+      link->watch.unanswered_at = 0;
+      link->watch.suspect = false;
       if (link->stage == Link::Stage::kEstablished && !link->hangup) {
         link->path().tcp->OnHeard(thread_.now());
         // An exit dials its call link.
-        if (link->dialer == (link->use == Link::Use::kCalls)) link->path().tcp->opener_heard.Note(thread_.now());
-        if (!link->dialer && !link->turned && link->use == Link::Use::kCarrier) link->path().tcp->dialed_in.Note(thread_.now());
+        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer())) link->path().tcp->opener_heard.Note(thread_.now());
+        if (link->role == Link::Role::kAccepted) link->path().tcp->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
       memory_.OnRead(link, static_cast<size_t>(got));
@@ -106,8 +106,8 @@ void Links::Read(Link* link) {
 
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
-  if (link->dialer && !link->pooled()) return;
-  if (link->dialer) return link->path().tcp->OnEnded(thread_.now());
+  if (link->dialer() && !link->pooled()) return;
+  if (link->dialer()) return link->path().tcp->OnEnded(thread_.now());
   // After an error that a send has taken, recv reports an end, too.
   PathSample path;
   if (orderly && link->resumes() && link->flow == nullptr && SamplePath(link->fd, &path) && path.finished) {
@@ -218,7 +218,7 @@ bool Links::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t l
       return link->dead || handler_.OnFrame(link, type, payload, length);
     case FrameType::kPad:
       // The dialer is opening this side's window, too; the PING behind it sends the answer off.
-      if (!link->dialer && link->flow == nullptr && !link->refusing && !IsBackedUp(link)) {
+      if (!link->dialer() && link->flow == nullptr && !link->refusing && !IsBackedUp(link)) {
         Append(link, FrameType::kPad, payload, length);
       }
       return true;
@@ -251,12 +251,12 @@ void Links::SendOwed(Link* link) {
 }
 
 void Links::SetGentle(Link* link, bool gentle) {
-  if (std::exchange(link->gentle, gentle) != gentle) SetResetOnClose(link->fd, !gentle);
+  if (std::exchange(link->options.gentle, gentle) != gentle) SetResetOnClose(link->fd, !gentle);
 }
 
 void Links::NoteSending(Link* link) {
-  link->sending = true;
-  if (link->unanswered_at == 0) link->unanswered_at = thread_.now();
+  link->watch.sending = true;
+  if (link->watch.unanswered_at == 0) link->watch.unanswered_at = thread_.now();
 }
 
 void Links::AppendRaw(Link* link, const uint8_t* bytes, size_t length) { link->out.insert(link->out.end(), bytes, bytes + length); }
@@ -398,20 +398,20 @@ void Links::Close(Link* link, const char* reason) {
     Remove(link, reason);
     return;
   }
-  const bool says_bye = link->dialer && link->resumes() && link->flow == nullptr && !leaving_;
+  const bool says_bye = link->dialer() && link->resumes() && link->flow == nullptr && !leaving_;
   if (says_bye && reason == nullptr) {
     Append(link, FrameType::kBye, nullptr, 0);
     Flush(link);
     if (link->dead) return;
   }
   // Counted first: a peer that sees the connection end finds its place free.
-  if (!link->dialer && link->stage != Link::Stage::kEstablished) {
+  if (!link->dialer() && link->stage != Link::Stage::kEstablished) {
     thread_.counters().refused_carriers += 1;
     capacity_.EndHandshake(link->source);
   }
   if (link->admitted) capacity_.EndLink(link->peer->id);
   capacity_.RemoveSocket();
-  if (link->sending) congestion_.Count(link);
+  if (link->watch.sending) congestion_.Count(link);
   // The end of the last flow may still be on its way. But FIN without BYE would say that this agent has ended.
   if (link->flow == nullptr) SetResetOnClose(link->fd, says_bye && (reason != nullptr || !link->out.empty()));
   close(link->fd);

@@ -11,7 +11,7 @@ kcp::Association& Of(const Link* link) { return *link->line->association; }
 
 Link* Links::OpenStream(kcp::Endpoint* endpoint, kcp::Line* line, kcp::Stream* stream, bool dialer) {
   auto* link = new Link();
-  link->dialer = dialer;
+  link->role = dialer ? Link::Role::kDialed : Link::Role::kAccepted;
   link->stage = Link::Stage::kEstablished;
   link->session = line->session;
   link->peer = directory_.PeerOf(line->session->peer);

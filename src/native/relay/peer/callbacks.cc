@@ -77,7 +77,7 @@ void Callbacks::Decide(Peer* peer, State& state) {
   }
   if ((held || called) && state.probe == nullptr && now >= state.probe_at && peer->current != nullptr) {
     state.probe_at = now + (held ? kProbeEveryUs : kMostBackoffUs);
-    state.probe = links_.Dial(peer, Link::Use::kProbe);
+    state.probe = links_.Dial(peer, Link::Role::kProbe);
   }
   const bool probing = state.probe != nullptr && now - state.probe->begun_at < kLeadUs + 3 * int64_t{holder.rtt_us};
   if (held && state.fresh && (called || !probing)) Switch(peer, true);
@@ -89,7 +89,7 @@ void Callbacks::OnProbed(Link* link) {
   state.fresh = false;
   // The exit hangs up once it has this link.
   if (link->path().counters->called != 0) Switch(link->peer, false);
-  link->use = Link::Use::kCarrier;
+  link->role = Link::Role::kDialed;
   pool_.OnUnasked(link);
 }
 

@@ -87,7 +87,7 @@ void Caller::Dial(Peer* peer, State& state) {
   state.dial_at = thread_.now() + (IsUrgent(peer, state) ? kHurriedUs : state.backoff_us);
   if (peer->current == nullptr) return thread_.Emit("want", {{"peer", peer->id}});
   if (!peer->current->resumes) return;
-  if (Link* link = links_.Dial(peer, Link::Use::kCalls)) state.dials.insert(link);
+  if (Link* link = links_.Dial(peer, Link::Role::kCaller)) state.dials.insert(link);
 }
 
 // The witness may have died with the last call link.
@@ -108,7 +108,7 @@ void Caller::HangUp(Peer* peer, State& state) {
 
 void Caller::OnDialed(Link* link) {
   State& state = states_[link->peer];
-  if (link->turned) {
+  if (link->role == Link::Role::kTurned) {
     state.turning -= 1;
     return;
   }
@@ -124,7 +124,7 @@ void Caller::OnDialed(Link* link) {
 
 void Caller::OnClosed(Link* link) {
   State& state = states_[link->peer];
-  if (link->use == Link::Use::kTurning) state.turning -= 1;
+  if (link->role == Link::Role::kTurning) state.turning -= 1;
   state.dials.erase(link);
   if (state.link == link) state.link = nullptr;
 }
@@ -137,7 +137,7 @@ void Caller::OnCall(Link* link, const Call& call) {
   uint16_t left = call.links;
   for (; left > 0 && peer->current != nullptr && state.turning < kMostTurning; left -= 1) {
     if (capacity_.AdmitLink(peer->id) != nullptr) break;
-    Link* dialed = links_.Dial(peer, Link::Use::kTurning);
+    Link* dialed = links_.Dial(peer, Link::Role::kTurning);
     if (dialed == nullptr) {
       capacity_.EndLink(peer->id);
       break;

@@ -14,7 +14,7 @@ constexpr char kUnacknowledged[] = "the peer does not acknowledge what is sent";
 
 // Whether an answer can come at once, and would be read.
 bool CanAsk(const Link* link) {
-  return link->dialer && link->unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
+  return link->dialer() && link->watch.unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
 }
 
 int64_t RoundTrip(const Peer* peer) { return static_cast<int64_t>(peer->path.counters->rtt_us); }
@@ -27,12 +27,12 @@ void Liveness::Check() {
   for (Link* link : links_.Snapshot()) {
     if (link->dead || link->stage != Link::Stage::kEstablished) continue;
     if (link->stream == nullptr) CheckLink(link);
-    if (link->dead || !link->resumes() || link->use != Link::Use::kCarrier) continue;
+    if (link->dead || !link->resumes() || !link->carrier()) continue;
     path::Tcp& state = *link->path().tcp;
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= path::kProvenUs) flow->resume.strikes = 0;
       state.moved.Note(flow->moved_at);
-      if (!link->dialer && link->stream == nullptr) state.served.Note(now);
+      if (!link->dialer() && link->stream == nullptr) state.served.Note(now);
       flows_.ReportFragility(flow);
     }
     links_.SendOwed(link);
@@ -43,7 +43,7 @@ void Liveness::Check() {
     }
     // The flow has ended, but its end has yet to be acknowledged.
     if (link->tail != nullptr) state.moved.Note(now);
-    if (!link->dialer) {
+    if (!link->dialer()) {
       if (!link->in_use() && !link->retiring && state.AsksEntry(now, RoundTrip(link->peer))) links_.Ping(link, kToken);
       continue;
     }
@@ -56,7 +56,7 @@ void Liveness::Check() {
     if (state.cut() && link->flow != nullptr && link->flow->service->config->peer != link->peer->id && IsReplaceable(link)) {
       links_.Close(link, kSilent);
     }
-    const bool unanswered = link->flow != nullptr && (link->flow->suspended() || !link->flow->connected);
+    const bool unanswered = link->flow != nullptr && (link->flow->suspended() || !link->flow->connected());
     if (unanswered && CanAsk(link) && state.AsksAgain(now, link->asked_at, link->pinged_at, RoundTrip(link->peer))) Ping(link);
     // A PING on a flow's link would hide from the exit that its data does not arrive.
     if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->path().counters->idle > 0)) continue;
@@ -84,25 +84,26 @@ void Liveness::CheckStream(Link* link) {
   if (!IsReplaceable(link)) return;
   const int64_t unanswered = association.UnansweredFor(now);
   const bool gone = state.GoneSince(association.confirmed_at());
-  if ((link->dialer || gone) && unanswered == 0 &&
+  if ((link->dialer() || gone) && unanswered == 0 &&
       now - association.confirmed_at() >= (gone ? path::kSecond : state.QuietFor(now))) {
     association.Ping();
     link->endpoint->Touch(link->line);
   }
   // The flow may soon need a TCP link that works.
-  if (link->dialer && unanswered > kBeatUs + association.smoothed_rtt()) state.watched.Note(now);
-  if (!link->dialer && state.Overdue(now, association.heard_at(), association.smoothed_rtt())) state.served.Note(now);
+  if (link->dialer() && unanswered > kBeatUs + association.smoothed_rtt()) state.watched.Note(now);
+  if (!link->dialer() && state.Overdue(now, association.heard_at(), association.smoothed_rtt())) state.served.Note(now);
   if (path::Kcp::Doubts(unanswered)) links_.Close(link, "the peer does not answer over KCP");
 }
 
 // Asks the kernel about a link that has sent, and has not heard for a while.
 void Liveness::CheckLink(Link* link) {
-  const int64_t now = thread_.now(), overdue = std::exchange(link->overdue_us, 0);
-  int64_t since = std::max(link->unanswered_at, link->heard_at);
+  const int64_t now = thread_.now(), overdue = std::exchange(link->watch.overdue_us, 0);
+  int64_t since = std::max(link->watch.unanswered_at, link->heard_at);
   PathSample sample;
-  if ((link->sending || link->unanswered_at != 0) && now - since >= path::kOutageUs && congestion_.Count(link, &sample)) {
+  if ((link->watch.sending || link->watch.unanswered_at != 0) && now - since >= path::kOutageUs &&
+      congestion_.Count(link, &sample)) {
     since = sample.Owed() ? std::max(since, now - int64_t{sample.heard_ms} * 1000) : now;
-    link->unanswered_at = sample.UnderWay() ? since : 0;
+    link->watch.unanswered_at = sample.UnderWay() ? since : 0;
   }
   if (now - since < overdue) link->path().tcp->OnRecovered(now, overdue);
   if (sample.Owed()) Judge(link, sample);
@@ -115,24 +116,24 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
   Flow* flow = link->flow;
   path::Silence silence;
   if (!IsReplaceable(link)) {
-    silence.load = link->dialer && link->heard_at < flow->begun_at ? Load::kOpening : Load::kFragile;
+    silence.load = link->dialer() && link->heard_at < flow->begun_at ? Load::kOpening : Load::kFragile;
   } else if (flow != nullptr) {
     silence.load = flow->suspended() ? Load::kAnswer : Load::kResumable;
     silence.strikes = flow->resume.strikes;
   } else if (link->tail != nullptr) {
     silence.load = Load::kAnswer;
   }
-  const bool watchable = link->resumes() && link->use == Link::Use::kCarrier;
-  silence.dialer = link->dialer && watchable && (flow == nullptr || flow->resumable());
-  silence.doubted = link->suspect;
+  const bool watchable = link->resumes() && link->carrier();
+  silence.dialer = link->dialer() && watchable && (flow == nullptr || flow->resumable());
+  silence.doubted = link->watch.suspect;
   silence.one_probe = sample.probes == 1;
-  silence.since = link->unanswered_at;
+  silence.since = link->watch.unanswered_at;
   silence.rtt_us = sample.rtt_us;
   silence.sent_at = now - int64_t{sample.sent_ms} * 1000;
   const Verdict verdict = state.Judge(silence, now, Micros(thread_.limits().user_timeout));
   switch (verdict) {
     case Verdict::kWait:
-      if (sample.probes == 0) link->overdue_us = now - silence.since;
+      if (sample.probes == 0) link->watch.overdue_us = now - silence.since;
       return;
     case Verdict::kOutage:
     case Verdict::kDoubt:
@@ -146,7 +147,7 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
       // An entry at rest is silent for seconds. But its RESUME has shown that the line worked when this link fell silent.
       const bool stillborn = resume.count > 0 && silence.since - resume.joined_at < kBeatUs + 2 * silence.rtt_us;
       if ((!state.Silent(now) || stillborn) && ++resume.strikes > path::kMostStrikes) resume.given_up = true;
-      if (link->dialer && state.AsksOthers(now)) Report(link, verdict);
+      if (link->dialer() && state.AsksOthers(now)) Report(link, verdict);
       links_.Close(link, kUnacknowledged);
     }
   }
@@ -154,8 +155,8 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
 
 // This thread acts at once, so that no flow of it resumes on a link that is about to be closed.
 void Liveness::Report(const Link* link, Verdict verdict) {
-  const LinksSilent silent{link->peer->id, verdict == Verdict::kOutage ? thread_.now() - path::kOutageUs : link->unanswered_at,
-                           verdict};
+  const LinksSilent silent{link->peer->id,
+                           verdict == Verdict::kOutage ? thread_.now() - path::kOutageUs : link->watch.unanswered_at, verdict};
   for (size_t to = 0; to < thread_.count(); to += 1) {
     if (to != thread_.index()) mail_.Send(to, silent);
   }
@@ -175,8 +176,8 @@ void Liveness::OnSilent(Peer* peer, const LinksSilent& silent) {
     }
     // The unread data of a stalled link may hide the news that the peer cannot send it again.
     const bool spared = link->stalled || (link->flow != nullptr && crowd.Spares(thread_.now() - link->flow->moved_at));
-    if (!link->resumes() || (spared && link->unanswered_at == 0)) continue;
-    link->suspect = true;
+    if (!link->resumes() || (spared && link->watch.unanswered_at == 0)) continue;
+    link->watch.suspect = true;
     if (silent.verdict == Verdict::kOutage) {
       links_.Close(link, kSilent);
     } else if (CanAsk(link)) {

@@ -12,7 +12,7 @@ constexpr int64_t kYoungUs = 1000 * 1000;
 // the flow back behind its PAD.
 std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   const auto worse = [](const Link* one, const Link* other) {
-    return std::tuple(!one->suspect, one->training == 0, one->congestion.worth) < std::tuple(!other->suspect, other->training == 0, other->congestion.worth);
+    return std::tuple(!one->watch.suspect, one->training == 0, one->congestion.worth) < std::tuple(!other->watch.suspect, other->training == 0, other->congestion.worth);
   };
   return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
@@ -124,13 +124,13 @@ void Pool::OnDialed(Link* link) {
 
 void Pool::OnUnasked(Link* link) {
   PoolLedger& ledger = *StockOf(link->peer).ledger;
-  const bool called_for = link->turned && ledger.calls.Remove(INT64_MAX, 1) > 0;
+  const bool called_for = link->role == Link::Role::kCalledFor && ledger.calls.Remove(INT64_MAX, 1) > 0;
   if (called_for || (link->peer->warm && ledger.BeginUnasked(thread_.limits().most_links))) {
-    if (link->turned && link->path().counters->called == 0) link->retiring = true;
+    if (link->role == Link::Role::kCalledFor && link->path().counters->called == 0) link->retiring = true;
     return OnDialed(link);
   }
   // The ledger has not counted it.
-  link->use = Link::Use::kProbe;
+  link->role = Link::Role::kProbe;
   links_.Close(link, nullptr);
 }
 
@@ -163,7 +163,7 @@ void Pool::Beat(Peer* peer) {
 
 void Pool::OnSwitched(Peer* peer) {
   if (peer->path.counters->called == 0) {
-    Retire([peer](const Link* link) { return link->peer == peer && link->turned; });
+    Retire([peer](const Link* link) { return link->peer == peer && link->role == Link::Role::kCalledFor; });
   } else {
     for (Link* link : links_.Snapshot()) {
       if (!link->dead && link->peer == peer && link->pooled() && link->stage != Link::Stage::kEstablished) Abandon(links_, link);
@@ -235,7 +235,7 @@ void Pool::Hurry(Peer* peer) {
 
 Link* Pool::AnyIdle(Peer* peer) {
   const std::deque<Link*>& idle = StockOf(peer).idle;
-  const auto found = std::find_if(idle.begin(), idle.end(), [](const Link* link) { return link->unanswered_at == 0; });
+  const auto found = std::find_if(idle.begin(), idle.end(), [](const Link* link) { return link->watch.unanswered_at == 0; });
   return found == idle.end() ? nullptr : *found;
 }
 
