@@ -61,6 +61,7 @@ import {
   PeerRemoved,
   PeerUpdated,
 } from './catalogue/peer.ts';
+import { InvitationLimited, PeerLimitAccepted, PeerLimited, PeerRaised } from './catalogue/role.ts';
 import {
   RouteAdded,
   RouteChoiceSet,
@@ -83,14 +84,29 @@ import {
 import type { Stream } from './stream.ts';
 
 /**
+ * What a type means when a limited member signs it. Members refuse a type whose row says nothing.
+ * - `fact`: it counts if it is about that member.
+ * - `credential`: it counts for the credentials of that member's site.
+ * - `joining`: every host writes it on its way into a cluster. There it has no effect and raises no condition.
+ */
+type WhenLimited = 'fact' | 'credential' | 'joining';
+
+/**
  * Everything that can happen. One row a type: its stream, its current version, the schema of its data and a one-line
  * meaning from which the documentation is generated. Older versions are lifted by `upcast.ts` on read.
  */
-const row = <S extends Stream, D>(stream: S, version: number, schema: D, meaning: string) => ({
+const row = <S extends Stream, D>(
+  stream: S,
+  version: number,
+  schema: D,
+  meaning: string,
+  limited?: WhenLimited,
+) => ({
   stream,
   version,
   schema,
   meaning,
+  limited,
 });
 
 export const CATALOGUE = {
@@ -99,6 +115,7 @@ export const CATALOGUE = {
     1,
     ClusterCreated,
     'A first peer was bootstrapped and its cluster came into being.',
+    'joining',
   ),
   'cluster.initialised': row('config', 1, ClusterInitialised, 'The cluster record was initialised again.'),
   'cluster.lock_acquired': row(
@@ -113,30 +130,48 @@ export const CATALOGUE = {
     ClusterLockReleased,
     'The cluster lock was given back or broken.',
   ),
-  'license.installed': row('config', 1, LicenseInstalled, 'A verified license became the one in force.'),
+  'license.installed': row(
+    'config',
+    1,
+    LicenseInstalled,
+    'A verified license became the one in force.',
+    'joining',
+  ),
   'admission.closed': row('config', 1, AdmissionClosed, 'The cluster began to require invitations.'),
   'admission.opened': row('config', 1, AdmissionOpened, 'The cluster stopped requiring invitations.'),
   'invitation.created': row('config', 1, InvitationCreated, 'A member issued a single-use invitation.'),
+  'invitation.limited': row('config', 1, InvitationLimited, 'An invitation admits a limited member.'),
   'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
   'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),
-  'peer.registered': row('config', 1, PeerRegistered, 'A peer described itself, at its bootstrap.'),
-  'peer.admitted': row('config', 1, PeerAdmitted, 'A member admitted a peer after a handshake.'),
-  'peer.updated': row('config', 1, PeerUpdated, 'Settings of a peer changed.'),
-  'peer.moved': row('config', 1, PeerMoved, 'An agent followed its host to a new address.'),
+  'peer.registered': row('config', 1, PeerRegistered, 'A peer described itself, at its bootstrap.', 'fact'),
+  'peer.admitted': row('config', 1, PeerAdmitted, 'A member admitted a peer after a handshake.', 'joining'),
+  'peer.updated': row('config', 1, PeerUpdated, 'Settings of a peer changed.', 'fact'),
+  'peer.moved': row('config', 1, PeerMoved, 'An agent followed its host to a new address.', 'fact'),
   'peer.address_adopted': row(
     'config',
     1,
     PeerAddressAdopted,
     'An agent behind NAT adopted its outside address.',
+    'fact',
   ),
   'peer.ports_announced': row(
     'config',
     1,
     PeerPortsAnnounced,
     'An agent announced the ports at which it is dialed.',
+    'fact',
   ),
-  'peer.ports_set': row('config', 1, PeerPortsSet, 'An operator set the ports at which a peer is dialed.'),
-  'peer.left': row('config', 1, PeerLeft, 'A peer left the cluster by its own decision.'),
+  'peer.ports_set': row(
+    'config',
+    1,
+    PeerPortsSet,
+    'An operator set the ports at which a peer is dialed.',
+    'fact',
+  ),
+  'peer.limited': row('config', 1, PeerLimited, 'A full member limited a peer, or set its reach.'),
+  'peer.limit_accepted': row('config', 1, PeerLimitAccepted, 'A peer learned that it is limited.', 'fact'),
+  'peer.raised': row('config', 1, PeerRaised, 'A full member made a limited peer full.'),
+  'peer.left': row('config', 1, PeerLeft, 'A peer left the cluster by its own decision.', 'fact'),
   'peer.removed': row('config', 1, PeerRemoved, 'A member removed a peer.'),
   'peer.forked': row(
     'config',
@@ -181,21 +216,28 @@ export const CATALOGUE = {
     "Routes were set to capture the entry's own networks, or to leave them alone.",
   ),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
-  'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.'),
+  'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.', 'credential'),
   'credential.issued': row(
     'config',
     1,
     CredentialIssued,
-    'An OAuth2 client with the scope `audit.read` was created. Older agents do not know it.',
+    'An OAuth2 client with the scope `audit.read` or `history.read` was created. Older agents do not know it.',
+    'credential',
   ),
-  'credential.named': row('config', 1, CredentialNamed, 'An OAuth2 client was named or renamed.'),
+  'credential.named': row(
+    'config',
+    1,
+    CredentialNamed,
+    'An OAuth2 client was named or renamed.',
+    'credential',
+  ),
   'credential.rotated': row(
     'config',
     1,
     CredentialRotated,
     'A client secret was replaced; the old one has a grace period.',
   ),
-  'credential.revoked': row('config', 1, CredentialRevoked, 'An OAuth2 client was revoked.'),
+  'credential.revoked': row('config', 1, CredentialRevoked, 'An OAuth2 client was revoked.', 'credential'),
   'credential.used': row(
     'local',
     1,

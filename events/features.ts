@@ -21,6 +21,8 @@ export const FEATURES = {
   heldConnections: { since: '1.6.0', title: 'requests to peers that cannot be dialed' },
   chacha: { since: '1.7.0', title: 'ChaCha20-Poly1305 on links and KCP' },
   outcomes: { since: '1.7.0', title: 'counts of traffic and the history of problems' },
+  roles: { since: '1.7.0', title: 'limited members' },
+  historyScope: { since: '1.7.0', title: 'the scope history.read' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

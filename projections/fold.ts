@@ -1,8 +1,10 @@
-import type { PeerId, RouteKey, ServiceId } from '../events/brand.ts';
+import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent } from '../events/envelope.ts';
 import type { Forks } from '../events/log/contract.ts';
 import { isAboutRoutes } from '../events/log/outline.ts';
+import { type Claim, claimOf } from '../events/roles/claims.ts';
+import { meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
 import { atOnce, type Work } from '../events/slices.ts';
 import { sha256 } from './digest.ts';
 import { Admission } from './folds/admission.ts';
@@ -12,13 +14,15 @@ import { FrozenRoutes } from './folds/frozen-routes.ts';
 import { Licenses, TRUSTS_ALL, type Trusts } from './folds/license.ts';
 import { Peers } from './folds/peers.ts';
 import { readable } from './folds/readable.ts';
+import { type Refusals, Roles } from './folds/roles.ts';
 import { type RouteReader, Routes } from './folds/routes.ts';
 import { SequenceSet } from './folds/sequences.ts';
 import { Services } from './folds/services.ts';
+import { SiteCredentials } from './folds/site-credentials.ts';
 import type { Stamp } from './folds/stamp.ts';
 import { VIEW_NAMES, type ViewName } from './projection-names.ts';
 import { linesOf, type StampDump, StampReader, StampWriter } from './snapshots/snapshot-codec.ts';
-import type { Views } from './views.ts';
+import type { RolesView, Views } from './views.ts';
 
 export { VIEW_NAMES, type ViewName };
 
@@ -32,7 +36,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 11;
+const REVISION = 12;
 /**
  * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -46,12 +50,15 @@ export const FOLD_VERSION: number = Number.parseInt(
 
 /** The first line of a snapshot. Each further line holds some routes. */
 interface Dump {
-  readonly forks: readonly (readonly [PeerId, number])[];
+  readonly claims: readonly Claim[];
+  readonly refusals: readonly (readonly [PeerId, Refusals])[];
+  readonly skipped: readonly (readonly [PeerId, number])[];
   readonly stamps: StampDump;
   readonly seen: readonly [PeerId, readonly number[]][];
   readonly peers: readonly unknown[];
   readonly services: readonly unknown[];
   readonly credentials: readonly unknown[];
+  readonly sites: readonly unknown[];
   readonly license: unknown;
   readonly cluster: unknown;
   readonly admission: unknown;
@@ -64,20 +71,26 @@ interface Dump {
  * nothing.
  *
  * An origin that signed two histories ends where they part (`peer.forked`, the lowest number of any), whichever of them a host
- * holds. What was folded past that end before the fork was known cannot be taken out again: the fold is then `outdated`, and
- * whoever has the events folds them anew with the `forks` known from the first (`settled` in replay.ts).
+ * holds. Of a limited member only the types count that the catalogue allows it. An event that was folded before a fork or a
+ * limit was known cannot be taken out again: the fold is then `outdated`, and whoever has the events folds them anew with the
+ * `claims` known from the first (`settled` in replay.ts).
  */
 export class Fold implements Views {
   readonly peers: Peers;
   readonly services: Services;
   readonly #routes: Routes;
   #frozen: FrozenRoutes | undefined;
-  readonly credentials: Credentials;
+  readonly credentials: Views['credentials'];
+  readonly #credentials = new Credentials();
+  readonly #sites = new SiteCredentials(this.#credentials, (peer) => this.#roles.standing.terms.has(peer));
   readonly #licenses: Licenses;
   readonly #cluster = new Cluster();
   readonly #admission = new Admission();
   readonly #seen = new Map<PeerId, SequenceSet>();
-  readonly #forks: Map<PeerId, number>;
+  readonly #roles: Roles;
+  #rolesView: RolesView | undefined;
+  /** The last number of each origin that was left out past its fork. */
+  readonly #skipped = new Map<PeerId, number>();
   /** Of the last event. */
   #origin = '' as PeerId;
   #outdated = false;
@@ -86,22 +99,34 @@ export class Fold implements Views {
 
   readonly trusts: Trusts;
 
-  constructor(forks: Forks = new Map(), trusts: Trusts = TRUSTS_ALL) {
-    this.#forks = new Map(forks);
+  constructor(claims: readonly Claim[] = [], trusts: Trusts = TRUSTS_ALL) {
+    this.#roles = new Roles(claims);
     this.trusts = trusts;
     this.#licenses = new Licenses(trusts);
     this.services = new Services();
     this.#routes = new Routes((service) => this.services.get(service) !== undefined);
-    this.credentials = new Credentials();
+    this.credentials = this.#sites.at(undefined);
     this.peers = new Peers(() => ({
       cluster: this.#cluster.id,
       maxNodes: this.#licenses.inForce()?.max_nodes ?? Number.POSITIVE_INFINITY,
-      forkOf: (peer) => this.#forks.get(peer),
+      forkOf: (peer) => this.#roles.standing.forks.get(peer),
+      reachOf: (peer) => this.#roles.standing.terms.get(peer)?.reach,
     }));
   }
 
   cluster = (): ReturnType<Views['cluster']> => this.#cluster.view();
   admission = (): ReturnType<Views['admission']> => this.#admission.view();
+  roles = (): RolesView => {
+    this.#rolesView ??= {
+      ...this.#roles.standing,
+      refusals: this.#roles.refusals,
+      lastSeqOf: (origin) => this.lastSeqOf(origin),
+      ignores: (event) => this.#outcomeOf(event) !== 'counts',
+      refuses: (event) => this.#outcomeOf(event) === 'refused',
+    };
+    return this.#rolesView;
+  };
+  credentialsAt = (local: PeerId): Views['credentials'] => this.#sites.at(local);
   license = (): ReturnType<Views['license']> => this.#licenses.inForce();
   untrustedLicense = (): ReturnType<Views['untrustedLicense']> => this.#licenses.untrusted();
 
@@ -111,7 +136,12 @@ export class Fold implements Views {
 
   /** Every fork that is known, with the number its origin's history ends before. */
   get forks(): Forks {
-    return this.#forks;
+    this.#judge();
+    return this.#roles.standing.forks;
+  }
+
+  get claims(): readonly Claim[] {
+    return this.#roles.claims;
   }
 
   /** The sequence number of an origin's last folded event; 0 when there is none. */
@@ -119,21 +149,31 @@ export class Fold implements Views {
     return this.#seen.get(origin)?.highest ?? 0;
   }
 
-  /** Holds events that a fork learned of later excludes. */
+  /** Whether `apply` has been given this event or a later one of its origin. */
+  hasMet({ origin, seq }: AnyEvent): boolean {
+    return seq <= Math.max(this.lastSeqOf(origin), this.#skipped.get(origin) ?? 0);
+  }
+
+  /** Holds events that a later fork or role judges otherwise. */
   get outdated(): boolean {
+    this.#judge();
     return this.#outdated;
   }
 
-  /** Folds one event; false when it changed nothing (local, folded before, or past the end of its origin's history). */
+  /** Folds one event; false when it changed nothing (local, folded before, refused, or past the end of its origin's history). */
   apply(event: AnyEvent): boolean {
     if (event.stream !== 'config') return false;
-    // Counts whoever says it, even an origin that is cut itself: so two that accuse each other are both out, everywhere.
-    if (event.type === 'peer.forked' && event.version <= CATALOGUE[event.type].version)
-      this.#fork(event.data.peer_id as PeerId, event.data.seq);
+    // Kept even from an origin that is cut or limited: a later claim may overturn that.
+    const claim = claimOf(event);
+    if (claim !== undefined && this.#roles.add(claim)) this.#judge();
+    const { standing } = this.#roles;
     // Each event brings a copy of its own; of what is kept, all have the same.
     if (event.origin !== this.#origin) this.#origin = event.origin;
     const origin = this.#origin;
-    if (event.seq >= (this.#forks.get(origin) ?? Number.POSITIVE_INFINITY)) return false;
+    if (event.seq >= (standing.forks.get(origin) ?? Number.POSITIVE_INFINITY)) {
+      this.#skipped.set(origin, Math.max(event.seq, this.#skipped.get(origin) ?? 0));
+      return false;
+    }
     let seen = this.#seen.get(origin);
     if (seen === undefined) {
       seen = new SequenceSet();
@@ -141,6 +181,7 @@ export class Fold implements Views {
     }
     if (!seen.add(event.seq)) return false;
     const stamp: Stamp = { hlc: event.hlc, origin, id: event.id };
+    if (wasLimited(standing, event)) return this.#applyLimited(event, stamp);
     this.#dispatch(readable(event), stamp);
     return true;
   }
@@ -169,12 +210,36 @@ export class Fold implements Views {
     return wasAhead;
   }
 
-  #fork(peer: PeerId, seq: number): void {
-    if (seq >= (this.#forks.get(peer) ?? Number.POSITIVE_INFINITY)) return;
-    this.#forks.set(peer, seq);
-    this.#outdated ||= this.lastSeqOf(peer) >= seq;
+  #judge(): void {
+    const verdict = this.#roles.judge((origin) => this.lastSeqOf(origin));
+    if (verdict === undefined) return;
+    this.#rolesView = undefined;
+    this.#outdated ||= verdict === 'outdated';
     this.peers.touch();
-    this.#touched?.views.add('peers');
+    this.#touched?.views.add('peers').add('credentials');
+  }
+
+  /** False if the event has no effect. */
+  #applyLimited(event: AnyEvent, stamp: Stamp): boolean {
+    const meaning = meaningOf(this.#roles.standing, event);
+    if (meaning === 'fact') this.#dispatch(readable(event), stamp);
+    else if (meaning === 'credential') {
+      this.#sites.apply(readable(event), stamp);
+      this.#touched?.views.add('credentials');
+    }
+    const outcome = this.#outcomeOf(event);
+    if (outcome === 'refused') this.#roles.refuse(event);
+    return outcome === 'counts';
+  }
+
+  #outcomeOf(event: Signed): 'counts' | 'ignored' | 'refused' {
+    const { standing } = this.#roles;
+    if (!wasLimited(standing, event)) return 'counts';
+    const meaning = meaningOf(standing, event);
+    if (meaning === 'joining') return 'ignored';
+    if (meaning !== 'credential') return meaning === 'fact' ? 'counts' : 'refused';
+    const owner = this.#sites.get(event.entity as ClientId, event.origin)?.made_by ?? event.origin;
+    return owner === event.origin ? 'counts' : 'refused';
   }
 
   /**
@@ -203,7 +268,7 @@ export class Fold implements Views {
       this.peers.apply(event, stamp);
       touched?.views.add('peers');
     } else if (entity.startsWith('cli_')) {
-      this.credentials.apply(event, stamp);
+      this.#credentials.apply(event, stamp);
       touched?.views.add('credentials');
     }
     if (event.type === 'route.include_local_set') {
@@ -263,7 +328,7 @@ export class Fold implements Views {
       case 'routes':
         return this.#frozen?.digest ?? this.#routes.digest(this.services.list().map((service) => service.id));
       case 'credentials':
-        return this.credentials.digest();
+        return this.#credentials.digest();
       case 'license':
         return this.#licenses.digest();
       case 'cluster':
@@ -283,11 +348,14 @@ export class Fold implements Views {
   *encodeInTurns(): Generator<string, undefined> {
     const stamps = new StampWriter();
     const parts = {
-      forks: [...this.#forks],
+      claims: this.claims,
+      skipped: [...this.#skipped],
+      refusals: [...this.#roles.refusals],
       seen: [...this.#seen].map(([origin, set]) => [origin, set.ranges] as const),
       peers: this.peers.dump(stamps),
       services: this.services.dump(stamps),
-      credentials: this.credentials.dump(stamps),
+      credentials: this.#credentials.dump(stamps),
+      sites: this.#sites.dump(stamps),
       license: this.#licenses.dump(),
       cluster: this.#cluster.dump(stamps),
       admission: this.#admission.dump(),
@@ -308,11 +376,14 @@ export class Fold implements Views {
   static *decoding(lines: IterableIterator<string>, trusts: Trusts = TRUSTS_ALL): Work<Fold> {
     const dump = JSON.parse(lines.next().value) as Dump;
     const stamps = new StampReader(dump.stamps);
-    const fold = new Fold(new Map(dump.forks), trusts);
+    const fold = new Fold(dump.claims, trusts);
+    for (const [origin, refusals] of dump.refusals) fold.#roles.refusals.set(origin, refusals);
+    for (const [origin, seq] of dump.skipped) fold.#skipped.set(origin, seq);
     for (const [origin, ranges] of dump.seen) fold.#seen.set(origin, new SequenceSet(ranges));
     fold.services.load(dump.services, stamps);
     fold.peers.load(dump.peers, stamps);
-    fold.credentials.load(dump.credentials, stamps);
+    fold.#credentials.load(dump.credentials, stamps);
+    fold.#sites.load(dump.sites, stamps);
     fold.#licenses.load(dump.license);
     fold.#admission.load(dump.admission);
     fold.#cluster.load(dump.cluster, stamps);

@@ -32,10 +32,12 @@ function narrowedRoutesAt(views: Views, peer: PeerId): string | undefined {
 }
 
 /** The same at the host of a log, without an agent. */
-export function narrowedRoutesOfHost(log: Pick<LogReader, 'pages' | 'forks' | 'origin'>): string | undefined {
+export function narrowedRoutesOfHost(
+  log: Pick<LogReader, 'pages' | 'claims' | 'origin'>,
+): string | undefined {
   const [first] = log.pages({ types: ['route.narrow_added'], limit: 1 });
   if (first === undefined || first.length === 0) return undefined;
-  const fold = new Fold(log.forks());
+  const fold = new Fold(log.claims());
   const services = Object.keys(CATALOGUE).filter((type) => type.startsWith('service.'));
   for (const page of log.pages({ types: [...services, ...ADDS_ROUTE, 'route.deleted'], stream: 'config' }))
     for (const event of page) fold.apply(event);

@@ -134,11 +134,12 @@ class Runner implements Projections {
     this.views = {
       cluster: () => fold().cluster(),
       admission: () => fold().admission(),
+      roles: () => fold().roles(),
       license: () => fold().license(),
       untrustedLicense: () => fold().untrustedLicense(),
       peers: collection(() => fold().peers),
       services: collection(() => fold().services),
-      credentials: collection(() => fold().credentials),
+      credentials: collection(() => fold().credentialsAt(options.localPeer)),
       routes: {
         get: (key) => fold().routes.get(key),
         byNumber: (service, number) => fold().routes.byNumber(service, number),
@@ -270,7 +271,7 @@ class Runner implements Projections {
     this.#membership = this.#fingerprint();
   }
 
-  /** Takes out what a fork excludes: the log is folded from its first event, within this tick. True when it had to be. */
+  /** Takes out what a fork or a limit excludes: the log is folded from its first event, within this tick. True when it had to be. */
   #settle(): boolean {
     const { log } = this.#deps;
     const before = this.#fold;

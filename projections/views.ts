@@ -11,7 +11,9 @@ import type {
   ServiceId,
 } from '../events/brand.ts';
 import type { Choice } from '../events/net/route-choice.ts';
+import type { Signed, Standing } from '../events/roles/standing.ts';
 import type { ServiceSettings } from '../events/service-settings.ts';
+import type { Refusals } from './folds/roles.ts';
 
 /**
  * The read side: what the cluster is believed to be, as folded from the log. Rows are immutable; a change makes a new row.
@@ -37,6 +39,9 @@ export interface PeerView {
   readonly api_access: 'open' | 'internal';
   /** From the log alone; `active`, `pending` and `unreachable` are told apart by sessions (src/gossip). */
   readonly membership: 'member' | 'left' | 'removed' | 'set_aside';
+  /** Both are absent for a full member. Not part of the digest. */
+  readonly role?: 'limited';
+  readonly reach?: readonly string[];
   /** Has its own `peer.registered` arrived, or do we only know the admission. */
   readonly registered: boolean;
   /** Set by `peer.removed`: last sequence number that stands. */
@@ -84,6 +89,8 @@ export interface CredentialView {
   readonly secret_hash: string;
   /** The peer on whose host the secret was made, and therefore seen. */
   readonly made_by: PeerId;
+  /** That peer, while it is limited. The credential then works only there. */
+  readonly site?: PeerId;
   /** Secrets before it that may still be taken, the latest first. */
   readonly previous: readonly {
     readonly secret_hash: string;
@@ -145,6 +152,8 @@ export interface InvitationView {
   readonly secret_hash: string;
   readonly expires_at_ms: number;
   readonly created_hlc: Hlc;
+  /** Present if it admits a limited member. */
+  readonly reach?: readonly string[];
   readonly used_by: PeerId | undefined;
   readonly revoked: boolean;
 }
@@ -156,10 +165,21 @@ export interface AdmissionView {
   readonly invitations: readonly InvitationView[];
 }
 
+export interface RolesView extends Standing {
+  readonly refusals: ReadonlyMap<PeerId, Refusals>;
+  /** The number of an origin's last event here, refused ones included. */
+  lastSeqOf(origin: PeerId): number;
+  /** Whether an event has no effect because its origin was limited. */
+  ignores(event: Signed): boolean;
+  /** The same, except for the events with which a host joins. */
+  refuses(event: Signed): boolean;
+}
+
 /** What decisions and the API read. Maps keep creation order by (hlc, origin) when listed with `list()`. */
 export interface Views {
   readonly cluster: () => ClusterView;
   readonly admission: () => AdmissionView;
+  readonly roles: () => RolesView;
   /** The license in force: the latest issued (ties: larger id) of those installed that this host trusts. */
   readonly license: () => LicenseDocumentView | undefined;
   /** The latest issued of all, when it is not that one. */

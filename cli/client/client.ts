@@ -67,6 +67,8 @@ export interface Client {
    * @throws Failure with a recovery token, which must not leave its host
    */
   member(peerId: string): Client;
+  /** The peer of `--peer`, whose answers these are. */
+  readonly forwardedTo?: string | undefined;
   /** The agent that answered last. */
   readonly endpoint: () => Endpoint;
   /** The cluster of the configuration the requests speak for. */
@@ -457,6 +459,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         deps,
       );
     },
+    forwardedTo: options.forwardTo,
     endpoint: () => answered,
     cluster: () => cluster,
     scopes: () => scopes,

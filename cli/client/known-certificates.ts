@@ -15,8 +15,9 @@ export function rememberCertificates(
 ): readonly string[] {
   const cluster = client.cluster();
   if (cluster === undefined || isExposed(client.endpoint().base)) return [];
-  const fingerprints = rows.flatMap(({ certificate }) =>
-    typeof certificate === 'string' ? [certificate] : [],
+  const fingerprints = rows.flatMap(({ certificate, role, is_local }) =>
+    // A limited member could show its certificate at the address of another.
+    typeof certificate === 'string' && (role !== 'limited' || is_local) ? [certificate] : [],
   );
   openCache(cachePath(configPath)).keepCertificates(cluster.cluster_id, fingerprints);
   return fingerprints;

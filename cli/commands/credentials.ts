@@ -27,7 +27,9 @@ const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credential
 export const list: Run = async (context) => {
   const client = await context.client();
   const rows = await client.list('/v1/credentials', 'credentials');
-  await context.output.table(rows, columns(context.clock.now()), 'No credentials.');
+  const site = { title: 'ONLY ON', value: (row: (typeof rows)[number]) => show(row, 'site'), shrinkTo: 10 };
+  const all = [...columns(context.clock.now()), ...(rows.some((row) => row.site) ? [site] : [])];
+  await context.output.table(rows, all, 'No credentials.');
   return EXIT.success;
 };
 

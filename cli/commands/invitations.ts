@@ -1,10 +1,12 @@
 import { EXIT } from '../../events/errors.ts';
+import { reachText } from '../../events/text/role-text.ts';
 import { durationOf } from '../../events/time/moment.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
 import { fold, type Output } from '../output/output.ts';
 import { shellWord } from '../output/shell-word.ts';
+import { roleFields } from '../parse/role-flags.ts';
 
 const LONGEST_MS = 30 * 86_400_000;
 
@@ -19,10 +21,17 @@ function joinCommand(token: string, columns = Number.POSITIVE_INFINITY): string 
 }
 
 export function joinInstructions(
-  invitation: { readonly token: string; readonly expires_at: string },
+  invitation: {
+    readonly token: string;
+    readonly expires_at: string;
+    readonly reach?: readonly string[] | null;
+  },
   { width, columns }: Pick<Output, 'width' | 'columns'>,
 ): string {
-  const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.`;
+  const role = invitation.reach
+    ? ` The host will be a limited member that ${reachText(invitation.reach)}.`
+    : '';
+  const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.${role}`;
   return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }
 
@@ -32,7 +41,9 @@ export const invite: Run = async (context, input) => {
   if (ms === undefined || ms < 1_000 || ms > LONGEST_MS)
     throw usageFailure(`--expires must be a time from 1s to 30d, such as 15m or 2h, not '${expires}'.`);
   const client = await context.client();
-  const invitation = await client.post('/v1/invitations', { body: { ttl_seconds: Math.round(ms / 1_000) } });
+  const invitation = await client.post('/v1/invitations', {
+    body: { ttl_seconds: Math.round(ms / 1_000), ...roleFields(input) },
+  });
   await context.output.either(
     invitation,
     () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output)}`,
@@ -49,6 +60,9 @@ export const list: Run = async (context) => {
     [
       { title: 'ID', value: ({ id }) => id },
       { title: 'STATE', value: ({ state }) => state },
+      ...(invitations.some(({ role }) => role === 'limited')
+        ? [{ title: 'ROLE', value: ({ role }: { readonly role: string }) => role }]
+        : []),
       { title: 'EXPIRES', value: (row) => showTime(row, 'expires_at'), shrinkTo: 17 },
       { title: 'USED BY', value: ({ used_by }) => names.get(used_by ?? '') ?? '-', shrinkTo: 7 },
       {

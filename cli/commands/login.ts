@@ -22,6 +22,7 @@ const FIRST_COMMANDS = [
   ['admin', 'status'],
   ['peers.read', 'status'],
   ['services.read', 'services list'],
+  ['history.read', 'status'],
   ['audit.read', 'audit export --file audit.jsonl'],
   ['credentials.read', 'credentials list'],
 ] as const;

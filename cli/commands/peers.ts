@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
+import { roleText } from '../../events/text/role-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
 import type { Peer } from '../answers.ts';
 import { peerId } from '../client/resolve.ts';
@@ -14,6 +15,7 @@ import { printable } from '../output/terminal.ts';
 import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../parse/address.ts';
 import { ago } from '../parse/duration.ts';
 import { askedHostText } from '../parse/named-host.ts';
+import { roleFields } from '../parse/role-flags.ts';
 import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
@@ -29,6 +31,7 @@ const columns = (rows: readonly Peer[], now: number): readonly Column<Peer>[] =>
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 6 },
   { title: 'ADDRESS', value: (row) => show(row, 'address'), shrinkTo: 14 },
   { title: 'STATE', value: (row) => show(row, 'state'), paint: paintState },
+  ...(rows.some(({ role }) => role === 'limited') ? [{ title: 'ROLE', value: (row: Peer) => row.role }] : []),
   ...reachedColumn(rows),
   {
     title: 'LAST SEEN',
@@ -55,6 +58,7 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ['State', show(row, 'state')],
     ...(reached === undefined ? [] : [['Reached', reached] as const]),
     ['Local', yesNo(row, 'is_local')],
+    ['Role', roleText(row)],
     ['API Access', show(row, 'api_access')],
     ['Public Key', show(row, 'public_key')],
     ...(typeof row.reason === 'string' ? [['Reason', row.reason] as const] : []),
@@ -140,9 +144,10 @@ export const update: Run = async (context, input) => {
   const address = input.text('address');
   const access = input.text('api-access');
   const [tproxy, tunnel] = [input.number('tproxy-port'), input.number('tunnel-port')];
-  if ([name, address, access, tproxy, tunnel].every((value) => value === undefined))
+  const { role, reach } = roleFields(input);
+  if ([name, address, access, tproxy, tunnel, role, reach].every((value) => value === undefined))
     throw usageFailure(
-      'nothing to change: give --name, --address, --tproxy-port, --tunnel-port or --api-access.',
+      'nothing to change: give --name, --address, --tproxy-port, --tunnel-port, --role, --reach or --api-access.',
     );
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
@@ -152,8 +157,20 @@ export const update: Run = async (context, input) => {
     ...(access === undefined ? {} : { api_access: access }),
     ...(tproxy === undefined ? {} : { tproxy_port: tproxy }),
     ...(tunnel === undefined ? {} : { tunnel_port: tunnel }),
+    ...roleFields(input),
   };
   const row = await client.put(`/v1/peers/${encodeURIComponent(id)}`, { body });
+  if (role !== undefined) {
+    // The role is set, also if this credential may not list the peers.
+    const rows = await client.list('/v1/peers', 'peers').catch(() => undefined);
+    if (rows !== undefined) await rememberPeers(context, client, rows);
+  }
+  if (role === 'limited')
+    context.terminal.note(
+      printable(
+        `Note: credentials created on ${row.name} now work only there. Revoke any other that was stored or used on it, and run 'arctic peers list' wherever a credential of the cluster is configured.`,
+      ),
+    );
   await context.output.fields(row, fieldsOf(row));
   return EXIT.success;
 };

@@ -31,9 +31,9 @@ export async function requestReverse(
     return client
       .post(path, { body, headers: { 'x-arctic-peer': source_peer_id } })
       .catch((second: unknown) => {
-        // An entry that is down or too old leaves the first advice standing.
+        // An entry that is down, too old or limited leaves the first advice standing.
         const isSilent = second instanceof Failure && second.exit === EXIT.connection;
-        throw isSilent || (second instanceof Refusal && second.status === 404) ? error : second;
+        throw isSilent || (second instanceof Refusal && [403, 404].includes(second.status)) ? error : second;
       });
   }
 }

@@ -4,8 +4,8 @@ import { choiceOf } from '../../events/net/route-choice.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
-import type { ApiAccess, RouteSpec, ServiceSettings } from './spec.ts';
-import { settingsFrom, statedLocal } from './spec.ts';
+import type { ApiAccess, RoleSpec, RouteSpec, ServiceSettings } from './spec.ts';
+import { roleOf, settingsFrom, statedLocal } from './spec.ts';
 
 /** The cluster as one agent knows it, in the terms of a compose file. */
 export interface ClusterState {
@@ -13,7 +13,7 @@ export interface ClusterState {
   readonly services: readonly ServiceState[];
 }
 
-export interface MemberState extends Partial<DataPorts> {
+export interface MemberState extends Partial<DataPorts>, RoleSpec {
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -36,7 +36,8 @@ export interface MemberState extends Partial<DataPorts> {
 export function membersByAddress(members: readonly MemberState[]): ReadonlyMap<string, MemberState> {
   const found = new Map<string, MemberState>();
   for (const member of members) {
-    const key = member.address.toLowerCase();
+    // A limited member can take any address, and must not displace its holder.
+    const key = `${member.address.toLowerCase()}${member.role === 'limited' ? ` ${member.name}` : ''}`;
     const other = found.get(key);
     if (other === undefined || other.unreachable || !member.unreachable) found.set(key, member);
   }
@@ -72,7 +73,7 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
 /** An older agent lacks these. */
-type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts;
+type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts | keyof RoleSpec;
 export type PeerRow = Pick<
   Peer,
   Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'
@@ -90,6 +91,7 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
         address: show(row, 'address'),
         ...(row.inside_address && { inside_address: row.inside_address }),
         ...portsBy((field) => row[field]),
+        ...(row.role === 'limited' && roleOf(row)),
         endpoints: row.endpoints,
         api_access: row.api_access,
         is_local: row.is_local,

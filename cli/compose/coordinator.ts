@@ -64,9 +64,10 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
   if (given !== undefined) return fromUrl(context, given, request);
   const config = await context.config();
   // A peer that is to become internal can be asked only until then.
-  const order = [...peers].sort(
-    (a, b) => Number(a.api_access === 'internal') - Number(b.api_access === 'internal'),
-  );
+  // A limited one must not be sent the credential.
+  const order = peers
+    .filter(({ role }) => role !== 'limited')
+    .sort((a, b) => Number(a.api_access === 'internal') - Number(b.api_access === 'internal'));
   const members = order.flatMap((peer): readonly Member[] => {
     const answer = asked.get(peer.name);
     if (answer?.contact.kind !== 'bootstrapped') return [];
@@ -74,13 +75,20 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
     return [{ peer, base: answer.base, peerId, clusterId }];
   });
   const current = currentCluster(config);
+  // The file may omit a role, but the configuration lists only full members.
+  const isListed = ({ member, cluster }: { member: Member; cluster: ConfigCluster | undefined }): boolean =>
+    cluster?.peers.some(({ endpoints }) => endpoints.includes(member.base)) === true;
   const known = members
     .map((member) => ({
       member,
       cluster: clusterOfIdentity(config, { cluster_id: member.clusterId, peer_id: member.peerId }),
     }))
     .filter(({ cluster }) => cluster !== undefined || credentials !== undefined || request.explicitAuthority)
-    .sort((a, b) => Number(b.cluster === current) - Number(a.cluster === current));
+    .sort(
+      (a, b) =>
+        Number(b.cluster === current) - Number(a.cluster === current) ||
+        Number(isListed(b)) - Number(isListed(a)),
+    );
   const [best] = known;
   if (best !== undefined) {
     const { base, peerId, clusterId } = best.member;

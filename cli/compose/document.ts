@@ -1,6 +1,7 @@
 import { parseAddress } from '../../events/net/address.ts';
 import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/net/data-ports.ts';
 import { CHOICE_FIELDS, PROTOCOLS, type Protocol } from '../../events/net/route-choice.ts';
+import type { Role } from '../../events/roles/standing.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
@@ -24,6 +25,8 @@ export interface ParsedPeer {
   readonly api_access: ApiAccess;
   readonly shared_address: boolean;
   readonly ports: Partial<DataPorts>;
+  readonly role: Role | undefined;
+  readonly reach: Placed<readonly string[]> | undefined;
 }
 
 /** A setting that the file omits has its default, placed at the service. Addresses are not checked yet. */
@@ -47,7 +50,15 @@ export interface ParsedRoute {
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'services'] as const;
-const PEER_KEYS = ['name', 'address', ...PORT_FIELDS, 'api_access', 'shared_address'] as const;
+const PEER_KEYS = [
+  'name',
+  'address',
+  ...PORT_FIELDS,
+  'api_access',
+  'shared_address',
+  'role',
+  'reach',
+] as const;
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
 const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'include_local'] as const;
 
@@ -154,6 +165,8 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
     name: name ?? unread,
     address: address ?? unread,
     api_access: access?.value ?? 'open',
+    role: reader.choice(mapping, 'role', what, ['full', 'limited'])?.value,
+    reach: reader.words(mapping, 'reach', what),
     shared_address: reader.boolean(mapping, 'shared_address', what)?.value ?? false,
     ports: portsBy((key) => reader.number(mapping, key, what, { min: 1, max: 65_535, whole: true })?.value),
   };

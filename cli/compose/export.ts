@@ -8,7 +8,7 @@ import { PORTABLE } from '../output/yaml-writer.ts';
 import { type ClusterState, currentMembers, membersByAddress } from './cluster-state.ts';
 import { literal } from './interpolation.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
-import { nestFields, SERVICE_FIELDS } from './spec.ts';
+import { nestFields, roleOf, SERVICE_FIELDS } from './spec.ts';
 import { parseYaml } from './yaml.ts';
 
 /** What a file can say of a cluster, and what it cannot. */
@@ -31,7 +31,9 @@ export function specOf(state: ClusterState): Exported {
   const left = state.members
     .filter(({ id }) => !ids.has(id))
     .map(({ id, name, address }) => {
-      const successor = current.get(address.toLowerCase())?.name;
+      const successor = [...current.values()].find(
+        (one) => one.address.toLowerCase() === address.toLowerCase(),
+      )?.name;
       return `peer '${name}' (${id}) is left out: ${address} is the address of peer '${successor}' now`;
     });
   const services = state.services.flatMap(({ id: _, source_peer_id, target_peer_id, ...service }) => {
@@ -60,6 +62,7 @@ export function specOf(state: ClusterState): Exported {
     address,
     api_access,
     ...portsBy((field) => more[field]),
+    ...roleOf(more),
   }));
   return { spec: { license: undefined, peers, services }, left };
 }
@@ -98,6 +101,7 @@ const peerData = (peer: PeerSpec, _index: number, all: readonly PeerSpec[]) => (
     ? { shared_address: true }
     : {}),
   ...(peer.api_access === 'internal' ? { api_access: peer.api_access } : {}),
+  ...roleOf(peer),
 });
 
 const serviceData = (service: ServiceSpec) => ({

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
+import { REFUSED } from '../../events/text/describe.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -55,18 +56,18 @@ export interface Group {
 }
 
 /** False for events that an agent wrote by itself, such as a new address of its host. */
-export const isMade = ({ actor }: Change): boolean => actor.kind !== 'system' && actor.kind !== 'peer';
+export const isMade = ({ actor, type }: Change): boolean =>
+  // A limited member asks in its own name for the holder of its recovery token.
+  actor.kind !== 'system' && (actor.kind !== 'peer' || /^(service|route)\./.test(type));
 
 const PAGE = 1_000;
 
 export async function* changesNewestFirst(client: Client, range: Query = {}): AsyncGenerator<ListedEvent> {
-  const read = (types: readonly string[]) =>
-    client.pages('/v1/events', 'events', {
-      type: [...types, ...KEPT_TYPES].join(','),
-      order: 'desc',
-      ...range,
-      limit: PAGE,
-    });
+  async function* read(types: readonly string[]): AsyncGenerator<ListedEvent> {
+    const query = { type: [...types, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
+    for await (const event of client.pages('/v1/events', 'events', query))
+      if (!event.lost?.some(({ reason }) => reason === REFUSED)) yield event;
+  }
   for (const types of [UNDONE_TYPES, TYPES_OF_1_5])
     try {
       return yield* read(types);

@@ -11,7 +11,14 @@ import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
 import { patiently } from './patience.ts';
-import { type PeerSpec, type RouteSpec, SERVICE_FIELDS, type ServiceSettings, statedLocal } from './spec.ts';
+import {
+  type PeerSpec,
+  type RouteSpec,
+  roleOf,
+  SERVICE_FIELDS,
+  type ServiceSettings,
+  statedLocal,
+} from './spec.ts';
 import type { ChangeStep, Step } from './steps.ts';
 
 /** Carries out steps through one agent. */
@@ -122,13 +129,13 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       const rows = await client.list('/v1/peers', 'peers');
       const member =
         rows.find((row) => row['name'] === peer.name) ??
-        rows.find((row) => row['address'] === peer.address) ??
+        rows.find((row) => row['address'] === peer.address && row.role !== 'limited') ??
         rows.find((row) => !known.has(show(row, 'id')));
       if (member === undefined) throw error;
       peerIds.set(peer.name, show(member, 'id'));
     }
-    const ports = portsBy((field) => peer[field]);
-    if (Object.keys(ports).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, ports);
+    const settings = { ...portsBy((field) => peer[field]), ...(peer.role === 'limited' && roleOf(peer)) };
+    if (Object.keys(settings).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, settings);
   }
 
   /** A step as `POST /v1/changes` takes it. */

@@ -5,7 +5,14 @@ import { utcText } from '../../events/time/moment.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import type { AddPeer, Change, ChangeService, FieldChange, Plan, Undone, Value } from './plan.ts';
-import { type PeerSpec, type RouteSpec, SERVICE_FIELDS, type ServiceSpec, statedLocal } from './spec.ts';
+import {
+  type PeerSpec,
+  type RouteSpec,
+  roleOf,
+  SERVICE_FIELDS,
+  type ServiceSpec,
+  statedLocal,
+} from './spec.ts';
 
 type Sign = '+' | '~' | '-';
 const SIGNS = { add: '+', change: '~', remove: '-' } as const;
@@ -78,6 +85,7 @@ const peerRows = (peer: PeerSpec): readonly (readonly [string, Value])[] => [
   ['address', peer.address],
   ...Object.entries(portsBy((field) => peer[field])),
   ['api_access', peer.api_access],
+  ...Object.entries(roleOf(peer)),
 ];
 
 function bodyOf(change: Change): readonly Line[] {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type DataPorts, PORT_FIELDS } from '../../events/net/data-ports.ts';
@@ -31,7 +32,7 @@ export interface FieldChange<Field extends string = string> {
   readonly after: Value;
 }
 
-export type PeerField = 'name' | 'address' | keyof DataPorts | 'api_access';
+export type PeerField = 'name' | 'address' | keyof DataPorts | 'api_access' | 'role' | 'reach';
 
 export interface AddPeer {
   readonly kind: 'peer';
@@ -118,7 +119,7 @@ export interface PlanRequest {
   readonly removable: (service: ServiceState) => boolean;
 }
 
-const PEER_FIELDS: readonly PeerField[] = ['name', 'address', ...PORT_FIELDS, 'api_access'];
+const PEER_FIELDS: readonly PeerField[] = ['name', 'address', ...PORT_FIELDS, 'api_access', 'role', 'reach'];
 
 /**
  * What it takes to make a cluster equal to what is wanted. Pure, and the only place that compares: `diff`, `apply` and
@@ -185,7 +186,9 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
     const member =
       members.find(({ id }) => id === (peer.id ?? answering)) ??
       named[0] ??
-      members.find(({ address }) => address.toLowerCase() === peer.address.toLowerCase());
+      members.find(
+        ({ address, role }) => role !== 'limited' && address.toLowerCase() === peer.address.toLowerCase(),
+      );
     if (member === undefined) continue;
     const other = holders.get(member.id);
     if (other !== undefined)
@@ -210,10 +213,12 @@ function planPeer(
     return [{ kind: 'peer', action: 'add', name: peer.name, peer, contact }];
   }
   const fields = PEER_FIELDS.flatMap((field): readonly FieldChange<PeerField>[] => {
-    const [before = null, after] = [member[field], peer[field]];
+    const [before = field === 'role' ? 'full' : null, after] = [member[field], peer[field]];
     // A file that names the private address does not undo its adoption of a NAT's.
     const stays =
-      after === undefined || after === before || (field === 'address' && after === member.inside_address);
+      after === undefined ||
+      isDeepStrictEqual(after, before) ||
+      (field === 'address' && after === member.inside_address);
     return stays ? [] : [{ field, label: field, before, after }];
   });
   return fields.length === 0 ? [] : [{ kind: 'peer', action: 'change', name: member.name, member, fields }];

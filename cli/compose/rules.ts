@@ -1,4 +1,5 @@
 import type { Cidr } from '../../events/brand.ts';
+import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/net/cidr.ts';
 import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { peersIn } from '../../events/service-settings.ts';
@@ -7,7 +8,7 @@ import type { Fault, Range } from './diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedRoute, ParsedService } from './document.ts';
 import { MOST_FAULTS, type Placed } from './reader.ts';
 import type { ClusterSpec, PeerSpec, RouteSpec, ServiceSpec } from './spec.ts';
-import { routeKey, SERVICE_FIELDS, settingsFrom, statedLocal } from './spec.ts';
+import { type RoleSpec, roleOf, routeKey, SERVICE_FIELDS, settingsFrom, statedLocal } from './spec.ts';
 
 /** Collects faults; answers undefined, so that a check can refuse and end in one line. A costly message is a function. */
 type Refuse = (at: Range, message: string | (() => string)) => undefined;
@@ -48,7 +49,7 @@ function refuseTwice(
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {
   const names = new Map<string, string>();
   const addresses = new Map<string, string>();
-  return peers.map(({ name, address, api_access, shared_address, ports }, index) => {
+  return peers.map(({ name, address, api_access, shared_address, ports, ...rights }, index) => {
     refuseTwice(
       names,
       name.value,
@@ -57,7 +58,13 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       (first) => `the name '${name.value}' is that of ${first} already; names are unique`,
       refuse,
     );
-    const peer = { name: name.value, address: address.value, api_access, ...ports };
+    const peer = {
+      name: name.value,
+      address: address.value,
+      api_access,
+      ...ports,
+      ...checkRole(rights, refuse),
+    };
     if (shared_address) return { ...peer, shared_address };
     refuseTwice(
       addresses,
@@ -69,6 +76,19 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
     );
     return peer;
   });
+}
+
+function checkRole({ role, reach }: Pick<ParsedPeer, 'role' | 'reach'>, refuse: Refuse): RoleSpec {
+  if (reach === undefined) return roleOf({ role });
+  if (role !== 'limited') refuse(reach.at, "only a limited member has a reach; add 'role: limited'");
+  if (reach.value.length > MOST_IN_REACH) refuse(reach.at, `a reach has at most ${MOST_IN_REACH} networks`);
+  const networks = reach.value.flatMap((text) => {
+    const checked = checkNetwork(text);
+    if ('cidr' in checked) return checked.cidr;
+    refuse(reach.at, checked.fault);
+    return [];
+  });
+  return roleOf({ role, reach: [...new Set(networks)].sort() });
 }
 
 function checkServices(

@@ -1,6 +1,6 @@
 import type { Client } from '../client/client.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';
-import { mergeEndpoints } from '../config/known-peers.ts';
+import { mergeEndpoints, takingCredential } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
 import { show } from '../fields.ts';
 import type { MemberState } from './cluster-state.ts';
@@ -77,7 +77,11 @@ export async function rememberCluster(
         name: known?.name ?? local.name,
       },
       credentials,
-      members.map((member) => ({ peerId: member.id, name: member.name, endpoints: endpointsOf(member) })),
+      takingCredential(members).map((member) => ({
+        peerId: member.id,
+        name: member.name,
+        endpoints: endpointsOf(member),
+      })),
       known?.default_peer ?? local.id,
     );
     return withCluster(config, entry, options.save);

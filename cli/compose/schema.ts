@@ -106,6 +106,17 @@ const Peer = Type.Object(
         'internal: its API answers only its own recovery token. Default open.',
       ),
     ),
+    role: Type.Optional(
+      orVariable(
+        Type.Union([Type.Literal('full'), Type.Literal('limited')]),
+        'limited: it can change only its own addresses and services. Default: as it is, and full for a new peer.',
+      ),
+    ),
+    reach: Type.Optional(
+      Type.Union([Type.String(), Type.Array(Type.String())], {
+        description: "The networks to which a limited member's operator may route. Default: as they are.",
+      }),
+    ),
     shared_address: Type.Optional(
       orVariable(
         Type.Boolean(),

@@ -1,6 +1,7 @@
 import type { Cidr } from '../../events/brand.ts';
 import type { DataPorts } from '../../events/net/data-ports.ts';
 import { type Choice, choiceSuffix } from '../../events/net/route-choice.ts';
+import type { Role } from '../../events/roles/standing.ts';
 import {
   mapPeers,
   peersIn,
@@ -19,7 +20,7 @@ export interface ClusterSpec {
 }
 
 /** A port that is absent stays as it is. */
-export interface PeerSpec extends Partial<DataPorts> {
+export interface PeerSpec extends Partial<DataPorts>, RoleSpec {
   readonly name: string;
   /** `host:port`. */
   readonly address: string;
@@ -27,6 +28,21 @@ export interface PeerSpec extends Partial<DataPorts> {
   /** Another site uses the same private address, so only the name identifies the peer. */
   readonly shared_address?: boolean;
 }
+
+/** Each stays as it is while absent. */
+export interface RoleSpec {
+  readonly role?: Role;
+  /** Canonical and sorted. */
+  readonly reach?: readonly string[];
+}
+
+export const roleOf = ({
+  role,
+  reach,
+}: { readonly [Key in keyof RoleSpec]?: RoleSpec[Key] | null | undefined }): RoleSpec => ({
+  ...(role && { role }),
+  ...(reach && { reach }),
+});
 
 export type ApiAccess = 'open' | 'internal';
 

@@ -5,7 +5,9 @@ import type { Plan } from './plan.ts';
 import {
   type ApiAccess,
   type PeerSpec,
+  type RoleSpec,
   type RouteSpec,
+  roleOf,
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSettings,
@@ -54,7 +56,7 @@ export type Step =
   /** Last of all: afterwards this peer answers nobody but its recovery token. */
   | { readonly kind: 'close api'; readonly peer: string };
 
-export interface PeerBody extends Partial<DataPorts> {
+export interface PeerBody extends Partial<DataPorts>, RoleSpec {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -143,6 +145,7 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
         ? { address, endpoints: [`${schemeOf(change.member.endpoints)}://${address}`] }
         : {}),
       ...portsBy(wanted),
+      ...roleOf({ role: wanted('role') as RoleSpec['role'], reach: wanted('reach') as RoleSpec['reach'] }),
       ...(wanted('api_access') === 'open' ? { api_access: 'open' } : {}),
     };
     if (Object.keys(body).length > 0)

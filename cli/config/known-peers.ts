@@ -22,6 +22,14 @@ export const mergeEndpoints = (before: readonly string[], listed: readonly strin
   ...new Set([...before.map((one) => (listed.includes(secured(one)) ? secured(one) : one)), ...listed]),
 ];
 
+/** The members that may be sent the credential in use: a limited one that has answered, or else the full ones. */
+export function takingCredential<
+  Row extends { readonly is_local: boolean; readonly role?: string | undefined },
+>(rows: readonly Row[]): readonly Row[] {
+  const site = rows.find(({ is_local, role }) => is_local && role === 'limited');
+  return site === undefined ? rows.filter(({ role }) => role !== 'limited') : [site];
+}
+
 /** The configuration with the peer at `base` asked over TLS from now on; the same object where it has none there. */
 export function withSecured(config: Config, base: string): Config {
   const isThere = ({ endpoints }: ConfigPeer) => endpoints.includes(base);
@@ -47,15 +55,18 @@ export async function rememberPeers(context: Context, client: Client, rows: read
     'peer',
     rows.flatMap((row) => (PRESENT.has(row.state) ? [show(row, 'name')] : [])),
   );
-  rememberCertificates(context.configPath, client, rows);
   const cluster = client.cluster();
+  // The configuration lists no limited member, and the list of one must not decide where the secret goes.
+  const { forwardedTo } = client;
+  if (forwardedTo !== undefined && !cluster?.peers.some(({ peer_id }) => peer_id === forwardedTo)) return;
+  rememberCertificates(context.configPath, client, rows);
   if (cluster === undefined) return;
   const [key, saved] =
     Object.entries((await context.config()).clusters).find(
       ([, one]) => one.cluster_id === cluster.cluster_id,
     ) ?? [];
   if (key === undefined || saved === undefined) return;
-  const peers = rows
+  const peers = takingCredential(rows)
     .filter((row) => PRESENT.has(row.state))
     .flatMap((row): ConfigPeer[] => {
       const { id, name } = row;

@@ -22,6 +22,8 @@ export interface Answers {
   readonly tls?: TlsAnswer | null;
   /** The new cluster requires invitations. */
   readonly closed?: boolean;
+  /** Of the limited member that the first invitation admits. Null: it admits a full one. */
+  readonly reach?: readonly string[] | null;
   readonly onFailure?: OnFailure | undefined;
   /** Of a new service. Undefined: the API's default. */
   readonly transport?: Transport | undefined;
@@ -35,7 +37,7 @@ export interface Joining {
 }
 
 /** The answers, with a default for each one that is missing. */
-export interface Plan extends Required<Omit<Answers, 'join' | 'invited'>> {
+export interface Plan extends Required<Omit<Answers, 'join' | 'invited' | 'reach'>>, Pick<Answers, 'reach'> {
   readonly joining: Joining | null;
 }
 

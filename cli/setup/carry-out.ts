@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
+import { freeName } from '../../events/text/free-name.ts';
 import type { Answer, Peer, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';
@@ -22,7 +23,6 @@ import {
 } from './answers.ts';
 import { startInBackground, untilTrue } from './background.ts';
 import { selfSign, tlsFiles } from './certificate.ts';
-import { freeName } from './checks.ts';
 import { installAgent, installFiles, RESTART_NOTE, systemctl, unitIsActive } from './install.ts';
 import { provideLicense } from './license.ts';
 import { UNIT_NAME } from './unit.ts';
@@ -192,7 +192,8 @@ export async function closeCluster({ did }: Work, client: Client): Promise<void>
 export async function nameApart(work: Work, client: Client): Promise<void> {
   const peers = await peersOf(client);
   const self = peers.find((row) => row['is_local'] === true);
-  if (self === undefined) return;
+  // The member that admits a limited host has chosen a free name.
+  if (self === undefined || self.role === 'limited') return;
   const name = show(self, 'name');
   const free = freeName(
     name,
@@ -286,8 +287,9 @@ export async function untilApplied(
   context.terminal.status('');
 }
 
-/** The other peer may not know the service yet: that is waited for. */
+/** The other peer may not know the service yet: that is waited for. A limited host may not ask a limited exit. */
 function fatal(error: unknown): string {
+  if (error instanceof Refusal && error.status === 403) return 'applied';
   if (error instanceof Failure && 'status' in error && error.status === 404) return 'pending';
   throw error;
 }

@@ -21,13 +21,6 @@ export const nameFault = (name: string): Fault =>
       ? 'A name has no control characters.'
       : undefined;
 
-/** The name, or the first that goes on from it and is not taken. */
-export function freeName(name: string, taken: readonly string[]): string {
-  let free = name;
-  for (let number = 2; taken.includes(free); number += 1) free = `${name.slice(0, 58)}-${number}`;
-  return free;
-}
-
 export const customerFault = (customer: string): Fault =>
   /^(cust_)?[A-Za-z0-9_-]{1,58}$/.test(customer)
     ? undefined

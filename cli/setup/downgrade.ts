@@ -1,21 +1,24 @@
-/** Refuses a version that would ignore routes of this host: their traffic would go unencrypted, or be refused. */
+/** Refuses a version that would ignore roles, or routes of this host: their traffic would go unencrypted, or be refused. */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FEATURES, supports } from '../../events/features.ts';
+import type { LogReader } from '../../events/log/contract.ts';
 import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
+import { logUsesRoles } from '../../projections/roles.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import { configurationFailure } from '../failure.ts';
 
 const OVERRIDE = 'ARCTIC_FORCE_DOWNGRADE';
 
 /** A log that cannot be read is no obstacle: the older program checks it next. */
-async function narrowedRoutesHere(): Promise<string | undefined> {
+async function askLog<Answer>(ask: (log: LogReader) => Answer): Promise<Answer | undefined> {
   try {
     const path = join(readAgentSettings({}).dataDir, 'arctic.db');
     if (!existsSync(path)) return undefined;
     const log = (await import('../../events/log/log.ts')).openLogReader({ path, verify: 'tail' });
     try {
-      return narrowedRoutesOfHost(log);
+      return ask(log);
     } finally {
       log.close();
     }
@@ -29,8 +32,13 @@ export async function requireFitVersion(
   version: string,
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
-  if (supports(version, 'narrowedRoutes') || env[OVERRIDE] === '1') return;
-  const routes = await narrowedRoutesHere();
+  if (supports(version, 'roles') || env[OVERRIDE] === '1') return;
+  if (await askLog(logUsesRoles))
+    throw configurationFailure(
+      `cannot downgrade to ${version}: this cluster has or had ${FEATURES.roles.title}, and that version would apply their refused events. ` +
+        `Nothing was changed. To downgrade anyway, set ${OVERRIDE}=1.`,
+    );
+  const routes = supports(version, 'narrowedRoutes') ? undefined : await askLog(narrowedRoutesOfHost);
   if (routes === undefined) return;
   throw configurationFailure(
     `cannot downgrade to ${version}: it ignores ${FEATURES.narrowedRoutes.title}, and this host carries ${routes}. ` +

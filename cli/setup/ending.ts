@@ -1,4 +1,5 @@
 /** The last questions of `arctic setup`, and its last screen: the next step and the verdict. */
+
 import { join } from 'node:path';
 import { EXIT } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
@@ -73,7 +74,8 @@ async function measure(context: Context, client: Client, { id }: Made): Promise<
 async function askReverse({ input, asker }: World, service: Made, placement: Placement): Promise<boolean> {
   const given = input.toggle('reverse');
   if (given !== undefined || asker === undefined) return given === true;
-  if (service.onFailure !== 'reject' || service.hasReverse || placement === 'self') return false;
+  if (service.onFailure !== 'reject' || service.hasReverse || service.isLimited || placement === 'self')
+    return false;
   return asker.confirm({
     message: printable(`Also carry the traffic that ${service.exit}'s site begins?`),
     help: "Without a second service, a call or connection from there to a client is not encrypted, also with 'reject'.",
@@ -116,10 +118,16 @@ function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
 }
 
 /** Only a person gets an invitation: the output of an unattended run often ends up in a build log. */
-async function nextHost(context: Context, client: Client, { asker }: World): Promise<string> {
+async function nextHost(
+  context: Context,
+  client: Client,
+  { asker }: World,
+  { reach }: Plan,
+): Promise<string> {
+  const body = reach ? { role: 'limited', reach } : {};
   return asker === undefined
     ? paragraphs(context, ["Next: 'arctic peers invite' prints the command to run on another host."])
-    : joinInstructions(await client.post('/v1/invitations', { body: {} }), context.output);
+    : joinInstructions(await client.post('/v1/invitations', { body }), context.output);
 }
 
 async function reportFirstClient(context: Context, client: Client, { id, name }: Made): Promise<boolean> {
@@ -162,7 +170,7 @@ export async function finish(
       /^[^:]+:/,
       works ? green : red,
     ),
-    outcome.peers === 1 ? await nextHost(context, client, world) : '',
+    outcome.peers === 1 ? await nextHost(context, client, world, plan) : '',
   ];
   for (const section of sections) if (section !== '') say(context, `\n${section}`);
 

@@ -5,10 +5,19 @@ import { parseMember } from '../parse/address.ts';
 import type { Answers, Issued, Joining, Plan } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { certificateFault, type TlsAnswer } from './certificate.ts';
-import { type Fault, nameFault } from './checks.ts';
+import { cidrFault, type Fault, nameFault } from './checks.ts';
 import { askCluster, findCluster } from './join-interview.ts';
 import { askLicense, expiryFault, findLicense } from './license-interview.ts';
-import { addressOf, fixedFacts, isBehindNat, type Line, planOf, summaryOf, TRANSPORTS } from './summary.ts';
+import {
+  addressOf,
+  fixedFacts,
+  isBehindNat,
+  type Line,
+  ownNetworks,
+  planOf,
+  summaryOf,
+  TRANSPORTS,
+} from './summary.ts';
 import { checkedFlag, pathOf, refuseFlag, type World } from './world.ts';
 
 const addressFault = (text: string): Fault =>
@@ -107,6 +116,27 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
   return choice === 'own' ? null : choice;
 }
 
+/** Null: a full member. */
+async function askReach(asker: Asker, proposed: readonly string[]): Promise<readonly string[] | null> {
+  const role = await asker.choose({
+    message: 'Role of the next host',
+    help: 'Root on a full member can change the whole cluster. Choose limited for a host that others can get at.',
+    choices: [
+      { name: 'limited: it may change only its own services', value: 'limited' },
+      { name: 'full: it may change everything', value: 'full' },
+    ],
+  });
+  if (role === 'full') return null;
+  const networksIn = (text: string) => text.split(',').flatMap((part) => part.trim() || []);
+  return networksIn(
+    await asker.text({
+      message: 'Networks to which it may route',
+      fallback: proposed.join(','),
+      check: (text) => networksIn(text).map(cidrFault).find(Boolean),
+    }),
+  );
+}
+
 /** Asks for one line of the summary. */
 async function change(world: World, asker: Asker, plan: Plan, key: Line['key']): Promise<Answers> {
   const issued = plan.license as Issued;
@@ -140,6 +170,8 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       const message = 'Require an invitation from new hosts? Otherwise the license is enough.';
       return { closed: await asker.confirm({ message, fallback: plan.closed }) };
     }
+    case 'reach':
+      return { reach: await askReach(asker, plan.reach ?? ownNetworks(world, plan.parent)) };
     case 'onFailure': {
       const choices = [
         { name: 'send the traffic directly, NOT encrypted', value: 'direct' },

@@ -103,6 +103,7 @@ export async function findOutcome(
       destinations,
       onFailure: service.on_failure === 'reject' ? 'reject' : 'direct',
       leftOut: otherFamily(sites, destinations),
+      isLimited: around.peers.some(({ is_local, role }) => is_local && role === 'limited'),
       hasReverse: services.some(
         (one) => one.source_peer_id === wanted.target && one.target_peer_id === sites.self,
       ),

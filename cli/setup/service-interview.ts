@@ -1,12 +1,16 @@
 /** The questions about a service. They are asked once this host is a member and knows the other peers. */
+
 import { checkNetwork } from '../../events/net/cidr.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { freeName } from '../../events/text/free-name.ts';
+import { reachText } from '../../events/text/role-text.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Peer, Service } from '../answers.ts';
 import { printable } from '../output/terminal.ts';
 import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
-import { cidrFault, type Fault, freeName, insideFault } from './checks.ts';
+import { cidrFault, type Fault, insideFault } from './checks.ts';
 import { offersOf, ownNetwork, type Sites } from './far-networks.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
@@ -93,6 +97,8 @@ export async function sitesOf(around: Surroundings, target: string): Promise<Sit
 /** Offers the networks that are routed to the target, and its own. Gives networks with commas between them; empty: no service. */
 async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Promise<string> {
   const sites = await sitesOf(around, target.id);
+  const reach = selfOf(around)?.reach;
+  const isReached = (cidr: string): boolean => reach?.some((network) => isWithin(cidr, network)) ?? true;
   const offers = [
     ...ownServices(around)
       .filter(({ target_peer_id }) => target_peer_id === target.id)
@@ -102,7 +108,9 @@ async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Pro
         isLikely: true,
       }))
       .filter(({ cidrs }) => cidrs.length > 0),
-    ...offersOf(sites),
+    ...offersOf(sites)
+      .map((offer) => ({ ...offer, cidrs: offer.cidrs.filter(isReached) }))
+      .filter(({ cidrs }) => cidrs.length > 0),
   ];
   const message = printable(`Network behind ${target.name}`);
   if (offers.length > 0) {
@@ -119,9 +127,13 @@ async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Pro
     });
     if (chosen !== 'other') return chosen === NONE.value ? '' : chosen;
   }
+  const beyondReach = (cidr: string): Fault =>
+    isReached(cidr) ? undefined : `This host is a limited member that ${reachText(reach ?? [])}.`;
   const faultOf = (cidr: string): Fault => {
     const same = ownNetwork(sites, cidr, target.id);
-    return same ? `${cidr} is this host's own network, on ${same.interface}.` : cidrFault(cidr);
+    return same
+      ? `${cidr} is this host's own network, on ${same.interface}.`
+      : (cidrFault(cidr) ?? beyondReach(cidr));
   };
   const check = (text: string): Fault =>
     text === '' ? undefined : networksIn(text).map(faultOf).find(Boolean);

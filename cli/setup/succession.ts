@@ -1,5 +1,6 @@
 /** A host that was set up anew takes the place of the peer that it was before. */
 
+import { freeName } from '../../events/text/free-name.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { oldPeer, requestReplace, warnOfKept } from '../commands/replace.ts';
@@ -16,7 +17,6 @@ import { printable } from '../output/terminal.ts';
 import type { Plan, Work } from './answers.ts';
 import { withWayBack } from './ask.ts';
 import { peersOf } from './carry-out.ts';
-import { freeName } from './checks.ts';
 import type { World } from './world.ts';
 
 /** Gives the commands that it has run, and the old peers that stay. `member`: the one that this host has just joined through. */
@@ -53,6 +53,8 @@ export async function replacePredecessors(
   // In a repeated command the name means this host.
   if (named !== undefined && self !== undefined && !named.is_local) await replace(named, self);
 
+  const isLimited = self?.role === 'limited';
+  const asking = isLimited ? undefined : asker;
   const kept: Succession[] = [];
   for (const one of await findSuccessions(context, client, member)) {
     const question = {
@@ -62,14 +64,14 @@ export async function replacePredecessors(
       ),
       fallback: one.isLikely,
     };
-    if (await withWayBack(asker, async (asker) => asker?.confirm(question))) {
+    if (asking && (await withWayBack(asking, async (asker) => asker?.confirm(question)))) {
       await replace(one.old, one.successor);
       continue;
     }
     kept.push(one);
-    if (asker === undefined)
+    if (asking === undefined)
       context.terminal.note(
-        `${fold(printable(`Note: ${successionText(one)} If both are one host, run:`), context.output.width)}\n  ${replaceCommand(one)}`,
+        `${fold(printable(`Note: ${successionText(one)} If both are one host, run${isLimited ? ' on a full member' : ''}:`), context.output.width)}\n  ${replaceCommand(one)}`,
       );
   }
   return { commands, kept };

@@ -1,6 +1,12 @@
 /** The defaults of `arctic setup`, and the summary that shows them. Pure. */
+
 import { join } from 'node:path';
+import ipaddr from 'ipaddr.js';
+import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import { prefixLength } from '../../events/net/cidr.ts';
+import { reachText } from '../../events/text/role-text.ts';
+import { isInternalInterface, isPrivate, siteSegments } from '../../projections/desired/site-networks.ts';
 import { type Answers, expiryDate, type Joining, LIMITS, type Plan, type Transport } from './answers.ts';
 import type { World } from './world.ts';
 
@@ -12,6 +18,29 @@ const interfaceWith = ({ interfaces }: World, host: string | undefined) =>
 /** A new certificate takes effect only in an agent that starts with it. */
 const mayChooseTls = ({ running, settings }: World): boolean => !running && settings.tls === undefined;
 
+/** The networks that the next host's setup offers for a service: the private ones, and the site's own public ones. */
+export function ownNetworks({ interfaces }: World, uplink: string): readonly string[] {
+  const segments = interfaces
+    .filter(({ name }) => !isInternalInterface(name))
+    .map(({ name, addresses }) => ({
+      interface: name,
+      cidrs: addresses
+        .filter((cidr) => !/^(169\.254\.|fe[89ab])|^[\d.]+\/32$|\/128$/i.test(cidr))
+        .map(networkOf),
+      isUplink: name === uplink,
+    }));
+  const site = siteSegments(segments).flatMap(({ cidrs }) => cidrs);
+  return [...new Set([...site, ...segments.flatMap(({ cidrs }) => cidrs.filter(isPrivate))])].slice(
+    0,
+    MOST_IN_REACH,
+  );
+}
+
+function networkOf(address: string): string {
+  const kind = address.includes(':') ? ipaddr.IPv6 : ipaddr.IPv4;
+  return `${kind.networkAddressFromCIDR(address).toString()}/${prefixLength(address)}`;
+}
+
 /** A script gets the defaults that it always had. A person gets TLS, invitations, `auto`, and the interface that leads to the member. */
 export function planOf(world: World, answers: Answers, joining: Joining | null): Plan {
   const { standing, interfaces, hostName } = world;
@@ -19,15 +48,19 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
   const advertised = splitAddress(world.settings.advertiseAddress ?? ':').host;
   const seenOn = attended ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
   const selfSigned = attended && standing === undefined && mayChooseTls(world) && world.canSelfSign;
+  const closed =
+    joining === null && (answers.closed ?? (attended && (standing === undefined || standing.others === 0)));
+  const parent = answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '';
+  const reach = answers.reach === undefined ? ownNetworks(world, parent) : answers.reach;
   return {
     joining,
     license: answers.license,
     name: standing?.name ?? answers.name ?? hostName,
-    parent: answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '',
+    parent,
     address: answers.address,
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
-    closed:
-      joining === null && (answers.closed ?? (attended && (standing === undefined || standing.others === 0))),
+    closed,
+    reach: attended && closed ? reach : null,
     onFailure: answers.onFailure,
     transport: answers.transport ?? (attended ? 'auto' : undefined),
   };
@@ -58,6 +91,7 @@ export interface Line {
     | 'address'
     | 'tls'
     | 'closed'
+    | 'reach'
     | 'onFailure'
     | 'transport'
     | 'license'
@@ -92,6 +126,15 @@ export const TRANSPORTS: Readonly<Record<Transport, string>> = {
   kcp: 'kcp: UDP wherever it passes',
 };
 
+/** More networks would not fit the line. */
+const MOST_SHOWN = 2;
+
+function nextHostText({ reach }: Plan): string {
+  if (!reach) return 'full: it may change everything';
+  const more = reach.length - MOST_SHOWN;
+  return `limited, ${reachText(reach.slice(0, MOST_SHOWN))}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
 /** A line for each answer that can still be changed. */
 export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const { standing, input } = world;
@@ -114,6 +157,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
+    isFirst && plan.closed && world.asker && line('reach', 'Next host', nextHostText(plan)),
     offersService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
     offersService && line('onFailure', 'Exit down', forService(exitDown)),
     ...licenseLines(world, plan),

@@ -15,6 +15,8 @@ export interface Made {
   readonly leftOut?: readonly string[];
   /** A service leads from the exit to this host. */
   readonly hasReverse?: boolean;
+  /** This host may not make the way back. */
+  readonly isLimited?: boolean;
 }
 
 /** A fault of the configuration that setup has found itself. */
@@ -95,14 +97,14 @@ function failureOf({ name, service, findings, obstacle, proof, fault, line }: Ou
 }
 
 /** The traffic between the two sites that the service does not take. */
-function gapsOf({ name, exit, onFailure, leftOut = [], hasReverse }: Made): readonly string[] {
+function gapsOf({ name, exit, onFailure, leftOut = [], hasReverse, isLimited }: Made): readonly string[] {
   const service = shellWord(name);
   return [
     leftOut.length > 0 &&
       `Traffic to ${leftOut.join(', ')} behind ${exit} goes directly, NOT encrypted. To carry it: arctic routes add --service ${service} --priority 100 --dest-cidr ${leftOut.join()}`,
     onFailure === 'reject' &&
       hasReverse === false &&
-      `Traffic that ${exit}'s site begins is NOT encrypted. To carry it: arctic services reverse ${service}`,
+      `Traffic that ${exit}'s site begins is NOT encrypted. To carry it${isLimited ? ', on a full member' : ''}: arctic services reverse ${service}${isLimited ? ' --client-cidr CIDR' : ''}`,
   ].filter((text) => text !== false);
 }
 

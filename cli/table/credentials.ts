@@ -32,7 +32,7 @@ export const CREDENTIALS: Group = {
           value: 'A,B',
           summary:
             'admin, peers.read, peers.write, services.read, services.write, credentials.read, credentials.write, ' +
-            'audit.read (default: those of the credential in use).',
+            'audit.read, history.read (default: those of the credential in use).',
         },
         {
           name: 'update-config',

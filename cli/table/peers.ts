@@ -1,6 +1,21 @@
 import type { Argument, Group } from '../command.ts';
+import type { Flag } from '../parse/flag.ts';
 
 const PEER: Argument = { name: 'PEER', required: true, summary: 'Id or name of a peer.', completes: 'peer' };
+
+const ROLE: Flag = {
+  name: 'role',
+  type: 'text',
+  value: 'ROLE',
+  choices: ['full', 'limited'],
+  summary: 'A full member may change everything; a limited one only its own addresses and services.',
+};
+const REACH: Flag = {
+  name: 'reach',
+  type: 'list',
+  value: 'CIDR,...',
+  summary: "The networks to which a limited member's operator may route; '' for none.",
+};
 
 export const PEERS: Group = {
   name: 'peers',
@@ -68,11 +83,16 @@ export const PEERS: Group = {
       summary: 'Create an invitation that lets one host join.',
       description:
         "Prints a token for 'arctic setup --join', or for 'arctic peers add' on a host that is already bootstrapped. The token " +
-        'works once and is shown once. The new host needs the license, and must reach the member that issued the token.',
+        'works once and is shown once. The new host needs the license, and must reach the member that issued the token. It becomes a full member unless --role says otherwise.',
       flags: [
         { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
+        ROLE,
+        REACH,
       ],
-      examples: [{ line: 'arctic peers invite --expires 1h', says: 'print the command for the next host' }],
+      examples: [
+        { line: 'arctic peers invite --expires 1h', says: 'print the command for the next host' },
+        { line: 'arctic peers invite --role limited --reach 10.2.0.0/16', says: 'the same for a branch' },
+      ],
       json: { api: 'NewInvitation' },
       load: async () => (await import('../commands/invitations.ts')).invite,
     },
@@ -95,7 +115,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers update',
-      summary: 'Change the name, the address, the ports or the API access of a peer.',
+      summary: 'Change the name, the address, the ports, the role or the API access of a peer.',
       args: [PEER],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'New name.' },
@@ -124,12 +144,18 @@ export const PEERS: Group = {
           choices: ['open', 'internal'],
           summary: 'open accepts all clients; internal accepts only the recovery token.',
         },
+        ROLE,
+        REACH,
       ],
       examples: [
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'it has moved' },
         { line: 'arctic peers update paris --tproxy-port 62000', says: 'its router forwards 62000' },
         { line: 'arctic peers update paris --api-access internal', says: 'close its API to clients' },
+        {
+          line: 'arctic peers update paris --role limited --reach 10.2.0.0/16',
+          says: 'take its rights over the cluster',
+        },
       ],
       json: { api: 'PeerWithLine' },
       load: async () => (await import('../commands/peers.ts')).update,

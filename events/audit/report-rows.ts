@@ -1,7 +1,14 @@
 /** The rows of a report. The row of an event follows from the events up to it and carries its hash, so a full export can confirm it. */
 
 import type { AnyEvent } from '../envelope.ts';
-import { actorName, bootstrapName, type NameOf, printable } from '../text/describe.ts';
+import {
+  actorName,
+  bootstrapName,
+  describeEvent,
+  type NameOf,
+  printable,
+  REFUSED,
+} from '../text/describe.ts';
 import { type FieldChange, fieldsText, type narrate } from '../text/narration.ts';
 import { timeOf } from '../time/hlc.ts';
 import { utcText } from '../time/moment.ts';
@@ -38,6 +45,8 @@ export const REPORT_HEAD = `\ufeff${spreadsheetRow(REPORT_COLUMNS)}`;
 
 export function wordsOf(body: EventBody, change: FieldChange, nameOf: NameOf, tell: typeof narrate): Words {
   const event = { ...body, data: upcast(body.type, body.version, body.data) ?? body.data } as AnyEvent;
+  if (change.after !== null && 'refused' in change.after)
+    return [`${describeEvent(event, nameOf)} (${REFUSED})`, '', ''];
   return [tell(event, change, nameOf), fieldsText(change.before, nameOf), fieldsText(change.after, nameOf)];
 }
 

@@ -12,7 +12,11 @@ const ReleasedScope = Type.Union([
   Type.Literal('credentials.read'),
   Type.Literal('credentials.write'),
 ]);
-export const Scope = Type.Union([...ReleasedScope.anyOf, Type.Literal('audit.read')]);
+export const Scope = Type.Union([
+  ...ReleasedScope.anyOf,
+  Type.Literal('audit.read'),
+  Type.Literal('history.read'),
+]);
 
 export const Credential = Type.Object(
   {

@@ -1,6 +1,7 @@
 import type { EventId, Hlc, PeerId, Position } from '../brand.ts';
 import type { Actor, AnyEvent, AnyNewEvent, Stream } from '../envelope.ts';
 import type { ChainHead } from '../proof/chain.ts';
+import type { Claim } from '../roles/claims.ts';
 import type { Work } from '../slices.ts';
 import type { EventRow } from './rows.ts';
 
@@ -148,6 +149,8 @@ export interface LogReader {
   countTypes(after: Position, until: Position): readonly (readonly [type: string, count: number])[];
   /** Where each chain ends, with the key (base64) pinned for its origin. */
   chains(): readonly PinnedChain[];
+  /** What decides whose events count, up to a position. A fold that is given them first never has to begin again. */
+  claims(until?: Position): readonly Claim[];
   /** Forks this log has learned of, up to a position. */
   forks(until?: Position): Forks;
   /** The origins of an entity's last config events up to a position, newest first. Far cheaper than reading those events. */

@@ -1,6 +1,8 @@
 import type { EventId, PeerId, Position } from '../brand.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
+import { CLAIM_TYPES, type Claim, claimOf } from '../roles/claims.ts';
+import { standingOf } from '../roles/standing.ts';
 import { timeOf } from '../time/hlc.ts';
 import { lastOlderThan, SETS_NETWORK, tagOf } from './blocks.ts';
 import type {
@@ -84,18 +86,17 @@ export function createReads(queries: RowQueries, path: string): Reads {
     }
   }
 
-  const forks = (until = Number.MAX_SAFE_INTEGER): Forks => {
-    const ends = new Map<PeerId, number>();
-    const terms: readonly KeyTerm[] = [['type', '= ?', 'peer.forked']];
-    for (const row of lookUp(queries, { terms, high: until, limit: Number.MAX_SAFE_INTEGER })) {
-      const event = decode(row, false);
-      // As in the fold: what a newer peer means by it is not guessed.
-      if (event.type !== 'peer.forked' || event.version > CATALOGUE[event.type].version) continue;
-      const peer = event.data.peer_id as PeerId;
-      ends.set(peer, Math.min(event.data.seq, ends.get(peer) ?? event.data.seq));
-    }
-    return ends;
+  const claims = (until = Number.MAX_SAFE_INTEGER): readonly Claim[] => {
+    const ofType = (type: string): Claim[] =>
+      lookUp(queries, {
+        terms: [['type', '= ?', type]],
+        high: until,
+        limit: Number.MAX_SAFE_INTEGER,
+      }).flatMap((row) => claimOf(decode(row, false)) ?? []);
+    const found = CLAIM_TYPES.flatMap(ofType);
+    return found.some(({ kind }) => kind === 'limit') ? [...found, ...ofType('peer.registered')] : found;
   };
+  const forks = (until?: number): Forks => standingOf(claims(until)).forks;
 
   const latestSnapshot = (name: string): Snapshot | undefined => {
     const row = queries.get<[Position, string, number, Buffer]>(
@@ -138,6 +139,7 @@ export function createReads(queries: RowQueries, path: string): Reads {
       }
     },
     versionVector: () => vectorOf(readHeads(queries)),
+    claims,
     forks,
     entityVersion(entity) {
       // Without what a forked origin signed from the fork on: it counts nowhere, and so not in the views' versions.

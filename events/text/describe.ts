@@ -5,6 +5,7 @@ import { figuresText } from '../line-test.ts';
 import { choiceSuffix, choiceText } from '../net/route-choice.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
+import { reachText } from './role-text.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
@@ -40,6 +41,9 @@ function settingText(key: string, value: unknown, name: (id: string) => string):
   if (Array.isArray(value)) return value.join(',');
   return key.endsWith('_peer_id') ? name(String(value)) : String(value);
 }
+
+/** Said of an event that the role of its origin does not allow. */
+export const REFUSED = 'refused: its host is a limited member';
 
 const time = (ms: number): string => new Date(ms).toISOString();
 const count = (n: number, what: string): string => `${n} ${what}${n === 1 ? '' : 's'}`;
@@ -94,6 +98,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'admission.closed': () => 'cluster closed: new hosts need an invitation',
   'admission.opened': () => 'cluster opened: any host that has the license can join',
   'invitation.created': (d, entity) => `invitation ${entity} created, valid until ${time(d.expires_at_ms)}`,
+  'invitation.limited': (d, entity) =>
+    `invitation ${entity} admits a limited member that ${reachText(d.reach)}`,
   'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
   'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,
@@ -104,6 +110,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `peer ${name(entity)} is reached at ${d.outside}, through a NAT to ${d.inside}`,
   'peer.ports_announced': (d, entity, name) => `peer ${name(entity)} announced ${settings(d, name)}`,
   'peer.ports_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
+  'peer.limited': (d, entity, name) =>
+    `peer ${name(entity)} is limited${d.consent ? '' : ` after its event ${d.last_seq}`}, and ${reachText(d.reach)}`,
+  'peer.limit_accepted': (_, entity, name) => `peer ${name(entity)} accepted its limit`,
+  'peer.raised': (d, entity, name) => `peer ${name(entity)} is a full member after its event ${d.last_seq}`,
   'peer.left': (d, _, name) => `peer ${name(d.peer_id)} left the cluster`,
   'peer.removed': (d, _, name) =>
     d.extends === undefined

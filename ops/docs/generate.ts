@@ -109,7 +109,9 @@ function commandLine(): string {
 function scopeText(access: Access): string {
   if (access.scope === 'none') return 'none';
   if (access.scope === 'any') return access.loopbackOpen === true ? 'any; none from loopback' : 'any';
-  return access.scope === 'peer' ? "a peer's session" : code(access.scope);
+  return access.scope === 'peer'
+    ? "a peer's session"
+    : [access.scope, access.orScope ?? []].flat().map(code).join(' or ');
 }
 
 function api(): string {
@@ -154,17 +156,25 @@ function api(): string {
   );
 }
 
+const WHEN_LIMITED = {
+  fact: 'counts if about itself',
+  credential: 'counts for its site',
+  joining: 'no effect',
+  refused: 'refused',
+};
+
 function eventCatalogue(): string {
   return page(
     '# Catalogue of events',
     'Everything that can happen. `config` events are replicated to every peer; `local` events stay on their host. Older versions are lifted on read.',
     table(
-      ['Type', 'Stream', 'Version', 'Meaning'],
+      ['Type', 'Stream', 'Version', 'Meaning', 'From a limited member'],
       Object.entries(CATALOGUE).map(([type, row]) => [
         code(type),
         row.stream,
         String(row.version),
         row.meaning,
+        row.stream === 'local' ? '' : WHEN_LIMITED[row.limited ?? 'refused'],
       ]),
     ),
   );

@@ -39,6 +39,7 @@ const SLOW = [
   'simulation/far-behind',
   'simulation/forks',
   'simulation/line',
+  'simulation/roles',
   'simulation/spread',
   'unit/agent/damper',
   'unit/api/bootstrap',

@@ -3,7 +3,7 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import type { AdmissionView, InvitationView } from '../views.ts';
 
 type Created = Omit<InvitationView, 'used_by' | 'revoked'>;
-type Dump = [EventId[], string[], Created[], [string, PeerId][], string[]];
+type Dump = [EventId[], string[], Created[], [string, PeerId][], string[], [string, string[]][]];
 
 /** Whether the cluster requires invitations, and the invitations. All sets only grow, so the order of events does not matter. */
 export class Admission {
@@ -12,13 +12,19 @@ export class Admission {
   #created: Created[] = [];
   #usedBy = new Map<string, PeerId>();
   #revoked = new Set<string>();
+  #reach = new Map<string, string[]>();
 
   view(): AdmissionView {
     return {
       closures: [...this.#closures].filter((id) => !this.#undone.has(id)).sort(),
       invitations: this.#created
         .toSorted((a, b) => (a.created_hlc + a.id < b.created_hlc + b.id ? -1 : 1))
-        .map((one) => ({ ...one, used_by: this.#usedBy.get(one.id), revoked: this.#revoked.has(one.id) })),
+        .map((one) => ({
+          ...one,
+          ...(this.#reach.has(one.id) && { reach: this.#reach.get(one.id) ?? [] }),
+          used_by: this.#usedBy.get(one.id),
+          revoked: this.#revoked.has(one.id),
+        })),
     };
   }
 
@@ -35,6 +41,7 @@ export class Admission {
         created_hlc: event.hlc,
         ...event.data,
       });
+    else if (event.type === 'invitation.limited') this.#reach.set(id, event.data.reach);
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }
@@ -46,15 +53,17 @@ export class Admission {
       [...this.#created],
       [...this.#usedBy],
       [...this.#revoked],
+      [...this.#reach],
     ];
   }
 
   load(from: unknown): void {
-    const [closures, undone, created, usedBy, revoked] = from as Dump;
+    const [closures, undone, created, usedBy, revoked, reach] = from as Dump;
     this.#closures = new Set(closures);
     this.#undone = new Set(undone);
     this.#created = created;
     this.#usedBy = new Map(usedBy);
     this.#revoked = new Set(revoked);
+    this.#reach = new Map(reach);
   }
 }

@@ -56,6 +56,12 @@ export class Credentials implements Collection<ClientId, CredentialView> {
     return this.#known.rows;
   }
 
+  /** What was written about a credential, even if its creation is in another fold. */
+  notesOn(id: ClientId) {
+    const entry = this.#all.get(id);
+    return entry && { revoked_hlc: entry.revoked?.hlc, name: entry.named?.name, version: entry.version };
+  }
+
   apply(event: AnyEvent, stamp: Stamp): void {
     const entry = this.#entry(event.entity as ClientId);
     const known = entry.created !== undefined;

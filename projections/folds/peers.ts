@@ -70,6 +70,8 @@ export interface PeerContext {
   readonly cluster: ClusterId | undefined;
   readonly maxNodes: number;
   readonly forkOf: (peer: PeerId) => number | undefined;
+  /** Undefined for a full member. */
+  readonly reachOf: (peer: PeerId) => readonly string[] | undefined;
 }
 
 /** Peers. Rows depend on each other (the node cap sets the youngest aside), so they are made together. */
@@ -247,7 +249,7 @@ export class Peers implements Collection<PeerId, PeerView> {
   }
 
   #makeRows(): readonly PeerView[] {
-    const { cluster, maxNodes, forkOf } = this.#context();
+    const { cluster, maxNodes, forkOf, reachOf } = this.#context();
     const known: { entry: Entry; created: Stamp; joined: Stamp }[] = [];
     for (const entry of this.#all.values()) {
       const created =
@@ -266,6 +268,7 @@ export class Peers implements Collection<PeerId, PeerView> {
         toRow(entry, created, joined, {
           setAside: setAside.has(entry),
           forkedAt: forkOf(entry.id),
+          reach: reachOf(entry.id),
         }),
       );
   }
@@ -296,7 +299,15 @@ function toRow(
   entry: Entry,
   created: Stamp,
   joined: Stamp,
-  { setAside, forkedAt }: { readonly setAside: boolean; readonly forkedAt: number | undefined },
+  {
+    setAside,
+    forkedAt,
+    reach,
+  }: {
+    readonly setAside: boolean;
+    readonly forkedAt: number | undefined;
+    readonly reach: readonly string[] | undefined;
+  },
 ): PeerView {
   const values = entry.registers.values;
   const departures = standing(entry);
@@ -321,6 +332,7 @@ function toRow(
     api_access: values.api_access ?? 'open',
     membership:
       removals.length > 0 ? 'removed' : departures.length > 0 ? 'left' : setAside ? 'set_aside' : 'member',
+    ...(reach && { role: 'limited', reach }),
     registered: entry.registered !== undefined,
     // Of removals made at once the most generous stands: what one member has accepted, all may have.
     last_seq: removals.length > 0 ? Math.max(...removals.map((removal) => removal.last_seq ?? 0)) : undefined,

@@ -26,7 +26,7 @@ export function tellChange(log: History, event: AnyEvent, nameOf: NameOf): LifeE
   if (earlier.length === MOST_EARLIER) return lifeEvent(log, event, nameOf);
   const service =
     'service_id' in event.data ? log.read({ ...past, entity: String(event.data.service_id), limit: 1 }) : [];
-  const fold = new Fold(log.forks());
+  const fold = new Fold(log.claims());
   for (const one of [...service, ...earlier]) fold.apply(one);
   return lifeEvent(log, event, nameOf, applyChange(fold, event));
 }

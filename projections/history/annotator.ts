@@ -1,8 +1,10 @@
 /** The lost writes and the periods of traffic, for an annotated report. */
+
 import type { Annotator } from '../../events/audit/contract.ts';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { REFUSED } from '../../events/text/describe.ts';
 import { labelOf } from '../../events/text/narration.ts';
 import { momentOf, utcText } from '../../events/time/moment.ts';
 import { upcast } from '../../events/upcast.ts';
@@ -22,6 +24,7 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
       const event = { ...body, data, position } as AnyEvent;
       remarks ??= createRemarks(log, nameOf);
       const { lost = [], overridden = [] } = remarks.inStory(event, contested(event));
+      if (lost.some(({ reason }) => reason === REFUSED)) return [REFUSED];
       const winnerText = ({ reason, winning_event: winner }: ToldOutcome): string => {
         if (winner === null || reason === 'past a fork of its origin') return 'a fork of its host';
         const origin = log.get(winner.id)?.origin ?? '';
@@ -49,7 +52,7 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
 
 /** The same for a log without an agent. */
 export function annotatorOf(log: RemarkedLog & PeriodLog): Annotator {
-  const fold = new Fold(log.forks());
+  const fold = new Fold(log.claims());
   for (const page of log.pages({ stream: 'config' })) for (const event of page) fold.apply(event);
   return createAnnotator(log, (event) => contestedFields(fold, event));
 }

@@ -1,7 +1,7 @@
 /** Whether one host carries the traffic of the services that enter there, as a fold of its own log. Pure. */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import type { Forks } from '../../events/log/contract.ts';
+import type { Claim } from '../../events/roles/claims.ts';
 import type { Gap } from '../../events/time/gaps.ts';
 import type { Cause, Lapse } from '../../events/time/period.ts';
 import { exitsOf, namedExits } from '../desired/relevant.ts';
@@ -37,9 +37,9 @@ export class Carriage {
   readonly #faults = new Map<string, Faults>();
   readonly #bypassedTunnels = new Set<string>();
 
-  constructor(local: PeerId, forks: Forks) {
+  constructor(local: PeerId, claims: readonly Claim[]) {
     this.#local = local;
-    this.#views = new Fold(forks);
+    this.#views = new Fold(claims);
   }
 
   /** The next boundary ends the gap. */

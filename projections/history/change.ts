@@ -112,6 +112,7 @@ export function createChanges(): Changes {
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
       const change = applyChange(fold, { ...written, data } as unknown as AnyEvent);
+      if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
     },
   };

@@ -71,8 +71,9 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     if (known !== undefined || !id.startsWith('svc_')) return known;
     for (const type of ['service.updated', 'service.created']) {
       const [last = []] = log.pages({ entity: id, types: [type], limit: LOOK_BACK }, { reverse: true });
-      for (const { data } of last) {
-        if (!('name' in data) || typeof data.name !== 'string') continue;
+      for (const event of last) {
+        const { data } = event;
+        if (views.roles().ignores(event) || !('name' in data) || typeof data.name !== 'string') continue;
         if (deleted.size >= MOST_DELETED) deleted.clear();
         deleted.set(id, data.name);
         return data.name;
@@ -85,8 +86,9 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
   const given = new Map<string, Set<string>>();
   let read = 0 as Position;
   async function readNames(): Promise<void> {
-    for await (const { position, entity, data } of eachEvent(log.pages({ types: NAMING, after: read }))) {
-      if ('name' in data && typeof data.name === 'string')
+    for await (const event of eachEvent(log.pages({ types: NAMING, after: read }))) {
+      const { position, entity, data } = event;
+      if ('name' in data && typeof data.name === 'string' && !views.roles().ignores(event))
         given.set(entity, (given.get(entity) ?? new Set<string>()).add(data.name));
       if (position > read) read = position;
     }
@@ -183,8 +185,8 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
 }
 
 /** The peers and credentials of a log without an agent: enough to name every actor. */
-export function directoryOf(log: Pick<LogReader, 'pages' | 'forks'>): Directory {
-  const fold = new Fold(log.forks());
+export function directoryOf(log: Pick<LogReader, 'pages' | 'claims'>): Directory {
+  const fold = new Fold(log.claims());
   const types = Object.keys(CATALOGUE).filter((type) => /^(peer|credential)\./.test(type));
   for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
   const directory = createDirectory(log, fold);

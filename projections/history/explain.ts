@@ -3,6 +3,7 @@ import { isKnownType } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
 import { SERVICE_FIELDS } from '../../events/service-settings.ts';
+import { REFUSED } from '../../events/text/describe.ts';
 import type { Fold } from '../fold.ts';
 import { PEER_FIELDS } from '../folds/peers.ts';
 import { readable } from '../folds/readable.ts';
@@ -20,13 +21,23 @@ export interface FieldOutcome {
     | 'written later'
     | 'deleted'
     | 'concurrent delete wins'
-    | 'past a fork of its origin';
+    | 'past a fork of its origin'
+    | typeof REFUSED;
 }
+
+/** The one outcome of a refused event. It names itself as the winner, because it lost to none. */
+const refusalOf = (fold: Fold, event: AnyEvent): readonly FieldOutcome[] | undefined => {
+  if (event.stream !== 'config' || !fold.roles().ignores(event)) return undefined;
+  return fold.roles().refuses(event)
+    ? [{ field: 'event', stands: false, winner: event.id, reason: REFUSED }]
+    : [];
+};
 
 /** Explains what became of a write to a peer, service or route, field by field. Other events have no outcome. */
 export function explainConflict(fold: Fold, event: AnyEvent): readonly FieldOutcome[] {
   const found = historyOf(fold, event);
-  if (!found) return [];
+  const refusal = refusalOf(fold, event);
+  if (refusal || !found) return refusal ?? [];
   const { history, fields } = found;
   const own: Stamp = { hlc: event.hlc, origin: event.origin, id: event.id };
   const { deleted } = history;
@@ -61,7 +72,8 @@ export function explainConflict(fold: Fold, event: AnyEvent): readonly FieldOutc
  */
 export function contestedFields(fold: Fold, event: AnyEvent): readonly FieldOutcome[] {
   const found = historyOf(fold, event);
-  if (!found) return [];
+  const refusal = refusalOf(fold, event);
+  if (refusal || !found) return refusal ?? [];
   const { stamps, deleted, values } = found.history;
   return explainConflict(fold, event).filter(({ field, stands, reason }) => {
     if (stands) return false;
@@ -73,7 +85,7 @@ export function contestedFields(fold: Fold, event: AnyEvent): readonly FieldOutc
 
 /** Whether a write lost for this reason lost a conflict, whoever came first. */
 export const isConflict = (reason: FieldOutcome['reason']): boolean =>
-  reason === 'concurrent delete wins' || reason === 'past a fork of its origin';
+  reason === REFUSED || reason === 'concurrent delete wins' || reason === 'past a fork of its origin';
 
 /** A field in which a write met another value, written by another host. */
 export interface Rival {

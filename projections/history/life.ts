@@ -38,7 +38,7 @@ import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import { crashesAsExit } from './service-ends.ts';
 
-export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'forks'>;
+export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'claims'>;
 
 export type LifeEvent = EventSummary & StoryRemarks & { readonly origin_name: string };
 
@@ -175,7 +175,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
           ...[...routesOf.keys()].map((service) => ({ entity: `routes:${service}`, limit: 16 })),
           ...[...entities].map((entity) => ({ entity, stream: 'config' as const })),
         ];
-  const fold = new Fold(log.forks());
+  const fold = new Fold(log.claims());
   const joined = joinedAt(log);
   const periods: Period[] = [];
   const open = new Map<RouteKey, { readonly path: string; readonly period: Period }>();

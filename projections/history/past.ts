@@ -109,12 +109,12 @@ export function* advance(
     yield;
   }
   if (last !== undefined) past.last_change = markOf(last);
-  // A fork came to light: the events that it excludes can only be left out by starting again.
+  // A fork or a limit came to light: the events that it excludes can only be left out by starting again.
   while (past.fold.outdated) {
     const old = past.fold;
-    past.fold = new Fold(old.forks, old.trusts);
+    past.fold = new Fold(old.claims, old.trusts);
     for (const page of pagesAfter(log, 0 as Position, past.position)) {
-      for (const event of page) if (event.seq <= old.lastSeqOf(event.origin)) past.fold.apply(event);
+      for (const event of page) if (old.hasMet(event)) past.fold.apply(event);
       yield;
     }
   }

@@ -21,7 +21,7 @@ import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
 import { eachEpisode, type Point, pointOf } from './episodes.ts';
 
-export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'forks' | 'positionAt'>;
+export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'claims' | 'positionAt'>;
 
 export interface PeriodQuestion {
   /** Ids; by default every service. */
@@ -187,7 +187,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
     merge.add([[pass]]);
   };
 
-  const carriage = new Carriage(log.origin, log.forks());
+  const carriage = new Carriage(log.origin, log.claims());
   const open = new Map<string, { readonly lapse: Lapse; readonly from: number }>();
   let periods: Period[] = [];
   let count = 0;

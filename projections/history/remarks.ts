@@ -1,14 +1,16 @@
 /** The remarks on a change in any list: that it lost to another host's write, and that it took effect late. */
+
 import type { EventId, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { meaningOf, type Standing, standingOf, wasLimited } from '../../events/roles/standing.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isDelayed, joinedAt, type TimedLog, timesOf } from '../../events/time/two-times.ts';
 import { type EventSummary, summaryOf } from './drift-history.ts';
 import { type FieldOutcome, isConflict, rivalsOf } from './explain.ts';
 
-export type RemarkedLog = TimedLog & Pick<LogReader, 'get' | 'originsOf' | 'pages'>;
+export type RemarkedLog = TimedLog & Pick<LogReader, 'get' | 'originsOf' | 'pages' | 'claims'>;
 
 /** `contestedFields` in the state that a question is about. */
 export type Contested = (event: AnyEvent) => readonly FieldOutcome[];
@@ -53,6 +55,7 @@ const overriddenLater =
 /** For one answer: the result keeps the events that it has read. */
 export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
   let joined: number | undefined;
+  let standing: Standing | undefined;
   /** One delete may have won over many. */
   const winners = new Map<EventId, EventSummary | null>();
 
@@ -78,7 +81,10 @@ export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
     const until = (position - 1) as Position;
     if (log.originsOf(entity, until, LOOK_BACK).every((origin) => origin === event.origin)) return [];
     const earlier = log.pages({ entity, stream: 'config', until, limit: LOOK_BACK }, { reverse: true });
-    return rivalsOf(event, earlier.next().value ?? []);
+    standing ??= standingOf(log.claims());
+    const known = standing;
+    const counts = (one: AnyEvent): boolean => !wasLimited(known, one) || meaningOf(known, one) === 'fact';
+    return counts(event) ? rivalsOf(event, (earlier.next().value ?? []).filter(counts)) : [];
   }
 
   function conflicts(event: AnyEvent, fields: readonly FieldOutcome[]): Conflicts {

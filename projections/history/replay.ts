@@ -35,11 +35,11 @@ export interface Replayed extends Readonly<Omit<Past, 'fold'>> {
   readonly state: ReplayedState;
 }
 
-/** The fold itself, or when a fork came to light in it the same events folded anew without what the fork excludes. */
+/** The fold itself, or when a fork or a limit came to light in it the same events folded anew without what that excludes. */
 export function settled(fold: Fold, pages: () => Iterable<readonly AnyEvent[]>): Fold {
   let current = fold;
   while (current.outdated) {
-    const again = new Fold(current.forks, current.trusts);
+    const again = new Fold(current.claims, current.trusts);
     for (const page of pages()) for (const event of page) again.apply(event);
     current = again;
   }

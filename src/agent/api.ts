@@ -33,26 +33,33 @@ export function wireApi(
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
   const { held } = gossip;
-  // A forwarded request holds an operator's token.
-  const connect = createMarkedConnector({
-    ...sockets,
-    knows: (fingerprint) =>
-      views.peers
-        .list()
-        .some((peer) => isMember(peer) && gossip.observed(peer.id).certificate === fingerprint),
-  });
-  const dispatcher = new HttpAgent({
-    connect: held?.connector(connect) ?? connect,
-    // A request on a connection that has lost its NAT mapping hangs. Only a new held connection is known to be alive.
-    factory: (origin, options) =>
-      new Pool(origin, {
-        ...options,
-        ...(isHeldEndpoint(String(origin)) && { keepAliveMaxTimeout: HELD_IDLE_MS }),
-      }),
-    headersTimeout: 30_000,
-  });
-  // The API has ended by then, so nobody waits for the answers, which a peer that hangs would owe for a minute.
-  undo.add('forwarding', () => dispatcher.destroy());
+  /** A forwarded request holds an operator's token, so a limited member's certificate must not pass for a full one's. */
+  function dispatcherTo(role: 'limited' | undefined): HttpAgent {
+    const connect = createMarkedConnector({
+      ...sockets,
+      knows: (fingerprint) =>
+        views.peers
+          .list()
+          .some(
+            (peer) =>
+              isMember(peer) && peer.role === role && gossip.observed(peer.id).certificate === fingerprint,
+          ),
+    });
+    const dispatcher = new HttpAgent({
+      connect: held?.connector(connect) ?? connect,
+      // A request on a connection that has lost its NAT mapping hangs. Only a new held connection is known to be alive.
+      factory: (origin, options) =>
+        new Pool(origin, {
+          ...options,
+          ...(isHeldEndpoint(String(origin)) && { keepAliveMaxTimeout: HELD_IDLE_MS }),
+        }),
+      headersTimeout: 30_000,
+    });
+    // The API has ended by then, so nobody waits for the answers, which a peer that hangs would owe for a minute.
+    undo.add(`forwarding to ${role ?? 'full'} members`, () => dispatcher.destroy());
+    return dispatcher;
+  }
+  const [dispatcher, limitedDispatcher] = [dispatcherTo(undefined), dispatcherTo('limited')];
   const logLevel = createLogLevel(logger, settings.logLevel, clock);
   const tls = settings.tls && { ...settings.tls };
   const lineTester = createLineTester(
@@ -110,6 +117,7 @@ export function wireApi(
       lineTester,
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),
       dispatcher,
+      limitedDispatcher,
       registry,
     },
   );

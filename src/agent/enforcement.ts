@@ -4,6 +4,7 @@ import type { PeerId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { usesRoles } from '../../projections/roles.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover } from '../desired-state/failover.ts';
@@ -67,6 +68,7 @@ export function wireEnforcement(
     views,
     localPeer: identity.peerId,
     resolve: async (host) => (await addresses.resolver.lookup(host))[0] ?? host,
+    provedAt: (peer) => gossip.observed(peer).proved_at,
     found: networks.set,
     logger,
   });
@@ -110,7 +112,9 @@ export function wireEnforcement(
     logger,
   });
   const unfollow = log.subscribe((events) => {
-    flowReset.follow(outlineOf(events));
+    flowReset.follow(
+      outlineOf(events).filter((event) => event.stream === 'local' || !views.roles().ignores(event)),
+    );
     if (
       outlineOf(events).some(
         (event) => event.type === 'license.state_changed' && event.data.to === 'suspended',
@@ -158,6 +162,10 @@ export function wireEnforcement(
     hub: desired.hub,
     async start(): Promise<void> {
       await undo.start('network watch', networkWatch);
+      undo.add(
+        'paths',
+        gossip.onPathsChanged(() => usesRoles(views) && networkWatch.refresh()),
+      );
       projections.bus.on('changed', (name) => {
         if (name === 'peers') networkWatch.refresh();
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);

@@ -151,7 +151,12 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     });
     if (
       events.length === 0 ||
-      isChosenByOperator(peer, log.read({ entity: peer.id, types: ['peer.updated'] }))
+      isChosenByOperator(
+        peer,
+        log
+          .read({ entity: peer.id, types: ['peer.updated'] })
+          .filter((event) => !views.roles().ignores(event)),
+      )
     ) {
       disputedSince = undefined;
       return true;

@@ -1,4 +1,5 @@
 import type { PeerId } from '../../events/brand.ts';
+import { isKnownType } from '../../events/catalogue.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
@@ -6,13 +7,14 @@ import { likenessOf } from '../../events/succession.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isCarried } from '../../projections/desired/relevant.ts';
 import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
+import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
 import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
-import type { AgentFacts, Facts, LicenseFacts, UntrustedLicenseFacts } from '../health/facts.ts';
+import type { AgentFacts, Facts, LicenseFacts, RoleFacts, UntrustedLicenseFacts } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { deviationFacts } from './traffic/deviations.ts';
@@ -114,10 +116,15 @@ export function factsOf(context: ApiContext): Facts {
         .list()
         .filter(
           (peer) =>
-            isMember(peer) && peer.registered && peer !== own && !supports(peer.agent_version, 'invitations'),
+            isMember(peer) &&
+            peer.registered &&
+            peer !== own &&
+            peer.role === undefined &&
+            !supports(peer.agent_version, 'invitations'),
         )
         .map(({ name }) => name),
     },
+    roles: roleFacts(views),
     membership: {
       local: own?.membership ?? 'member',
       ...(own?.forked_at === undefined ? {} : { forkedAt: own.forked_at }),
@@ -210,6 +217,28 @@ export function factsOf(context: ApiContext): Facts {
               onFailure: service.on_failure,
             }
           : null,
+      };
+    }),
+  };
+}
+
+function roleFacts(views: Views): RoleFacts {
+  const { terms, lastSeqOf } = views.roles();
+  const full = fullMembers(views);
+  const tooOld = full.filter(
+    (peer) => usesRoles(views) && peer.registered && !supports(peer.agent_version, 'roles'),
+  );
+  return {
+    full: full.map(({ name }) => name),
+    tooOld: tooOld.map(({ name }) => name),
+    limited: limitedMembers(views).map(({ id, name }) => {
+      const { count, last } = unreviewedRefusals(views, id) ?? {};
+      return {
+        id,
+        name,
+        eventsLeft: Math.max(0, (terms.get(id)?.lastSeq ?? 0) - lastSeqOf(id)),
+        refused:
+          count && last ? { count, lastType: isKnownType(last.type) ? last.type : 'an unknown type' } : null,
       };
     }),
   };

@@ -14,7 +14,7 @@ import { atOnce, type Work } from '../../events/slices.ts';
 import type { Directory } from '../../projections/history/directory.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
-import type { CommandRequest } from '../commands/execute.ts';
+import type { CommandRequest, Site } from '../commands/execute.ts';
 import type { Scope } from '../commands/scopes.ts';
 import type { Tokens } from '../identity/tokens.ts';
 import type { CredentialUse } from './auth/credential-use.ts';
@@ -26,7 +26,9 @@ import type { ThroughputMeter } from './traffic/throughput.ts';
 
 /** Who sent a request, settled before its body is read. */
 export interface Caller {
-  readonly kind: 'client' | 'recovery' | 'anonymous';
+  /** `site`: a limited member, for its own operator. */
+  readonly kind: 'client' | 'recovery' | 'site' | 'anonymous';
+  readonly site?: Site;
   readonly clientId: ClientId | null;
   readonly scopes: readonly Scope[];
   /** When the token ends, milliseconds since the epoch; null without one. */
@@ -74,11 +76,11 @@ export interface LogContext extends Pick<ApiContext, 'clock' | 'views' | 'direct
   readonly projections: Pick<Projections, 'history' | 'explainConflict' | 'contestedFields'>;
 }
 
-export const actorOf = (caller: Caller): Actor => ({
-  kind: caller.kind === 'anonymous' ? 'system' : caller.kind,
-  id: caller.clientId,
-  address: caller.address,
-});
+export function actorOf({ kind, clientId, site, address }: Caller): Actor {
+  if (kind === 'site')
+    return { kind: clientId === null ? 'peer' : 'client', id: clientId ?? site?.id ?? null, address };
+  return { kind: kind === 'anonymous' ? 'system' : kind, id: clientId, address };
+}
 
 /** The conditions a request puts on its command. If-Match is compared with `entity` and its `parts`. */
 export const commandOf = (request: FastifyRequest, entity?: string, parts = ''): CommandRequest =>
@@ -89,9 +91,10 @@ export function* readingCommand(request: FastifyRequest, entity?: string, parts 
   return {
     actor: actorOf(request.caller),
     correlationId: request.id,
-    ...(yield* idempotencyOf(request, [request.caller.kind, request.caller.clientId])),
+    ...(yield* idempotencyOf(request, [request.caller.kind, actorOf(request.caller).id])),
     expected: expectedOf(request, entity, parts),
     fence: fenceOf(request),
+    site: request.caller.site,
   };
 }
 

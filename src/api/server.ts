@@ -19,6 +19,7 @@ import { createCredentialUse } from './auth/credential-use.ts';
 import { createGatekeeper } from './auth/gatekeeper.ts';
 import { oauthEndpoints } from './auth/oauth.ts';
 import { createRefusals } from './auth/refusals.ts';
+import { noteLastSeq } from './auth/site-requests.ts';
 import { factsOf } from './conditions.ts';
 import type { ApiContext, App } from './context.ts';
 import { auditEndpoints } from './handlers/audit.ts';
@@ -96,7 +97,10 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       identity,
       clock,
       ids,
-      issuers: () => views.peers.list().filter((peer) => isMember(peer) || peer.id === identity.peerId),
+      issuers: () =>
+        views.peers
+          .list()
+          .filter((peer) => (isMember(peer) && peer.role === undefined) || peer.id === identity.peerId),
     }),
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
     refusals: createRefusals({ clock, log, logger }),
@@ -135,6 +139,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     }
   });
   app.addHook('preSerialization', serialise);
+  app.addHook('onSend', noteLastSeq(context));
   app.addHook('onSend', represent);
   app.addHook('onResponse', async (request, reply) => {
     const { caller } = request;

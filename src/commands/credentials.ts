@@ -40,14 +40,16 @@ export function decideCreateCredential(
   }
   const clientId = newClientId(context.ids);
   const data = { client_id: clientId, secret_hash: command.secretHash, license_id: license.license_id };
-  const released = scopes.filter((scope) => scope !== 'audit.read');
-  const audits = scopes.includes('audit.read') && !scopes.includes('admin');
+  const released = scopes.filter((scope) => scope !== 'audit.read' && scope !== 'history.read');
+  const isNewer = released.length < scopes.length && !scopes.includes('admin');
   // Every member must be able to list and revoke it.
   const others = views.peers
     .list()
-    .filter((peer) => peer.membership === 'member' && peer.id !== context.localPeer);
-  if (audits) requireFeature(others, 'auditScope');
-  const created: AnyNewEvent = audits
+    .filter(
+      (peer) => peer.membership === 'member' && peer.id !== context.localPeer && peer.role === undefined,
+    );
+  if (isNewer) requireFeature(others, scopes.includes('history.read') ? 'historyScope' : 'auditScope');
+  const created: AnyNewEvent = isNewer
     ? { type: 'credential.issued', entity: clientId, data: { ...data, scopes: [...scopes] } }
     : { type: 'credential.created', entity: clientId, data: { ...data, scopes: released, shared: false } };
   return { events: [created, ...namingEvents(views, clientId, command.name)], result: clientId };

@@ -1,4 +1,4 @@
-import type { ClientId, PeerId } from '../../events/brand.ts';
+import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { Actor, AnyEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
@@ -8,6 +8,7 @@ import { atOnce, calling, type Work } from '../../events/slices.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { revokedCredential } from './gate.ts';
+import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
 
 /** Who asks, and under which conditions. */
 export interface CommandRequest {
@@ -23,6 +24,14 @@ export interface CommandRequest {
   readonly expected?: { readonly entity: string; readonly versions: readonly number[] } | undefined;
   /** Number of the cluster lock the caller holds. */
   readonly fence?: number | undefined;
+  readonly site?: Site | undefined;
+}
+
+/** The limited member that asks. */
+export interface Site {
+  readonly id: PeerId;
+  /** Takes so many events from its budget, or throws. */
+  spend(events: number): void;
 }
 
 export interface Executed<Result> {
@@ -57,7 +66,7 @@ export function createExecutor(deps: {
 }): Executor {
   const { log, views, clock, ids, random, localPeer } = deps;
   function* executing<Result>(request: CommandRequest, decide: Deciding<Result>): Work<Executed<Result>> {
-    const { actor, correlationId, idempotencyKey, expected, fence } = request;
+    const { actor, correlationId, idempotencyKey, expected, fence, site } = request;
     // The request may have waited since its token was checked.
     const credential = actor.kind === 'client' ? views.credentials.get(actor.id as ClientId) : undefined;
     if (credential?.revoked) throw revokedCredential(views, localPeer, credential.client_id);
@@ -65,10 +74,20 @@ export function createExecutor(deps: {
       const earlier = yield* recalling(log, request);
       if (earlier !== undefined) return { events: earlier, result: undefined };
       // Asked before the decision too: a command that changes nothing must still fail on a stale version.
-      const expectedVersion = expected && requireVersion(expected, log.entityVersion(expected.entity));
+      const expectedVersion = expected && {
+        entity: expected.entity,
+        version: log.entityVersion(expected.entity),
+      };
+      if (expected)
+        requireVersion(expected, versionIn(views, expected.entity) ?? log.entityVersion(expected.entity));
       const context = { now: clock.now(), actor, localPeer, ids, fraction: () => random.fraction(), fence };
       const { events, result } = yield* decide(views, context);
       if (events.length === 0) return { events: [], result };
+      requireOwnFacts(views, localPeer, events);
+      if (site !== undefined) {
+        yield* requiringSiteRights(views, site.id, events);
+        site.spend(events.length);
+      }
       const appended = yield* log.appending(events, {
         actor,
         correlationId,
@@ -102,8 +121,17 @@ function* recalling(log: Log, { idempotencyKey, formerKey, exclusivePrefix }: Co
   return earlier;
 }
 
+/** The version that the API shows. The log also counts the events that have no effect. */
+const versionIn = (views: Views, id: string): number | undefined =>
+  (
+    views.services.get(id as ServiceId) ??
+    views.routes.get(id as RouteKey) ??
+    views.peers.get(id as PeerId) ??
+    views.credentials.get(id as ClientId)
+  )?.version;
+
 function requireVersion({ entity, versions }: NonNullable<CommandRequest['expected']>, version: number) {
-  if (versions.includes(version)) return { entity, version };
+  if (versions.includes(version)) return;
   const difference =
     versions.length === 0 ? 'has another ETag' : `is at version ${version}, not ${versions.join(' or ')}`;
   throw new ArcticError('CONFLICT', `${entity} ${difference}: it changed since you read it; read it again.`);

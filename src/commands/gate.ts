@@ -1,6 +1,7 @@
 import type { ClientId, PeerId } from '../../events/brand.ts';
 import { ArcticError, clusterLocked } from '../../events/errors.ts';
-import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import { fullMembers, isLimited } from '../../projections/roles.ts';
+import type { CredentialView, LicenseDocumentView, Views } from '../../projections/views.ts';
 import type { DecisionContext } from './decision.ts';
 import { licenseStateAt } from './license-state.ts';
 
@@ -96,4 +97,43 @@ export function requireChangeable(views: Views, context: DecisionContext): Licen
   requireBelonging(views, context);
   requireUnlocked(views, context);
   return license;
+}
+
+const MOST_NAMED = 3;
+
+/** `remedy`: the command that removes the obstacle; by default the refused one. */
+export function limitedRefusal(views: Views, site: PeerId, why: string, remedy?: string): ArcticError {
+  const names = fullMembers(views).map(({ name }) => name);
+  const where = `a full member (${names.slice(0, MOST_NAMED).join(', ') || 'none is left'})`;
+  return new ArcticError(
+    'FORBIDDEN',
+    `${views.peers.get(site)?.name ?? site} is a limited member and ${why}. Nothing was changed. ` +
+      (remedy === undefined ? `Run the same command on ${where}.` : `Run on ${where}: ${remedy}`),
+  );
+}
+
+/** For a step that writes nothing on this host, but leads to a change that only a full member may make. */
+export function requireFull(
+  views: Views,
+  { localPeer }: DecisionContext,
+  why: string,
+  remedy?: string,
+): void {
+  if (isLimited(views, localPeer)) throw limitedRefusal(views, localPeer, why, remedy);
+}
+
+/** A limited member's credentials work only there, and no other works there: its root would see the secret. */
+export function misplacedCredential(
+  views: Views,
+  localPeer: PeerId,
+  { client_id, site }: CredentialView,
+): ArcticError | undefined {
+  if (site === (isLimited(views, localPeer) ? localPeer : undefined)) return undefined;
+  const name = views.peers.get(site ?? localPeer)?.name;
+  return new ArcticError(
+    'UNAUTHORIZED',
+    site === undefined
+      ? `${name} is a limited member and accepts only its own credentials. Ask a full member, with --peer ${name}. If you do not trust this host, revoke ${client_id}.`
+      : `credential ${client_id} was created on the limited member ${name}, and works only there.`,
+  );
 }

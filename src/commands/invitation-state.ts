@@ -2,7 +2,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
 
 /**
- * An invitation ends with its author's credential and its issuer's membership. That follows from the views, because the member that
+ * An invitation ends with its author's credential and its issuer's full membership. That follows from the views, because the member that
  * revokes a credential may be older, or may not know the invitation yet.
  */
 export function invitationState(
@@ -13,8 +13,10 @@ export function invitationState(
   if (used_by !== undefined) return 'used';
   if (revoked) return 'revoked';
   if (now >= expires_at_ms) return 'expired';
-  const hasAuthor = credential === null || views.credentials.get(credential)?.revoked === false;
-  return hasAuthor && views.peers.get(issuer)?.departures.length === 0 ? 'valid' : 'revoked';
+  const author = credential === null ? undefined : views.credentials.get(credential);
+  const hasAuthor = credential === null || (author?.revoked === false && author.site === undefined);
+  const host = views.peers.get(issuer);
+  return hasAuthor && host?.departures.length === 0 && host.role === undefined ? 'valid' : 'revoked';
 }
 
 /** Revokes the selected invitations that are still open. An issuer of v1.5 obeys only these events. */

@@ -1,14 +1,21 @@
 import type { PeerId } from '../../events/brand.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { FEATURES } from '../../events/features.ts';
+import { type Consent, isConsent } from '../../events/roles/consent.ts';
+import { limitedMembers } from '../../projections/roles.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { requireBelonging, requireChangeable, requireWritable } from './gate.ts';
 import { invitationState } from './invitation-state.ts';
 import { isMember } from './peers.ts';
+import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
 
 /** A closed cluster admits a host only with an invitation, or when an operator adds it on a member. */
-export const isClosed = (views: Pick<Views, 'admission'>): boolean => views.admission().closures.length > 0;
+export const isClosed = (views: Pick<Views, 'admission' | 'peers'>): boolean =>
+  // One member may have opened it while another limited a peer.
+  views.admission().closures.length > 0 || limitedMembers(views).length > 0;
 
 /** The cluster lock must not delay a change that only takes access away. */
 function requireRevocable(views: Views, context: DecisionContext): void {
@@ -20,7 +27,13 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
   if (closed) requireRevocable(views, context);
   else requireChangeable(views, context);
   const entity = String(views.cluster().cluster_id);
-  if (closed === isClosed(views)) return { events: [], result: null };
+  const [limited] = closed ? [] : limitedMembers(views);
+  if (limited !== undefined)
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `cannot open the cluster: the limited member ${limited.name} has the license, and could join again as a full one. Remove it or make it full first.`,
+    );
+  if (closed === views.admission().closures.length > 0) return { events: [], result: null };
   if (!closed) {
     const undoes = [...views.admission().closures];
     return { events: [{ type: 'admission.opened', entity, data: { undoes } }], result: null };
@@ -33,7 +46,7 @@ export function decideAdmission(views: Views, closed: boolean, context: Decision
 
 export function decideCreateInvitation(
   views: Views,
-  command: { readonly secretHash: string; readonly lifetimeMs: number },
+  command: RoleCommand & { readonly secretHash: string; readonly lifetimeMs: number },
   context: DecisionContext,
 ): Decision<string> {
   requireChangeable(views, context);
@@ -42,7 +55,13 @@ export function decideCreateInvitation(
     secret_hash: command.secretHash,
     expires_at_ms: Math.trunc(context.now + command.lifetimeMs),
   };
-  return { events: [{ type: 'invitation.created', entity, data }], result: entity };
+  const events: AnyNewEvent[] = [{ type: 'invitation.created', entity, data }];
+  const reach = requireReach(command) ?? [];
+  if (command.role === 'limited') {
+    requireRolesPossible(views, context);
+    events.push({ type: 'invitation.limited', entity, data: { reach: [...reach] } });
+  }
+  return { events, result: entity };
 }
 
 export function decideRevokeInvitation(views: Views, id: string, context: DecisionContext): Decision<null> {
@@ -86,10 +105,12 @@ export function decideUseInvitation(
     peer,
     knownPeers,
     secretHash,
+    consent,
   }: {
     readonly peer: PeerId;
     readonly knownPeers: readonly PeerId[];
     readonly secretHash: string | undefined;
+    readonly consent?: Consent | undefined;
   },
   context: DecisionContext,
 ): Decision<boolean> {
@@ -110,10 +131,18 @@ export function decideUseInvitation(
       `handshake failed: an invitation admits one host, but ${uninvited} is or was in its cluster; if you trust that peer, run ` +
         "'arctic peers add HOST:PORT' on a member, otherwise delete the new host's database and bootstrap it again",
     );
-  return {
-    events: [{ type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } }],
-    result: true,
-  };
+  const used: AnyNewEvent = { type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } };
+  if (invitation.reach === undefined) return { events: [used], result: true };
+  requireRolesPossible(views, context);
+  if (consent === undefined || !isConsent(consent, peer, context.localPeer))
+    throw new ArcticError(
+      'HANDSHAKE_FAILED',
+      `handshake failed: invitation ${invitation.id} admits a limited member, which needs v${FEATURES.roles.since} or later and an identity ` +
+        'that is newer than v1.4; upgrade the new host, delete its database and key, and join again',
+    );
+  // A former member keeps the changes that it made as one.
+  const data = { last_seq: views.roles().lastSeqOf(peer), reach: [...invitation.reach], consent };
+  return { events: [used, { type: 'peer.limited', entity: peer, data }], result: true };
 }
 
 const notInvited = (reason: string) =>

@@ -16,7 +16,8 @@ import type { PeerView, Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
-import { requireChangeable, requireWritable } from './gate.ts';
+import { requireChangeable, requireFull, requireWritable } from './gate.ts';
+import { type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
 import { sameValue } from './same-value.ts';
 
 /** A peer that has proved its key in a handshake. */
@@ -32,7 +33,7 @@ export interface PeerCandidate {
 }
 
 /** A port that is null stays as it is, so that an answer of the API can be sent back. */
-export interface UpdatePeerCommand extends Partial<Record<keyof DataPorts, number | null>> {
+export interface UpdatePeerCommand extends RoleCommand, Partial<Record<keyof DataPorts, number | null>> {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -72,6 +73,7 @@ export function decideInvitePeer(
   context: DecisionContext,
 ): Decision<null> {
   const license = requireChangeable(views, context);
+  requireFull(views, context, 'may admit nobody', `arctic peers add ${command.address}`);
   requireAddress(command.address);
   const known = memberAt(views, command.address, command.silent);
   if (known !== undefined) throw addressTaken(known, context.localPeer);
@@ -83,8 +85,13 @@ export function decideInvitePeer(
   return { events: [], result: null };
 }
 
+/** A limited member chooses its address, and must not keep another host out by it. */
 export const memberAt = (views: Views, address: string, except?: PeerId): PeerView | undefined =>
-  views.peers.list().find((peer) => isMember(peer) && peer.address === address && peer.id !== except);
+  views.peers
+    .list()
+    .find(
+      (peer) => isMember(peer) && peer.address === address && peer.id !== except && peer.role === undefined,
+    );
 
 export function addressTaken({ id, name, address }: PeerView, localPeer: PeerId): ArcticError {
   const who = id === localPeer ? 'this agent itself' : `${name} (${id})`;
@@ -178,7 +185,7 @@ export function decideUpdatePeer(
     const set = Object.fromEntries(ports.map((field) => [field, command[field]]));
     events.push({ type: 'peer.ports_set', entity: id, data: set });
   }
-  return { events, result: id };
+  return { events: [...events, ...roleEvents(views, peer, command, context)], result: id };
 }
 
 /** The members that dial a peer as their exit. */
@@ -276,6 +283,7 @@ export function decideLeave(views: Views, context: DecisionContext): Decision<nu
   if (membership === 'left' || membership === 'removed')
     throw new ArcticError('NOT_FOUND', 'this agent is not a member of a cluster any more.');
   requireChangeable(views, context);
+  refuseLastFull(views, context.localPeer);
   return {
     events: [{ type: 'peer.left', entity: context.localPeer, data: { peer_id: context.localPeer } }],
     result: null,

@@ -9,6 +9,7 @@ export const SCOPES = [
   'credentials.read',
   'credentials.write',
   'audit.read',
+  'history.read',
 ] as const;
 export type Scope = (typeof SCOPES)[number];
 
@@ -34,6 +35,11 @@ function parseScope(text: string, pointer: string): Scope {
   return scope;
 }
 
-/** `admin` covers every scope; nothing else covers more than itself. */
+/** A history shows the peers and services of every moment, the present included. */
+const IN_HISTORY: readonly Scope[] = ['peers.read', 'services.read'];
+
+/** `admin` covers every scope. */
 export const covers = (held: readonly string[], wanted: Scope): boolean =>
-  held.includes('admin') || held.includes(wanted);
+  held.includes('admin') ||
+  held.includes(wanted) ||
+  (held.includes('history.read') && IN_HISTORY.includes(wanted));

@@ -151,6 +151,7 @@ export function stageViews(base: Views): StagedViews {
       cluster: base.cluster,
       license: base.license,
       admission: base.admission,
+      roles: base.roles,
       untrustedLicense: base.untrustedLicense,
       credentials: base.credentials,
       peers,

@@ -1,6 +1,8 @@
 /** The picture: a card for each site, a line for each direction between two sites, and a label for each pair. */
+
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { groupBy } from '../../events/group-by.ts';
+import { reachText } from '../../events/text/role-text.ts';
 import type { Network, Observations, Service, Site } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { type Box, lineBetween, placeLabels, type Ring, ringOf, type Size } from './layout.ts';
@@ -109,7 +111,13 @@ function SiteCard({
   const state = site.member === false ? 'removed' : (observations.get(site.id)?.state ?? 'unknown');
   const networks = networksOf(site, network);
   return (
-    <a class="site" style={styleOf(box)} data-tone={state} title={site.name} {...link(site.id)}>
+    <a
+      class="site"
+      style={styleOf(box)}
+      data-tone={state}
+      title={site.reach ? `${site.name}: limited, ${reachText(site.reach)}` : site.name}
+      {...link(site.id)}
+    >
       <span class="name">{shortened(site.name, ring.isLarge ? 18 : 12)}</span>
       <span>
         <b class={state === 'up' ? 'unseen' : undefined}> {state} </b>

@@ -1,14 +1,17 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { supports } from '../../events/features.ts';
 import type { Ids } from '../../events/ids.ts';
+import { freeName } from '../../events/text/free-name.ts';
+import { isLimited, usesRoles } from '../../projections/roles.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import type { DecisionContext } from '../commands/decision.ts';
 import { decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { decideAdmitPeer } from '../commands/peers.ts';
 import { hashSecret } from '../identity/secrets.ts';
-import { FAILURES, toError } from './failures.ts';
+import { FAILURES, ignoresRoles, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 
 export interface AdmissionDeps {
@@ -59,6 +62,20 @@ function refuseSpent({ license_id, expires_at }: LicenseDocumentView, now: numbe
     );
 }
 
+/** A limited member cannot rename itself. A member at its own address is what it was before it was set up anew. */
+function nameApart(views: Views, { name, address }: AdmissionCandidate): string | null {
+  const others = views.peers
+    .list()
+    .filter((peer) => peer.membership === 'member' && peer.address !== address);
+  return (
+    name &&
+    freeName(
+      name,
+      others.map((peer) => peer.name),
+    )
+  );
+}
+
 /**
  * Whether a peer that has proved itself is admitted. A join may bring a whole cluster along, so the node cap counts the
  * union of both, and their licenses are compared; everything else is the decision's own affair.
@@ -77,22 +94,36 @@ export function createAdmission(
       fraction: deps.fraction,
       fence: undefined,
     };
+    if (isLimited(deps.views, deps.localPeer))
+      return new ArcticError(
+        'HANDSHAKE_FAILED',
+        "handshake failed: a limited member admits nobody; run 'arctic peers invite' on a full member",
+      );
     try {
       // First, so that a host without an invitation learns nothing about the cluster from the other refusals.
       const secretHash = candidate.invitation === undefined ? undefined : hashSecret(candidate.invitation);
+      const { public_key, consent: signature } = candidate;
+      const consent = signature === undefined ? undefined : { public_key, signature };
       const { events, result: invited } = candidate.invited
         ? { events: [], result: true }
         : decideUseInvitation(
             deps.views,
-            { peer: candidate.peer_id, knownPeers: candidate.knownPeers, secretHash },
+            { peer: candidate.peer_id, knownPeers: candidate.knownPeers, secretHash, consent },
             at,
           );
+      if (usesRoles(deps.views) && !supports(candidate.version, 'roles'))
+        return toError(
+          ignoresRoles({ name: candidate.name ?? candidate.address, version: candidate.version }),
+        );
       const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);
       for (const peer of deps.views.peers.list()) if (peer.membership === 'member') union.add(peer.id);
       if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);
       refuseSpent(candidate.license, at.now);
       refuseLesser(license, candidate.license);
-      return [...decideAdmitPeer(deps.views, { ...candidate, invited }, at).events, ...events];
+      const name = events.some(({ type }) => type === 'peer.limited')
+        ? nameApart(deps.views, candidate)
+        : candidate.name;
+      return [...decideAdmitPeer(deps.views, { ...candidate, name, invited }, at).events, ...events];
     } catch (error) {
       if (error instanceof ArcticError) return error;
       throw error;

@@ -95,6 +95,12 @@ export const FAILURES = {
   unavailable: failed('HANDSHAKE_FAILED', 'the remote agent is not ready', true),
 } as const satisfies Readonly<Record<string, HandshakeFailure>>;
 
+export const ignoresRoles = (peer: { readonly name: string; readonly version: string }): HandshakeFailure =>
+  failed(
+    'HANDSHAKE_FAILED',
+    `this cluster uses limited members, but ${peer.name} runs ${peer.version}, which knows no roles; upgrade it first`,
+  );
+
 export const ignoresInvitations = (peer: {
   readonly name: string;
   readonly version: string;

@@ -87,6 +87,8 @@ export const Credentials = Type.Object({
   certificate: Type.Optional(Fingerprint),
   /** Initiator only: the secret of an invitation that the responder issued. */
   invitation: Type.Optional(Type.String({ maxLength: 100 })),
+  /** With an invitation: the initiator's signature that it is the guest (events/roles/consent.ts). */
+  consent: Type.Optional(Signature),
   /** With an invitation: every peer in the initiator's history, departed ones included. */
   known_peers: Type.Optional(Type.Array(PeerIdField, { maxItems: 100_000 })),
   /** In a join: the initiator's cluster requires invitations. */

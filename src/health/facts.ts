@@ -28,6 +28,7 @@ export interface Facts {
   readonly membership?: MembershipFacts;
   /** `tooOld`: names of the members whose agents do not know invitations. */
   readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
+  readonly roles?: RoleFacts;
   /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
   readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
   readonly guard?: GuardFacts;
@@ -413,4 +414,16 @@ export interface GuardFacts {
   readonly unsaved: string | undefined;
   /** A set of known clients is nearly full. */
   readonly full: boolean;
+}
+
+export interface RoleFacts {
+  /** Names of the full members, and of those among them whose agents do not know the roles that the cluster uses. */
+  readonly full: readonly string[];
+  readonly tooOld: readonly string[];
+  readonly limited: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly eventsLeft: number;
+    readonly refused: { readonly count: number; readonly lastType: string } | null;
+  }[];
 }

@@ -10,6 +10,7 @@ import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
 import { REPLICATION_CONDITIONS } from './conditions/replication.ts';
+import { ROLE_CONDITIONS } from './conditions/roles.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
 import { TRAFFIC_CONDITIONS } from './conditions/traffic.ts';
 import type { Condition } from './contract.ts';
@@ -25,6 +26,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...REPLICATION_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,
+  ...ROLE_CONDITIONS,
   ...TRAFFIC_CONDITIONS,
   ...SERVICE_CONDITIONS,
   ...GUARD_CONDITIONS,

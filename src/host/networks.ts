@@ -5,7 +5,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
-import type { Views } from '../../projections/views.ts';
+import type { PeerView, Views } from '../../projections/views.ts';
 import type { Address, Kernel } from '../kernel/contract.ts';
 import { networkOf } from '../kernel/rt/cidr.ts';
 
@@ -15,6 +15,8 @@ export interface NetworkWatchDeps {
   readonly views: Pick<Views, 'peers'>;
   readonly localPeer: PeerId;
   readonly resolve: (host: string) => Promise<string>;
+  /** The URL at which a peer last proved its identity. */
+  readonly provedAt?: (peer: PeerId) => string | undefined;
   readonly found: (networks: readonly LocalNetwork[]) => void;
   readonly logger: { warn(fields: object, text: string): void };
 }
@@ -26,6 +28,9 @@ const LATER_MS = 5_000;
 /** After a read the next one waits this many times as long, because hundreds of interfaces may come one by one. */
 const REST_FACTOR = 10;
 
+/** No packet is sent there. The route to an address for documentation (RFC 5737) is the default route. */
+const FAR_AWAY = '198.51.100.255';
+
 /** Not a single address, loopback or link-local. */
 export const hasNeighbours = ({ family, cidr }: Address): boolean =>
   !cidr.endsWith(family === 'ipv4' ? '/32' : '/128') && !/^(127\.|169\.254\.|fe[89ab].:)/.test(cidr);
@@ -36,6 +41,7 @@ export function createNetworkWatch({
   views,
   localPeer,
   resolve,
+  provedAt,
   found,
   logger,
 }: NetworkWatchDeps) {
@@ -68,12 +74,21 @@ export function createNetworkWatch({
     return resolved.get(host);
   }
 
+  /** A limited member could claim an address in a network of this host, whose traffic a route would then capture. */
+  function hostOf({ id, address, role }: PeerView): string {
+    if (role === undefined) return splitAddress(address).host;
+    const proved = provedAt?.(id);
+    return proved !== undefined && URL.canParse(proved)
+      ? new URL(proved).hostname.replace(/^\[|\]$/g, '')
+      : FAR_AWAY;
+  }
+
   async function read(): Promise<void> {
     isQueued = false;
     readAt = clock.monotonic();
     const peers = views.peers.list().filter(({ id }) => id !== localPeer);
     for (const peer of peers) {
-      const address = addressOf(splitAddress(peer.address).host);
+      const address = addressOf(hostOf(peer));
       const link = address === undefined ? undefined : (await kernel.rt.routeTo(address))?.oif;
       if (link !== undefined) linkTo.set(peer.id, link);
     }

@@ -9,6 +9,7 @@ import type { Identity } from './contract.ts';
 export const TOKEN_SECONDS = 3_600;
 /** RFC 7519 `aud`: any agent of any cluster; which cluster is settled by whose key verifies. */
 const TOKEN_AUDIENCE = 'urn:tillered:arctic';
+const audienceOf = (peer: PeerId): string => `${TOKEN_AUDIENCE}:${peer}`;
 /** Tokens travel between hosts whose clocks differ; gossip tolerates the same. */
 const CLOCK_TOLERANCE_SECONDS = 60;
 const MAX_TOKEN_LENGTH = 4_096;
@@ -23,6 +24,8 @@ export interface TokenIssuer {
 export interface TokenClaims {
   readonly clientId: ClientId;
   readonly issuer: PeerId;
+  /** It is valid on this host alone. */
+  readonly isBound: boolean;
   readonly scopes: readonly string[];
   readonly tokenId: string;
   /** Milliseconds since the epoch. */
@@ -30,8 +33,11 @@ export interface TokenClaims {
 }
 
 export interface Tokens {
-  /** A signed JWT (RFC 7519, `EdDSA` of RFC 8037) for a client. `endsAt`, in milliseconds since the epoch, shortens its life. */
-  issue(clientId: ClientId, scopes: readonly string[], endsAt?: number): string;
+  /**
+   * A signed JWT (RFC 7519, `EdDSA` of RFC 8037) for a client. `endsAt`, in milliseconds since the epoch, shortens its life.
+   * With `only`, no other peer accepts it.
+   */
+  issue(clientId: ClientId, scopes: readonly string[], endsAt?: number, only?: PeerId): string;
   /** Its claims, if a present member issued it and it has not expired; UNAUTHORIZED otherwise. */
   verify(token: string): Promise<TokenClaims>;
   /** RFC 7517 key set of all present members. */
@@ -64,14 +70,14 @@ export function createTokens(deps: {
 
   return {
     keys,
-    issue(clientId, scopes, endsAt = Number.POSITIVE_INFINITY) {
+    issue(clientId, scopes, endsAt = Number.POSITIVE_INFINITY, only = undefined) {
       const iat = Math.floor(deps.clock.now() / 1_000);
       const header = { alg: 'EdDSA', typ: 'at+jwt', kid: deps.identity.peerId };
       const payload: JWTPayload = {
         iss: deps.identity.peerId,
         sub: clientId,
         client_id: clientId,
-        aud: TOKEN_AUDIENCE,
+        aud: only === undefined ? TOKEN_AUDIENCE : audienceOf(only),
         scope: scopes.join(' '),
         iat,
         exp: Math.min(iat + TOKEN_SECONDS, Math.floor(endsAt / 1_000)),
@@ -93,7 +99,7 @@ export function createTokens(deps: {
       try {
         const { payload, protectedHeader } = await jwtVerify(token, key, {
           algorithms: ['EdDSA'],
-          audience: TOKEN_AUDIENCE,
+          audience: [TOKEN_AUDIENCE, audienceOf(deps.identity.peerId)],
           typ: 'at+jwt',
           requiredClaims: ['iss', 'sub', 'exp', 'iat', 'jti', 'scope'],
           clockTolerance: CLOCK_TOLERANCE_SECONDS,
@@ -122,7 +128,14 @@ function claimsOf(payload: JWTPayload, kid: string | undefined): TokenClaims {
   ) {
     throw unauthorized('lacks a claim');
   }
-  return { clientId, issuer, scopes: scope.split(' '), tokenId: payload.jti, expiresAt: payload.exp * 1_000 };
+  return {
+    clientId,
+    issuer,
+    isBound: payload.aud !== TOKEN_AUDIENCE,
+    scopes: scope.split(' '),
+    tokenId: payload.jti,
+    expiresAt: payload.exp * 1_000,
+  };
 }
 
 const tokenKey = (issuer: TokenIssuer): TokenKey => ({

@@ -70,6 +70,7 @@ export interface NodeOptions {
 const following = (fold: () => Fold): Views => ({
   cluster: () => fold().cluster(),
   admission: () => fold().admission(),
+  roles: () => fold().roles(),
   license: () => fold().license(),
   untrustedLicense: () => fold().untrustedLicense(),
   get peers() {

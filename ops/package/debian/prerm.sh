@@ -2,7 +2,7 @@ if [ "$1" = upgrade ]; then
   date_unpacking
   # If this script failed, dpkg would run that of the older package, which succeeds. So postrm refuses.
   rm -f "$REFUSED"
-  if dpkg --compare-versions "$2" lt 1.6.0~ && [ "${ARCTIC_FORCE_DOWNGRADE:-}" != 1 ] && is_set_up && ! unit_is_foreign; then
+  if dpkg --compare-versions "$2" lt 1.7.0~ && [ "${ARCTIC_FORCE_DOWNGRADE:-}" != 1 ] && is_set_up && ! unit_is_foreign; then
     arctic agent upgrade --check-version "$2" >/dev/null || [ $? != 3 ] || touch "$REFUSED"
   fi
 fi

@@ -2,6 +2,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Dispatcher, errors, request as send } from 'undici';
 import { ArcticError } from '../../../events/errors.ts';
 import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { Way } from '../../gossip/contract.ts';
 import { networkOf } from '../../identity/network.ts';
@@ -9,6 +10,7 @@ import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { PROXY_HEADERS } from '../http/proxy.ts';
 import type { Holding } from '../limits/held-bytes.ts';
+import { operationOf } from '../schemas/operations.ts';
 import { HOP_HEADER, writeHop } from './hop.ts';
 
 /** Headers that belong to one connection (RFC 9110 7.6.1), or that we set anew. */
@@ -34,6 +36,33 @@ const WAY_TEXT: Partial<Record<Way['by'], string>> = {
   member: 'through another member',
 };
 
+const SECRET_HEADERS = ['authorization', 'x-arctic-recovery', 'cookie'];
+
+export interface Forwarding {
+  /** Headers that take the place of the caller's token. */
+  readonly proof?: Readonly<Record<string, string>> | undefined;
+  /** Runs before the caller gets the answer. */
+  readonly answered?: (headers: Dispatcher.ResponseData['headers']) => Promise<void>;
+}
+
+/** A limited member gets a token that works only there, and no request whose body may hold a secret. */
+function proofFor(context: ApiContext, peer: PeerView, request: FastifyRequest): Forwarding['proof'] {
+  if (!isLimited(context.views, peer.id)) return undefined;
+  const { clientId, scopes, expiresAt } = request.caller;
+  const reads = request.method === 'GET' || request.method === 'HEAD';
+  const isHarmless =
+    reads || (clientId !== null && operationOf(request.method, request.routeOptions.url ?? '')?.transient);
+  if (!isHarmless || request.headers['x-arctic-recovery'] !== undefined)
+    throw new ArcticError(
+      'FORBIDDEN',
+      `${peer.name} is a limited member, so no change, secret or recovery token is passed on to it. Leave out --peer, or run the command on that host.`,
+    );
+  if (clientId === null) return {};
+  return {
+    authorization: `Bearer ${context.tokens.issue(clientId, scopes, expiresAt ?? undefined, peer.id)}`,
+  };
+}
+
 /** Sends the request on to a member, as the caller, and streams its answer back. */
 export async function forwardTo(
   context: ApiContext,
@@ -41,6 +70,7 @@ export async function forwardTo(
   request: FastifyRequest,
   reply: FastifyReply,
   address: string,
+  { proof = proofFor(context, peer, request), answered }: Forwarding = {},
 ): Promise<FastifyReply> {
   // Whether a recovery token or a client's secret is right only the other member can tell.
   const holding =
@@ -48,7 +78,8 @@ export async function forwardTo(
       ? context.heldBytes.begin({ key: networkOf(address), stranger: true })
       : undefined;
   try {
-    const answer = await answerOf(context, peer, reply, address, await readBody(request, holding));
+    const answer = await answerOf(context, peer, reply, address, await readBody(request, holding), proof);
+    await answered?.(answer.headers);
     reply.code(answer.statusCode).headers(endToEnd(answer.headers));
     reply.raw.once('close', () => answer.body.destroy());
     return reply.send(answer.body);
@@ -63,6 +94,7 @@ async function answerOf(
   reply: FastifyReply,
   address: string,
   body: Buffer,
+  proof: Forwarding['proof'],
 ): Promise<Dispatcher.ResponseData> {
   const { request } = reply;
   const signal = clientGone(reply);
@@ -79,6 +111,10 @@ async function answerOf(
   if (way.by === 'none')
     throw unreachable(way.fault === 'invalid signature' ? 'its address leads to another agent' : way.fault);
   const headers = endToEnd(request.headers);
+  if (proof !== undefined) {
+    for (const name of SECRET_HEADERS) delete headers[name];
+    Object.assign(headers, proof);
+  }
   if (way.by === 'held' || way.by === 'member') headers['host'] = peer.address;
   headers['x-request-id'] = request.id;
   headers[HOP_HEADER] = writeHop(context.identity, {
@@ -96,7 +132,7 @@ async function answerOf(
         method: request.method as Dispatcher.HttpMethod,
         headers,
         body: body.length > 0 ? body : null,
-        dispatcher: context.dispatcher,
+        dispatcher: (peer.role && context.limitedDispatcher) ?? context.dispatcher,
         signal,
         headersTimeout: ANSWER_TIMEOUT_MS,
         // Event streams are silent for as long as nothing happens.

@@ -2,7 +2,14 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { ArcticError } from '../../../events/errors.ts';
 import { parsePeerId } from '../../../events/ids.ts';
 import { calling } from '../../../events/slices.ts';
-import { notBootstrapped, revokedCredential, suspended } from '../../commands/gate.ts';
+import { isLimited } from '../../../projections/roles.ts';
+import {
+  limitedRefusal,
+  misplacedCredential,
+  notBootstrapped,
+  revokedCredential,
+  suspended,
+} from '../../commands/gate.ts';
 import { licenseStateAt } from '../../commands/license-state.ts';
 import { isMember } from '../../commands/peers.ts';
 import { covers, knownScopes } from '../../commands/scopes.ts';
@@ -14,11 +21,14 @@ import type { Access } from '../schemas/operation.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
+import { askFullMember, createSiteDesk } from './site-requests.ts';
 
 /** Decides, before a body is read, whether this agent answers the request, who is asking, and whether it is for another. */
 export function createGatekeeper(context: ApiContext) {
   const { views, identity, clock, logger } = context;
   const localPeer = identity.peerId;
+
+  const siteCaller = createSiteDesk(context);
 
   return async function admit(
     request: FastifyRequest,
@@ -35,14 +45,20 @@ export function createGatekeeper(context: ApiContext) {
     const bootstrapped = views.cluster().cluster_id !== undefined;
     if (!bootstrapped && access.bare === undefined) throw notBootstrapped();
     if (hop !== undefined) refuseMisdirected(request);
-    const address =
+    const signed =
       hop === undefined
-        ? direct
+        ? undefined
         : readHop(
             hop,
             { method: request.method, url: request.url, id: request.id },
             { views, clock, localPeer },
           );
+    const site = signed && isLimited(views, signed.from) ? signed.from : undefined;
+    const address = site === undefined ? (signed?.address ?? direct) : direct;
+    const passOn = () =>
+      access.forSites === 'change' && isLimited(views, localPeer)
+        ? askFullMember(context, request, reply)
+        : undefined;
     request.caller = anonymous(address);
     if (access.scope === 'peer') return undefined;
     if (hop === undefined && context.isHeld?.(request.socket))
@@ -50,12 +66,12 @@ export function createGatekeeper(context: ApiContext) {
 
     const target = otherMember(request);
     const recovery = single(request, 'x-arctic-recovery');
-    if (target === undefined && recovery !== undefined) {
+    if (target === undefined && recovery !== undefined && site === undefined) {
       request.caller = await recover(request, recovery, address);
-      return undefined;
+      return passOn();
     }
     const isInternal = views.peers.get(localPeer)?.api_access === 'internal';
-    if (isInternal && (target !== undefined || access.internal === undefined)) {
+    if (isInternal && site === undefined && (target !== undefined || access.internal === undefined)) {
       throw new ArcticError(
         'FORBIDDEN',
         'this peer is internal (api_access): it accepts only its own recovery token and forwards nothing; ask another member.',
@@ -64,7 +80,13 @@ export function createGatekeeper(context: ApiContext) {
     if (target !== undefined) {
       // A recovery token belongs to the host it is for; only that host can tell whether it is right.
       if (access.scope !== 'none' && recovery === undefined) await authenticate(request, access, address);
-      return forwardTo(context, target, request, reply, address);
+      if (!isLimited(views, localPeer)) return forwardTo(context, target, request, reply, address);
+      if (access.forSites === undefined || target.role !== undefined || recovery !== undefined)
+        throw new ArcticError(
+          'FORBIDDEN',
+          `a limited member cannot ask ${target.name} this; run the command on a full member.`,
+        );
+      return askFullMember(context, request, reply, target);
     }
 
     const license = views.license();
@@ -75,11 +97,17 @@ export function createGatekeeper(context: ApiContext) {
     ) {
       throw suspended(license);
     }
+    if (site !== undefined) {
+      if (isLimited(views, localPeer))
+        throw limitedRefusal(views, localPeer, 'decides nothing for other members');
+      request.caller = siteCaller(site, request, access, address);
+      return undefined;
+    }
     if (access.scope === 'none') return undefined;
     if (access.loopbackOpen && hop === undefined && isLocal(request)) return undefined;
     if (!bootstrapped) throw notBootstrapped();
     await authenticate(request, access, address);
-    return undefined;
+    return passOn();
   };
 
   /** A forwarded request is never sent on. Its signature is for another member, so checking it here would blame the wrong cause. */
@@ -164,6 +192,10 @@ export function createGatekeeper(context: ApiContext) {
     if (credential?.revoked) context.refusals.noteFailedSignIn(request, claims.clientId, 'revoked');
     if (credential === undefined || credential.revoked)
       throw revokedCredential(views, localPeer, claims.clientId);
+    // A full member binds a token to this host when it forwards a request to it.
+    const isForwarded = claims.isBound && credential.site === undefined;
+    const misplaced = isForwarded ? undefined : misplacedCredential(views, localPeer, credential);
+    if (misplaced !== undefined) throw misplaced;
     const held = knownScopes(claims.scopes).filter((scope) => covers(credential.scopes, scope));
     const { clientId, expiresAt } = claims;
     request.caller = { kind: 'client', clientId, scopes: held, expiresAt, address };
@@ -171,7 +203,8 @@ export function createGatekeeper(context: ApiContext) {
       access.scope !== 'any' &&
       access.scope !== 'none' &&
       access.scope !== 'peer' &&
-      !covers(held, access.scope)
+      !covers(held, access.scope) &&
+      !covers(held, access.orScope ?? access.scope)
     ) {
       const text = `this needs the scope ${access.scope}; the token of ${claims.clientId} has ${held.join(', ') || 'none'}.`;
       const asked = challenge('Bearer', {

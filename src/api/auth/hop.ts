@@ -39,12 +39,12 @@ export const writeHop = (identity: Identity, hop: Omit<Hop, 'from'>): string =>
     Buffer.from(identity.sign(messageOf({ ...hop, from: identity.peerId }))).toString('base64url'),
   ].join(' ');
 
-/** The client address a member vouches for. UNAUTHORIZED when the header is not a member's for this very request. */
+/** The member, and the client address that it vouches for. UNAUTHORIZED when the header is not a member's for this very request. */
 export function readHop(
   header: string,
   request: { readonly method: string; readonly url: string; readonly id: string },
   deps: { readonly views: Views; readonly clock: Clock; readonly localPeer: PeerId },
-): string {
+): { readonly from: PeerId; readonly address: string } {
   const [from, at, address, signature, ...rest] = header.split(' ');
   const peerId = parsePeerId(from);
   const peer = peerId && deps.views.peers.get(peerId);
@@ -74,5 +74,5 @@ export function readHop(
       `the header X-Arctic-Hop is not a member's signature of this request; clocks more than ${MAX_SKEW_MS / 1_000} s apart cause this too.`,
     );
   }
-  return address;
+  return { from: peer.id, address };
 }

@@ -108,7 +108,15 @@ export function createRefusals(deps: {
     noteRefusal(request, { code }) {
       const { method } = request;
       const client = request.caller?.clientId;
-      if (client == null || method === 'GET' || method === 'HEAD' || !NOT_ALLOWED.has(code)) return;
+      // A limited member can create credentials, each of which would have its own bound.
+      if (
+        client == null ||
+        request.caller.kind === 'site' ||
+        method === 'GET' ||
+        method === 'HEAD' ||
+        !NOT_ALLOWED.has(code)
+      )
+        return;
       const data = { method, path: pathOf(request), code, attempts: 1 };
       note(client, {
         event: { type: 'credential.refused', entity: client, data },

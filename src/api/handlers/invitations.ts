@@ -36,6 +36,8 @@ export function invitationEndpoints(
     issued_by: invitation.issuer,
     client_id: invitation.credential,
     client_name: (invitation.credential && namesIn(views)(invitation.credential)) ?? null,
+    role: invitation.reach === undefined ? 'full' : 'limited',
+    reach: invitation.reach ?? null,
     used_by: invitation.used_by ?? null,
     created_at: timeText(invitation.created_hlc),
     expires_at: isoTime(invitation.expires_at_ms),
@@ -65,7 +67,7 @@ export function invitationEndpoints(
       const secret = createInvitationSecret(identity.publicKey, random);
       const lifetimeMs = (request.body.ttl_seconds ?? DEFAULT_TTL_SECONDS) * 1_000;
       const { result } = executor.execute(commandOf(request), (now, at) =>
-        decideCreateInvitation(now, { secretHash: hashSecret(secret), lifetimeMs }, at),
+        decideCreateInvitation(now, { ...request.body, secretHash: hashSecret(secret), lifetimeMs }, at),
       );
       if (result === undefined)
         throw new ArcticError(

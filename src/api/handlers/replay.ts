@@ -1,6 +1,8 @@
 import { Type } from 'typebox';
+import type { ItemChange } from '../../../projections/history/difference.ts';
 import { PROJECTION_NAMES } from '../../../projections/history/replay.ts';
 import { differenceAt, stateAt } from '../../../projections/history/replay-question.ts';
+import { covers } from '../../commands/scopes.ts';
 import { type ApiContext, type App, emptyBody } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Effective, Moment, momentIn } from '../http/moment.ts';
@@ -14,6 +16,19 @@ const ReplayQuery = Type.Object(
   },
   { additionalProperties: false },
 );
+
+/** With its signature a license admits a host to an open cluster. */
+const unsigned = <License extends object>(license: License): License => ({ ...license, signature: '' });
+
+const withoutSignature = (change: ItemChange): ItemChange =>
+  change.projection !== 'license'
+    ? change
+    : {
+        ...change,
+        before: change.before && unsigned(change.before),
+        after: change.after && unsigned(change.after),
+        fields: change.fields.filter(({ field }) => field !== 'signature'),
+      };
 
 /** Past states of this peer, folded anew from its log beside the live ones. */
 export function replayEndpoints(app: App, { log, directory, projections, clock }: ApiContext): void {
@@ -35,9 +50,14 @@ export function replayEndpoints(app: App, { log, directory, projections, clock }
         nameOf: directory.nameOf,
       };
       await log.indexed();
-      return diff_with === undefined
-        ? stateAt(source, question)
-        : differenceAt(source, momentIn(diff_with, 'diff_with', clock.now()), question);
+      const isAdmin = covers(request.caller.scopes, 'admin');
+      if (diff_with === undefined) {
+        const then = await stateAt(source, question);
+        const { license } = then.state;
+        return isAdmin || !license ? then : { ...then, state: { ...then.state, license: unsigned(license) } };
+      }
+      const difference = await differenceAt(source, momentIn(diff_with, 'diff_with', clock.now()), question);
+      return isAdmin ? difference : { ...difference, changes: difference.changes.map(withoutSignature) };
     },
   );
 

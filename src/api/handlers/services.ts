@@ -100,8 +100,9 @@ export function serviceEndpoints(app: App, context: ApiContext): void {
   });
 
   app.post('/v1/services', { schema: { body: CreateServiceBody } }, (request, reply) => {
+    const { site } = request.caller;
     const { events, result } = executor.execute(commandOf(request), (now, at) =>
-      decideCreateService(now, request.body, at),
+      decideCreateService(now, { ...(site && { source_peer_id: site.id }), ...request.body }, at),
     );
     const service = requireService(views, result ?? (events[0]?.entity as ServiceId));
     return reply

@@ -11,27 +11,27 @@ export interface RateLimitOptions {
 
 /** A token bucket a key. */
 export interface RateLimit {
-  /** Takes a token; 0 when there was one, else the seconds until there will be. */
-  take(key: string): number;
+  /** Takes tokens, by default one; 0 when there were enough, else the seconds until there will be. */
+  take(key: string, count?: number): number;
 }
 
 export function createRateLimit(options: RateLimitOptions, deps: { readonly clock: Clock }): RateLimit {
   const { burst, perSecond, maxKeys } = options;
   const buckets = new Map<string, { tokens: number; at: number }>();
   return {
-    take(key) {
+    take(key, count = 1) {
       const at = deps.clock.monotonic();
       const held = buckets.get(key);
       const tokens =
         held === undefined ? burst : Math.min(burst, held.tokens + ((at - held.at) / 1_000) * perSecond);
       // Put at the end again: a Map keeps insertion order, which makes it the order of use.
       buckets.delete(key);
-      buckets.set(key, { tokens: tokens >= 1 ? tokens - 1 : tokens, at });
+      buckets.set(key, { tokens: tokens >= count ? tokens - count : tokens, at });
       if (buckets.size > maxKeys) {
         const [oldest] = buckets.keys();
         if (oldest !== undefined) buckets.delete(oldest);
       }
-      return tokens >= 1 ? 0 : Math.ceil((1 - tokens) / perSecond);
+      return tokens >= count ? 0 : Math.ceil((count - tokens) / perSecond);
     },
   };
 }

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { Scope as ShortScope } from '../../../events/catalogue/credential.ts';
-import { ClientIdField, LicenseIdField, NameField } from '../../../events/catalogue/fields.ts';
+import { ClientIdField, LicenseIdField, NameField, PeerIdField } from '../../../events/catalogue/fields.ts';
 import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
 
 const credential = {
@@ -10,6 +10,9 @@ const credential = {
   ),
   scopes: Type.Array(ShortScope),
   license_id: LicenseIdField,
+  site: Nullable(PeerIdField, {
+    description: 'The limited member on which it was created. It works only there.',
+  }),
   created_at: Time,
   last_used_at: Nullable(Time),
   version: Version,

@@ -69,7 +69,7 @@ export const ListedEvent = Type.Object(
     actor_name: ActorName,
     origin_name: OriginName,
     lost: Outcomes(
-      'Fields it lost in a conflict: to a later write of another host that this host had already, to a concurrent delete, or to a fork of its origin.',
+      'Fields it lost in a conflict: to a later write of another host that this host had already, to a concurrent delete, or to a fork of its origin. A refused event of a limited member has the one field `event`.',
     ),
     overridden: Outcomes(
       'Fields replaced by a later-arriving update of another host. The log does not show whether its author had seen this event.',

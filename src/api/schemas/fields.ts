@@ -1,4 +1,5 @@
 import { type TArray, type TSchema, Type } from 'typebox';
+import { ReachField } from '../../../events/catalogue/role.ts';
 
 export const strict = { additionalProperties: false } as const;
 export const Nullable = <S extends TSchema>(schema: S, options: { readonly description?: string } = {}) =>
@@ -32,3 +33,11 @@ export const ErrorAnswer = Type.Object(
   strict,
 );
 export const SecretText = Type.String({ pattern: '^sec_[A-Za-z0-9_-]{43}$' });
+
+export const RoleField = Type.Union([Type.Literal('full'), Type.Literal('limited')], {
+  description: 'A limited member can change only its own addresses, credentials and services.',
+});
+export const Reach = Nullable(ReachField, {
+  description:
+    "The networks to which a limited member's operator may route. Null for a full member; in a request, null changes nothing.",
+});

@@ -5,7 +5,7 @@ import {
   PeerIdField,
   PublicKeyField,
 } from '../../../events/catalogue/fields.ts';
-import { Nullable, strict, Time } from './fields.ts';
+import { Nullable, Reach, RoleField, strict, Time } from './fields.ts';
 
 export const Admission = Type.Object(
   { invitation_required: Type.Boolean({ description: 'False: any host that has the license can join.' }) },
@@ -25,6 +25,8 @@ export const Invitation = Type.Object(
       description: 'The credential that created it; null for the recovery token.',
     }),
     client_name: Nullable(Type.String()),
+    role: RoleField,
+    reach: Reach,
     used_by: Nullable(PeerIdField),
     created_at: Time,
     expires_at: Time,
@@ -42,6 +44,8 @@ export const NewInvitation = Type.Object(
 );
 export const CreateInvitationBody = Type.Object(
   {
+    role: Type.Optional(RoleField),
+    reach: Type.Optional(Reach),
     ttl_seconds: Type.Optional(
       Type.Integer({ minimum: 1, maximum: 30 * 86_400, description: 'Default: one day.' }),
     ),

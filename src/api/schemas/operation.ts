@@ -12,6 +12,13 @@ export interface Access {
   readonly suspended?: true;
   /** Answers ordinary clients on a peer with `api_access: internal`. */
   readonly internal?: true;
+  /**
+   * A limited member may ask this of a full one. It passes every `change` on, and the full member checks the resulting events
+   * (commands/site-rights.ts).
+   */
+  readonly forSites?: 'change' | 'question';
+  /** A second scope that is enough. */
+  readonly orScope?: Scope;
   /** Needs no token when the request comes from this host. */
   readonly loopbackOpen?: true;
 }

@@ -99,6 +99,7 @@ export const OPERATIONS = {
     id: 'getClusterIdentity',
     summary: 'Identify this peer and its cluster',
     scope: 'none',
+    forSites: 'question',
     suspended: true,
     answers: { 200: ClusterIdentity },
   },
@@ -236,6 +237,7 @@ export const OPERATIONS = {
     id: 'createService',
     summary: 'Create a service',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 201: Service },
   },
   'GET /v1/services/:id': {
@@ -243,6 +245,7 @@ export const OPERATIONS = {
     lane: 'list',
     summary: 'Show a service',
     scope: 'services.read',
+    forSites: 'question',
     answers: { 200: Service },
   },
   'PUT /v1/services/:id': {
@@ -251,6 +254,7 @@ export const OPERATIONS = {
     versioned: true,
     summary: 'Change a service',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 200: Service },
   },
   'DELETE /v1/services/:id': {
@@ -258,6 +262,7 @@ export const OPERATIONS = {
     versioned: true,
     summary: 'Delete a service and its routes',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 204: Type.Null() },
   },
   'POST /v1/services/:id/reverse': {
@@ -285,6 +290,7 @@ export const OPERATIONS = {
     id: 'listNetworks',
     summary: 'List the networks that this host is directly connected to',
     scope: 'services.read',
+    forSites: 'question',
     answers: { 200: LocalNetworks },
   },
   'GET /v1/services/:id/routes': {
@@ -299,6 +305,7 @@ export const OPERATIONS = {
     lane: 'change',
     summary: 'Add routes to a service',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 201: RoutesAdded },
   },
   'GET /v1/services/:id/routes/:route_id': {
@@ -312,6 +319,7 @@ export const OPERATIONS = {
     versioned: true,
     summary: 'Change a route',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 200: Route },
   },
   'DELETE /v1/services/:id/routes/:route_id': {
@@ -319,6 +327,7 @@ export const OPERATIONS = {
     versioned: true,
     summary: 'Delete a route',
     scope: 'services.write',
+    forSites: 'change',
     answers: { 204: Type.Null() },
   },
   'POST /v1/changes': {
@@ -445,7 +454,7 @@ export const OPERATIONS = {
     id: 'replay',
     lane: 'past',
     summary: 'Show a past state, or compare two',
-    scope: 'admin',
+    scope: 'history.read',
     answers: { 200: Type.Union([Replayed, StateCompared]) },
   },
   'GET /v1/replay/verify': {
@@ -467,7 +476,7 @@ export const OPERATIONS = {
     id: 'getDrift',
     lane: 'search',
     summary: 'Compare the kernel with the desired state',
-    scope: 'admin',
+    scope: 'history.read',
     suspended: true,
     answers: { 200: Type.Union([Drift, DriftThen]) },
   },
@@ -475,28 +484,28 @@ export const OPERATIONS = {
     id: 'getActivity',
     lane: 'search',
     summary: 'List recent changes and repairs',
-    scope: 'admin',
+    scope: 'history.read',
     answers: { 200: Activity },
   },
   'GET /v1/which': {
     id: 'lookUpAddress',
     lane: 'list',
     summary: 'Find the route for an address',
-    scope: 'admin',
+    scope: 'history.read',
     answers: { 200: Which },
   },
   'GET /v1/problems': {
     id: 'getProblems',
     lane: 'past',
     summary: 'List the problems of a past moment',
-    scope: 'admin',
+    scope: 'history.read',
     answers: { 200: Problems },
   },
   'GET /v1/history': {
     id: 'getHistory',
     lane: 'past',
     summary: 'Tell the history of a thing or network',
-    scope: 'admin',
+    scope: 'history.read',
     answers: { 200: History },
   },
   'GET /v1/names': {
@@ -504,6 +513,7 @@ export const OPERATIONS = {
     lane: 'search',
     summary: 'Find the ids for a name, deleted things included',
     scope: 'audit.read',
+    orScope: 'history.read',
     answers: { 200: Found },
   },
   'GET /v1/traffic': {

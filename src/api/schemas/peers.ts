@@ -9,7 +9,7 @@ import {
   ServiceIdField,
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
-import { Nullable, SecretText, strict, Time, Version } from './fields.ts';
+import { Nullable, Reach, RoleField, SecretText, strict, Time, Version } from './fields.ts';
 import { LineNow } from './traffic.ts';
 
 export const ApiAccess = Type.Union([Type.Literal('open'), Type.Literal('internal')]);
@@ -74,6 +74,12 @@ export const Peer = Type.Object(
       description: 'Closed ports that the traffic with this peer needs.',
     }),
     api_access: ApiAccess,
+    role: RoleField,
+    reach: Reach,
+    refused_events: Type.Integer({
+      minimum: 0,
+      description: 'Events that it signed while its role did not allow them.',
+    }),
     last_seen_at: Nullable(Time),
     created_at: Time,
     version: Version,
@@ -171,6 +177,8 @@ export const UpdatePeerBody = Type.Object(
     address: Type.Optional(AddressField),
     endpoints: Type.Optional(Type.Array(EndpointField, { minItems: 1, maxItems: 16 })),
     api_access: Type.Optional(ApiAccess),
+    role: Type.Optional(RoleField),
+    reach: Type.Optional(Reach),
     tproxy_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
     tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
   },

@@ -67,6 +67,7 @@ export const TimelineState = Type.Object(
           name: Type.String({ description: 'The id without the scope peers.read.' }),
           address: Nullable(Type.String()),
           member: Nullable(Type.Boolean()),
+          reach: Type.Optional(Type.Array(Type.String(), { description: 'Only of a limited member.' })),
         },
         strict,
       ),

@@ -1,4 +1,5 @@
 /** The events of the timeline: counted, listed and exported. */
+
 import type { Static } from 'typebox';
 import { spreadsheetRow } from '../../../events/audit/report-rows.ts';
 import type { Position } from '../../../events/brand.ts';
@@ -6,6 +7,7 @@ import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { inSlices, nextSlice, type Work } from '../../../events/slices.ts';
+import { REFUSED } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
@@ -72,12 +74,13 @@ function isAbout(ids: readonly string[], event: AnyEvent): boolean {
 function rowOf(log: LogReader, reader: Reader, event: AnyEvent): Row {
   // The sentence of a newer version quotes its data.
   const isNewer = isKnownType(event.type) && event.version > CATALOGUE[event.type].version;
+  const text = isNewer && !reader.isAdmin ? event.type : sentenceOf(log, reader, event);
   return {
     ...reader.authorOf({ ...event, time: isoTime(happenedAt(log, event)) }),
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
     type: event.type,
     kind: kindOf(event.type),
-    text: isNewer && !reader.isAdmin ? event.type : sentenceOf(log, reader, event),
+    text: reader.refuses(event) ? `${text} (${REFUSED})` : text,
     differences: reader.isAdmin && event.type === 'drift.found' ? event.data.differences : [],
   };
 }

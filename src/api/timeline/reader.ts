@@ -1,8 +1,11 @@
 /** The part of the history that a token's scopes allow. Events leave as sentences only, never with their data. */
+
 import type { Static } from 'typebox';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
+import type { AnyEvent } from '../../../events/envelope.ts';
 import { actorName, type NameOf } from '../../../events/text/describe.ts';
 import type { EventMark } from '../../../projections/history/event-mark.ts';
+import type { Views } from '../../../projections/views.ts';
 import { covers, type Scope } from '../../commands/scopes.ts';
 import type { TimelineEvent } from '../schemas/timeline.ts';
 
@@ -39,6 +42,7 @@ export interface Reader {
   readonly isAdmin: boolean;
   /** Takes an event type, an id or the name of a view. */
   maySee(thing: string): boolean;
+  refuses(event: AnyEvent): boolean;
   /** Knows only the names of things that the reader may see. */
   readonly nameOf: NameOf;
   authorOf(
@@ -46,7 +50,7 @@ export interface Reader {
   ): Pick<Static<typeof TimelineEvent>, 'position' | 'time' | 'actor' | 'address' | 'host'>;
 }
 
-export function readerOf(scopes: readonly Scope[], names: NameOf): Reader {
+export function readerOf(scopes: readonly Scope[], names: NameOf, views: Pick<Views, 'roles'>): Reader {
   const isAdmin = covers(scopes, 'admin');
   const allowed = new Set(NOUNS.flatMap(([scope, nouns]) => (covers(scopes, scope) ? nouns : [])));
   // The sentence of a newer peer's event type quotes its data.
@@ -56,6 +60,7 @@ export function readerOf(scopes: readonly Scope[], names: NameOf): Reader {
   return {
     isAdmin,
     maySee,
+    refuses: (event) => event.stream === 'config' && views.roles().refuses(event),
     nameOf,
     authorOf: ({ position, time, actor, origin }) => ({
       position,

@@ -79,6 +79,7 @@ export function networkOf(
       name: nameOf(peer.id) ?? peer.id,
       address: seesPeers ? peer.address : null,
       member: seesPeers ? isMember(peer) : null,
+      ...(seesPeers && peer.reach && { reach: [...peer.reach] }),
     }));
   return {
     places: seesPeers || reader.maySee('services') ? places.length : 0,

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { Answer } from '../../../cli/answers.ts';
 import { groupBy } from '../../../events/group-by.ts';
+import { roleText } from '../../../events/text/role-text.ts';
 import { utcText } from '../../../events/time/moment.ts';
 import { counted, rounded } from '../format.ts';
 import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
@@ -119,7 +120,7 @@ function PresentHealth() {
       </ul>
       <section class="card events">
         <h2>Peers</h2>
-        <Table columns={['Name', 'State', 'Address', 'Version', 'Log', 'Last seen']}>
+        <Table columns={['Name', 'State', 'Role', 'Address', 'Version', 'Log', 'Last seen']}>
           {data.peers.map((peer) => (
             <tr key={peer.id}>
               <td>
@@ -128,6 +129,7 @@ function PresentHealth() {
               <td>
                 <Badge tone={peer.state} />
               </td>
+              <td>{roleText(peer)}</td>
               <td>{peer.address}</td>
               <td>{peer.agent_version}</td>
               <td>{peer.lag === 0 ? 'up to date' : `${counted(peer.lag, 'event')} behind`}</td>

@@ -114,6 +114,9 @@ export interface AdmissionCandidate {
   readonly invited: boolean;
   /** The secret of the invitation that it presents. */
   readonly invitation: string | undefined;
+  /** Its signature that it comes as a guest. */
+  readonly consent?: string | undefined;
+  readonly version: string;
 }
 
 /** On whose behalf an admission is appended. */

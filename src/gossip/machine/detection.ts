@@ -1,4 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { TransportFault } from '../failures.ts';
 import type { Request } from '../messages.ts';
 import {
@@ -17,7 +18,7 @@ import { type Link, sample } from './links.ts';
 import { faultText } from './ways.ts';
 
 export interface DetectionDeps {
-  readonly machine: Pick<MachineDeps, 'clock' | 'random'>;
+  readonly machine: Pick<MachineDeps, 'clock' | 'random' | 'views'>;
   readonly links: ReadonlyMap<PeerId, Link>;
   /** Requests can be sent to it. */
   readonly connected: (link: Link) => boolean;
@@ -60,6 +61,7 @@ export function createDetection(
   let slowUntil = Number.NEGATIVE_INFINITY;
 
   const confirm = (link: Link, by: PeerId): void => {
+    if (isLimited(deps.machine.views, by)) return;
     link.confirmedBy ??= new Set();
     link.confirmedBy.add(by);
   };

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Work } from '../../../events/slices.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { Batch, Reply, Request, State, Vector } from '../messages.ts';
 import {
@@ -124,6 +125,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
    * shows fewer events of this host than it holds.
    */
   const noteDispute = (link: Link, theirs: Tip | undefined): void => {
+    if (isLimited(deps.machine.views, link.peer)) {
+      link.disputesSince = undefined;
+      return;
+    }
     const isCut = (theirs?.seq ?? 0) < link.heldOfOurs;
     link.disputesSince =
       isCut || (theirs !== undefined && history.contradicts(identity.peerId, theirs))
@@ -479,7 +484,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     forgotten() {
       const own = history.held(identity.peerId);
       let most = own;
-      for (const link of links.values()) most = Math.max(most, link.known.get(identity.peerId)?.seq ?? 0);
+      // The mere word of a limited member must not keep this host from writing.
+      for (const link of links.values())
+        if (!isLimited(deps.machine.views, link.peer))
+          most = Math.max(most, link.known.get(identity.peerId)?.seq ?? 0);
       return most - own;
     },
   };

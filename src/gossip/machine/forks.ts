@@ -148,7 +148,10 @@ export function createForks(deps: ForksDeps): Forks {
           second: branchOf(finding.second),
         });
     }
-    const claims = log.read({ types: ['peer.forked'] }).filter((event) => event.type === 'peer.forked');
+    const claims = log
+      .read({ types: ['peer.forked'] })
+      .filter((event) => event.type === 'peer.forked')
+      .filter((event) => !views.roles().ignores(event));
     const ends = new Map<PeerId, number>();
     for (const { origin, seq, data } of claims) {
       const reporter = views.peers.get(origin);
@@ -177,7 +180,8 @@ export function createForks(deps: ForksDeps): Forks {
       const exact = held.seq === offered.seq && held.prev_hash === offered.prev_hash;
       const before = findings.get(origin);
       const finding: Finding = {
-        seq: startOfTransaction(origin, seq),
+        // A limited member must not withdraw the changes that it made as a full one by signing a second history.
+        seq: Math.max(startOfTransaction(origin, seq), (views.roles().terms.get(origin)?.after ?? 0) + 1),
         exact,
         first: held,
         second: offered,

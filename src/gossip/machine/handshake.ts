@@ -2,6 +2,8 @@ import type { CustomerId, LicenseId, PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import { authorityOf } from '../../../events/net/endpoint.ts';
 import { mayBeKeyOf } from '../../../events/proof/peer-id.ts';
+import { consentMessage } from '../../../events/roles/consent.ts';
+import { usesRoles } from '../../../projections/roles.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
 import { isClosed } from '../../commands/invitations.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';
@@ -17,6 +19,7 @@ import {
   FAILURES,
   type HandshakeFailure,
   ignoresInvitations,
+  ignoresRoles,
   remoteFailure,
   transportFailure,
 } from '../failures.ts';
@@ -266,7 +269,7 @@ export function initiate(
       session: keys.sessionId,
       sealed: sealCredentials(keys, 'initiator', deps.clock.now(), {
         ...credentials,
-        ...joinTerms(options, deps),
+        ...joinTerms(options, deps, answer.from),
       }),
     };
     post([endpoint], confirm, (reply) => {
@@ -289,13 +292,16 @@ export function initiate(
 
 function joinTerms(
   { intent, invitation, preview, approved }: InitiateOptions,
-  { views, log }: MachineDeps,
+  { views, log, identity }: MachineDeps,
+  { peer_id, version }: HandshakeParty,
 ): Partial<Credentials> {
   if (intent !== 'join') return {};
   // A reported fork can hide a peer from the views, but not from the log.
   const known = new Set([...views.peers.list().map(({ id }) => id), ...Object.keys(log.versionVector())]);
   return {
     ...(invitation !== undefined && { invitation, known_peers: [...known] }),
+    ...(invitation !== undefined &&
+      supports(version, 'roles') && { consent: base64(identity.sign(consentMessage(peer_id as PeerId))) }),
     ...(isClosed(views) && { closed: true }),
     ...(preview && { preview }),
     ...(approved !== undefined && { approved }),
@@ -340,6 +346,7 @@ function refuseJoin(
   if (invitation !== undefined && !isIssuedBy(invitation, unbase64(party.public_key)))
     return FAILURES.otherIssuer;
   if (isClosed(views) && !supports(party.version, 'invitations')) return ignoresInvitations(party);
+  if (usesRoles(views) && !supports(party.version, 'roles')) return ignoresRoles(party);
   // An older agent would ignore both fields and admit this host.
   if ((preview || approved !== undefined) && !supports(party.version, 'inventories'))
     return FAILURES.noInventory;

@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import { FAILURES } from '../failures.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime, INDIRECT_PROBES, MOST_MISSED, wayLifetime } from '../parameters.ts';
@@ -84,7 +85,10 @@ export function createHearsay(
       misses = [];
       closed = [];
       const now = clock.monotonic();
-      const thirds = [...links.values()].filter((link) => link.remote?.passes && ways.isOpen(link));
+      const thirds = [...links.values()]
+        .filter((link) => link.remote?.passes && ways.isOpen(link))
+        // Only full members pass on an operator's request.
+        .sort((a, b) => Number(isLimited(views, a.peer)) - Number(isLimited(views, b.peer)));
       for (const link of links.values()) {
         const isOpen = link.state === 'active' && ways.isOpen(link);
         if (!isOpen && ways.canHold(link)) closed.push(link);
@@ -142,13 +146,17 @@ export function createHearsay(
       if (target.state !== 'unreachable') return null;
       const members: PeerId[] = [];
       let allAnswered = true;
+      let [asked, askedFull] = [0, 0];
       for (const link of links.values()) {
         if (link === target) continue;
+        asked += 1;
+        if (!isLimited(views, link.peer)) askedFull += 1;
         const answer = link.remote?.hears?.find(([peer]) => peer === target.peer);
         if (answer === undefined || !isHeard(link)) allAnswered = false;
         else if (answer[1]) members.push(link.peer);
       }
-      return members.length > 0 || allAnswered ? members : null;
+      // The word of limited members alone proves no death.
+      return members.length > 0 || (allAnswered && (asked === 0 || askedFull > 0)) ? members : null;
     },
     mayBeIndirect: (link) => ways.canHold(link) && !servedPeers().has(link.peer),
   };

@@ -3,6 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
 import { isMadeOfKey } from '../../../events/proof/peer-id.ts';
+import { LIMITED_EVENT_BYTES } from '../../../events/roles/standing.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { Batch, Vector } from '../messages.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_ALL_LIMIT, RECENT_DIGESTS, RECENT_FOR } from '../parameters.ts';
@@ -50,7 +51,7 @@ export interface History {
   applying(from: PeerId, batch: Batch, granted?: ReadonlySet<PeerId>): Work<Applied>;
   /** A batch of this peer has brought the place of a fork closer; there is more to ask. */
   searching(origin: PeerId, peer: PeerId): boolean;
-  /** Last sequence number of the origin that stands; infinite for whoever was not removed and did not fork. */
+  /** Last sequence number of the origin that stands; infinite for whoever was not removed, did not fork and is not limited. */
   limitOf(origin: PeerId): number;
   /** Holding this much of an origin is more than its removal lets stand, and no fork excludes it. */
   beyondRemoval(origin: PeerId, seq: number): boolean;
@@ -129,7 +130,19 @@ export function createHistory(
       ? peer.last_seq
       : Number.POSITIVE_INFINITY;
   };
-  const limitOf = (origin: PeerId): number => Math.min(lastBeforeRemoval(origin), forks.endOf(origin) - 1);
+  /** No completion of a removal moves this end. */
+  const lastOf = (origin: PeerId): number =>
+    Math.min(forks.endOf(origin) - 1, views.roles().terms.get(origin)?.lastSeq ?? Number.POSITIVE_INFINITY);
+  const limitOf = (origin: PeerId): number => Math.min(lastBeforeRemoval(origin), lastOf(origin));
+  /** A limited member's events up to the first that is too large. */
+  const withinSize = (origin: PeerId, events: readonly AnyEvent[]): readonly AnyEvent[] => {
+    const terms = views.roles().terms.get(origin);
+    if (terms === undefined) return events;
+    const end = events.findIndex(
+      (event) => event.seq > terms.reviewed && Buffer.byteLength(JSON.stringify(event)) > LIMITED_EVENT_BYTES,
+    );
+    return end < 0 ? events : events.slice(0, end);
+  };
 
   const current = (): TipTable => {
     if (standing !== undefined) return standing;
@@ -240,7 +253,7 @@ export function createHistory(
     digest: currentDigest,
     held,
     limitOf,
-    beyondRemoval: (origin, seq) => Math.min(seq, forks.endOf(origin) - 1) > lastBeforeRemoval(origin),
+    beyondRemoval: (origin, seq) => Math.min(seq, lastOf(origin)) > lastBeforeRemoval(origin),
     wants(from, theirs, claimed, granted = NONE) {
       const wanted: [PeerId, number][] = [];
       for (const [origin, tip] of theirs) {
@@ -251,7 +264,7 @@ export function createHistory(
           continue;
         }
         const have = held(origin);
-        const limit = granted.has(origin) ? forks.endOf(origin) - 1 : limitOf(origin);
+        const limit = granted.has(origin) ? lastOf(origin) : limitOf(origin);
         if (Math.min(tip.seq, limit) > have) {
           // Our own lost events come first: until they are back this host must not write.
           if (origin === deps.identity.peerId) wanted.unshift([origin, have]);
@@ -295,7 +308,7 @@ export function createHistory(
     },
     *applying(from, batch, granted = NONE) {
       const origin = batch.origin as PeerId;
-      const events = batch.events as unknown as readonly AnyEvent[];
+      const events = withinSize(origin, batch.events as unknown as readonly AnyEvent[]);
       // In a burst an event comes from its author and from whoever was compared with meanwhile.
       if (
         events.length > 0 &&
@@ -307,8 +320,11 @@ export function createHistory(
       const last = events.at(-1);
       if (last === undefined) return { kind: 'closed' };
       const search = searches.get(origin);
-      const limit = granted.has(origin) ? forks.endOf(origin) - 1 : limitOf(origin);
-      if (last.seq > limit && search?.peer !== from) return { kind: 'closed' };
+      const limit = granted.has(origin) ? lastOf(origin) : limitOf(origin);
+      // A search for a fork reads past the end, which must not let a limited member store more.
+      const isSearching =
+        search?.peer === from && last.seq <= (views.roles().terms.get(origin)?.lastSeq ?? last.seq);
+      if (last.seq > limit && !isSearching) return { kind: 'closed' };
       const outcome =
         last.seq > limit && (events[0]?.seq ?? 0) > limit
           ? ({ kind: 'closed' } as const)

@@ -63,6 +63,8 @@ export function candidateOf(
     knownPeers: (credentials.known_peers ?? credentials.members) as PeerId[],
     invited,
     invitation: credentials.invitation,
+    consent: credentials.consent,
+    version: party.version,
   };
 }
 

@@ -1,4 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { State } from '../messages.ts';
@@ -179,6 +180,17 @@ export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood
   const listed = view === undefined ? [] : [...view.endpoints, ...addressEndpoints(view.address)];
   if (foundAt !== undefined) listed.unshift(...addressEndpoints(foundAt));
   return [...new Set(lastGood !== undefined && listed.includes(lastGood) ? [lastGood, ...listed] : listed)];
+}
+
+/** The address at which a limited host reached the member that it joined through, if the log lists it nowhere: its word on it does not count. */
+export function joinedAt({ identity, log, views }: MachineDeps, view: PeerView): string | undefined {
+  if (!isLimited(views, identity.peerId)) return undefined;
+  const own = log
+    .read({ entity: view.id, types: ['peer.admitted'] })
+    .findLast(({ entity, origin }) => entity === view.id && origin === identity.peerId);
+  const address =
+    own?.type === 'peer.admitted' && views.roles().ignores(own) ? own.data.address : view.address;
+  return address === view.address ? undefined : address;
 }
 
 /** A bare `host:port` says nothing about TLS; plain HTTP is the default, and the handshake protects either. */

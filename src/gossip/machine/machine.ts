@@ -6,6 +6,7 @@ import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/log/outline.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { Sighting } from '../../commands/contract.ts';
 import type { PeerObservation, PeerRequest, PeerResponse, Way } from '../contract.ts';
 import type { Request } from '../messages.ts';
@@ -20,6 +21,7 @@ import {
   SKEW_LIMIT,
 } from '../parameters.ts';
 import { createSessions, type Sessions } from '../sessions.ts';
+import { acceptanceOf } from './acceptance.ts';
 import { type CallResult, createChannel } from './channel.ts';
 import { type Clones, createClones } from './clones.ts';
 import { cannotChange, type JoinCommand, type MachineDeps, once, SYSTEM } from './core.ts';
@@ -309,9 +311,13 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     holding.tick();
     joinHold.review();
     ownHistory.review();
-    removals.review();
-    forks.review();
-    orphans.review();
+    const acceptance = acceptanceOf(deps);
+    if (acceptance.length > 0 && appendReason() === undefined) record(acceptance);
+    if (!isLimited(views, identity.peerId)) {
+      removals.review();
+      forks.review();
+      orphans.review();
+    }
     witnessing.tick();
     reach.tick();
     sightings.tick();
@@ -427,6 +433,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         ...membership.stateOf(link),
         reached_by: ways.reachedBy(link),
         through: link.through,
+        proved_at: link.lastEndpoint,
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
         closed_ports: link.closed,
         dialed_at: reach.endpointOf(peer),

@@ -31,7 +31,7 @@ import { createDetection, type Detection } from './detection.ts';
 import type { Exchange } from './exchange.ts';
 import { type Agreement, initiate } from './handshake.ts';
 import type { Hearsay } from './hearsay.ts';
-import { createLink, isPartner, type Link, partners } from './links.ts';
+import { createLink, isPartner, joinedAt, type Link, partners } from './links.ts';
 import type { Rest } from './rest.ts';
 import type { Ways } from './ways.ts';
 
@@ -471,7 +471,7 @@ export function createMembership(
         const key = [view.address, ...view.endpoints].join(' ');
         if (link.endpointsKey !== '' && link.endpointsKey !== key && link.state === 'unreachable')
           revive(link);
-        if (link.endpointsKey !== key) link.foundAt = undefined;
+        if (link.endpointsKey !== key) link.foundAt = joinedAt(machine, view);
         if (link.endpointsKey !== '' && link.endpointsKey !== key) link.direct = false;
         link.endpointsKey = key;
         // Both sides learn of each other at about the same time; the smaller id goes first. Not at a start: the others believe in

@@ -36,7 +36,7 @@ export function createOrphans(deps: OrphansDeps): Orphans {
     const stand = new Set<string>();
     const fell = new Map<string, string>();
     for (const event of log.read({ types: ['peer.admitted'] })) {
-      if (event.type !== 'peer.admitted') continue;
+      if (event.type !== 'peer.admitted' || views.roles().ignores(event)) continue;
       const { peer_id, public_key } = event.data;
       if (event.seq < forks.endOf(event.origin)) stand.add(peer_id);
       else fell.set(peer_id, public_key);

@@ -17,7 +17,11 @@ export function clockHoldReason(
   views: Pick<Views, 'peers'>,
 ): string | undefined {
   const heard = [...links].flatMap(({ peer, state, skew }) =>
-    (state === 'active' || state === 'suspect') && skew !== undefined ? [{ peer, ahead: -skew }] : [],
+    (state === 'active' || state === 'suspect') &&
+    skew !== undefined &&
+    views.peers.get(peer)?.role !== 'limited'
+      ? [{ peer, ahead: -skew }]
+      : [],
   );
   const behind = heard.filter(({ ahead }) => ahead > SKEW_LIMIT);
   if (2 * behind.length <= heard.length) return undefined;

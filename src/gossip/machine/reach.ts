@@ -3,6 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
 import { dataEndpointsOf } from '../../../projections/data-endpoint.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
@@ -82,7 +83,11 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
 
   const listed: Reach['listed'] = (peer) => {
     const view = views.peers.get(peer);
-    return view && plane ? dataEndpointsOf(view, plane.ports, links.get(peer)?.lastEndpoint) : [];
+    if (view === undefined || plane === undefined) return [];
+    const { lastEndpoint, foundAt } = links.get(peer) ?? {};
+    const isJoinedThere =
+      isLimited(views, identity.peerId) && foundAt !== undefined && lastEndpoint?.endsWith(`//${foundAt}`);
+    return dataEndpointsOf(isJoinedThere ? { ...view, address: foundAt } : view, plane.ports, lastEndpoint);
   };
   const endpointOf: Reach['endpointOf'] = (peer) => plane?.inUse?.(peer) ?? listed(peer)[0];
   const isOlder = (peer: PeerId): boolean =>

@@ -48,7 +48,7 @@ export function createRemovals(deps: RemovalsDeps): Removals {
         stream: 'config',
         types: ['credential.created', 'credential.issued', 'credential.rotated'],
       })
-      .filter(({ seq }) => seq > after && seq <= upTo);
+      .filter((event) => event.seq > after && event.seq <= upTo && !views.roles().ignores(event));
     return [...new Set(made.map(({ entity }) => entity))].map((entity) => ({
       type: 'credential.revoked',
       entity,

@@ -2,10 +2,12 @@
  * Tells a peer behind NAT where this host reaches it. A `sighted` request names the address to which it is sent, so its arrival
  * is the proof. A carrier-grade NAT lets none through.
  */
+
 import { isIP } from 'node:net';
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import { formatAddress, splitAddress } from '../../../events/net/address.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { Sighting } from '../../commands/contract.ts';
 import type { Request } from '../messages.ts';
 import { HANDSHAKE_TIMEOUT, retryUnreachable } from '../parameters.ts';
@@ -101,7 +103,10 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
     all: () =>
       [...links.values()].flatMap((link) => {
         const host = received.get(link);
-        return host === undefined ? [] : [{ host, isCurrent: link.state === 'active' }];
+        // All members would follow a limited member's word to an address of its choice.
+        return host === undefined || isLimited(views, link.peer)
+          ? []
+          : [{ host, isCurrent: link.state === 'active' }];
       }),
     tick() {
       for (const link of links.values()) {
@@ -109,7 +114,9 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
         if (watch !== undefined && !watch.isTrying && link.state === 'active') review(link, watch);
         // The traffic to such a peer follows gossip (dataEndpointsOf).
         const hasTwo = views.peers.get(link.peer)?.inside_address !== undefined;
-        if (!hasTwo || dialed.get(link) === link.lastEndpoint) continue;
+        // So do a limited host (`joinedAt`) and the interface that leads to a limited peer.
+        const follows = hasTwo || isLimited(views, link.peer) || isLimited(views, machine.identity.peerId);
+        if (!follows || dialed.get(link) === link.lastEndpoint) continue;
         dialed.set(link, link.lastEndpoint);
         machine.pathsChanged?.();
       }

@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { Way } from '../contract.ts';
 import { type TransportFault, transportFailure } from '../failures.ts';
 import { heldEndpoint, splicedEndpoint } from '../held/endpoint.ts';
@@ -125,9 +126,14 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
     if (link.direct && link.lastEndpoint !== undefined) return { by: 'direct', endpoint: link.lastEndpoint };
     const endpoint = heldOf(link);
     if (endpoint !== undefined) return { by: 'held', endpoints: [endpoint] };
+    // The third member names the target's certificate, so it could read the request.
+    const thirds = link.through.filter((third) => !isLimited(deps.machine.views, third));
+    if (thirds.length > 0)
+      return { by: 'member', endpoints: thirds.map((third) => splicedEndpoint(link.peer, third)) };
     if (link.through.length > 0)
-      return { by: 'member', endpoints: link.through.map((third) => splicedEndpoint(link.peer, third)) };
-    return canHold(link) ? undefined : { by: 'address' };
+      return { by: 'none', fault: 'only limited members reach it, and requests do not pass through them' };
+    // A limited member that claims an old version must not have requests sent to an address of its choice.
+    return canHold(link) || isLimited(deps.machine.views, link.peer) ? undefined : { by: 'address' };
   };
 
   const search = (link: Link): void => {

@@ -1,5 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { Reply, Request } from '../messages.ts';
 import { checkpointEvery, HASHING_PAUSE, retryWitness, WITNESSES } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
@@ -137,7 +138,9 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
         report('warn', 'a checkpoint of a peer was refused', { peer: link.peer, reason: verdict.reason });
       if (verdict?.kind !== 'inconsistent') return none;
       const { kind: _, ...evidence } = verdict;
-      const contradiction = `${link.peer} ${evidence.size} ${evidence.offered}`;
+      const contradiction = isLimited(views, link.peer)
+        ? link.peer
+        : `${link.peer} ${evidence.size} ${evidence.offered}`;
       if (said.has(contradiction)) return none;
       said.add(contradiction);
       deps.record([

@@ -92,6 +92,12 @@ t.test('tutorial.md', LIMIT, async (t) => {
   shows(sydney.screen(), page.take('first client, '));
   await isCarried();
   for (const host of ['sydney', 'london']) await t.resolves(run(host, 'arctic status; arctic doctor'));
+  // The other pages speak of full members.
+  await run('london', 'arctic peers update sydney --role full');
+  await until('sydney is full', async () =>
+    /Role:? +full/.test((await run('sydney', 'arctic peers get sydney')).stdout),
+  );
+  await run('sydney', 'arctic peers list');
   t.strictSame(page.commands(), []);
 });
 

@@ -69,7 +69,7 @@ t.test(
 
     const first = await joinAndRoute(
       entry,
-      (await setUpFirst(exit)).token,
+      (await setUpFirst(exit, 'exit', 'full')).token,
       undefined,
       '--no-wait-for-client',
     );

@@ -130,7 +130,7 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
     ]);
   }
   exit.env['PARENT_INTERFACE'] = 'wan0';
-  const { token } = await setUpFirst(exit);
+  const { token } = await setUpFirst(exit, 'exit', 'full');
   t.match(token, /@10\.91\.2\.2:8080$/);
 
   const reach = async (person: Operator) => {

@@ -17,7 +17,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
     `require('node:http').createServer((_, answer) => answer.end('hello')).listen(${PORT}, '::')`,
   ]);
 
-  const { person: first, token } = await setUpFirst(exit);
+  const { person: first, token } = await setUpFirst(exit, 'exit', 'full');
   const rootKey = join(exit.directory, 'home', 'arctic-root', 'root.key');
   const license = JSON.parse(readFileSync(join(exit.configDir, 'license.json'), 'utf8'));
   t.ok(Date.parse(license.expires_at) - Date.now() > 19 * 365 * 86_400_000, 'the license lasts');
@@ -44,7 +44,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   );
   t.notMatch(second.screen(), 'NOT encrypted');
   const questions = first.answers() + second.answers();
-  t.equal(questions, 7, "the tutorial's six, and the way back for reject");
+  t.equal(questions, 9, "the tutorial's six, two for a full member, and the way back for reject");
   t.equal(statSync(join(entry.configDir, 'license.json')).mode & 0o777, 0o600);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: colours are what is looked for
   t.notMatch(second.raw(), /\u001b\[(3[0-7]|1|2)m/, 'NO_COLOR holds for every prompt');

@@ -56,10 +56,19 @@ export function operate(person: Person): Operator {
   };
 }
 
-/** Takes every default on the first host. Gives the token of the line that it prints. */
-export async function setUpFirst(host: Host, name = 'exit'): Promise<{ person: Operator; token: string }> {
+/** Takes every default on the first host, but for the role `full`. Gives the token of the line that it prints. */
+export async function setUpFirst(
+  host: Host,
+  name = 'exit',
+  role: 'limited' | 'full' = 'limited',
+): Promise<{ person: Operator; token: string }> {
   const person = operate(host.setup('--name', name));
   await person.accept(/\? This host\n/, /^is the first/);
+  if (role === 'full') {
+    await person.choose(SUMMARY, /^Next host/);
+    await person.choose(/\? Role of the next host\n/, /^full/);
+    await person.sees(/Next host +full/);
+  }
   await person.accept(SUMMARY, /^Go ahead/);
   const code = await person.leaves();
   const token = /arctic setup --join[\s\\]+(sec_\S+:\d+)$/m.exec(person.screen())?.[1];

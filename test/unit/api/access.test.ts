@@ -34,7 +34,7 @@ t.test('every route asks for its scope and no other', async (t) => {
     }
     t.equal(bare.status, 401, `${row} without a token`);
     for (const scope of SCOPES) {
-      const allowed = access.scope === 'any' || covers([scope], access.scope);
+      const allowed = access.scope === 'any' || covers([scope], access.scope) || scope === access.orScope;
       if (allowed && lasting) continue;
       const { status } = await send(method, path, { token: tokens.get(scope) });
       if (allowed) t.ok(status !== 401 && status !== 403, `${row} with ${scope}: ${status}`);

@@ -142,6 +142,7 @@ useAll<Omit<Log, 'origin' | 'head' | 'writes' | 'subscribe' | 'indexed'>>({
   chains: log.chains,
   versionVector: log.versionVector,
   forks: log.forks,
+  claims: log.claims,
   originsOf: () => log.originsOf(SERVICE, last, 16),
   entityVersion: () => log.entityVersion(SERVICE),
   recordedAt: () => log.recordedAt(first),

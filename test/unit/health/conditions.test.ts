@@ -18,6 +18,9 @@ const RULE = {
 const NOW = Date.parse('2026-06-01T12:00:00Z');
 
 /** Everything known, and nothing the matter. */
+const BRANCH = { id: 'peer_01JD0000000000000000000002', name: 'paris', eventsLeft: 5_000, refused: null };
+const ROLES = { full: ['london', 'rome'], tooOld: [], limited: [BRANCH] };
+
 const WELL = {
   now: NOW,
   bypassedRules: [],
@@ -82,6 +85,7 @@ const WELL = {
   trust: { directory: '/etc/arctic/trust-roots', roots: 1, fault: undefined },
   membership: { local: 'member', setAside: [] },
   admission: { closed: true, tooOld: [] },
+  roles: ROLES,
   ignoredRoutes: [],
   guard: { kept: false, unsaved: undefined, full: false },
   retained: { bytes: 0, budget: 64e6, overflows: 0 },
@@ -322,6 +326,12 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'guard-full': { guard: { kept: false, unsaved: undefined, full: true } },
   'host-is-clone': { clones: { original: '10.0.0.1:8080', clone: undefined } },
   'host-has-clone': { clones: { original: undefined, clone: '10.0.0.9' } },
+  'events-refused': {
+    roles: { ...ROLES, limited: [{ ...BRANCH, refused: { count: 2, lastType: 'peer.removed' } }] },
+  },
+  'log-share-low': { roles: { ...ROLES, limited: [{ ...BRANCH, eventsLeft: 10 }] } },
+  'one-full-member': { roles: { ...ROLES, full: ['london'] } },
+  'peer-ignores-roles': { roles: { ...ROLES, tooOld: ['rome'] } },
   'cluster-open': { admission: { closed: false, tooOld: [] } },
   'peer-ignores-invitations': { admission: { closed: true, tooOld: ['New York'] } },
   'peer-ignores-routes': { ignoredRoutes: [{ peer: 'New York', routes: 'web/3' }] },

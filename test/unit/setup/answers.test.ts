@@ -5,9 +5,10 @@ import t from 'tap';
 import { parse } from 'yaml';
 import { parseMember, parseTyped } from '../../../cli/parse/address.ts';
 import { clusterYaml, equivalentCommands } from '../../../cli/setup/by-hand.ts';
-import { cidrFault, customerFault, freeName, insideFault, nameFault } from '../../../cli/setup/checks.ts';
+import { cidrFault, customerFault, insideFault, nameFault } from '../../../cli/setup/checks.ts';
 import { flowCounts, judge } from '../../../cli/setup/prove.ts';
 import { forgetState, readState, writeState } from '../../../cli/setup/state.ts';
+import { freeName } from '../../../events/text/free-name.ts';
 
 t.test('answers are checked, and the fault says what would do', async (t) => {
   t.equal(nameFault('entry'), undefined);

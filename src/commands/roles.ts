@@ -1,0 +1,110 @@
+/** Limits a member, sets its reach, and makes it full again. */
+import type { PeerId } from '../../events/brand.ts';
+import { MOST_UNDONE } from '../../events/catalogue/role.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { ArcticError } from '../../events/errors.ts';
+import { LIMITED_EVENTS, type Role } from '../../events/roles/standing.ts';
+import { fullMembers, unreviewedRefusals } from '../../projections/roles.ts';
+import type { PeerView, Views } from '../../projections/views.ts';
+import { networkCidr } from './cidr.ts';
+import type { DecisionContext } from './decision.ts';
+import { requireFeature } from './features.ts';
+import { sameValue } from './same-value.ts';
+
+export interface RoleCommand {
+  readonly role?: Role | undefined;
+  /** Null leaves it as it is, so that an answer of the API can be sent back. */
+  readonly reach?: readonly string[] | null | undefined;
+}
+
+const invalid = (pointer: string, message: string) =>
+  new ArcticError('INVALID_REQUEST', message, [{ pointer, message }]);
+
+/** In canonical form, sorted. */
+export function requireReach({ role, reach }: RoleCommand): readonly string[] | undefined {
+  if (reach == null) return undefined;
+  if (role !== 'limited')
+    throw invalid(
+      '/reach',
+      'only a limited member has a reach; give the role limited too, or leave the reach out.',
+    );
+  return [...new Set(reach.map((cidr, at) => networkCidr(cidr, `/reach/${at}`)))].sort();
+}
+
+/** Every full member must enforce a limit, and an open cluster would admit the limited host again under a new identity. */
+export function requireRolesPossible(views: Views, { localPeer }: Pick<DecisionContext, 'localPeer'>): void {
+  if (views.admission().closures.length === 0)
+    throw invalid(
+      '/role',
+      "cannot use limited members: any host with the license can join this cluster as a full member. Run 'arctic cluster close' first.",
+    );
+  // A limited member states its own version, and must not block this by a false one.
+  const others = views.peers
+    .list()
+    .filter(({ id, departures, role }) => id !== localPeer && departures.length === 0 && role === undefined);
+  requireFeature(others, 'roles');
+}
+
+/** The peer's events that this host holds keep their meaning. */
+export function roleEvents(
+  views: Views,
+  peer: PeerView,
+  command: RoleCommand,
+  context: DecisionContext,
+): readonly AnyNewEvent[] {
+  const terms = views.roles().terms.get(peer.id);
+  const role = command.role ?? peer.role ?? 'full';
+  const reach = requireReach({ ...command, role }) ?? terms?.reach ?? [];
+  const last_seq = views.roles().lastSeqOf(peer.id);
+  if (role === 'full') {
+    if (terms === undefined) return [];
+    return [
+      {
+        type: 'peer.raised',
+        entity: peer.id,
+        data: { last_seq, undoes: terms.limits.slice(0, MOST_UNDONE) },
+      },
+    ];
+  }
+  const limit: AnyNewEvent = { type: 'peer.limited', entity: peer.id, data: { last_seq, reach: [...reach] } };
+  if (terms !== undefined) {
+    // Stating the limit again renews the share of the log, and ends the condition about refused events.
+    const isDue =
+      terms.lastSeq - last_seq < LIMITED_EVENTS / 2 || unreviewedRefusals(views, peer.id) !== undefined;
+    const renews = command.role !== undefined && isDue;
+    return renews || !sameValue(reach, terms.reach) ? [limit] : [];
+  }
+  if (peer.id === context.localPeer)
+    throw invalid(
+      '/role',
+      fullMembers(views).length > 1
+        ? `cannot limit ${peer.name}: it is this agent itself. Run the command on another full member.`
+        : `cannot limit ${peer.name}: it is the last full member. Make another member full first.`,
+    );
+  requireRolesPossible(views, context);
+  refuseLockOut(views, peer, context);
+  return [limit];
+}
+
+function refuseLockOut(views: Views, { id, name }: PeerView, { actor }: DecisionContext): void {
+  const own = views.credentials.list().find(({ client_id }) => client_id === actor.id);
+  if (own?.made_by !== id) return;
+  throw invalid(
+    '/role',
+    `cannot limit ${name}: the credential of this request was created there, and would then work only there. ` +
+      "Run 'arctic credentials create --update-config' on another full member, and use that credential.",
+  );
+}
+
+/** Limited members could change nothing without a full one. */
+export function refuseLastFull(views: Views, peer: PeerId): void {
+  const [only, another] = fullMembers(views);
+  const limited = views.peers
+    .list()
+    .find(({ membership, role }) => membership === 'member' && role === 'limited');
+  if (only?.id !== peer || another !== undefined || limited === undefined) return;
+  throw new ArcticError(
+    'INVALID_REQUEST',
+    `${only.name} cannot leave: it is the last full member. Make another member full first: arctic peers update ${limited.id} --role full`,
+  );
+}

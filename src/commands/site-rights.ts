@@ -1,0 +1,119 @@
+/** What the operator of a limited member may change: on that host its own facts, and through a full member its own services. */
+import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import { CATALOGUE } from '../../events/catalogue.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { addsRoute } from '../../events/log/outline.ts';
+import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
+import { forEachOf, type Work } from '../../events/slices.ts';
+import type { Views } from '../../projections/views.ts';
+import { limitedRefusal } from './gate.ts';
+import { requirePeer } from './peers.ts';
+
+/** Refuses what the other members would refuse. */
+export function requireOwnFacts(views: Views, local: PeerId, events: readonly AnyNewEvent[]): void {
+  const roles = views.roles();
+  const terms = roles.terms.get(local);
+  if (terms === undefined) return;
+  const shared = events.filter(({ type }) => CATALOGUE[type].stream === 'config');
+  const seq = roles.lastSeqOf(local) + shared.length;
+  if (shared.length > 0 && seq > terms.lastSeq)
+    throw limitedRefusal(
+      views,
+      local,
+      'has used up its share of the log',
+      `arctic peers update ${local} --role limited`,
+    );
+  const refused = shared.find((event) => roles.ignores({ ...event, origin: local, seq }));
+  if (refused !== undefined)
+    throw limitedRefusal(
+      views,
+      local,
+      'may change only its own addresses, credentials and services',
+      commandFor(refused),
+    );
+}
+
+/** Undefined where an event does not tell the command. */
+function commandFor(event: AnyNewEvent): string | undefined {
+  const { entity } = event;
+  switch (event.type) {
+    case 'peer.removed':
+      return `arctic peers delete ${entity}`;
+    case 'peer.raised':
+      return `arctic peers update ${entity} --role full`;
+    case 'peer.limited':
+      return `arctic peers update ${entity} --role limited --reach ${event.data.reach.join(',') || "''"}`;
+    case 'invitation.created':
+      return 'arctic peers invite';
+    case 'invitation.revoked':
+      return `arctic peers uninvite ${entity}`;
+    case 'credential.revoked':
+      return `arctic credentials revoke ${entity}`;
+    default:
+      return undefined;
+  }
+}
+
+/** Judges the events that a full member has decided on for a site. */
+export function* requiringSiteRights(views: Views, site: PeerId, events: readonly AnyNewEvent[]): Work {
+  const { name, reach = [] } = requirePeer(views, site);
+  const refuse = (why: string, remedy?: string) => limitedRefusal(views, site, why, remedy);
+  const requireReached = (route: Parameters<typeof destinationOf>[0]): void => {
+    const destination = destinationOf(route);
+    if (reach.some((network) => isWithin(destination, network))) return;
+    throw refuse(
+      `may not route to ${destination}: its reach is ${reach.join(', ') || 'empty'}`,
+      `arctic peers update ${site} --reach ${[...reach, destination].join(',')}`,
+    );
+  };
+  const created = new Set(events.flatMap(({ type, entity }) => (type === 'service.created' ? entity : [])));
+  const requireOwn = (id: string): void => {
+    const service = views.services.get(id as ServiceId);
+    if (created.has(id) || service?.source_peer_id === site) return;
+    throw refuse(`may change only the services that begin at ${name}, and ${service?.name ?? id} does not`);
+  };
+
+  for (const event of events) {
+    yield;
+    if (addsRoute(event)) {
+      requireOwn(event.data.service_id);
+      requireReached(event.data);
+      continue;
+    }
+    switch (event.type) {
+      case 'service.created':
+      case 'service.updated':
+      case 'service.fallbacks_set': {
+        requireOwn(event.entity);
+        const data: Readonly<Record<string, unknown>> = event.data;
+        if ((data['source_peer_id'] ?? site) !== site)
+          throw refuse(`may have only services that begin at ${name}`);
+        const service = views.services.get(event.entity as ServiceId);
+        // Behind another exit the same addresses are other hosts, to which no full member has granted a route.
+        const moves = 'target_peer_id' in data || 'fallback_peer_ids' in data;
+        const opens =
+          moves || 'fully_transparent' in data || 'desired_ipv4_cidr' in data || 'desired_ipv6_cidr' in data;
+        if (data['requires_interface'] ?? (opens && service?.requires_interface))
+          throw refuse('may not set up an interface, which leads to any destination');
+        if (moves && service !== undefined) yield* forEachOf(views.routes.eachOf(service.id), requireReached);
+        break;
+      }
+      case 'route.updated':
+      case 'route.choice_set':
+        requireOwn(event.data.service_id);
+        requireReached({ ...views.routes.get(event.entity as RouteKey), ...event.data });
+        break;
+      case 'route.include_local_set':
+      case 'route.deleted':
+        requireOwn(event.data.service_id);
+        break;
+      case 'service.deleted':
+      case 'service.flows_reset':
+      case 'service.chosen_flows_reset':
+        requireOwn(event.entity);
+        break;
+      default:
+        throw refuse('may change only its own services');
+    }
+  }
+}

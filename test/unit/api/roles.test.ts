@@ -1,0 +1,85 @@
+/** A full member's API towards a limited member that has a changed program. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import t, { type Test } from 'tap';
+import type { ClientId } from '../../../events/brand.ts';
+import { systemRandom } from '../../../events/clock.ts';
+import { createIds } from '../../../events/ids.ts';
+import { logUsesRoles } from '../../../projections/roles.ts';
+import { writeHop } from '../../../src/api/auth/hop.ts';
+import { createTokens } from '../../../src/identity/tokens.ts';
+import { newIdentity } from '../local-peer.ts';
+import { createHarness } from './harness.ts';
+
+async function withBranch(t: Test, endpoint?: string) {
+  const harness = createHarness(t);
+  const { send, clock, log } = harness;
+  const { client_id, client_secret } = await harness.bootstrap();
+  const token = await harness.token(client_id, client_secret);
+  await send('PUT', '/v1/cluster/admission', { token, body: { invitation_required: true } });
+  const identity = newIdentity();
+  const branch = harness.admit('branch', { identity, ...(endpoint && { endpoint }) });
+  const by = { actor: { kind: 'system', id: null, address: null }, correlationId: 'cor_test' } as const;
+  log.append([{ type: 'peer.updated', entity: branch, data: { version: 'v1.7.0' } }], by);
+  t.notOk(logUsesRoles(log));
+  const body = { role: 'limited', reach: ['10.2.0.0/16'] };
+  t.match(await send('PUT', `/v1/peers/${branch}`, { token, body }), { status: 200, body });
+  t.ok(logUsesRoles(log), 'a downgrade is refused from now on');
+  const asBranch = (method: string, url: string, more: { body?: unknown; token?: string } = {}) => {
+    const hop = { to: harness.identity.peerId, at: clock.now(), address: 'x'.repeat(500), method, url };
+    const headers = { 'x-request-id': 'r', 'x-arctic-site-client': client_id };
+    return send(method, url, {
+      ...more,
+      headers: { ...headers, 'x-arctic-hop': writeHop(identity, { ...hop, requestId: 'r' }) },
+    });
+  };
+  return { ...harness, client: client_id as ClientId, token, branch, theirs: identity, asBranch };
+}
+
+t.test("its key signs no token, and its signature opens only a site's operations", async (t) => {
+  const { send, clock, client, token, theirs, asBranch } = await withBranch(t);
+  const ids = createIds({ clock, random: systemRandom });
+  const forged = createTokens({ identity: theirs, clock, ids, issuers: () => [] }).issue(client, ['admin']);
+  t.match(await send('GET', '/v1/peers', { token: forged }), { status: 401 });
+  t.match(await asBranch('GET', '/v1/credentials'), { status: 403 });
+  t.match(
+    await asBranch('POST', '/v1/invitations', { token, body: {} }),
+    { status: 403 },
+    'also with a token',
+  );
+});
+
+t.test('its requests are recorded in its own name, within a budget', async (t) => {
+  const { log, identity, branch, asBranch } = await withBranch(t);
+  const { body } = await asBranch('POST', '/v1/services', { body: { target_peer_id: identity.peerId } });
+  t.match(log.read({ types: ['service.created'] }), [
+    { actor: { kind: 'peer', id: branch, address: '127.0.0.1' }, data: { source_peer_id: branch } },
+  ]);
+  const add = (from: number) => {
+    const routes = Array.from({ length: 1_500 }, (_, at) => ({
+      priority: from + at,
+      dest_cidr: '10.2.1.0/24',
+    }));
+    return asBranch('POST', `/v1/services/${body.id}/routes`, { body: { routes } });
+  };
+  t.match(await add(0), { status: 201 });
+  t.match(await add(2_000), { status: 403, body: { error: /at most 2000 events a day/ } });
+});
+
+t.test('a request that is forwarded to it carries a token that works nowhere else', async (t) => {
+  const seen: string[] = [];
+  const server = createServer(({ headers }, answer) => {
+    seen.push(String(headers.authorization).replace('Bearer ', ''));
+    answer.setHeader('content-type', 'application/json').end('{"peers":[],"next_cursor":null}');
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => void server.close().closeAllConnections());
+  await once(server, 'listening');
+  const { send, token, branch } = await withBranch(
+    t,
+    `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  );
+  t.match(await send('GET', '/v1/peers', { token, headers: { 'x-arctic-peer': branch } }), { status: 200 });
+  t.equal(seen.length, 1);
+  t.match(await send('GET', '/v1/peers', { token: seen[0] }), { status: 401, body: { error: /wrong aud/ } });
+});
