@@ -9,6 +9,9 @@ import type { Views } from '../../projections/views.ts';
 import { limitedRefusal } from './gate.ts';
 import { requirePeer } from './peers.ts';
 
+/** Linux connects these addresses to its own loopback. An exit dials them only for a route that names them. */
+const UNSPECIFIED = ['0.0.0.0/8', '::/128'];
+
 /** Refuses what the other members would refuse. */
 export function requireOwnFacts(views: Views, local: PeerId, events: readonly AnyNewEvent[]): void {
   const roles = views.roles();
@@ -60,6 +63,8 @@ export function* requiringSiteRights(views: Views, site: PeerId, events: readonl
   const refuse = (why: string, remedy?: string) => limitedRefusal(views, site, why, remedy);
   const requireReached = (route: Parameters<typeof destinationOf>[0]): void => {
     const destination = destinationOf(route);
+    if (UNSPECIFIED.some((network) => isWithin(destination, network)))
+      throw refuse(`may not route to ${destination}, which leads to the exit's loopback`);
     if (reach.some((network) => isWithin(destination, network))) return;
     throw refuse(
       `may not route to ${destination}: its reach is ${reach.join(', ') || 'empty'}`,

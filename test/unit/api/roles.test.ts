@@ -67,6 +67,18 @@ t.test('its requests are recorded in its own name, within a budget', async (t) =
   t.match(await add(2_000), { status: 403, body: { error: /at most 2000 events a day/ } });
 });
 
+t.test("the widest reach does not include the exit's loopback", async (t) => {
+  const { send, token, identity, branch, asBranch } = await withBranch(t);
+  await send('PUT', `/v1/peers/${branch}`, { token, body: { reach: ['0.0.0.0/0', '::/0'] } });
+  const exit = { target_peer_id: identity.peerId };
+  const path = `/v1/services/${(await asBranch('POST', '/v1/services', { body: exit })).body.id}`;
+  const add = (dest_cidr: string) =>
+    asBranch('POST', `${path}/routes`, { body: { routes: [{ priority: 1, dest_cidr }] } });
+  for (const network of ['0.0.0.0/32', '0.0.0.0/8', '::/128'])
+    t.match(await add(network), { status: 403, body: { error: /loopback/ } }, network);
+  t.match(await add('0.0.0.0/0'), { status: 201 });
+});
+
 t.test('a request that is forwarded to it carries a token that works nowhere else', async (t) => {
   const seen: string[] = [];
   const server = createServer(({ headers }, answer) => {
