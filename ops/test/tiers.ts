@@ -46,6 +46,7 @@ const SLOW = [
   'unit/api/events',
   'unit/api/fuzz',
   'unit/api/requests',
+  'unit/engines/tproxy/boundary',
   'unit/engines/tproxy/decode-corpus',
   'unit/engines/tproxy/link-corpus',
   'unit/engines/tproxy/member-rules',
