@@ -129,3 +129,17 @@ t.test('a host learns whether another member hears a peer that it cannot reach',
     t.equal(heardBy(), null, 'unknown while a member cannot be asked');
   }
 });
+
+t.test('one contact reaches a peer that has lost its sessions in a crash', async (t) => {
+  const world = new World(1, { light: true });
+  const [hub, east] = world.founded(2) as [Node, Node];
+  world.time.advance(5_000);
+  allowOnly(world, [[hub, east]]);
+  east.kill();
+  east.start();
+  east.write('restarted');
+  const versions: unknown[] = [];
+  hub.running.round(() => versions.push(hub.views.peers.get(east.peerId)?.agent_version));
+  world.until(() => versions.length > 0, 60_000);
+  t.same(versions, ['restarted']);
+});

@@ -238,7 +238,7 @@ export function createMembership(
     link.nextTryAt = Math.min(link.nextTryAt, clock.monotonic());
   };
 
-  const ping = (link: Link, done: () => void): void => {
+  const ping = (link: Link, done: (call: CallResult) => void): void => {
     link.pinging = true;
     deps.exchange.compare(link, (outcome, call) => {
       link.pinging = false;
@@ -251,7 +251,7 @@ export function createMembership(
         first && links.size > PUSH_ALL_LIMIT ? heartbeat + random.fraction() * (pause - heartbeat) : pause;
       link.nextPingAt = clock.monotonic() + jitter(wait);
       if (outcome === 'failed' && !call.ok && call.fault !== 'no_session') detection.silent(link, call.fault);
-      done();
+      done(call);
     });
   };
 
@@ -323,7 +323,7 @@ export function createMembership(
           if (!isPartner(viewOf(link)) && !deps.joining.has(link.peer)) return done();
           if (result.ok) {
             establish(result.agreement);
-            return ping(link, done);
+            return ping(link, () => done());
           }
           failed(link, result.failure);
           done();
@@ -382,11 +382,15 @@ export function createMembership(
     link.nextPingAt = 0;
   };
 
-  const contact: Membership['contact'] = (link, done) => {
+  /** A peer that has restarted refuses the old session, so the contact is repeated once. */
+  const contact = (link: Link, done: () => void, isRepeated = false): void => {
     if (links.get(link.peer) !== link) done();
-    else if (link.pinging || link.shaking) clock.after(BUSY_PAUSE, () => contact(link, done));
+    else if (link.pinging || link.shaking) clock.after(BUSY_PAUSE, () => contact(link, done, isRepeated));
     else if (live(link) === undefined) shake(link, done);
-    else ping(link, done);
+    else
+      ping(link, (call) =>
+        call.ok || call.fault !== 'no_session' || isRepeated ? done() : contact(link, done, true),
+      );
   };
 
   const hurry: Membership['hurry'] = (link) => {
