@@ -108,7 +108,10 @@ s.on('data', (d) => process.stdout.write(d)); s.on('close', () => { console.log(
     await eventually('more', async () => held.output().length > before + 100);
     t.notMatch(held.output(), /closed/, 'what went directly goes on');
     await eventually('UDP over it again', async () => (await askByUdp(cluster, 'client')) === carried);
-    t.match((await run('services', 'list')).stdout, /web .* applied/);
+    // The service reads `failing` until 10 s after the last reset.
+    await eventually('applied again', async () =>
+      /web .* applied/.test((await run('services', 'list')).stdout),
+    );
 
     const found = await call('GET', '/v1/events?type=service.unreachable');
     t.equal((JSON.parse(found) as { events: unknown[] }).events.length, 1, 'it did not flap');
