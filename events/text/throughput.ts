@@ -2,10 +2,14 @@
 import { figureText } from '../line-test.ts';
 
 export const LIMITS = ['line', 'bandwidth_limit', 'cpu', 'application', 'idle', 'unknown'] as const;
+/** A past period also tells a line that lost packets from a full one. */
+export const PAST_LIMITS = [...LIMITS, 'loss'] as const;
 export type Limit = (typeof LIMITS)[number];
+export type PastLimit = (typeof PAST_LIMITS)[number];
 
-const LIMIT_WORDS: Readonly<Record<Exclude<Limit, 'idle'>, string>> = {
+const LIMIT_WORDS: Readonly<Record<Exclude<PastLimit, 'idle'>, string>> = {
   line: 'limited by the line',
+  loss: 'limited by loss on the line',
   bandwidth_limit: 'limited by its bandwidth limit',
   cpu: 'limited by the CPU',
   application: 'limited by the application',
@@ -21,7 +25,7 @@ export const paceText = ({
   limited_by,
 }: {
   readonly mbps: number;
-  readonly limited_by: Limit;
+  readonly limited_by: PastLimit;
 }): string =>
   limited_by === 'idle' ? 'idle' : `${rateText(mbps)}, ${LIMIT_WORDS[limited_by] ?? LIMIT_WORDS.unknown}`;
 

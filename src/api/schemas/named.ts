@@ -9,6 +9,7 @@ export * from './health.ts';
 export * from './invitations.ts';
 export * from './license.ts';
 export { LineTest } from './line-test.ts';
+export { ClientRate, ClientsNow, Measurement, PastPace, Usage, UsageRow } from './measurements.ts';
 export * from './members.ts';
 export * from './oauth.ts';
 export * from './peers.ts';

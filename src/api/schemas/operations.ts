@@ -9,6 +9,7 @@ import { Health, LogLevelAnswer, Readiness } from './health.ts';
 import { Admission, Invitation, NewInvitation, SealedWelcome, WelcomeKey } from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
+import { ClientsNow, Measurement, Usage } from './measurements.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer } from './peers.ts';
@@ -605,9 +606,30 @@ export const OPERATIONS = {
   'GET /v1/traffic/samples': {
     id: 'getTrafficSamples',
     lane: 'status',
-    summary: 'Show the last three hours of traffic of a service or peer',
+    summary: 'Show the traffic of a service or peer over time',
     scope: 'services.read',
     answers: { 200: TrafficSamples },
+  },
+  'GET /v1/traffic/clients': {
+    id: 'getTrafficByClient',
+    lane: 'status',
+    summary: 'Show the present rates of services and their largest clients',
+    scope: 'services.read',
+    answers: { 200: ClientsNow },
+  },
+  'GET /v1/usage': {
+    id: 'getUsage',
+    lane: 'search',
+    summary: 'Sum the traffic of a period by service, peer, client or day',
+    scope: 'services.read',
+    answers: { 200: Usage },
+  },
+  'GET /v1/measurements': {
+    id: 'getMeasurement',
+    lane: 'search',
+    summary: 'Show the speed of a service in a past period, and its limit',
+    scope: 'services.read',
+    answers: { 200: Measurement },
   },
   'POST /v1/console/links': {
     id: 'createConsoleLink',

@@ -165,7 +165,12 @@ const Series = (description: string) => Type.Array(Nullable(Type.Number()), { de
 export const TrafficSamples = Type.Object(
   {
     times: Type.Array(Type.Number(), { description: 'Milliseconds since the epoch, oldest first.' }),
-    sent: Series('Bits a second to the other peer: TCP for a service, every protocol for a peer.'),
+    step_ms: Type.Optional(
+      Type.Number({
+        description: 'Each value covers this long before its time. A longer period has longer steps.',
+      }),
+    ),
+    sent: Series('Bits a second of payload to the other peer.'),
     received: Series('Bits a second from the other peer.'),
     connections: Series('Open connections.'),
     new_connections: Series('New connections a second.'),
