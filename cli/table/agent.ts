@@ -53,7 +53,7 @@ export const AGENT: Group = {
         { line: 'arctic agent --cleanup', says: "remove Arctic's tables, routing rules and interfaces" },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/host.ts')).CLEANED },
+      json: { schema: 'CLEANED' },
       load: async () => (await import('../commands/agent.ts')).agent,
     },
     {
@@ -80,7 +80,7 @@ export const AGENT: Group = {
         { line: 'arctic agent install --set PARENT_INTERFACE=eth1 --no-start', says: 'with a setting' },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/host.ts')).INSTALLATION },
+      json: { schema: 'INSTALLATION' },
       load: async () => (await import('../commands/agent.ts')).install,
     },
     {
@@ -112,7 +112,7 @@ export const AGENT: Group = {
         { line: 'arctic agent upgrade', says: 'switch to the installation that runs this command' },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/host.ts')).INSTALLATION },
+      json: { schema: 'INSTALLATION' },
       load: async () => (await import('../commands/agent.ts')).upgrade,
     },
     {
@@ -135,7 +135,7 @@ export const AGENT: Group = {
         },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/host.ts')).INSTALLATION },
+      json: { schema: 'INSTALLATION' },
       load: async () => (await import('../commands/agent.ts')).uninstall,
     },
   ],

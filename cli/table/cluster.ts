@@ -56,7 +56,7 @@ export const CLUSTER: Group = {
         'Breaks the cluster lock. Use it only when the holder has stopped. If the holder still runs, its further ' +
         'changes are refused. The lock also expires by itself.',
       examples: [{ line: 'arctic cluster unlock --yes', says: 'break a stuck lock' }],
-      json: { schema: async () => (await import('../json/deletions.ts')).UNLOCKED },
+      json: { schema: 'UNLOCKED' },
       load: async () => (await import('../commands/cluster.ts')).unlock,
     },
     {

@@ -56,7 +56,7 @@ export const COMPOSE: Group = {
       flags: [FILE_FLAG],
       examples: [{ line: 'arctic compose init', says: 'write cluster.yaml here' }],
       standalone: true,
-      json: { schema: async () => (await import('../json/compose.ts')).WRITTEN },
+      json: { schema: 'WRITTEN' },
       load: async () => (await import('../commands/compose.ts')).init,
     },
     {
@@ -78,7 +78,7 @@ export const COMPOSE: Group = {
         { line: 'arctic compose export > cluster.yaml', says: 'the cluster as it is, as a file' },
         { line: 'arctic compose export --json', says: 'the same for a script' },
       ],
-      json: { schema: async () => (await import('../json/compose.ts')).EXPORTED },
+      json: { schema: 'EXPORTED' },
       load: async () => (await import('../commands/compose.ts')).exportCluster,
     },
     {
@@ -101,7 +101,7 @@ export const COMPOSE: Group = {
         { line: 'arctic compose fmt --check', says: 'in a pipeline' },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/compose.ts')).FORMATTED },
+      json: { schema: 'FORMATTED' },
       load: async () => (await import('../commands/compose.ts')).fmt,
     },
     {
@@ -121,7 +121,7 @@ export const COMPOSE: Group = {
         },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/compose.ts')).VALIDATED },
+      json: { schema: 'VALIDATED' },
       load: async () => (await import('../commands/compose.ts')).validate,
     },
     {
@@ -137,7 +137,7 @@ export const COMPOSE: Group = {
         { line: 'arctic compose diff', says: 'show the plan' },
         { line: 'arctic compose diff --prune', says: 'with the services that would be deleted' },
       ],
-      json: { schema: async () => (await import('../json/compose.ts')).PLAN },
+      json: { schema: 'PLAN' },
       load: async () => (await import('../commands/compose.ts')).diff,
     },
     {
@@ -180,7 +180,7 @@ export const COMPOSE: Group = {
           says: 'with separate credentials, deleting services that the file lacks',
         },
       ],
-      json: { schema: async () => (await import('../json/compose.ts')).RUN },
+      json: { schema: 'RUN' },
       load: async () => (await import('../commands/compose.ts')).apply,
     },
     {
@@ -215,7 +215,7 @@ export const COMPOSE: Group = {
           says: 'restore the state that sydney had then',
         },
       ],
-      json: { schema: async () => (await import('../json/compose.ts')).RUN },
+      json: { schema: 'RUN' },
       load: async () => (await import('../commands/compose.ts')).rollback,
     },
   ],

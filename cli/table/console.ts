@@ -14,7 +14,7 @@ export const CONSOLE: Group = {
         { line: 'arctic console', says: 'the console of the default peer' },
         { line: 'arctic console --url https://10.0.0.2:8080', says: 'the console of another agent' },
       ],
-      json: { schema: async () => (await import('../json/console.ts')).SIGN_IN_LINK },
+      json: { schema: 'SIGN_IN_LINK' },
       load: async () => (await import('../commands/console.ts')).signInLink,
     },
   ],

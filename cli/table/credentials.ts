@@ -81,7 +81,7 @@ export const CREDENTIALS: Group = {
           says: 'its tokens are refused from now on',
         },
       ],
-      json: { schema: async () => (await import('../json/deletions.ts')).REVOKED },
+      json: { schema: 'REVOKED' },
       load: async () => (await import('../commands/credentials.ts')).revoke,
     },
     {

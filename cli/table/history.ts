@@ -228,7 +228,7 @@ export const REPLAY: Group = {
           { api: 'Replayed' },
           { api: 'StateCompared' },
           { api: 'ReplayVerified' },
-          { schema: async () => (await import('../json/history.ts')).FOLD_VERIFIED },
+          { schema: 'FOLD_VERIFIED' },
         ],
       },
       load: async () => (await import('../commands/replay.ts')).replay,
@@ -402,10 +402,7 @@ export const AUDIT: Group = {
       ],
       standalone: true,
       json: {
-        anyOf: [
-          { schema: async () => (await import('../json/history.ts')).AUDITED },
-          { schema: async () => (await import('../json/history.ts')).AUDITED_SERIES },
-        ],
+        anyOf: [{ schema: 'AUDITED' }, { schema: 'AUDITED_SERIES' }],
       },
       load: async () => (await import('../commands/audit-verify.ts')).verifyExport,
     },

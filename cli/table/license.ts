@@ -14,10 +14,7 @@ export const LICENSE: Group = {
         { line: 'arctic license status --url http://10.0.0.2:8080', says: 'the license of another agent' },
       ],
       json: {
-        anyOf: [
-          { api: 'License' },
-          { schema: async () => (await import('../json/history.ts')).FOREIGN_LICENSE },
-        ],
+        anyOf: [{ api: 'License' }, { schema: 'FOREIGN_LICENSE' }],
       },
       load: async () => (await import('../commands/license.ts')).status,
     },
@@ -60,7 +57,7 @@ export const LICENSE: Group = {
         { line: 'arctic license root create --out ./root', says: 'write root/root.key and root/root.pub' },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/history.ts')).LICENSE_ROOT },
+      json: { schema: 'LICENSE_ROOT' },
       load: async () => (await import('../commands/license-issuer.ts')).createRoot,
     },
     {
@@ -105,7 +102,7 @@ export const LICENSE: Group = {
         },
       ],
       standalone: true,
-      json: { schema: async () => (await import('../json/history.ts')).LICENSE_DOCUMENT },
+      json: { schema: 'LICENSE_DOCUMENT' },
       load: async () => (await import('../commands/license-issuer.ts')).issue,
     },
   ],

@@ -54,7 +54,7 @@ export const DOCTOR: Group = {
         { line: 'arctic doctor --json', says: 'for a monitoring script' },
         { line: 'arctic doctor --url http://10.0.0.2:8080', says: 'ask another agent' },
       ],
-      json: { schema: async () => (await import('../json/host.ts')).DOCTOR },
+      json: { schema: 'DOCTOR' },
       load: async () => (await import('../commands/doctor.ts')).doctor,
     },
   ],
@@ -69,7 +69,7 @@ export const CONFIG: Group = {
       actsOn: 'files',
       summary: 'Show the configuration, secrets masked.',
       examples: [{ line: 'arctic config view', says: 'clusters, peers and preferences' }],
-      json: { schema: async () => (await import('../json/host.ts')).CONFIG },
+      json: { schema: 'CONFIG' },
       load: async () => (await import('../commands/config.ts')).view,
     },
     {
@@ -78,7 +78,7 @@ export const CONFIG: Group = {
       summary: 'Make a cluster the current one.',
       args: [CLUSTER],
       examples: [{ line: 'arctic config use production', says: 'later commands use this cluster' }],
-      json: { schema: async () => (await import('../json/deletions.ts')).CURRENT },
+      json: { schema: 'CURRENT' },
       load: async () => (await import('../commands/config.ts')).use,
     },
     {
@@ -92,7 +92,7 @@ export const CONFIG: Group = {
           says: 'a name to remember',
         },
       ],
-      json: { schema: async () => (await import('../json/deletions.ts')).RENAMED },
+      json: { schema: 'RENAMED' },
       load: async () => (await import('../commands/config.ts')).rename,
     },
     {
@@ -110,7 +110,7 @@ export const CONFIG: Group = {
       examples: [
         { line: 'arctic config delete-peer paris --yes', says: 'commands no longer try its addresses' },
       ],
-      json: { schema: async () => (await import('../json/deletions.ts')).DELETED_PEER },
+      json: { schema: 'DELETED_PEER' },
       load: async () => (await import('../commands/config.ts')).deletePeer,
     },
   ],
@@ -157,7 +157,7 @@ export const VERSION: Group = {
       summary: 'Print the version.',
       examples: [{ line: 'arctic version', says: 'version, Node.js and platform' }],
       standalone: true,
-      json: { schema: async () => (await import('../json/host.ts')).VERSION },
+      json: { schema: 'VERSION' },
       load: async () => (await import('../commands/version.ts')).version,
     },
   ],

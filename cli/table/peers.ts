@@ -204,7 +204,7 @@ export const PEERS: Group = {
           says: 'let 10.0.0.2 leave the cluster',
         },
       ],
-      json: { schema: async () => (await import('../json/deletions.ts')).LEFT },
+      json: { schema: 'LEFT' },
       load: async () => (await import('../commands/peers.ts')).removeSelf,
     },
   ],

@@ -128,7 +128,7 @@ export const ROUTES: Group = {
       args: [ROUTE],
       flags: [SERVICE, RESET_FLOWS],
       examples: [{ line: 'arctic routes delete 1 --service web --yes', says: 'delete without being asked' }],
-      json: { schema: async () => (await import('../json/deletions.ts')).DELETED_ROUTE },
+      json: { schema: 'DELETED_ROUTE' },
       load: async () => (await import('../commands/routes.ts')).remove,
     },
   ],

@@ -184,7 +184,7 @@ export const SERVICES: Group = {
       ],
       json: {
         api: 'Traffic',
-        adds: { to: 'services', fields: async () => (await import('../json/traffic.ts')).RATES },
+        adds: { to: 'services', fields: 'RATES' },
       },
       load: async () => (await import('../commands/traffic.ts')).top,
     },
@@ -254,7 +254,7 @@ export const SERVICES: Group = {
         },
       ],
       examples: [{ line: 'arctic services delete web --yes', says: 'delete without being asked' }],
-      json: { schema: async () => (await import('../json/deletions.ts')).DELETED_SERVICE },
+      json: { schema: 'DELETED_SERVICE' },
       load: async () => (await import('../commands/services.ts')).remove,
     },
   ],

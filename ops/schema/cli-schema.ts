@@ -4,17 +4,21 @@ import type { TSchema } from 'typebox';
 import type { JsonOutput } from '../../cli/output/json-output.ts';
 import { GROUPS } from '../../cli/table.ts';
 import * as apiSchemas from '../../src/api/schemas/named.ts';
+import * as ownSchemas from './outputs/named.ts';
 
 /** JSON Schema as plain data. */
 export type Schema = Readonly<Record<string, unknown>>;
 
 const plain = (schema: TSchema): Schema => JSON.parse(JSON.stringify(schema)) as Schema;
 
-function apiSchema(name: string): Schema {
-  const found = Object.entries(apiSchemas).find(([one]) => one === name)?.[1];
-  if (found === undefined || typeof found !== 'object') throw new Error(`the API has no schema ${name}`);
+function schemaIn(schemas: object, name: string): Schema {
+  const found = Object.entries(schemas).find(([one]) => one === name)?.[1];
+  if (found === undefined || typeof found !== 'object')
+    throw new Error(`no named.ts exports a schema ${name}`);
   return plain(found as TSchema);
 }
+
+const apiSchema = (name: string): Schema => schemaIn(apiSchemas, name);
 
 function leaveOut(schema: Schema, fields: readonly string[]): Schema {
   const properties = Object.entries(schema['properties'] as Record<string, unknown>);
@@ -48,17 +52,17 @@ const arrayOf = (list: boolean | undefined, items: Schema): Schema =>
   list ? { type: 'array', items } : items;
 
 /** Undefined for a command that prints no JSON. */
-async function resolve(json: JsonOutput): Promise<Schema | undefined> {
+function resolve(json: JsonOutput): Schema | undefined {
   if ('none' in json) return undefined;
   if ('api' in json) {
     const schema = apiSchema(json.api);
-    if (json.adds !== undefined) return addTo(schema, json.adds.to, plain(await json.adds.fields()));
+    if (json.adds !== undefined) return addTo(schema, json.adds.to, schemaIn(ownSchemas, json.adds.fields));
     const one = json.without === undefined ? { $ref: `#/$defs/${json.api}` } : leaveOut(schema, json.without);
     return arrayOf(json.list, one);
   }
-  if ('schema' in json) return arrayOf(json.list, plain(await json.schema()));
+  if ('schema' in json) return arrayOf(json.list, schemaIn(ownSchemas, json.schema));
   if ('lines' in json) return resolve(json.lines);
-  const parts = await Promise.all(json.anyOf.map(resolve));
+  const parts = json.anyOf.map(resolve);
   const known = parts.flatMap((part) => (part === undefined ? [] : [part]));
   const distinct = new Map(known.map((part) => [JSON.stringify(part), part]));
   return { anyOf: [...distinct.values()] };
@@ -71,10 +75,10 @@ const writesLines = (json: JsonOutput): boolean =>
   'lines' in json || ('anyOf' in json && json.anyOf.some(writesLines));
 
 /** By command, in the order of the help; commands that print no JSON are not in it. */
-export async function outputSchemas(): Promise<ReadonlyMap<string, Schema>> {
+export function outputSchemas(): ReadonlyMap<string, Schema> {
   const schemas = new Map<string, Schema>();
   for (const { name, json } of GROUPS.flatMap((group) => group.commands)) {
-    const schema = await resolve(json);
+    const schema = resolve(json);
     if (schema === undefined) continue;
     const lines = writesLines(json);
     schemas.set(name, {
@@ -97,8 +101,8 @@ export function sharedTypes(schemas: ReadonlyMap<string, Schema>): ReadonlyMap<s
 }
 
 /** The published file: one definition a command, and the types they share. */
-export async function cliSchema(): Promise<Schema> {
-  const schemas = await outputSchemas();
+export function cliSchema(): Schema {
+  const schemas = outputSchemas();
   return {
     $schema: 'https://json-schema.org/draft/2020-12/schema',
     $id: 'urn:tillered:arctic:schema:cli:v1',

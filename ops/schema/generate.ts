@@ -15,5 +15,5 @@ const render = (schema: unknown): string => `${JSON.stringify(schema, null, 2)}\
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   writeFileSync(SCHEMA_FILE, render(clusterSchema()));
-  writeFileSync(CLI_SCHEMA_FILE, render(await cliSchema()));
+  writeFileSync(CLI_SCHEMA_FILE, render(cliSchema()));
 }

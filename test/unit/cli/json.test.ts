@@ -9,12 +9,8 @@ import { createHome } from './run-cli.ts';
 
 t.test('the published schema is up to date, and every command is in it or says what it prints', async (t) => {
   const published = JSON.parse(readFileSync(CLI_SCHEMA_FILE, 'utf8')) as Record<string, unknown>;
-  t.same(
-    published,
-    JSON.parse(JSON.stringify(await cliSchema())),
-    'run: node --import=tsx ops/schema/generate.ts',
-  );
-  const schemas = await outputSchemas();
+  t.same(published, JSON.parse(JSON.stringify(cliSchema())), 'run: node --import=tsx ops/schema/generate.ts');
+  const schemas = outputSchemas();
   for (const { name, json } of GROUPS.flatMap(({ commands }) => commands))
     t.ok(schemas.has(name) || ('none' in json && json.none !== ''), name);
   const home = createHome();

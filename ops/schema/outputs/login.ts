@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ClientIdField, ClusterIdField } from '../../events/catalogue/fields.ts';
+import { ClientIdField, ClusterIdField } from '../../../events/catalogue/fields.ts';
 import { strict } from './strict.ts';
 
 const login = { cluster_id: ClusterIdField, client_id: ClientIdField };

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
-import { EventIdField, PeerIdField, PublicKeyField } from '../../events/catalogue/fields.ts';
-import { LicenseDocument } from '../../events/catalogue/license.ts';
+import { EventIdField, PeerIdField, PublicKeyField } from '../../../events/catalogue/fields.ts';
+import { LicenseDocument } from '../../../events/catalogue/license.ts';
 import { Count, Nullable, oneOf, strict, Texts, Time } from './strict.ts';
 
 export const LICENSE_DOCUMENT = LicenseDocument;

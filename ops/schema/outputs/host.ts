@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ClusterIdField, PeerIdField } from '../../events/catalogue/fields.ts';
+import { ClusterIdField, PeerIdField } from '../../../events/catalogue/fields.ts';
 import { Count, Nullable, oneOf, strict, Texts, Time } from './strict.ts';
 
 export const VERSION = Type.Object(

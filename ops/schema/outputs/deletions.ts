@@ -1,5 +1,10 @@
 import { Type } from 'typebox';
-import { ClientIdField, ClusterIdField, PeerIdField, ServiceIdField } from '../../events/catalogue/fields.ts';
+import {
+  ClientIdField,
+  ClusterIdField,
+  PeerIdField,
+  ServiceIdField,
+} from '../../../events/catalogue/fields.ts';
 import { strict } from './strict.ts';
 
 /** What commands say of what is gone or changed when the API itself has nothing to say. */
