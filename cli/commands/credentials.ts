@@ -1,7 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { credentialId } from '../client/resolve.ts';
+import { credentialId, peerNames } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import type { Credentials } from '../compose/credentials-file.ts';
 import type { Config } from '../config/config.ts';
@@ -15,7 +15,9 @@ import { printable } from '../output/terminal.ts';
 import { ago } from '../parse/duration.ts';
 import { loginLine } from '../text/login-line.ts';
 
-const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credentials'>['credentials']>>[] => [
+type Credential = ItemOf<Answer<'GET /v1/credentials'>['credentials']>;
+
+const columns = (now: number): readonly Column<Credential>[] => [
   { title: 'CLIENT ID', value: (row) => show(row, 'client_id') },
   { title: 'NAME', value: (row) => show(row, 'name'), shrinkTo: 16 },
   { title: 'SCOPES', value: (row) => show(row, 'scopes'), shrinkTo: 12 },
@@ -24,11 +26,17 @@ const columns = (now: number): readonly Column<ItemOf<Answer<'GET /v1/credential
   { title: 'LAST USED HERE', value: (row) => (row.last_used_at ? ago(row.last_used_at, now) : 'no record') },
 ];
 
+const siteColumn = (names: ReadonlyMap<string, string>): Column<Credential> => ({
+  title: 'ONLY ON',
+  value: ({ site }) => (site ? (names.get(site) ?? site) : '-'),
+  shrinkTo: 10,
+});
+
 export const list: Run = async (context) => {
   const client = await context.client();
   const rows = await client.list('/v1/credentials', 'credentials');
-  const site = { title: 'ONLY ON', value: (row: (typeof rows)[number]) => show(row, 'site'), shrinkTo: 10 };
-  const all = [...columns(context.clock.now()), ...(rows.some((row) => row.site) ? [site] : [])];
+  const bound = context.output.format === 'table' && rows.some((row) => row.site);
+  const all = [...columns(context.clock.now()), ...(bound ? [siteColumn(await peerNames(client))] : [])];
   await context.output.table(rows, all, 'No credentials.');
   return EXIT.success;
 };

@@ -158,6 +158,16 @@ t.test('a refusal is one line on stderr with the exit code of its code', async (
   t.equal((await add(400, 'A_CODE_OF_A_NEWER_AGENT', 'no')).code, 2);
 });
 
+t.test('credentials list names the host to which a credential is bound', async (t) => {
+  const credential = { client_id: `cli_${ULID}`, name: 'till', scopes: ['admin'], site: OTHER };
+  const [home, api] = await scene(t, {
+    'GET /v1/peers': { body: { peers } },
+    'GET /v1/credentials': { body: { credentials: [credential, { ...credential, site: null }] } },
+  });
+  const line = ['credentials', 'list', '--token', 'x', '--url', api.url];
+  t.match((await home.run(line, { env: { COLUMNS: '80' } })).stdout, /ONLY ON\n.* paris\n.* -\n$/);
+});
+
 t.test('services top compares two looks, and ends after one where nobody watches', async (t) => {
   let looks = 0;
   const [home, api] = await scene(t, {
