@@ -15,6 +15,7 @@ import { BACKUP, DEBUG, RESTORE } from './table/rescue.ts';
 import { ROUTES } from './table/routes.ts';
 import { SERVICES } from './table/services.ts';
 import { SETUP } from './table/setup.ts';
+import { USAGE } from './table/usage.ts';
 
 /** Every command there is, in the order help shows them. */
 export const GROUPS: readonly Group[] = [
@@ -23,6 +24,7 @@ export const GROUPS: readonly Group[] = [
   STATUS,
   WHICH,
   HISTORY,
+  USAGE,
   CONSOLE,
   PEERS,
   SERVICES,

@@ -12,10 +12,12 @@ import {
   periodLines,
   withEntries,
 } from '../members/entry-history.ts';
+import { speedThen } from '../members/entry-speed.ts';
 import { emptyHint, type Range, rangeText, readRange, unknownName } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
 import { parseMoment } from '../parse/moment.ts';
 import { noteUndated } from '../text/late-note.ts';
+import { speedLines } from '../text/speed.ts';
 import { authorText, entry, exitsText, lateSection, lifeLine } from '../text/story.ts';
 
 type History = Answer<'GET /v1/history'>;
@@ -76,6 +78,7 @@ function describe(answer: JoinedHistory, events: History['events'], range: Range
     ),
   ].join(' and ');
   return [
+    ...(answer.speed ?? []).flatMap((one) => [...speedLines(one, context), '']),
     ...(network === null
       ? [heading(`History of ${things}${rangeText(range)}`)]
       : [
@@ -97,7 +100,13 @@ export const history: Run = async (context, input) => {
   const range = rangeOf(context, input);
   const client = await context.hostClient();
   const query = { of: input.arg(0), ...range, limit: input.number('limit') };
-  const answer = await withEntries(context, client, query, await client.get('/v1/history', { query }));
+  const own = await client.get('/v1/history', { query });
+  const [joined, speed] = await Promise.all([
+    withEntries(context, client, query, own),
+    // A copy of the log has no measurements.
+    input.text('db') === undefined ? speedThen(client, own, range, context.clock.now()) : undefined,
+  ]);
+  const answer = { ...joined, ...(speed && { speed }) };
   const events = allEvents(answer, query.limit);
   const unknown = answer.network === null && answer.matches.length === 0;
   await context.output.either(answer, () => (unknown ? '' : describe(answer, events, range, context)));

@@ -15,10 +15,10 @@ import { askMembers, membersAmong, type Reply } from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
 import { readMoment } from '../parse/moment.ts';
 import { remarksText } from '../text/event-line.ts';
+import { sizeText } from '../text/figures.ts';
 import { statusWord } from '../text/service-status.ts';
 import { carriageText, entry, repairText } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
-import { sizeText } from './traffic.ts';
 
 type Cluster = Answer<'GET /v1/cluster/status'>;
 type Activity = Answer<'GET /v1/activity'>;

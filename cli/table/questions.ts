@@ -84,7 +84,7 @@ export const WHICH: Group = {
 
 export const HISTORY: Group = {
   name: 'history',
-  summary: 'The changes of a service, route, peer or network.',
+  summary: 'The changes of a service, route, peer or network, and why it was slow.',
   commands: [
     {
       name: 'history',
@@ -92,7 +92,8 @@ export const HISTORY: Group = {
       description:
         'Lists the changes of one object, even a deleted one. For a network it first lists the clients that ' +
         'could reach it, and who allowed that. For a service or network it also queries the entry and exit ' +
-        `hosts. They report when traffic was unencrypted, failed, refused or not observed. ${TIMES}`,
+        `hosts. They report when traffic was unencrypted, failed, refused or not observed. With a time in --at ` +
+        `or --since, a service's history begins with its speed then, its limit and its largest clients. ${TIMES}`,
       args: [
         {
           name: 'THING',
@@ -117,6 +118,7 @@ export const HISTORY: Group = {
       ],
       examples: [
         { line: 'arctic history web', says: 'a service, its routes, and when it was not carried' },
+        { line: 'arctic history web --at "yesterday 14:00"', says: 'why it was slow then' },
         {
           line: 'arctic history 10.1.0.0/16 --at 2026-12-03',
           says: 'who could reach a network that day, and who allowed it',

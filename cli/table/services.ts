@@ -163,12 +163,13 @@ export const SERVICES: Group = {
     },
     {
       name: 'services top',
-      summary: 'Show the traffic of the services, like top.',
+      summary: 'Show the services and clients that fill the line now.',
       description:
-        'Shows connections, rates, connect time and limits of the services on the queried agent, busiest first. ' +
-        'It also shows round trip and loss to other peers. The display refreshes on a terminal and prints once ' +
-        'otherwise. IN is data read from clients (on an entry) or servers (on an exit). OUT is data written to ' +
-        'them.',
+        'Shows connections, rates and limits of the services on the queried agent, busiest first. Below them it ' +
+        "lists the largest clients, which it asks each service's entry for. Rates count all protocols. IN is data " +
+        'read from clients (on an entry) or servers (on an exit). OUT is data written to them. The display ' +
+        'refreshes on a terminal and prints once otherwise.',
+      args: [{ ...SERVICE, required: false }],
       flags: [
         {
           name: 'interval',
@@ -180,19 +181,18 @@ export const SERVICES: Group = {
       ],
       examples: [
         { line: 'arctic services top', says: 'watch until interrupted' },
+        { line: 'arctic services top web', says: 'one service and its clients' },
         { line: 'arctic services top --once --json', says: 'rates of two seconds, for a script' },
       ],
-      json: {
-        api: 'Traffic',
-        adds: { to: 'services', fields: 'RATES' },
-      },
-      load: async () => (await import('../commands/traffic.ts')).top,
+      json: { api: 'TrafficByClient' },
+      load: async () => (await import('../commands/top.ts')).top,
     },
     {
       name: 'services flows',
       summary: 'List the connections of a service.',
       description:
-        'Lists up to 1,000 connections of a service, largest first. An agent that does not carry the service ' +
+        'Lists the 1,000 largest TCP connections of a service, the largest client first. An agent that does not ' +
+        'carry the service ' +
         "asks the entry. OPEN is the time to connect to the destination. RTT and LOSS describe this agent's " +
         'sending direction. Over KCP they are measured per peer, not per connection. STATE shows whether a ' +
         "connection waits for a new link, or has resumed. RETAINED is the data kept for resuming; '-' means that " +
@@ -203,7 +203,7 @@ export const SERVICES: Group = {
         { line: 'arctic services flows web --json', says: 'with every counter' },
       ],
       json: { api: 'FlowNow', list: true },
-      load: async () => (await import('../commands/traffic.ts')).flows,
+      load: async () => (await import('../commands/flows.ts')).flows,
     },
     {
       name: 'services test',

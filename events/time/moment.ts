@@ -36,13 +36,23 @@ export function durationOf(text: string): number | undefined {
 }
 
 const TIME =
-  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d+))?)?(?: ?(?:Z|UTC)|([+-])([01]\d|2[0-3]):([0-5]\d))?)?$/i;
+  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d+))?)?( ?(?:Z|UTC)|([+-])([01]\d|2[0-3]):([0-5]\d))?)?$/i;
+
+/** A time zone: the milliseconds by which its clocks are ahead of UTC at a moment. */
+export type Offset = (time: number) => number;
+const UTC: Offset = () => 0;
+
+/** When a zone's clocks show `wall`. A time that comes twice is the first; one that a change of the clocks skips is read as before it. */
+function fromWall(wall: number, offset: Offset): number {
+  const [before, after] = [wall - offset(wall - DAY_MS), wall - offset(wall + DAY_MS)];
+  return before + offset(before) !== wall && after + offset(after) === wall ? after : before;
+}
 
 /** RFC 3339, which may end after the day or the minute. Undefined for any other text, and for a day that does not exist. */
-export function calendarSpan(text: string): Span | undefined {
+export function calendarSpan(text: string, zone = UTC): Span | undefined {
   const parts = TIME.exec(text);
   if (parts === null) return undefined;
-  const [, day, minute, second, fraction, sign, hours, minutes] = parts;
+  const [, day, minute, second, fraction, ownZone, sign, hours, minutes] = parts;
   const millisecond = fraction?.slice(0, 3).padEnd(3, '0');
   const full = `${day}T${minute ?? '00:00'}:${second ?? '00'}.${millisecond ?? '000'}Z`;
   const time = Date.parse(full);
@@ -51,8 +61,10 @@ export function calendarSpan(text: string): Span | undefined {
   const length = millisecond !== undefined ? 1 : second !== undefined ? 1_000 : minute ? 60_000 : 86_400_000;
   const eastOfUtc =
     sign === undefined ? 0 : Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)) * 60_000;
-  const first = time - eastOfUtc;
-  return first < 0 ? undefined : { first, last: first + length - 1 };
+  const first = ownZone === undefined ? fromWall(time, zone) : time - eastOfUtc;
+  // A day may have 23 or 25 hours.
+  const end = minute === undefined ? fromWall(time + length, zone) : first + length;
+  return first < 0 ? undefined : { first, last: end - 1 };
 }
 
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
@@ -69,21 +81,24 @@ function withYear(text: string, now: number): string {
 
 /**
  * The time that a person typed. A day, minute or second is meant whole, so `--until yesterday` includes that day. A duration counts
- * back from `now`, and a time of day is today's. Without a zone a time is UTC: the answer must not depend on where it is typed.
+ * back from `now`, and a time of day is today's. A time that names no zone is in `zone`. That is UTC unless the user has
+ * chosen one: the answer must not depend on where it is typed.
  */
-export function spanOf(typed: string, now: number): Span | undefined {
+export function spanOf(typed: string, now: number, zone = UTC): Span | undefined {
   const text = typed.trim();
   const back = /^now$/i.test(text) ? 0 : durationOf(text.replace(/^-| ago$/, ''));
   if (back !== undefined) return { first: Math.max(0, now - back), last: Math.max(0, now - back) };
   if (/^@\d{1,11}$/.test(text)) return calendarSpan(utcText(Number(text.slice(1)) * 1_000));
   const dayOf = (ms: number): string => isoTime(ms).slice(0, 10);
+  const today = now + zone(now);
   return calendarSpan(
     withYear(text.replace(/^(mon|tue|wed|thu|fri|sat|sun) /i, ''), now)
       .replace(/(:\d\d(?:\.\d+)?) ?([+-]\d\d):?(\d\d)$/, '$1$2:$3')
       .replace(/^(?=\d\d?:)/, 'today ')
-      .replace(/^today/i, dayOf(now))
-      .replace(/^yesterday/i, dayOf(now - DAY_MS))
+      .replace(/^today/i, dayOf(today))
+      .replace(/^yesterday/i, dayOf(today - DAY_MS))
       .replace(/ (?=\d:)/, ' 0'),
+    zone,
   );
 }
 
@@ -97,6 +112,14 @@ export const momentOf = (text: string, now: number): Moment | undefined =>
 /** `2026-03-01 12:00:07 UTC`, from milliseconds or from a time of the API. `spanOf` reads it back. */
 export const utcText = (time: number | string): string =>
   `${(typeof time === 'number' ? isoTime(time) : time).slice(0, 19).replace('T', ' ')} UTC`;
+
+/** `2026-03-01 12:00 to 12:01`, on the clocks of a zone. */
+export function spanText(since: string, until: string, zone = UTC): string {
+  const [from = '', to = ''] = [since, until]
+    .map(Date.parse)
+    .map((ms) => utcText(ms + zone(ms)).slice(0, 16));
+  return `${from} to ${from.slice(0, 10) === to.slice(0, 10) ? to.slice(11) : to}`;
+}
 
 /** A moment in the one form that needs no reading: a position, or the first or last millisecond in RFC 3339. */
 export const momentText = (moment: Moment, edge: keyof Span): string =>

@@ -22,4 +22,3 @@ export {
 } from './history.ts';
 export { BACKUP, BUNDLE, CLEANED, CONFIG, DOCTOR, INSTALLATION, RESTORED, SETUP, VERSION } from './host.ts';
 export { LOGGED_IN, LOGGED_OUT } from './login.ts';
-export { RATES } from './traffic.ts';

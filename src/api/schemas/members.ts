@@ -1,12 +1,13 @@
 /** The answers that the CLI joins from several members. */
 import { Type } from 'typebox';
-import { PeerIdField } from '../../../events/catalogue/fields.ts';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { Drift, DriftThen } from './drift.ts';
 import { Nullable, strict } from './fields.ts';
+import { ClientRate, ClientsNow, Measurement, Usage } from './measurements.ts';
 import { PeerWithLine } from './peers.ts';
 import { History, Problems, Status } from './questions.ts';
 import { Service } from './services.ts';
-import { Pace } from './traffic.ts';
+import { Pace, SidesTraffic, Traffic } from './traffic.ts';
 
 const member = {
   name: Type.String(),
@@ -51,6 +52,33 @@ export const PeerWithServices = Type.Object(
   strict,
 );
 
+const MemberThen = Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(Problems) }, strict);
+
+export const SpeedThen = Type.Object(
+  {
+    service_id: ServiceIdField,
+    service: Type.String(),
+    entry: Type.Object({ peer_id: PeerIdField, ...member }, strict),
+    exit: Nullable(Type.String({ description: 'Name of the exit that carried most.' })),
+    measurement: Nullable(Measurement, { description: 'Null if the entry gave no answer.' }),
+    around: Nullable(
+      Type.Object(
+        {
+          events: Type.Array(History.properties.events.items, {
+            description: 'Of the service, from an hour before the period to an hour after it.',
+          }),
+          problems: Type.Array(MemberThen, {
+            description: 'Of its entry and exit, at the end of the period.',
+          }),
+        },
+        strict,
+      ),
+      { description: 'Null for a period of more than an hour.' },
+    ),
+  },
+  strict,
+);
+
 export const ClusterHistory = Type.Object(
   {
     ...History.properties,
@@ -73,6 +101,12 @@ export const ClusterHistory = Type.Object(
         strict,
       ),
     ),
+    speed: Type.Optional(
+      Type.Array(SpeedThen, {
+        description:
+          'For a service, with a time in --at or --since: one item for each entry that it had then.',
+      }),
+    ),
   },
   strict,
 );
@@ -80,7 +114,7 @@ export const ClusterHistory = Type.Object(
 export const StatusThen = Type.Object(
   {
     complete: Type.Boolean({ description: 'Every asked member answered.' }),
-    members: Type.Array(Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(Problems) }, strict)),
+    members: Type.Array(MemberThen),
   },
   strict,
 );
@@ -100,6 +134,50 @@ export const DriftOfAll = Type.Object(
     members: Type.Array(
       Type.Object(
         { peer_id: PeerIdField, ...member, answer: Type.Union([Drift, DriftThen, Type.Null()]) },
+        strict,
+      ),
+    ),
+  },
+  strict,
+);
+
+export const UsageOfAll = Type.Object(
+  {
+    complete: Type.Boolean({ description: 'Every member answered.' }),
+    members: Type.Array(Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(Usage) }, strict), {
+      description: 'Both ends count the same bytes, so do not add the members up.',
+    }),
+  },
+  strict,
+);
+
+const Rate = Type.Number({ minimum: 0 });
+
+export const TrafficByClient = Type.Object(
+  {
+    ...Traffic.properties,
+    services: Type.Array(
+      Type.Object(
+        {
+          ...SidesTraffic.properties,
+          in_bits_per_second: Rate,
+          out_bits_per_second: Rate,
+          connections_per_second: Rate,
+          open_ms: Nullable(Rate),
+        },
+        strict,
+      ),
+    ),
+    all_protocols: Type.Boolean({
+      description: 'False: the agent is older than 1.7, and its rates count only TCP.',
+    }),
+    clients: Type.Array(
+      Type.Object({ ...ClientRate.properties, service: Type.String(), entry: Type.String() }, strict),
+      { description: 'Of all entries, largest first.' },
+    ),
+    entries: Type.Array(
+      Type.Object(
+        { peer_id: PeerIdField, ...member, clients_kept: Nullable(ClientsNow.properties.clients_kept) },
         strict,
       ),
     ),

@@ -88,6 +88,9 @@ const SERVICES: readonly JsonRun[] = [
   { command: 'services top', argv: put('--interval', '1') },
   { command: 'services flows', argv: put('web') },
   { command: 'services test', argv: put('web', '--megabytes', '4') },
+  { command: 'history', argv: put('web', '--since', '1m') },
+  { command: 'usage' },
+  { command: 'usage', argv: put('--all', '--by', 'day', '--month', 'this') },
 ];
 
 const COMPOSE: readonly JsonRun[] = [

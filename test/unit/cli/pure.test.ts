@@ -4,7 +4,6 @@ import { maskBody, maskHeader, maskValue } from '../../../cli/client/masking.ts'
 import { readServerSentEvents } from '../../../cli/client/server-sent-events.ts';
 import { chooseTarget, normaliseUrl } from '../../../cli/client/target.ts';
 import { parseExpiry } from '../../../cli/commands/license-issuer.ts';
-import { millisecondsText } from '../../../cli/commands/traffic.ts';
 import { Failure } from '../../../cli/failure.ts';
 import { manPage } from '../../../cli/help/man-page.ts';
 import { displayWidth, fold, renderTable } from '../../../cli/output/output.ts';
@@ -12,6 +11,7 @@ import { createStyle } from '../../../cli/output/style.ts';
 import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { ago, parseDuration } from '../../../cli/parse/duration.ts';
 import { GROUPS } from '../../../cli/table.ts';
+import { millisecondsText } from '../../../cli/text/figures.ts';
 import { EXIT } from '../../../events/errors.ts';
 import { distance, nearest } from '../../../events/text/suggest.ts';
 import { moveTo } from './scene.ts';
@@ -26,7 +26,7 @@ t.test('every command has an example that its own table accepts', async (t) => {
         .replace(/^[A-Z_]+=\S+ ([A-Z_]+=\S+ )?/, '')
         .replace(/^source <\((.*)\)$/, '$1')
         .replace(/ > .*/, '')
-        .split(' ');
+        .split(/ (?![^" ]*"(?: |$))/);
       t.equal(words.shift(), 'arctic', line);
       const parsed = parseArguments(words, GROUPS);
       t.match(parsed, { kind: 'command', command: { name: command.name } }, line);

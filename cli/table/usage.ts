@@ -1,0 +1,74 @@
+import type { Group } from '../command.ts';
+import { ALL_MEMBERS, SINCE, UNTIL } from './history.ts';
+
+export const USAGE: Group = {
+  name: 'usage',
+  summary: 'The bytes of a period, by service, peer, client or day.',
+  commands: [
+    {
+      name: 'usage',
+      summary: 'Sum the traffic of a period by service, peer, client or day.',
+      description:
+        'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 days. ' +
+        "Payload is the data of clients and servers. The bytes on the line include Arctic's overhead, so compare " +
+        "those with a provider's bill. Both ends count the same bytes, so --all shows each host apart. WHEN is a " +
+        'time such as 7d, yesterday, 2026-03-01 or 2026-03-01T12:00:00+01:00. A range includes the whole day ' +
+        'that you name.',
+      flags: [
+        {
+          name: 'by',
+          type: 'text',
+          value: 'WHAT',
+          choices: ['service', 'peer', 'client', 'day'],
+          summary: 'The rows (default service).',
+        },
+        { name: 'month', type: 'text', value: 'MONTH', summary: 'A calendar month: this, last or 2026-03.' },
+        { ...SINCE, summary: 'From this time on.' },
+        { ...UNTIL, summary: 'Up to this time.' },
+        {
+          name: 'zone',
+          type: 'text',
+          value: 'ZONE',
+          summary: 'Time zone of months, days and times, e.g. Europe/Berlin (default UTC).',
+        },
+        {
+          name: 'service',
+          type: 'text',
+          value: 'SERVICE',
+          summary: 'Only this service.',
+          completes: 'service',
+        },
+        {
+          name: 'with',
+          type: 'text',
+          value: 'PEER',
+          summary: 'Only the traffic to and from this peer.',
+          completes: 'peer',
+        },
+        {
+          name: 'limit',
+          short: 'n',
+          type: 'integer',
+          value: 'N',
+          summary: 'Only the N largest rows, and the sum of the others.',
+        },
+        ALL_MEMBERS,
+        {
+          name: 'output',
+          short: 'o',
+          type: 'text',
+          value: 'FORMAT',
+          summary: 'Output format.',
+          choices: ['table', 'json', 'yaml', 'csv'],
+        },
+      ],
+      examples: [
+        { line: 'arctic usage --month last --by peer', says: "last month's bytes on each line" },
+        { line: 'arctic usage --since 7d --by client --service web', says: 'the largest clients of a week' },
+        { line: 'arctic usage --all --month 2026-03 --by day -o csv', says: 'every host, for a spreadsheet' },
+      ],
+      json: { anyOf: [{ api: 'Usage' }, { api: 'UsageOfAll' }] },
+      load: async () => (await import('../commands/usage.ts')).usage,
+    },
+  ],
+};

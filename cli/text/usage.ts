@@ -1,0 +1,99 @@
+/** The usage of a host as a table for people, and as CSV. */
+import { spreadsheetRow } from '../../events/audit/report-rows.ts';
+import { spanText } from '../../events/time/moment.ts';
+import { lengthText } from '../../events/time/period.ts';
+import type { Answer, ItemOf } from '../answers.ts';
+import type { Context } from '../context.ts';
+import { unmeasuredText, WITHOUT_CLIENTS } from '../members/measured.ts';
+import type { Column } from '../output/output.ts';
+import type { Zone } from '../parse/usage-period.ts';
+import { volumeText } from './figures.ts';
+import { entry } from './story.ts';
+
+type Usage = Answer<'GET /v1/usage'>;
+type Row = ItemOf<Usage['rows']>;
+type Amount = keyof Usage['total'];
+
+export interface HostUsage {
+  readonly name: string;
+  readonly answer: Usage;
+}
+
+const AMOUNTS: readonly (readonly [field: Amount, title: string, dispensable?: number])[] = [
+  ['sent_bytes', 'SENT'],
+  ['received_bytes', 'RECEIVED'],
+  ['line_sent_bytes', 'LINE SENT'],
+  ['line_received_bytes', 'LINE RECEIVED'],
+  ['connections', 'CONNECTIONS', 2],
+  ['failures', 'FAILED', 1],
+];
+
+const labelOf = ({ name, key }: Row): string => name ?? key ?? '(others)';
+const amountOf = (row: Row, field: Amount): number | null => (row.measured_ms === 0 ? null : row[field]);
+
+function columnsOf({ by, rows }: Usage): readonly Column<Row>[] {
+  const amounts = AMOUNTS.filter(([field]) => rows.some((row) => row[field] !== null)).map(
+    ([field, title, dispensable = 0]): Column<Row> => ({
+      title,
+      dispensable,
+      align: 'right',
+      value(row) {
+        const amount = amountOf(row, field);
+        return amount === null ? '-' : field.endsWith('_bytes') ? volumeText(amount) : String(amount);
+      },
+    }),
+  );
+  const measured: Column<Row> = {
+    title: 'MEASURED',
+    value: ({ measured_ms }) =>
+      measured_ms === undefined ? '' : measured_ms ? lengthText(measured_ms) : 'no',
+  };
+  const label = { title: by.toUpperCase(), value: labelOf, ...(by !== 'client' && { shrinkTo: 10 }) };
+  return [label, ...amounts, ...(by === 'day' ? [measured] : [])];
+}
+
+/** The parts that an answer lacks, as clauses. */
+export function gapsOf({ answer }: HostUsage, now: number): readonly string[] {
+  if (answer.measured_ms === 0) return ['the host has no measurements of this period'];
+  return [unmeasuredText(answer, now), WITHOUT_CLIENTS[answer.clients ?? 'kept']].flatMap((gap) => gap ?? []);
+}
+
+export function usageText(host: HostUsage, zone: Zone, { output, clock }: Context): string {
+  const { rows, total, since, until, measured_ms } = host.answer;
+  const both = (sent: number, received: number): string =>
+    `${volumeText(sent + received)} (sent ${volumeText(sent)}, received ${volumeText(received)})`;
+  const { line_sent_bytes: sent, line_received_bytes: received } = total;
+  const totals: readonly (readonly [string, string])[] = [
+    ['Payload', both(total.sent_bytes, total.received_bytes)],
+    ...(sent === null || received === null
+      ? []
+      : [['On the line', `${both(sent, received)}, with overhead`] as const]),
+  ];
+  const heading = `Usage of ${host.name}, ${spanText(since, until, zone.offset)} ${zone.name}`;
+  return [
+    `${output.style.bold(entry(heading, output.columns, ''))}\n`,
+    measured_ms === 0 || rows.length === 0 ? '' : `${output.renderTable(rows, columnsOf(host.answer))}\n`,
+    output.renderFields([
+      ...(measured_ms === 0 ? [] : totals),
+      ...gapsOf(host, clock.now()).map((gap) => [measured_ms === 0 ? 'Unknown' : 'Incomplete', gap] as const),
+    ]),
+  ].join('');
+}
+
+/** It has no row of totals, which a spreadsheet would add to the rest. An unknown amount is an empty cell. */
+export function usageCsv(hosts: readonly HostUsage[], by: string): string {
+  const head = ['host', 'since', 'until', by, 'id', ...AMOUNTS.map(([field]) => field), 'measured_seconds'];
+  const lines = hosts.flatMap(({ name, answer }) =>
+    answer.rows.map((row) => [
+      name,
+      answer.since,
+      answer.until,
+      labelOf(row),
+      by === 'service' || by === 'peer' ? (row.key ?? '') : '',
+      ...AMOUNTS.map(([field]) => String(amountOf(row, field) ?? '')),
+      String(Math.round((row.measured_ms ?? answer.measured_ms) / 1_000)),
+    ]),
+  );
+  // Without the byte order mark, Excel does not read the file as UTF-8.
+  return `\ufeff${[head, ...lines].map(spreadsheetRow).join('')}`;
+}
