@@ -30,6 +30,8 @@ struct Feedback {
   int64_t lag_us = 0, least_rtt_us = 0;
   // The sender had more to send for the whole time in which these packets left.
   bool backlogged = false;
+  // The sender is not held back and sees no backlog. It has one only if a queue stands.
+  bool presumed = false;
   // It has a congestion control of its own, and its round trips are averages. The model only trims such a sender.
   bool self_regulated = false;
 };

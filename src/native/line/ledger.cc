@@ -90,6 +90,7 @@ void Share::Report(int64_t now_us, const Feedback& feedback) {
   account_->self_regulated = feedback.self_regulated;
   // One backlogged sender takes all that the others leave. The delay of the most exact one counts.
   Feedback all = feedback;
+  all.presumed = feedback.presumed || !feedback.backlogged;
   Model* model = ledger_->ModelOf(*account_);
   for (const Ledger::Account& other : ledger_->accounts_) {
     if (&other == &*account_ || ledger_->ModelOf(other) != model) continue;

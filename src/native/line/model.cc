@@ -47,6 +47,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
 
   rivals_.Shorten(delay_.queue());
   FollowRate(sent_at, silence && passed > delay_.queue());
+  if (feedback.backlogged && (!feedback.presumed || full_reports_ == kFullReports)) full_at_ = now_us;
   if (!outage) {
     loss_.Tally(feedback);
     if (before_cut && feedback.lost > 0) MeasureLimit();
@@ -186,7 +187,7 @@ View Model::Show(int64_t now_us) const {
   view.own_loss_ppm = static_cast<uint32_t>(loss_.own() * 1e6);
   view.congestion_loss_ppm = static_cast<uint32_t>(loss_.caused() * 1e6);
   if (!searching()) view.flags |= View::kLimitFound;
-  if (backlogged_at_ > 0 && now_us - backlogged_at_ < 1'000'000) view.flags |= View::kFull;
+  if (full_at_ > 0 && now_us - full_at_ < 1'000'000) view.flags |= View::kFull;
   if (rivals_.Floor(now_us) > 0) view.flags |= View::kShared;
   if (loss_.known()) view.flags |= View::kLossKnown;
   view.at = reported_at_;

@@ -46,7 +46,7 @@ class Model {
   double rate_ = 0, full_rate_ = 0;
   // The most bytes that have arrived within one round trip.
   uint64_t best_round_ = 0;
-  int64_t reported_at_ = 0, backlogged_at_ = 0;
+  int64_t reported_at_ = 0, backlogged_at_ = 0, full_at_ = 0;
   // Of the backlogged senders: Feedback's `lag_us` and `self_regulated`.
   int64_t lag_us_ = 0;
   bool trims_ = false;

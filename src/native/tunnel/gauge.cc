@@ -86,7 +86,7 @@ uint64_t Gauge::Probe(int64_t now, Count sent, size_t headers, std::optional<boo
   // The model pauses only backlogged senders, and would misread a pause that is not obeyed.
   const bool backlogged =
       now < bulk_until_ && now >= contested_until_ && now - newest_.at < kNoticeUs && (slack ? !*slack : flowing);
-  newest_ = {newest_.ticket + 1, now, sent, headers, backlogged};
+  newest_ = {newest_.ticket + 1, now, sent, headers, backlogged, !slack};
   if (unanswered_.size() == kMostUnanswered) unanswered_.pop_front();
   unanswered_.push_back(newest_);
   sample_wanted_ = false;
@@ -103,6 +103,7 @@ void Gauge::OnReceipt(int64_t now, const Receipt& receipt) {
     probe = unanswered_.front();
     unanswered_.pop_front();
     feedback.backlogged = feedback.backlogged && probe.backlogged;
+    feedback.presumed = feedback.presumed || probe.presumed;
   }
   feedback.rtt_us = std::max<int64_t>(now - probe.at - receipt.held_us, 1);
   feedback.one_way_us = receipt.arrived_us - static_cast<uint32_t>(probe.at);
@@ -117,7 +118,8 @@ void Gauge::OnReceipt(int64_t now, const Receipt& receipt) {
     bulk_until_ = 0;
   }
   if (now < local_until_) return;
-  share_.Report(now, feedback);
+  // Without the time for which the peer has held the receipt. The bytes until the next one would seem to have taken less.
+  share_.Report(std::min(now, probe.at + feedback.rtt_us), feedback);
   FollowQueue(now);
 }
 

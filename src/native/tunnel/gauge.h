@@ -46,7 +46,7 @@ class Gauge {
     int64_t at = std::numeric_limits<int64_t>::min() / 2;
     Count count;
     size_t headers = 0;
-    bool backlogged = false;
+    bool backlogged = false, presumed = false;
   };
 
   int64_t ProbeAt(int64_t now) const;
