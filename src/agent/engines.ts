@@ -9,6 +9,7 @@ import { budgetsFor, threadsFor } from '../engines/tproxy/relay-options.ts';
 import { usableCpus, usableMemory } from '../host/cgroup-limits.ts';
 import { createOwnServices } from '../host/firewall/own-services.ts';
 import type { Core } from './core.ts';
+import { startCounts } from './counts.ts';
 import type { Handover } from './handover.ts';
 import type { Peering } from './peering.ts';
 
@@ -17,7 +18,8 @@ const FILE_LIMIT = 1_048_576;
 
 export type Engines = Awaited<ReturnType<typeof startEngines>>;
 
-export async function startEngines(core: Core, { gossip, tunnel, addresses }: Peering, handover: Handover) {
+export async function startEngines(core: Core, peering: Peering, handover: Handover) {
+  const { gossip, tunnel, addresses } = peering;
   const { settings, logger, undo, clock, addon, relay, kernel, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
   const engine = createTproxyEngine(
@@ -47,10 +49,11 @@ export async function startEngines(core: Core, { gossip, tunnel, addresses }: Pe
     },
   );
   registerTproxyMetrics(registry, engine, (id) => nameOfService(views, id));
+  const counts = await startCounts(core, peering, engine);
   await handover.startEngine(engine);
 
   registerTunnelMetrics(registry, tunnel, (id) => views.peers.get(id as PeerId)?.name ?? '');
   await undo.start('tunnel', tunnel);
 
-  return { engine, tunnel };
+  return { engine, tunnel, counts };
 }

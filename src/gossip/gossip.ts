@@ -83,6 +83,7 @@ export interface GossipService extends Gossip {
   sightings(): readonly Sighting[];
   /** Where traffic may go to a peer, the recorded address first. */
   dataEndpoints: Machine['dataEndpoints'];
+  sourceOf: Machine['sourceOf'];
   /** Reports that a sighting, or the `dialed_at` of a peer, may have changed. Returns the function that unsubscribes. */
   onPathsChanged(listener: () => void): () => void;
   /** Drops all connections, which hang once their source address is gone. */
@@ -238,6 +239,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     renewSessions: machine.renewSessions,
     sightings: machine.sightings,
     dataEndpoints: machine.dataEndpoints,
+    sourceOf: machine.sourceOf,
     onPathsChanged(listener) {
       pathListeners.add(listener);
       return () => pathListeners.delete(listener);

@@ -10,6 +10,7 @@ import { readPeerKey } from '../identity/peer-key.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { GUARD_TABLE } from '../reconcilers/firewall/guard.ts';
+import { LINES_TABLE } from '../reconcilers/firewall/line-counts.ts';
 import type { SysctlMemory } from '../reconcilers/firewall/sysctls.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { removeTunnels } from '../reconcilers/iptun.ts';
@@ -129,6 +130,7 @@ export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<read
       ),
       createNetworkReconciler({ parentInterface: undefined }, { kernel, desired: NOTHING }),
     ];
+    await kernel.nft.deleteTable(LINES_TABLE.family, LINES_TABLE.name);
     await removeTunnels({ kernel, memory });
     for (const reconciler of reconcilers) await reconciler.cleanup('all');
     return [

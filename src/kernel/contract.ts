@@ -73,6 +73,8 @@ export interface NftSet {
 /** An element of a map in which rules count packets. */
 export interface NftTally extends NftElement {
   readonly packets: number;
+  /** With their IP headers. */
+  readonly bytes: number;
   /** Since its last packet. */
   readonly idleMs: number;
 }

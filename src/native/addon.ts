@@ -71,6 +71,8 @@ export interface NativeAddon {
   tunnelProbe(slot: number, peer: number, size: number, ticket: number, toConfigured: 0 | 1): number;
   /** Writes the counters that have changed since it last did (engines/iptun/totals.ts) if they fit; answers the bytes they need. */
   tunnelRead(slot: number, totals: Uint8Array): number;
+  /** The payload since the last call, as `UsageRow[]` of src/engines/contract.ts, with numbers for services and peers. */
+  tunnelTakeUsage(slot: number): string;
   /** Turns a TUN descriptor's checksum and segmentation offloads on; 1 with those of UDP, 0 without, or -errno. */
   tunnelPrepareTun(fd: number): number;
   /** Whether this processor has AES instructions. */

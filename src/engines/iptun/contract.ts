@@ -3,7 +3,7 @@
  * enter JavaScript.
  */
 
-import type { EngineRoutes, Phase } from '../contract.ts';
+import type { EngineRoutes, Phase, UsageRow } from '../contract.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
@@ -129,4 +129,6 @@ export interface TunnelEngine {
   /** Call once a second with this host's exits, and whether each answers probes. Only their tunnels can be down. */
   review(exits: ReadonlyMap<string, boolean>): void;
   stats(): TunnelStats;
+  /** The payload since the last call. After a stop it still gives the last bytes. */
+  takeUsage(): readonly UsageRow[];
 }

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { inSlices } from '../../../events/slices.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, systemCall } from '../../native/addon.ts';
-import type { Phase } from '../contract.ts';
+import type { Phase, UsageRow } from '../contract.ts';
 import type {
   TunnelConfig,
   TunnelDevice,
@@ -83,6 +83,8 @@ interface PeerState {
 export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): TunnelEngine {
   const { addon, clock, keys, logger, rt } = deps;
   const states = new Map<string, PeerState>();
+  /** Services and peers share the numbers of the native tables. Bytes are taken after a removal too, so all are kept. */
+  const ids = [''];
   const services = new Map<string, number>();
   const keyringOptions = {
     rekeyAfterMs: options.rekeyAfterMs ?? 120_000,
@@ -96,7 +98,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let life: 'new' | 'running' | 'stopped' = 'new';
   /** A tick must not drop a peer whose device is still being opened. */
   let wantedPeers: ReadonlySet<string> = new Set();
-  let numbers = 0;
+  /** Of threads that have ended. */
+  let lastUsage: UsageRow[] = [];
   let keyIds = 0;
   let tokens = 0;
   let refused = { foreign: 0, unknown: 0, forged: 0 };
@@ -113,18 +116,18 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   const serviceNumber = (id: string): number => {
     const known = services.get(id);
     if (known !== undefined) return known;
-    services.set(id, services.size + 1);
-    return services.size;
+    services.set(id, ids.length);
+    return ids.push(id) - 1;
   };
 
   function stateOf(peerId: string): PeerState {
     const known = states.get(peerId);
     if (known) return known;
-    numbers += 1;
-    systemCall('tunnelName', addon.tunnelName(slot, numbers, peerId), peerId);
+    const number = ids.push(peerId) - 1;
+    systemCall('tunnelName', addon.tunnelName(slot, number, peerId), peerId);
     const made: PeerState = {
       peerId,
-      number: numbers,
+      number,
       keyring: new Keyring(peerId, keyringOptions, keys, () => {
         keyIds += 1;
         return keyIds;
@@ -188,6 +191,14 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const { peers, ...socketTotals } = decodeTotals(buffer.subarray(0, needed));
     refused = socketTotals;
     for (const peer of peers) counted.set(peer.id, peer);
+  }
+
+  function takeUsage(): UsageRow[] {
+    const rows: UsageRow<number>[] = slot < 0 ? [] : JSON.parse(addon.tunnelTakeUsage(slot));
+    const named = rows.map(
+      ([service, peer, ...rest]): UsageRow => [ids[service] ?? '', ids[peer] ?? '', ...rest],
+    );
+    return lastUsage.splice(0).concat(named);
   }
 
   const factsOf = (state: PeerState, totals: PeerTotals | undefined): PeerFacts => ({
@@ -403,6 +414,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         cancelTick();
         unsubscribe();
         if (slot >= 0) {
+          lastUsage = takeUsage();
           addon.tunnelClose(slot);
           addon.close(socket);
         }
@@ -427,6 +439,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         else liveness.review((probed ? totals?.answers : totals?.receivedDatagrams) ?? 0, probed);
       }
     },
+
+    takeUsage,
 
     devices() {
       const held = new Map<string, TunnelDevice>();

@@ -1,4 +1,4 @@
-import type { EngineRoutes, Phase } from '../contract.ts';
+import type { EngineRoutes, Phase, UsageRow } from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
@@ -346,6 +346,8 @@ export interface TproxyEngine {
   /** Resets these flows in whichever state they are. Those of a parcel count only after `adopt`. */
   resetFlows(flows: FlowsToReset): void;
   stats(): TproxyStats;
+  /** The payload since the last call. After a stop it still gives the last bytes. */
+  takeUsage(): readonly UsageRow[];
   /** The failures since the last call. Call it every second: some count only once they have lasted. */
   takeFailures(): readonly Failures[];
   /** The largest flows of a service, or of all, 1,000 at most; empty when the relay does not answer within 2 s. */

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
-import { isFailing, type LineLogger } from '../contract.ts';
+import { isFailing, type LineLogger, type UsageRow } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection, trafficTo } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
@@ -109,6 +109,8 @@ export function createTproxyEngine(
   let slot: number | undefined;
   let poll = -1;
   let holdsSyns = false;
+  /** Of a relay that has ended. */
+  let lastUsage: UsageRow[] = [];
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
   let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
@@ -152,6 +154,9 @@ export function createTproxyEngine(
   function readStats(): TproxyStats & { readonly flows?: number } {
     return slot === undefined ? NO_STATS : JSON.parse(relay.relayStats(slot));
   }
+
+  const takeUsage = (): UsageRow[] =>
+    lastUsage.splice(0).concat(slot === undefined ? [] : JSON.parse(relay.relayTakeUsage(slot)));
 
   const views = createFlowViews(clock, (token, serviceId) =>
     command({ kind: 'sampleFlows', token, serviceId }),
@@ -277,6 +282,7 @@ export function createTproxyEngine(
     }
     const ended = slot;
     const result = last(ended);
+    lastUsage = takeUsage();
     selection.stop();
     pathKinds.stop();
     unsubscribe();
@@ -388,6 +394,7 @@ export function createTproxyEngine(
       }
       return { ...stats, services };
     },
+    takeUsage,
     takeFailures: failures.take,
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
     openTestFlow(serviceId) {

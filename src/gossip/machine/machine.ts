@@ -78,6 +78,8 @@ export interface Machine {
   observed(peer: PeerId): PeerObservation;
   sightings(): readonly Sighting[];
   dataEndpoints: Reach['listed'];
+  /** The IP address from which the peer last dialed this host. */
+  sourceOf(peer: PeerId): string | undefined;
   /** Tells every peer that we go. */
   farewell(done: () => void): void;
   /** Why this host must not append `config` events now; undefined when it may: by the own-history rule and by its clock. */
@@ -351,6 +353,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
     clones,
     sightings: sightings.all,
     dataEndpoints: reach.listed,
+    sourceOf: sightings.sourceOf,
     ways,
     findWay(peer, done) {
       const link = running ? links.get(peer) : undefined;

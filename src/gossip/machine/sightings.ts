@@ -19,6 +19,7 @@ import { addressEndpoints, type Link } from './links.ts';
 export interface Sightings {
   /** The peer has dialed this host from that IP address. */
   noteSource(link: Link, remoteAddress: string): void;
+  sourceOf(peer: PeerId): string | undefined;
   /** The peer reaches this host at `host`; null: nowhere any more. */
   receive(link: Link, host: string | null): void;
   all(): readonly Sighting[];
@@ -94,6 +95,10 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
       if (watch?.source === source || isIP(source) === 0) return;
       if (watch === undefined) watches.set(link, { source, failures: 0, retryAt: 0 });
       else watch.source = source;
+    },
+    sourceOf(peer) {
+      const link = links.get(peer);
+      return link && watches.get(link)?.source;
     },
     receive(link, host) {
       if (host === null || isIP(host) === 0 || host.includes('%')) received.delete(link);

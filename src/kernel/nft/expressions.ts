@@ -230,6 +230,11 @@ export function countInMap(map: string, slot: number): NftExpression {
   return { name: 'dynset', data: { ...renewInMap(map, slot).data, expression: counter() } };
 }
 
+/** Like `renewInSet`, and the element counts the packet. */
+export function countInSet(set: string): NftExpression {
+  return { name: 'dynset', data: { ...renewInSet(set).data, expression: counter() } };
+}
+
 /** Removes the key in the first register. The kernel demands a register for the value, and does not use it. */
 export function deleteFromMap(map: string, slot: number): NftExpression {
   return expression('dynset', { set: map, op: 2, sreg: register(0), sregData: register(slot) });

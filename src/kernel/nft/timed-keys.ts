@@ -66,6 +66,7 @@ export async function readTallies(
         key: key.value,
         data: data?.value ?? '',
         packets: Number(counter.packets),
+        bytes: Number(counter.bytes),
         idleMs: (set.timeoutMs ?? 0) - Number(expiration ?? 0),
       });
     }

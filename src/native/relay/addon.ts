@@ -17,6 +17,8 @@ export interface RelayAddon {
   relayEvents(slot: number): string;
   /** All counters, as JSON. */
   relayStats(slot: number): string;
+  /** The payload since the last call, as `UsageRow[]` of src/engines/contract.ts. */
+  relayTakeUsage(slot: number): string;
   /** Enters the service of this mark with a flow of a line test; answers the caller's socket. */
   relayOpenTestFlow(slot: number, mark: number): number;
   /** Keeps the carrier listeners open when the relay stops accepting. */

@@ -56,6 +56,11 @@ std::string Stats(int slot) {
   return relay ? relay->Stats().text() : "null";
 }
 
+std::string TakeUsage(int slot) {
+  const auto relay = Relays::Find(slot);
+  return relay ? relay->counters().TakeUsage() : "[]";
+}
+
 std::string ListenersOf(int parcel) {
   Json listeners = Json::Array();
   for (Descriptor& listener : TakeListeners(parcel)) listeners.Push(listener.Release());
@@ -99,6 +104,7 @@ NAPI_MODULE_INIT() {
   Export<EventFd>(env, exports, "relayEventFd");
   Export<TakeEvents>(env, exports, "relayEvents");
   Export<Stats>(env, exports, "relayStats");
+  Export<TakeUsage>(env, exports, "relayTakeUsage");
   Export<ListenersOf>(env, exports, "relayTakeListeners");
   Export<OpenTestFlow>(env, exports, "relayOpenTestFlow");
   Export<Method<&Relay::HoldListeners>>(env, exports, "relayHoldListeners");

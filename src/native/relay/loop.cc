@@ -36,6 +36,7 @@ void Loop::Finish(ParcelWriter* parcel) {
   for (Link* link : links_.Snapshot()) links_.Close(link, nullptr);
   for (Flow* flow : flows_.Snapshot()) flows_.Reset(flow, ECONNABORTED);
   thread_.DeleteBuried();
+  thread_.usage().Commit();
 }
 
 void Loop::OnEvents(Pollable* one, uint32_t events) {
@@ -69,6 +70,7 @@ void Loop::OnTurn(Pollable* one) {
 
 void Loop::OnRoundEnd() {
   lines_.Flush();
+  thread_.usage().Commit();
   // The other threads may be gone.
   if (quit_) return;
   if (congestion_.TakeBulk()) pacing_.Wake();

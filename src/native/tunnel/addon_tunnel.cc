@@ -63,6 +63,11 @@ int64_t Read(int slot, Bytes bytes) {
   return loop ? static_cast<int64_t>(loop->Read(bytes.data, bytes.length)) : -ENOENT;
 }
 
+std::string TakeUsage(int slot) {
+  const auto loop = Loops::Find(slot);
+  return loop ? loop->TakeUsage() : "[]";
+}
+
 int64_t PrepareTun(int fd) {
   return tunnel::PrepareTun(fd);
 }
@@ -81,6 +86,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export<Name>(env, exports, "tunnelName");
   Export<Probe>(env, exports, "tunnelProbe");
   Export<Read>(env, exports, "tunnelRead");
+  Export<TakeUsage>(env, exports, "tunnelTakeUsage");
   Export<PrepareTun>(env, exports, "tunnelPrepareTun");
   Export(env, exports, "tunnelHasAes", HasAes);
   Export(env, exports, "tunnelHasAegis", HasAegis);

@@ -179,8 +179,10 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
   const Packet& packet = segments.packet();
   if (packet.version == 6 ? packet.dest[0] == 0xff : packet.dest[0] >= 224) return;
   traffic_ = std::max(traffic_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
-  if (!entry.limits.empty() && entry.policy) {
-    const auto limit = entry.limits.find(entry.policy->Outbound(packet, frame + sizeof header, length - sizeof header));
+  if (entry.policy) {
+    const Use use = entry.policy->Outbound(packet, frame + sizeof header, length - sizeof header);
+    label.use = entry.Counted(use, true, packet, frame + sizeof header, length - sizeof header);
+    const auto limit = entry.limits.find(use.service);
     if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);
   }
   if (entry.peer->line.holds()) {
@@ -189,7 +191,10 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
   }
   for (size_t i = 0; i < segments.count(); ++i) {
     const Segment segment = segments.At(i);
-    if (uint8_t* to = Append(entry, segment.length, segment.needs_csum, packet.tos, flags)) segments.Write(i, to);
+    uint8_t* to = Append(entry, segment.length, segment.needs_csum, packet.tos, flags);
+    if (to == nullptr) continue;
+    segments.Write(i, to);
+    NoteUsage(entry, label.use, frame + sizeof header, segment.length);
   }
 }
 
@@ -209,8 +214,17 @@ uint8_t* Egress::Append(const PeerEntry& entry, size_t length, bool needs_csum, 
 }
 
 void Egress::Append(const PeerEntry& entry, const Shaper::Queued& packet, uint8_t flags) {
-  if (uint8_t* to = Append(entry, packet.bytes.size(), packet.needs_csum, packet.tos, flags))
-    memcpy(to, packet.bytes.data(), packet.bytes.size());
+  uint8_t* to = Append(entry, packet.bytes.size(), packet.needs_csum, packet.tos, flags);
+  if (to == nullptr) return;
+  memcpy(to, packet.bytes.data(), packet.bytes.size());
+  NoteUsage(entry, packet.label.use, packet.bytes.data(), packet.bytes.size());
+}
+
+void Egress::NoteUsage(const PeerEntry& entry, Use use, const uint8_t* packet, size_t length) {
+  if (use.service == kNoService) return;
+  const size_t width = packet[0] >> 4 == 6 ? 16 : 4;
+  const uint8_t* source = packet + (width == 16 ? 8 : 12);
+  usage.Note({use.service, entry.peer->id, use.answer}, use.answer ? source + width : source, width, {length, 0});
 }
 
 void Egress::Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments, Label label) {
@@ -329,6 +343,7 @@ void Egress::SendSignal(const PeerEntry& entry, const Signal& signal) {
 void Egress::Flush(const PeerEntry& entry, uint8_t flags, bool to_configured) {
   const auto& datagrams = packer_.datagrams();
   if (datagrams.empty()) return;
+  usage.Commit();
   Totals& totals = entry.peer->totals;
   Add(totals.sent_packets, std::exchange(packets_, 0));
   Add(totals.sent_bytes, std::exchange(bytes_, 0));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "packet.h"
+#include "policy.h"
 
 namespace arctic::tunnel {
 
@@ -30,6 +31,7 @@ struct Label {
   uint32_t flow = 0;
   // The flow sends more than a call does, so the line may hold it back.
   bool bulk = false;
+  Use use{};
 };
 
 // One egress thread's notes on the flows that it reads.

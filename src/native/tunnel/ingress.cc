@@ -28,6 +28,7 @@ void Ingress::Run() {
     do {
       Receive();
       Work();
+      usage.Commit();
       // Wake-ups are expensive, and a backlog means that this thread is the bottleneck: one for each turn.
       if (!deliveries_.empty()) deliveries_[turns++ % deliveries_.size()].Wake();
       entry_ = nullptr;
@@ -208,7 +209,12 @@ void Ingress::OnLineSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_
 }
 
 bool Ingress::MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) {
-  return entry_->policy && entry_->policy->MayArrive(packet, bytes, length);
+  if (!entry_->policy) return false;
+  Use use = entry_->policy->Inbound(packet, bytes, length);
+  if (use.service == kNoService) return entry_->policy->MayArrive(packet, bytes, length);
+  use = entry_->Counted(use, false, packet, bytes, length);
+  usage.Note({use.service, entry_->peer->id, !use.answer}, use.answer ? packet.dest : packet.source, packet.address_length, {0, length});
+  return true;
 }
 
 void Ingress::Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) {

@@ -280,6 +280,13 @@ bool Loop::Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configur
   return true;
 }
 
+std::string Loop::TakeUsage() {
+  Usage::Taken taken;
+  for (Egress& egress : egress_) egress.usage.Take(&taken);
+  if (ingress_) ingress_->usage.Take(&taken);
+  return UsageJson(taken, [](uint32_t number) { return std::to_string(number); });
+}
+
 size_t Loop::Read(uint8_t* to, size_t room) {
   Writer out(to, room);
   for (const auto* counter : {&totals_.foreign, &totals_.unknown, &totals_.forged}) out.U64(Get(*counter));

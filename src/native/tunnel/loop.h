@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "../base/short_sleeps.h"
+#include "../base/usage.h"
 #include "datagram.h"
 #include "delivery.h"
 #include "flows.h"
@@ -62,6 +63,7 @@ class Egress {
   Egress(int socket, bool aegis, size_t number, std::deque<TableSlot>* slots);
   ~Egress();
   void Run();
+  Usage usage;
 
  private:
   // What is sent between two looks at the device: enough for a full UDP_SEGMENT send, little enough that small flows hardly wait.
@@ -81,6 +83,8 @@ class Egress {
   // Room for a packet in the next datagrams; null, and counted as dropped, when it fits none.
   uint8_t* Append(const PeerEntry& entry, size_t length, bool needs_csum, uint8_t tos, uint8_t flags);
   void Append(const PeerEntry& entry, const Shaper::Queued& packet, uint8_t flags);
+  // A packet counts when it leaves, so one that a shaper drops does not.
+  void NoteUsage(const PeerEntry& entry, Use use, const uint8_t* packet, size_t length);
   void Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments, Label label);
   // Gives a packet to the line's shaper while that holds, and to the next datagrams otherwise.
   void Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t flags);
@@ -122,6 +126,7 @@ class Ingress : private Receiver {
   Ingress(int socket, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries);
   void Run();
   TableSlot slot;
+  Usage usage;
 
  private:
   static constexpr size_t kBatch = 8;
@@ -187,6 +192,8 @@ class Loop {
   // Counters of the socket, and of the peers whose counters are others than at the last call or that came with a snapshot since, in the layout
   // of src/engines/iptun/totals.ts; answers the bytes needed. When there is less room the next call answers for the same peers.
   size_t Read(uint8_t* to, size_t room);
+  // The payload since the last call, as JSON.
+  std::string TakeUsage();
 
  private:
   void Publish(const std::shared_ptr<const Table>& table);

@@ -134,24 +134,32 @@ uint32_t Policy::Side::Find(const Question& question) const {
   return fallback;
 }
 
-uint32_t Policy::ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length) {
+Use Policy::ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length) {
   const Transport transport = ReadTransport(packet, bytes, length);
   const uint32_t service = asked.Find({packet.source, packet.dest, packet.address_length, transport.protocol, transport.dest_port});
-  if (service != kNoService) return service;
-  return answered.Find({packet.dest, packet.source, packet.address_length, transport.protocol, transport.source_port});
+  if (service != kNoService) return {service, false};
+  return {answered.Find({packet.dest, packet.source, packet.address_length, transport.protocol, transport.source_port}), true};
 }
 
-uint32_t Policy::Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const {
+Use Policy::Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const {
   return ServiceOf(entries_, exits_, packet, bytes, length);
 }
 
+Use Policy::Inbound(const Packet& packet, const uint8_t* bytes, size_t length) const {
+  return ServiceOf(exits_, entries_, packet, bytes, length);
+}
+
+Use Policy::Answer(bool outbound, const Packet& packet, const uint8_t* bytes, size_t length) const {
+  return ServiceOf({}, outbound ? exits_ : entries_, packet, bytes, length);
+}
+
 bool Policy::MayArrive(const Packet& packet, const uint8_t* bytes, size_t length) const {
-  if (ServiceOf(exits_, entries_, packet, bytes, length) != kNoService) return true;
+  if (Inbound(packet, bytes, length).service != kNoService) return true;
   // Any router on the way may say that a packet did not get through; what it quotes has to be one of ours.
   const size_t quoted = QuotedOffset(packet, bytes, length);
   Packet ours;
   return quoted != 0 && ParseQuoted(bytes + quoted, length - quoted, &ours) && ours.version == packet.version &&
-         Outbound(ours, bytes + quoted, length - quoted) != kNoService;
+         Outbound(ours, bytes + quoted, length - quoted).service != kNoService;
 }
 
 }  // namespace arctic::tunnel

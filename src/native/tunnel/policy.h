@@ -14,6 +14,11 @@ namespace arctic::tunnel {
 
 // No service covers the packet.
 constexpr uint32_t kNoService = 0xffffffff;
+// The service of a packet. `answer`: the packet goes from the server to the client.
+struct Use {
+  uint32_t service = kNoService;
+  bool answer = false;
+};
 // Longest prefix "does not look at this side".
 constexpr uint8_t kAnyAddress = 0xff;
 
@@ -32,7 +37,11 @@ class Policy {
   static std::shared_ptr<const Policy> Parse(const uint8_t* bytes, size_t length, const Policy* previous = nullptr);
 
   // The service a packet of ours to the peer belongs to.
-  uint32_t Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const;
+  Use Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const;
+  Use Inbound(const Packet& packet, const uint8_t* bytes, size_t length) const;
+  // The same, for a packet that is known to be an answer.
+  Use Answer(bool outbound, const Packet& packet, const uint8_t* bytes, size_t length) const;
+  bool two_way() const { return !entries_.empty() && !exits_.empty(); }
   // Whether the peer may send this packet: it belongs to a service, or is an ICMP error about a packet of ours that does.
   bool MayArrive(const Packet& packet, const uint8_t* bytes, size_t length) const;
 
@@ -61,13 +70,14 @@ class Policy {
     uint32_t fallback = kNoService;
     std::vector<std::shared_ptr<const Block>> blocks;
     std::vector<Class> classes;
+    bool empty() const { return fallback == kNoService && classes.empty(); }
     bool Read(Reader& in, const Side* previous);
     uint32_t Find(const Question& question) const;
   };
 
   static std::shared_ptr<const Block> ReadBlock(Reader& in, size_t key, uint32_t routes, size_t choice_width);
   // The service of a packet that a route of `asked` takes, or that answers one which a route of `answered` takes.
-  static uint32_t ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length);
+  static Use ServiceOf(const Side& asked, const Side& answered, const Packet& packet, const uint8_t* bytes, size_t length);
 
   Side entries_;  // This host is the source.
   Side exits_;    // The peer is.

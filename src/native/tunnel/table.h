@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <ctime>
 #include <deque>
 #include <memory>
 #include <mutex>
@@ -17,6 +18,7 @@
 #include "../base/udp_path.h"
 #include "../crypto/aead.h"
 #include "../crypto/replay_window.h"
+#include "askers.h"
 #include "gauge.h"
 #include "policy.h"
 #include "send_counter.h"
@@ -129,6 +131,7 @@ class Peer {
   const uint32_t id;
   Line line;
   Totals totals;
+  Askers askers;
   // As its newest datagram says.
   std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false};
   // How many probes it has answered, and their highest ticket.
@@ -193,6 +196,13 @@ struct PeerEntry {
   size_t most_text = 0;
   bool udp_frames = false;
   Limits limits;
+
+  // The service for which a packet counts, given the one that the policy has found.
+  Use Counted(Use use, bool outbound, const Packet& packet, const uint8_t* bytes, size_t length) const {
+    if (use.answer || !policy->two_way() || !peer->askers.IsAnswer(packet, static_cast<uint32_t>(time(nullptr)))) return use;
+    const Use answer = policy->Answer(outbound, packet, bytes, length);
+    return answer.service == kNoService ? use : answer;
+  }
 };
 
 struct Table {

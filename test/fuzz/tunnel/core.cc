@@ -332,7 +332,7 @@ void FuzzSharedBlocks() {
     for (uint8_t first = 0; first < 32; ++first) {
       packet[12] = first;
       Packet parsed;
-      Require(ParsePacket(packet.data(), packet.size(), &parsed) && policy->Outbound(parsed, packet.data(), packet.size()) == services[first], "a route's service");
+      Require(ParsePacket(packet.data(), packet.size(), &parsed) && policy->Outbound(parsed, packet.data(), packet.size()).service == services[first], "a route's service");
       if (mutated) mutated->Outbound(parsed, packet.data(), packet.size());
     }
   }

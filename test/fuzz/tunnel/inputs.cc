@@ -140,7 +140,7 @@ void Snapshot(const uint8_t* bytes, size_t length) {
     const auto& policy = table->peers[0].policy;
     const bool known = (wanted[0] == 1 || wanted[0] == 2) && wanted[1] == 0 && wanted[2] == 0 && wanted[3] == 0;
     Require((policy != nullptr) == known, "a peer has the policy that it names");
-    Require(!known || (policy->Outbound(packet, bare, sizeof bare) != kNoService) == (wanted[0] == 1), "and no other");
+    Require(!known || (policy->Outbound(packet, bare, sizeof bare).service != kNoService) == (wanted[0] == 1), "and no other");
   }
   Require(builder.Build(bytes, length, &again) == 0, "what was taken once is taken again");
   // What counts on from table to table: a counter that began anew would be used twice, a window would let replays in.

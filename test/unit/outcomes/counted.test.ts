@@ -25,9 +25,9 @@ function watch() {
     nft: {
       async tallies(_, { name }) {
         if (name === 'clear_ipv4')
-          return [{ key: `${hostWord(1)}06000000`, data: FLOW, packets: kernel.clear, idleMs: 0 }];
+          return [{ key: `${hostWord(1)}06000000`, data: FLOW, packets: kernel.clear, bytes: 0, idleMs: 0 }];
         return name === 'unfinished_ipv4' && kernel.note
-          ? [{ key: '0a010002060000009c400000', data: FLOW, ...kernel.note }]
+          ? [{ key: '0a010002060000009c400000', data: FLOW, bytes: 0, ...kernel.note }]
           : [];
       },
     },

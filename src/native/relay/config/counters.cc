@@ -88,10 +88,17 @@ const char* NameOf(path::Phase phase) {
   return kNames[static_cast<size_t>(phase)];
 }
 
+uint32_t Counters::NumberOf(const std::string& id) {
+  ids_.push_back(id);
+  return static_cast<uint32_t>(ids_.size() - 1);
+}
+
 std::shared_ptr<ServiceCounters> Counters::Service(const std::string& id, const char* side) {
   const std::lock_guard<std::mutex> lock(mutex_);
   auto& counters = services_[id][side];
-  if (counters == nullptr) counters = std::make_shared<ServiceCounters>();
+  if (counters != nullptr) return counters;
+  counters = std::make_shared<ServiceCounters>();
+  counters->number = NumberOf(id);
   return counters;
 }
 
@@ -104,7 +111,9 @@ void Counters::ForgetService(const std::string& id, const char* side) {
 std::shared_ptr<PathCounters> Counters::Peer(const std::string& id) {
   const std::lock_guard<std::mutex> lock(mutex_);
   auto& counters = peers_[id];
-  if (counters == nullptr) counters = std::make_shared<PathCounters>();
+  if (counters != nullptr) return counters;
+  counters = std::make_shared<PathCounters>();
+  counters->number = NumberOf(id);
   return counters;
 }
 
@@ -123,6 +132,13 @@ void Counters::ForgetLine(const std::string& peer) {
 void Counters::SetCongestionControl(const std::string& name) {
   const std::lock_guard<std::mutex> lock(mutex_);
   congestion_control_ = name;
+}
+
+std::string Counters::TakeUsage() {
+  Usage::Taken taken;
+  for (ThreadCounters& thread : threads) thread.usage.Take(&taken);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return UsageJson(taken, [this](uint32_t number) { return Json(ids_[number]).text(); });
 }
 
 Json Counters::Stats(int64_t now_us) const {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "../../base/usage.h"
 #include "../../line/ledger.h"
 #include "../../path/state.h"
 #include "json.h"
@@ -22,6 +23,8 @@ constexpr size_t kOpenBuckets = sizeof kOpenBounds / sizeof kOpenBounds[0] + 1;
 
 // Counters of one service on one side.
 struct ServiceCounters {
+  // Of the service in an Account.
+  uint32_t number = 0;
   std::atomic<uint64_t> connections{0}, active{0}, bytes_in{0}, bytes_out{0}, refused{0}, failed{0}, reused{0}, timed_out{0},
       limiter_waits{0}, limiter_wait_us{0}, open_us{0};
   // Dials that timed out since a destination last answered.
@@ -41,6 +44,8 @@ struct ServiceCounters {
 
 // The bytes are those of this side's sending, retransmitted ones counted again; sampled, seconds behind.
 struct PathCounters {
+  // Of the peer in an Account.
+  uint32_t number = 0;
   std::atomic<uint64_t> idle{0}, leased{0}, dialed{0}, accepted{0}, reused{0}, failed{0}, rtt_us{0}, sent{0}, retransmitted{0},
       least_rtt_us{0};
   // Of the failed links, those for which either host had no room.
@@ -73,6 +78,7 @@ struct RetainedCounters {
 struct alignas(64) ThreadCounters {
   // Time spent outside the wait for events, and the flows that the thread carries now.
   std::atomic<uint64_t> busy_us{0}, flows{0};
+  Usage usage;
 };
 
 const char* NameOf(path::Phase phase);
@@ -89,6 +95,8 @@ class Counters {
   void SetCongestionControl(const std::string& name);
   // `TproxyStats`, and the number of `flows`.
   Json Stats(int64_t now_us) const;
+  // The payload since the last call, as JSON.
+  std::string TakeUsage();
 
   std::atomic<uint64_t> stray_connections{0}, refused_carriers{0}, refused_flows{0};
   // Flows and KCP conversations. Stopping loses nothing when both are 0.
@@ -98,7 +106,11 @@ class Counters {
   std::vector<ThreadCounters> threads;
 
  private:
+  uint32_t NumberOf(const std::string& id);
+
   mutable std::mutex mutex_;
+  // By number. They are kept, because the last bytes of a service are taken after its removal.
+  std::vector<std::string> ids_;
   // By id, then by side.
   std::map<std::string, std::map<std::string, std::shared_ptr<ServiceCounters>>> services_;
   std::map<std::string, std::shared_ptr<PathCounters>> peers_;

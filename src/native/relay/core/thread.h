@@ -72,6 +72,7 @@ class Thread {
   const Limits& limits() const { return limits_; }
   void SetLimits(const Limits& limits) { limits_ = limits; }
   Counters& counters() { return counters_; }
+  Usage& usage() { return counters_.threads[index_].usage; }
   Events& events() { return events_; }
   void Emit(const char* kind, Json fields = Json::Object()) { events_.Emit(kind, std::move(fields)); }
   Timers* timers() { return &timers_; }

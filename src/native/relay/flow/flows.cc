@@ -225,6 +225,7 @@ void Flows::Read(Flow* flow) {
     if (limited) limiter_.Spend(flow, bytes, bytes < wanted);
     if (got > 0) {
       service.counters->bytes_in += bytes;
+      NoteUsage(flow, {bytes, 0});
       flow->told = flow->bytes_in += bytes;
       flow->moved_at = thread_.now();
       // Limited flows read one quantum a turn, so that they share the tokens.
@@ -244,6 +245,12 @@ void Flows::Read(Flow* flow) {
     flow->sent = Ended::kFinished;
     return SendFinish(flow);
   }
+}
+
+void Flows::NoteUsage(const Flow* flow, Usage::Bytes bytes) {
+  if (flow->open.IsLineTest()) return;
+  const Account account{flow->service->counters->number, flow->link->peer->path.counters->number, flow->side == Side::kExit};
+  thread_.usage().Note(account, flow->open.source.bytes, flow->open.source.width, bytes);
 }
 
 void Flows::SendFinish(Flow* flow) {
@@ -272,6 +279,7 @@ void Flows::ReadAndFlush(Flow* flow) {
 
 void Flows::Write(Flow* flow, const uint8_t* bytes, size_t length) {
   flow->service->counters->bytes_out += length;
+  NoteUsage(flow, {0, length});
   flow->bytes_out += length;
   if (flow->alive_at == 0) flow->alive_at = thread_.now();
   flow->moved_at = thread_.now();

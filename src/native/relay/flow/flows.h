@@ -68,6 +68,8 @@ class Flows {
   void Freeze() { frozen_ = true; }
 
  private:
+  // Bytes count where they pass the local connection, so those that a resumed flow sends again count once.
+  void NoteUsage(const Flow* flow, Usage::Bytes bytes);
   void SendFinish(Flow* flow);
   void SendReset(Link* link, int error);
   void Write(Flow* flow, const uint8_t* bytes, size_t length);

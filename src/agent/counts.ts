@@ -1,0 +1,88 @@
+/** Wires the counts of traffic: payload from the engines, and bytes on the line from the kernel. */
+
+import { splitAddress } from '../../events/net/address.ts';
+import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
+import { MARK } from '../../projections/desired/contract.ts';
+import type { PeerView } from '../../projections/views.ts';
+import { isMember } from '../commands/peers.ts';
+import { pathMtu } from '../engines/iptun/socket.ts';
+import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import type { Counts } from '../measurements/contract.ts';
+import { createLineCounts } from '../measurements/counts/lines.ts';
+import { sumPayload } from '../measurements/counts/payload.ts';
+import type { PeerPlace } from '../measurements/counts/peer-places.ts';
+import type { Core } from './core.ts';
+import type { Peering } from './peering.ts';
+
+const dataPorts = ({ tproxy_port, tunnel_port }: DataPorts): DataPort[] => [
+  { protocol: 'tcp', port: tproxy_port },
+  { protocol: 'udp', port: tproxy_port },
+  { protocol: 'udp', port: tunnel_port },
+];
+
+function endOfUrl(endpoint: string): { host: string; port: number }[] {
+  if (!URL.canParse(endpoint)) return [];
+  const { hostname, port, protocol } = new URL(endpoint);
+  return [
+    { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) },
+  ];
+}
+
+/** Call it before the engines start, so that it stops after them. A last `take` after that has all bytes. */
+export async function startCounts(
+  core: Core,
+  { gossip, tunnel, addresses }: Peering,
+  engine: TproxyEngine,
+): Promise<Counts> {
+  const { settings, logger, undo, clock, addon, kernel, identity, projections, views } = core;
+
+  function placeOf(peer: PeerView): PeerPlace {
+    const data = gossip.dataEndpoints(peer.id);
+    const apis = [peer.address, peer.inside_address ?? []]
+      .flat()
+      .map((address) => splitAddress(address))
+      .concat(peer.endpoints.flatMap(endOfUrl));
+    return {
+      peerId: peer.id,
+      listed: [...data, ...apis].flatMap(({ host }) => addresses.resolver.known(host)),
+      used: [addresses.inUse(peer.id)?.ip, gossip.sourceOf(peer.id)].filter((ip) => ip !== undefined),
+      ports: [...data.flatMap(dataPorts), ...apis.map(({ port }) => ({ protocol: 'tcp', port }) as const)],
+    };
+  }
+
+  const lines = settings.observeOnly
+    ? undefined
+    : createLineCounts(
+        {
+          ownPorts: [
+            { protocol: 'tcp', port: settings.apiPort },
+            ...dataPorts({ tproxy_port: settings.tproxyPort, tunnel_port: settings.tunnelPort }),
+          ],
+          firewallOwner: settings.firewallOwner,
+        },
+        {
+          clock,
+          kernel,
+          places: () =>
+            views.peers
+              .list()
+              .filter((peer) => peer.id !== identity.peerId && isMember(peer))
+              .map(placeOf),
+          mtuTo: (address) => pathMtu(addon, { address, port: settings.tunnelPort }, MARK.own),
+          logger,
+        },
+      );
+  if (lines !== undefined) {
+    undo.add('counts of the lines', lines.stop);
+    await lines.follow();
+    addresses.onChanged(() => void lines.follow());
+    projections.bus.on('changed', (name) => void (name === 'peers' && lines.follow()));
+  }
+
+  return {
+    async take() {
+      const payload = sumPayload({ tcp: engine.takeUsage(), other: tunnel.takeUsage() });
+      return { ...payload, lines: (await lines?.take(payload.services)) ?? null };
+    },
+  };
+}

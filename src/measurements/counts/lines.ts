@@ -1,0 +1,119 @@
+/** Keeps `table inet arctic_lines` while this host has peers, and reads it. No method rejects. */
+import type { Clock } from '../../../events/clock.ts';
+import type { DataPort } from '../../../events/net/data-ports.ts';
+import type { Kernel, NftChange, NftSet } from '../../kernel/contract.ts';
+import { textOfAddress } from '../../kernel/rt/cidr.ts';
+import { COUNT_SETS, compileLines, LINES_TABLE, peerSets } from '../../reconcilers/firewall/line-counts.ts';
+import type { Bytes, Counted, ServiceBytes } from '../contract.ts';
+import { type Owners, ownersOf, type PeerPlace } from './peer-places.ts';
+import { byPeer, createGrowth } from './wire-bytes.ts';
+
+export interface LineCountsOptions {
+  readonly ownPorts: readonly DataPort[];
+  readonly firewallOwner: boolean;
+}
+
+export interface LineCountsDeps {
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly kernel: Pick<Kernel, 'nft' | 'features'>;
+  readonly places: () => readonly PeerPlace[];
+  readonly mtuTo: (ip: string) => number | undefined;
+  readonly logger: { warn(fields: object, text: string): void };
+}
+
+/** By address in hex; null if unknown. */
+type Grown = ReadonlyMap<string, Bytes> | null;
+
+/** After a failure. Each commit wakes the other programs that watch nftables. */
+const RETRY_MS = 30_000;
+
+function changesOf(before: readonly NftSet[], after: readonly NftSet[]): NftChange[] {
+  const lacking = (set: NftSet | undefined, other: NftSet | undefined) => {
+    const keys = new Set(other?.elements.map(({ key }) => key));
+    return set?.elements.filter(({ key }) => !keys.has(key)) ?? [];
+  };
+  return after
+    .flatMap((set, at) => [
+      { kind: 'delete-elements', set: set.name, elements: lacking(before[at], set) } as const,
+      { kind: 'add-elements', set: set.name, elements: lacking(set, before[at]) } as const,
+    ])
+    .filter(({ elements }) => elements.length > 0);
+}
+
+export function createLineCounts(options: LineCountsOptions, deps: LineCountsDeps) {
+  const { clock, kernel, logger } = deps;
+  const { nft } = kernel;
+  let table: { sets: readonly NftSet[]; owned: boolean; grow: ReturnType<typeof createGrowth> } | undefined;
+  let owners: Owners = new Map();
+  /** Packets have passed uncounted since the last reading. */
+  let hasGap = false;
+  let failure: { readonly reason: string; readonly at: number } | undefined;
+  /** The reading at the stop. */
+  let last: Promise<Grown> | undefined;
+  let turn: Promise<unknown> = Promise.resolve();
+
+  function inTurn<Result>(work: () => Promise<Result>): Promise<Result | null> {
+    const result = turn.then(work).catch((error: unknown) => {
+      const reason = error instanceof Error ? error.message : String(error);
+      if (reason !== failure?.reason)
+        logger.warn(
+          { reason },
+          'cannot count the bytes on the line, so they read as unknown; traffic is not affected',
+        );
+      [table, hasGap, failure] = [undefined, true, { reason, at: clock.monotonic() }];
+      return null;
+    });
+    turn = result;
+    return result;
+  }
+
+  const exists = async (): Promise<boolean> =>
+    (await nft.listTables()).some(
+      ({ family, name }) => family === LINES_TABLE.family && name === LINES_TABLE.name,
+    );
+
+  async function follow(): Promise<void> {
+    if (table?.owned === false && !(await exists())) [table, hasGap] = [undefined, true];
+    const now = clock.monotonic();
+    if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
+    owners = ownersOf(deps.places(), owners, now);
+    const sets = peerSets([...owners.values()]);
+    if (table !== undefined) {
+      const changes = changesOf(table.sets, sets);
+      if (changes.length > 0) await nft.changeTable({ ...LINES_TABLE, sets }, changes);
+      table.sets = sets;
+    } else if (owners.size > 0) {
+      const owned = options.firewallOwner && (await kernel.features()).nftOwner;
+      await nft.replaceTable({ ...compileLines(options.ownPorts, sets), owned });
+      table = { sets, owned, grow: createGrowth((hex) => deps.mtuTo(textOfAddress(hex) ?? '') ?? 1500) };
+    }
+  }
+
+  async function read(): Promise<Grown> {
+    await follow();
+    if (table === undefined) return hasGap ? null : new Map();
+    const tallies = await Promise.all(COUNT_SETS.map((set) => nft.tallies(LINES_TABLE, set)));
+    const grown = table.grow(tallies, (address) => owners.has(address), clock.monotonic());
+    const isWhole = !hasGap;
+    [hasGap, failure] = [false, undefined];
+    return isWhole ? grown : null;
+  }
+
+  return {
+    /** Call it at the start, and when a peer's address may have changed. */
+    follow: () => inTurn(follow),
+
+    /** After `stop` it still gives the last bytes. */
+    async take(services: readonly ServiceBytes[]): Promise<Counted['lines']> {
+      const reading = last ?? inTurn(read);
+      last &&= Promise.resolve(null);
+      const grown = await reading;
+      return grown && byPeer(grown, (address) => owners.get(address)?.peers ?? [], services);
+    },
+
+    async stop(): Promise<void> {
+      last = inTurn(read);
+      await inTurn(async () => owners.size > 0 && nft.deleteTable(LINES_TABLE.family, LINES_TABLE.name));
+    },
+  };
+}

@@ -1,0 +1,39 @@
+// Between two sites with services in both directions, each packet matches a route of its sender. Of two addresses, the one that
+// spoke first then counts as the client. Any thread may call this: a race can only change who counts.
+#pragma once
+
+#include <atomic>
+
+#include "flows.h"
+
+namespace arctic::tunnel {
+
+class Askers {
+ public:
+  // Whether the packet's destination spoke first.
+  bool IsAnswer(const Packet& packet, uint32_t now_s) {
+    uint64_t source = 0, dest = 0;
+    for (size_t i = 0; i < packet.address_length; i += 4) {
+      source = MixHash(source, Read32(packet.source + i));
+      dest = MixHash(dest, Read32(packet.dest + i));
+    }
+    const uint64_t pair = MixHash(source + dest, 0);
+    std::atomic<uint64_t>& slot = slots_[(pair >> 32) % slots_.size()];
+    // The pair, with its direction in the last bit.
+    const uint32_t own = static_cast<uint32_t>(pair >> 33 << 1) | (source < dest ? 1 : 0);
+    const uint64_t before = slot.load(std::memory_order_relaxed);
+    const uint32_t first = now_s - static_cast<uint32_t>(before) > kIdleSeconds ? own : static_cast<uint32_t>(before >> 32);
+    // Another pair keeps its slot while it is active.
+    if ((first ^ own) > 1) return false;
+    if (const uint64_t after = uint64_t{first} << 32 | now_s; after != before) slot.store(after, std::memory_order_relaxed);
+    return first != own;
+  }
+
+ private:
+  // As conntrack's for UDP.
+  static constexpr uint32_t kIdleSeconds = 30;
+
+  std::array<std::atomic<uint64_t>, 2048> slots_{};
+};
+
+}  // namespace arctic::tunnel
