@@ -7,6 +7,7 @@
 //   7  lengths and marks of packets that leave together
 //   8  a rate, then lengths and flows of packets that are held to it, and when they come
 //   9  traffic to a peer, and its receipts    10  a packet beside a call
+//  11  runs of clients and their bytes
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "../../../src/native/base/usage.h"
 #include "../../../src/native/tunnel/datagram.h"
 #include "../../../src/native/tunnel/policy.h"
 #include "../../../src/native/tunnel/table.h"
@@ -248,6 +250,37 @@ void Arriving(const uint8_t* bytes, size_t length) {
   Packet packet;
   if (!ParsePacket(bytes, length, &packet)) return;
   Require(policy->MayArrive(packet, bytes, length) == MayCome(bytes, length), "a packet comes from whom its routes name");
+  Askers askers;
+  Packet answer = packet;
+  std::swap(answer.source, answer.dest);
+  const bool differ = memcmp(packet.source, packet.dest, packet.address_length) != 0;
+  Require(!askers.IsAnswer(packet, 1000) && askers.IsAnswer(answer, 1020) == differ && !askers.IsAnswer(packet, 1040), "the first asks");
+  Require(!askers.IsAnswer(answer, 1100), "after a rest either may ask");
+}
+
+// However the clients come, the accounts are exact, and no client has more than its own bytes.
+void Counting(const uint8_t* bytes, size_t length) {
+  arctic::Usage usage;
+  std::map<uint64_t, uint64_t> accounts;
+  std::map<std::pair<uint64_t, uint32_t>, uint64_t> clients;
+  for (size_t i = 0; i + 4 <= std::min<size_t>(length, 400); i += 4) {
+    const arctic::Account account{bytes[i] % 4u, bytes[i] / 4 % 2u, bytes[i] > 127};
+    for (uint32_t client = bytes[i + 1] * 64u, left = bytes[i + 2]; left > 0; --left, ++client) {
+      usage.Note(account, reinterpret_cast<const uint8_t*>(&client), sizeof client, {bytes[i + 3], 1});
+      accounts[account.key()] += bytes[i + 3] + 1u;
+      clients[{account.key(), client}] += bytes[i + 3] + 1u;
+    }
+  }
+  usage.Commit();
+  arctic::Usage::Taken taken;
+  usage.Take(&taken);
+  for (const auto& [key, sum] : accounts) Require(taken.accounts[key].sum() == sum, "an account is exact");
+  Require(taken.clients.size() <= 2048, "the clients are bounded");
+  for (const auto& [client, counted] : taken.clients) {
+    uint32_t address;
+    memcpy(&address, reinterpret_cast<const uint8_t*>(&client[2]) + 4, sizeof address);
+    Require(counted.sum() <= clients[{client[0], address}], "a client's bytes are a lower bound");
+  }
 }
 
 }  // namespace
@@ -270,6 +303,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 8: Shaping(bytes, length); break;
     case 9: Gauging(bytes, length); break;
     case 10: Labelling(bytes, length); break;
+    case 11: Counting(bytes, length); break;
     default: break;
   }
   free(bytes);

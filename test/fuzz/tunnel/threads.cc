@@ -198,6 +198,7 @@ int main(int argc, char** argv) {
   threads.emplace_back([&] { Delay(delayer, ports, done); });
   const time_t end = time(nullptr) + seconds;
   std::vector<uint8_t> totals(1 << 16);
+  bool has_usage = false;
   const auto has_receipts = [&] { return atlases[0]->Of("peer")->Outgoing(start).at > start; };
   // On a busy machine most probes outlive their key, so the first receipt may need more time.
   for (uint32_t epoch = 0; time(nullptr) < end + (has_receipts() ? 0 : 120); ++epoch) {
@@ -207,6 +208,7 @@ int main(int argc, char** argv) {
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
       loops[i].Probe(1, static_cast<uint16_t>(epoch * epoch * 13), epoch, epoch % 3 == 0);
       Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
+      if (loops[i].TakeUsage() != "[]") has_usage = true;
     }
     usleep(20000);
   }
@@ -215,6 +217,7 @@ int main(int argc, char** argv) {
   for (auto& thread : threads) thread.join();
   printf("sent %llu received %llu\n", static_cast<unsigned long long>(sent), static_cast<unsigned long long>(received));
   Require(received > 0, "something came through");
+  Require(has_usage, "packets are counted for their service");
   Require(has_receipts(), "receipts have reached the model");
   return 0;
 }
