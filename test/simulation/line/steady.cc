@@ -1,5 +1,6 @@
 // A steady flow through the tunnel, on a line of 50 Mbit/s with a round trip of 30 ms, between hosts that stall now and then.
-// Arguments: the flow's Mbit/s and a seed. Prints the highest rate that the model shows, and the share of the time that it says "full".
+// Arguments: the flow's Mbit/s and a seed. Prints the highest rate that the model shows, and the share of the time that it says
+// "full".
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -62,9 +63,11 @@ int main(int, char** argv) {
       held.emplace_back(now, probes.front().second).second.arrived_us = static_cast<uint32_t>(now);
     }
     for (const bool runs = answerer.Runs(now); runs && !held.empty(); held.pop_front()) {
-      receipts.emplace_back(now + kOneWayUs, held.front().second).second.held_us = static_cast<uint32_t>(now - held.front().first);
+      receipts.emplace_back(now + kOneWayUs, held.front().second).second.held_us =
+          static_cast<uint32_t>(now - held.front().first);
     }
-    for (; !receipts.empty() && receipts.front().first <= now; receipts.pop_front()) gauge.OnReceipt(now, receipts.front().second);
+    for (; !receipts.empty() && receipts.front().first <= now; receipts.pop_front())
+      gauge.OnReceipt(now, receipts.front().second);
     const line::View view = ledger->Outgoing(now);
     highest = std::max(highest, static_cast<double>(view.bytes_per_second) * 8 / 1e6);
     if ((view.flags & line::View::kFull) != 0) full += static_cast<double>(kStepUs) / kRunUs;
