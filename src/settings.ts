@@ -34,6 +34,8 @@ export interface Settings {
   readonly tproxyResumeMegabytes: number | undefined;
   /** Threads of the TCP engine; undefined: by the host's CPUs. */
   readonly relayThreads: number | undefined;
+  /** Days for which the measurements keep the addresses of clients; 0 keeps and shows none. */
+  readonly clientHistoryDays: number;
   readonly dataDir: string;
   readonly configDir: string;
   readonly logLevel: 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal';
@@ -83,6 +85,7 @@ export const SETTING_NAMES = [
   'TPROXY_RESUME_SECONDS',
   'TPROXY_RESUME_MEGABYTES',
   'RELAY_THREADS',
+  'CLIENT_HISTORY_DAYS',
   'DATA_DIR',
   'CONFIG_DIR',
   'LOG_LEVEL',
@@ -219,6 +222,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     tproxyResumeSeconds: integer(env, 'TPROXY_RESUME_SECONDS', 300, 0, 86_400),
     tproxyResumeMegabytes: integer(env, 'TPROXY_RESUME_MEGABYTES', 0, 0, 1_000_000) || undefined,
     relayThreads: integer(env, 'RELAY_THREADS', 0, 0, 64) || undefined,
+    clientHistoryDays: integer(env, 'CLIENT_HISTORY_DAYS', 30, 0, 90),
     dataDir: directory(env, 'DATA_DIR', '/opt/tillered'),
     configDir: directory(env, 'CONFIG_DIR', '/etc/arctic'),
     logLevel: oneOf(env, 'LOG_LEVEL', 'info', ['trace', 'debug', 'info', 'warn', 'error', 'fatal']),

@@ -14,6 +14,7 @@ import type { DescriptorStore } from './descriptor-store.ts';
 import { wireEnforcement } from './enforcement.ts';
 import { startEngines } from './engines.ts';
 import { wireHandover } from './handover.ts';
+import { wireMeasurements } from './measurements.ts';
 import { wirePeering } from './peering.ts';
 import { createRunRecord } from './run-record.ts';
 import { Unwinding } from './unwinding.ts';
@@ -63,10 +64,12 @@ async function assemble(
   const core = await openCore(settings, logger, undo, options.verify ?? 'tail');
   const peering = await wirePeering(core, options.protocols);
   const handover = wireHandover(core, options.store);
+  const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
+  const measurements = measuring.start(engines);
   const enforcement = wireEnforcement(core, peering, engines, handover);
   const decisions = wireDecisions(core, peering);
-  const api = wireApi(core, peering, engines, enforcement, decisions);
+  const api = wireApi(core, peering, engines, enforcement, decisions, measurements);
 
   const { identity, version, damper } = core;
   const run = createRunRecord(join(settings.dataDir, 'alive.mark'), {

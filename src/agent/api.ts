@@ -11,6 +11,7 @@ import { hostFacts } from '../health/host.ts';
 import { installedPath } from '../installation.ts';
 import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { createLineTester } from '../line-test/tester.ts';
+import type { Measurements } from '../measurements/contract.ts';
 import { acknowledgedBytes } from '../native/acknowledged-bytes.ts';
 import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
@@ -29,6 +30,7 @@ export function wireApi(
   { engine, tunnel }: Engines,
   { reconcilers, serviceState, failover, networks, coveringRoutes, hub, guardFacts, outcomes }: Enforcement,
   { executor }: Decisions,
+  measurements: Measurements,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
@@ -114,6 +116,7 @@ export function wireApi(
       hostFacts: () => ({ ...hostFacts(settings.dataDir), clockSynchronised: undefined }),
       traffic: engine,
       tunnels: tunnel,
+      measurements,
       lineTester,
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),
       dispatcher,

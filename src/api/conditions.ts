@@ -73,6 +73,7 @@ export function factsOf(context: ApiContext): Facts {
       tls: options.tls !== undefined,
       certificate: options.tls && certificateFacts(options.tls.cert),
     },
+    measurementFault: context.measurements.fault() ?? null,
     ...(context.hostFacts === undefined ? {} : { host: context.hostFacts() }),
     ...(context.kernelFacts === undefined ? {} : { kernel: context.kernelFacts }),
   };

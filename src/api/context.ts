@@ -22,7 +22,6 @@ import type { Refusals } from './auth/refusals.ts';
 import { expectedOf, fenceOf, idempotencyOf } from './http/preconditions.ts';
 import type { HeldBytes } from './limits/held-bytes.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
-import type { ThroughputMeter } from './traffic/throughput.ts';
 
 /** Who sent a request, settled before its body is read. */
 export interface Caller {
@@ -65,7 +64,6 @@ export interface ApiContext extends ApiDeps {
   readonly tokens: Tokens;
   readonly credentialUse: CredentialUse;
   readonly refusals: Refusals;
-  readonly throughput: ThroughputMeter;
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
 }

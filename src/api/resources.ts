@@ -151,7 +151,7 @@ function carriedBy(context: ApiContext, { id, fallback_peer_ids }: ServiceView, 
   const carriage = context.traffic.carriage(id);
   if (carriage === undefined) return null;
   const { transport, reason, roundTripMs, loss } = carriage;
-  const now = context.throughput.now().get(id);
+  const now = context.measurements.throughput().get(id);
   return {
     transport,
     reason,

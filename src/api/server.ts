@@ -57,7 +57,8 @@ import type { ApiDeps, ApiOptions } from './ports.ts';
 import { operationOf } from './schemas/operations.ts';
 import { timelineEndpoints } from './timeline/endpoints.ts';
 import { deviationFacts } from './traffic/deviations.ts';
-import { meterThroughput, sampleTraffic, trafficEndpoints } from './traffic/traffic.ts';
+import { measurementEndpoints } from './traffic/measurements.ts';
+import { trafficEndpoints } from './traffic/traffic.ts';
 
 /** Is there when the kernel has IPv6 (proc_pid_net(5)). */
 const IPV6_ADDRESSES = '/proc/net/if_inet6';
@@ -104,12 +105,10 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     }),
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
     refusals: createRefusals({ clock, log, logger }),
-    throughput: meterThroughput(deps),
     heldBytes: createHeldBytes(),
   };
   const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });
-  const sampler = sampleTraffic(context);
   const { app, sharedPort } = createFastify(options, context);
   const admit = createGatekeeper(context);
   const pace = createPacing();
@@ -184,8 +183,9 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
     replayEndpoints(routes, context);
     driftEndpoints(routes, context, context);
     trafficEndpoints(routes, context);
+    measurementEndpoints(routes, context);
     auditEndpoints(routes, context);
-    timelineEndpoints(routes, context, sampler);
+    timelineEndpoints(routes, context);
     consoleEndpoints(routes, context);
     consoleLinkEndpoints(routes, context);
     questionEndpoints(routes, context, context);
@@ -207,15 +207,11 @@ export function createApi(options: ApiOptions, deps: ApiDeps): Api {
       } catch (error) {
         throw listenRefusal(options, error);
       }
-      sampler.start();
-      context.throughput.start();
       const { address, port } = app.server.address() as AddressInfo;
       logger.info({ address, port, tls: options.tls !== undefined }, 'the API is listening');
       return { host: address, port };
     },
     async stop() {
-      sampler.stop();
-      context.throughput.stop();
       const cancel = clock.after(STOP_GRACE_MS, () => {
         app.server.closeAllConnections();
         sharedPort?.closeAll();

@@ -2,6 +2,7 @@ import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
+import type { StorageFault } from '../measurements/contract.ts';
 
 /**
  * What the conditions are judged by. Every group may be absent: the agent does not look at an operator's files, and a
@@ -40,6 +41,8 @@ export interface Facts {
   /** Only the agent can tell. */
   readonly deviations?: readonly DeviationFacts[];
   readonly retained?: TproxyStats['retained'];
+  /** Null: they are stored. */
+  readonly measurementFault?: StorageFault | null;
   readonly database?: DatabaseFacts;
   readonly api?: ApiFacts;
   readonly lock?: LockFacts | null;

@@ -20,7 +20,7 @@ export function hasNetAdmin(): boolean {
 const existing = (path: string): string =>
   existsSync(path) || dirname(path) === path ? path : existing(dirname(path));
 
-function freeBytes(path: string): number | undefined {
+export function freeBytes(path: string): number | undefined {
   try {
     const { bavail, bsize } = statfsSync(existing(path));
     return bavail * bsize;

@@ -6,6 +6,7 @@ import { FAILOVER_CONDITIONS } from './conditions/failover.ts';
 import { GUARD_CONDITIONS } from './conditions/guard.ts';
 import { HOST_CONDITIONS } from './conditions/host.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
+import { MEASUREMENT_CONDITIONS } from './conditions/measurements.ts';
 import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
 import { PLACEMENT_CONDITIONS } from './conditions/placement.ts';
@@ -19,6 +20,7 @@ import type { Condition } from './contract.ts';
 export const CONDITIONS: readonly Condition[] = [
   ...HOST_CONDITIONS,
   ...AGENT_CONDITIONS,
+  ...MEASUREMENT_CONDITIONS,
   ...CLONE_CONDITIONS,
   ...PLACEMENT_CONDITIONS,
   ...PEER_CONDITIONS,

@@ -2,6 +2,11 @@
  * Measurements of this host's traffic. They are no events: they live in a file of their own, and never reach the log or a peer.
  * `counts/` collects the bytes from the engines and the kernel.
  */
+import type { Static } from 'typebox';
+import type { Work } from '../../events/slices.ts';
+import type { ClientsNow, Measurement, Usage } from '../api/schemas/measurements.ts';
+import type { TrafficSamples } from '../api/schemas/timeline.ts';
+import type { Throughput } from '../api/schemas/traffic.ts';
 
 export type Side = 'entry' | 'exit';
 
@@ -45,4 +50,58 @@ export interface Counted {
 export interface Counts {
   /** Gives each byte once, so only one caller may use it. */
   take(): Promise<Counted>;
+}
+
+/** Milliseconds since the epoch. `until` is exclusive. */
+export interface Period {
+  readonly since: number;
+  readonly until: number;
+}
+
+export type ServiceThroughput = Static<typeof Throughput>;
+export type UsageAnswer = Omit<Static<typeof Usage>, 'peer_id'>;
+export type SpeedAnswer = Static<typeof Measurement>;
+export type SeriesAnswer = Static<typeof TrafficSamples>;
+export type ClientsKept = SpeedAnswer['clients_kept'];
+export type ClientRates = SpeedAnswer['clients'];
+
+type NameOf = (id: string) => string | undefined;
+
+export interface UsageQuery extends Period {
+  readonly by: UsageAnswer['by'];
+  readonly serviceId?: string | undefined;
+  readonly peerId?: string | undefined;
+  /** Of the named rows. It does not apply to days. */
+  readonly limit: number;
+  /** The IANA zone that cuts the days. */
+  readonly zone: string;
+  readonly nameOf: NameOf;
+}
+
+export interface SpeedQuery extends Period {
+  readonly serviceId: string;
+  /** The caller may see addresses. */
+  readonly namesClients: boolean;
+  readonly nameOf: NameOf;
+}
+
+export interface StorageFault {
+  readonly path: string;
+  readonly cause: 'disk_low' | 'newer_format' | 'clock' | 'failed';
+  /** The system's error. */
+  readonly detail?: string;
+}
+
+export interface Measurements {
+  /** By service, over the last reading. */
+  throughput(): ReadonlyMap<string, ServiceThroughput>;
+  clientsNow(most: number, namesClients: boolean): Static<typeof ClientsNow>;
+  usage(query: UsageQuery): Work<UsageAnswer>;
+  speed(query: SpeedQuery): Work<SpeedAnswer>;
+  /** Of a service or peer. */
+  series(id: string, period: Period): Work<SeriesAnswer>;
+  /** Bits a second in both directions, by service or peer. Null if that time was not measured. */
+  ratesAt(time: number): Work<(id: string) => number | null>;
+  /** Why new measurements are not stored. */
+  fault(): StorageFault | undefined;
 }

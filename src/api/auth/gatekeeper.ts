@@ -12,7 +12,7 @@ import {
 } from '../../commands/gate.ts';
 import { licenseStateAt } from '../../commands/license-state.ts';
 import { isMember } from '../../commands/peers.ts';
-import { covers, knownScopes } from '../../commands/scopes.ts';
+import { covers, knownScopes, type Scope } from '../../commands/scopes.ts';
 import type { ApiContext, Caller } from '../context.ts';
 import { clientAddress, isLocal } from '../http/proxy.ts';
 import { badHeader, challenge, HttpRefusal } from '../http/refusal.ts';
@@ -22,6 +22,12 @@ import { operationOf } from '../schemas/operations.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
 import { askFullMember, createSiteDesk } from './site-requests.ts';
+
+export function lackingScope({ clientId, scopes }: Caller, scope: Scope): HttpRefusal {
+  const text = `this needs the scope ${scope}; the token of ${clientId} has ${scopes.join(', ') || 'none'}.`;
+  const asked = challenge('Bearer', { error: 'insufficient_scope', error_description: text, scope });
+  return new HttpRefusal(new ArcticError('FORBIDDEN', text), { headers: { 'www-authenticate': asked } });
+}
 
 /** Decides, before a body is read, whether this agent answers the request, who is asking, and whether it is for another. */
 export function createGatekeeper(context: ApiContext) {
@@ -205,15 +211,8 @@ export function createGatekeeper(context: ApiContext) {
       access.scope !== 'peer' &&
       !covers(held, access.scope) &&
       !covers(held, access.orScope ?? access.scope)
-    ) {
-      const text = `this needs the scope ${access.scope}; the token of ${claims.clientId} has ${held.join(', ') || 'none'}.`;
-      const asked = challenge('Bearer', {
-        error: 'insufficient_scope',
-        error_description: text,
-        scope: access.scope,
-      });
-      throw new HttpRefusal(new ArcticError('FORBIDDEN', text), { headers: { 'www-authenticate': asked } });
-    }
+    )
+      throw lackingScope(request.caller, access.scope);
     context.credentialUse.note(claims.clientId, { address, correlationId: request.id });
   }
 }

@@ -109,7 +109,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     registers,
     collect() {
       this.reset();
-      for (const [service, now] of context.throughput.now())
+      for (const [service, now] of context.measurements.throughput())
         for (const direction of ['download', 'upload'] as const) {
           const by = now[direction].limited_by;
           this.set({ service, name: nameOfService(views, service), direction, by }, 1);

@@ -50,6 +50,9 @@ export const Usage = Type.Object(
     peer_id: Type.With(PeerIdField, { description: 'The host that measured.' }),
     by: Type.Enum(USAGE_GROUPS),
     ...Covered,
+    line_measured_ms: Type.Optional(
+      Count('The part of `measured_ms` in which the bytes on the line were counted.'),
+    ),
     clients: Type.Optional(ClientsKept),
     rows: Type.Array(UsageRow, {
       description: 'Largest first, and the sum of the others last. Days are in order.',

@@ -23,7 +23,7 @@ const NotResumed = Type.Integer({
 
 export const Pace = Type.Object(
   {
-    mbps: Type.Number({ minimum: 0, description: 'TCP payload in the last 2 s.' }),
+    mbps: Type.Number({ minimum: 0, description: 'Payload of all protocols in the last 2 s.' }),
     limited_by: Type.Enum(LIMITS, {
       description: '`unknown`: on a local path, or beside an agent before 1.6, the figures may not tell.',
     }),

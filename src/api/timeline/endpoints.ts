@@ -13,7 +13,6 @@ import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, rangeIn } from '../http/moment.ts';
 import { limitOf, PagingQuery } from '../http/paging.ts';
 import { strict } from '../schemas/fields.ts';
-import type { Sampler } from '../traffic/traffic-samples.ts';
 import { asCsv, search, summarise } from './events.ts';
 import { observedNow, observedThen } from './observations.ts';
 import { KINDS, readerOf } from './reader.ts';
@@ -47,7 +46,7 @@ const Filter = Type.Object({
 });
 
 /** The history for every scope, redacted to that scope's resources. */
-export function timelineEndpoints(app: App, context: ApiContext, sampler: Sampler): void {
+export function timelineEndpoints(app: App, context: ApiContext): void {
   const { log, clock, views, projections, directory, identity } = context;
   const readerFor = (request: FastifyRequest) =>
     readerOf(request.caller.scopes, directory.nameOf, context.views);
@@ -158,20 +157,11 @@ export function timelineEndpoints(app: App, context: ApiContext, sampler: Sample
       at === undefined
         ? observedNow(context)
         : await inSlices(observedThen(context, reader, await viewsAt(reached), { ...reached, ms }));
-    const rateOf = reader.maySee('services') ? sampler.ratesAt(ms) : () => null;
+    const rateOf = reader.maySee('services') ? await inSlices(context.measurements.ratesAt(ms)) : () => null;
     return {
       observations: all
         .filter(({ id }) => reader.maySee(id))
         .map((one) => ({ ...one, bits_per_second: rateOf(one.id) })),
     };
   });
-
-  app.get(
-    '/v1/traffic/samples',
-    query({ id: Type.Union([ServiceIdField, PeerIdField]), ...Range }),
-    (request) => {
-      const { first, last } = spanIn(request.query);
-      return sampler.series(request.query.id, first, last);
-    },
-  );
 }

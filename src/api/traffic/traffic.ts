@@ -6,7 +6,7 @@ import { namedExits } from '../../../projections/desired/relevant.ts';
 import { requireService } from '../../commands/services.ts';
 import type { Line, LineDirection } from '../../engines/line/contract.ts';
 import type { ApiContext, App } from '../context.ts';
-import type { ApiDeps, TrafficSide, TunnelSide } from '../ports.ts';
+import type { TrafficSide, TunnelSide } from '../ports.ts';
 import { ServiceParams } from '../schemas/services.ts';
 import type {
   FlowNow,
@@ -17,8 +17,6 @@ import type {
   SidesTraffic,
   TunnelNow,
 } from '../schemas/traffic.ts';
-import { createThroughputMeter, type ThroughputMeter } from './throughput.ts';
-import { createSampler, type Sampler } from './traffic-samples.ts';
 
 /** What goes through the engines of this agent, now. Each end of a service sees its own side. */
 export function trafficEndpoints(app: App, context: ApiContext): void {
@@ -37,7 +35,7 @@ function trafficNow(context: ApiContext) {
   const { traffic, tunnels, views, clock } = context;
   const stats = traffic.stats();
   const { services, carriers, kcp, lines } = stats;
-  const paces = context.throughput.now();
+  const paces = context.measurements.throughput();
   return {
     at: isoTime(clock.now()),
     implementation: 'native' as const,
@@ -56,37 +54,6 @@ function trafficNow(context: ApiContext) {
     lines: Object.entries(lines).map(([peer_id, line]) => ({ peer_id, ...lineOf(line) })),
   };
 }
-
-export const sampleTraffic = (context: ApiContext): Sampler =>
-  createSampler({
-    clock: context.clock,
-    counters: () => trafficNow(context),
-    otherEnd(id, side) {
-      const service = context.views.services.get(id as ServiceId);
-      return side === 'exit'
-        ? service?.source_peer_id
-        : service && context.serviceState(service).paths?.tcp.exit;
-    },
-    onError: (err) => context.logger.warn({ err }, 'a traffic sample could not be taken'),
-  });
-
-export const meterThroughput = (deps: ApiDeps): ThroughputMeter =>
-  createThroughputMeter({
-    ...deps,
-    endOf(id) {
-      const service = deps.projections.views.services.get(id as ServiceId);
-      if (service === undefined) return undefined;
-      const limitBits = service.bandwidth_limit_mbps * 1e6;
-      const { peerId } = deps.identity;
-      if (service.source_peer_id === peerId) {
-        const inUse = service.fallback_peer_ids && deps.serviceState(service).paths?.tcp.exit;
-        return { side: 'entry', peerId: inUse ?? service.target_peer_id, limitBits };
-      }
-      if (!namedExits(service).includes(peerId)) return undefined;
-      return { side: 'exit', peerId: service.source_peer_id, limitBits };
-    },
-    onError: (err) => deps.logger.warn({ err }, 'the throughput of the services could not be measured'),
-  });
 
 const figuresOf = (line: LineDirection): Static<typeof LineFigures> => ({
   rate_mbps: line.rateBits === 0 ? null : rounded(line.rateBits / 1e6),

@@ -36,6 +36,8 @@ import {
 } from '../../../src/identity/license.ts';
 import { createRecoveryToken } from '../../../src/identity/recovery-token.ts';
 import { installedPath } from '../../../src/installation.ts';
+import type { Counted } from '../../../src/measurements/contract.ts';
+import { createMeasurements } from '../../../src/measurements/measurements.ts';
 import { acknowledgedBytes } from '../../../src/native/acknowledged-bytes.ts';
 import { newIdentity, openLocalPeer, random, START, type TestClock } from '../local-peer.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
@@ -70,6 +72,8 @@ export interface Bootstrapped {
 
 export interface Harness {
   readonly api: Api;
+  /** Not started. */
+  readonly measurements: ReturnType<typeof createMeasurements>;
   /** Where it listens; starts it when it does not yet. */
   listening(): Promise<{ readonly host: string; readonly port: number }>;
   readonly clock: TestClock;
@@ -105,6 +109,8 @@ export function createHarness(
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
     readonly tunnels?: TunnelSide;
+    /** The growth of the counters at each reading. */
+    readonly counted?: () => Counted;
     readonly outcomes?: OutcomeSource;
     /** Without it the tunnel is pending, and the firewall has a difference. */
     readonly isInPlace?: true;
@@ -228,6 +234,18 @@ export function createHarness(
     ...listen.traffic,
   };
 
+  const measurements = createMeasurements(
+    { path: join(directory, 'measurements.db'), peerId: identity.peerId, clientDays: 30 },
+    {
+      clock,
+      logger: pino({ level: 'silent' }),
+      counts: { take: async () => listen.counted?.() ?? { services: [], clients: [], lines: [] } },
+      relay: traffic,
+      endOf: () => undefined,
+      freeBytes: () => undefined,
+    },
+  );
+
   const { networks = [] } = listen;
   const api = createApi(
     {
@@ -273,6 +291,7 @@ export function createHarness(
       },
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
       traffic,
+      measurements,
       outcomes: listen.outcomes ?? { deviations: () => [], totals: () => [] },
       lineTester: { begin: async () => ({ measure: async () => LINE_FIGURES }), stop() {} },
       tunnels: listen.tunnels ?? { stats: () => ({ port: 51_840, peers: [] }) },
@@ -292,6 +311,7 @@ export function createHarness(
   });
   t.teardown(async () => {
     await api.stop();
+    await measurements.stop();
     await dispatcher.destroy();
     projections.stop();
     log.close();
@@ -373,6 +393,7 @@ export function createHarness(
 
   const harness: Harness = {
     api,
+    measurements,
     listening,
     clock,
     log,

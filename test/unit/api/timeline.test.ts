@@ -1,7 +1,6 @@
 /** The history under read scopes, the samples, and the commands that the console offers. */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
-import { createSampler } from '../../../src/api/traffic/traffic-samples.ts';
 import type { Change } from '../../../src/console/answers.ts';
 import { ringOf } from '../../../src/console/layout.ts';
 import { undoCommand } from '../../../src/console/undo.ts';
@@ -176,52 +175,6 @@ t.test(
     for (const path of ['/console', '/console/main.js']) t.equal((await agent.send('GET', path)).status, 403);
   },
 );
-
-t.test('samples are rates, and the ring keeps three hours', async (t) => {
-  let now = 0;
-  let due = () => {};
-  const after = (_ms: number, run: () => void) => {
-    due = run;
-    return () => {};
-  };
-  const sampler = createSampler({
-    clock: { now: () => now, monotonic: () => now, after },
-    counters: () => ({
-      services: [
-        {
-          service_id: 'web',
-          side: 'entry',
-          connections: now / 500,
-          active: now / 5_000,
-          bytes_in: now,
-          bytes_out: 2 * now,
-          limiter_wait_ms: now / 4,
-        },
-      ],
-      links: [
-        { peer_id: 'far', transport: 'tcp', rtt_ms: 80, bytes_sent: now, bytes_retransmitted: now / 50 },
-      ],
-      tunnels: [{ peer_id: 'far', sent: { bytes: now }, received: { bytes: 0 } }],
-    }),
-    otherEnd: () => 'far',
-    onError: (error) => t.error(error),
-  });
-  sampler.start();
-  for (now = 5_000; now <= 4 * 3_600_000; now += 5_000) due();
-  t.same(sampler.series('web', 0, 3_605_000), {
-    times: [3_605_000],
-    sent: [8_000],
-    received: [16_000],
-    connections: [721],
-    new_connections: [2],
-    waiting_connections: [0],
-    limit_wait: [250],
-    round_trip: [80],
-    loss: [2],
-  });
-  t.same(['far', 'idle'].map(sampler.ratesAt(now)), [32_000, 0]);
-  t.equal(sampler.ratesAt(60_000)('web'), null);
-});
 
 t.test('no two sites of the map overlap or leave it, on any screen', async (t) => {
   for (const width of [300, 353, 700, 900, 1500])

@@ -23,6 +23,7 @@ const ROLES = { full: ['london', 'rome'], tooOld: [], limited: [BRANCH] };
 
 const WELL = {
   now: NOW,
+  measurementFault: null,
   bypassedRules: [],
   missedTranslations: [],
   placement: { device: 'eth0', peers: [], services: [] },
@@ -225,6 +226,9 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'host-not-linux': host({ platform: 'darwin' }),
   'host-no-privilege': host({ netAdmin: false }),
   'host-disk-low': host({ freeBytes: 1024 }),
+  'measurements-not-stored': {
+    measurementFault: { path: '/opt/tillered/measurements.db', cause: 'disk_low' },
+  },
   'host-conntrack-full': host({ tracked: { count: 250_000, limit: 262_144 } }),
   'kernel-old': host({ kernelRelease: '4.19.0-5' }),
   'kernel-no-nftables': kernel({ nftables: false }),

@@ -1,12 +1,11 @@
 import t from 'tap';
 import { LINE_ROWS, paceText } from '../../../events/text/throughput.ts';
-import { limitOf, type Observed } from '../../../src/api/traffic/bottleneck.ts';
-import { createThroughputMeter } from '../../../src/api/traffic/throughput.ts';
 import { lineOf } from '../../../src/api/traffic/traffic.ts';
 import type { Line } from '../../../src/engines/line/contract.ts';
 import { NO_FLOWS, NO_STATS } from '../../../src/engines/tproxy/contract.ts';
+import { limitOf, type Observed } from '../../../src/measurements/bottleneck.ts';
 import { direction } from '../engines/line/direction.ts';
-import { createVirtualClock } from '../engines/tproxy/virtual-clock.ts';
+import { createHost, NOTHING } from './host.ts';
 
 const ROOM = direction({ rateBits: 30e6, limitFound: true });
 const FULL = { ...ROOM, full: true };
@@ -78,55 +77,52 @@ t.test('without figures nothing is guessed', async (t) => {
   ]);
 });
 
-t.test('the meter turns counters into rates, by side, and counts the tunnel as a neighbour', async (t) => {
-  const clock = createVirtualClock();
-  const bytes = (mbps: number) => 1e9 + (mbps * 1_000 * clock.monotonic()) / 8;
-  const moving = (read: number, written: number) => ({
-    ...NO_FLOWS,
-    active: 1,
-    bytesIn: bytes(read),
-    bytesOut: bytes(written),
-  });
-  let tunnelMbps = 0;
-  const meter = createThroughputMeter({
-    clock,
-    traffic: {
-      stats: () => ({
-        ...NO_STATS,
-        services: {
-          web: { entry: moving(0, 2), exit: NO_FLOWS },
-          back: { entry: NO_FLOWS, exit: moving(5, 0) },
-          deleted: { entry: moving(1, 1), exit: NO_FLOWS },
-        },
-        lines: { far: { out: ROOM, in: direction({ rateBits: 2.2e6, full: true }) } },
-      }),
+t.test('the bytes of all protocols become rates, by side', async (t) => {
+  const host = createHost(t);
+  const open = { ...NO_FLOWS, active: 1 };
+  host.relay = {
+    ...NO_STATS,
+    services: {
+      web: { entry: open, exit: NO_FLOWS },
+      back: { entry: NO_FLOWS, exit: open },
+      deleted: { entry: open, exit: NO_FLOWS },
     },
-    tunnels: {
-      stats: () => ({
-        peers: [{ peerId: 'far', sent: { bytes: 0 }, received: { bytes: bytes(tunnelMbps) } }],
-      }),
-    },
-    endOf: (id) =>
-      id === 'deleted' ? undefined : { side: id === 'web' ? 'entry' : 'exit', peerId: 'far', limitBits: 5e6 },
-    onError: (error) => t.error(error),
-  });
-  const words = () => [...meter.now()].map(([id, now]) => [id, paceText(now.download), paceText(now.upload)]);
-  meter.start();
-  t.teardown(meter.stop);
-  t.same(
-    words(),
-    [
-      ['web', 'idle', 'idle'],
-      ['back', 'idle', 'idle'],
-    ],
-    'earlier bytes are no rate',
-  );
-  clock.advance(2_000);
+    lines: { far: { out: ROOM, in: direction({ rateBits: 2.2e6, full: true }) } },
+  };
+  host.endOf = (id) =>
+    id === 'deleted'
+      ? undefined
+      : { side: id === 'back' ? 'exit' : 'entry', peerId: 'far', limitBits: id === 'back' ? 5e6 : 0 };
+  const moving = (serviceId: string, protocol: 'tcp' | 'other', out: number, back: number) =>
+    ({
+      serviceId,
+      protocol,
+      side: serviceId === 'back' ? 'exit' : 'entry',
+      peerId: 'far',
+      sent: out * 250_000,
+      received: back * 250_000,
+    }) as const;
+  const words = () =>
+    [...host.measurements.throughput()].map(([id, now]) => [
+      id,
+      paceText(now.download),
+      paceText(now.upload),
+    ]);
+  await host.start();
+  t.same(words(), [
+    ['web', 'idle', 'idle'],
+    ['back', 'idle', 'idle'],
+  ]);
+  const services = [moving('web', 'tcp', 0, 2), moving('back', 'tcp', 5, 0), moving('deleted', 'tcp', 1, 1)];
+  await host.pass(2_000, { ...NOTHING, services });
   t.same(words(), [
     ['web', '2 Mbit/s, limited by the line', 'idle'],
     ['back', '5 Mbit/s, limited by its bandwidth limit', 'idle'],
   ]);
-  tunnelMbps = 25;
-  clock.advance(4_000);
-  t.equal(meter.now().get('web')?.download.limited_by, 'application');
+  await host.pass(2_000, { ...NOTHING, services: [...services, moving('calls', 'other', 0, 25)] });
+  t.same(words(), [
+    ['web', '2 Mbit/s, limited by the application', 'idle'],
+    ['back', '5 Mbit/s, limited by its bandwidth limit', 'idle'],
+    ['calls', '25 Mbit/s, limited by the line', 'idle'],
+  ]);
 });

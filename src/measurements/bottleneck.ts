@@ -1,6 +1,6 @@
 /** Names the limit of one direction of a service, as one of its ends sees it. Pure. Rates are bits a second. */
-import type { Limit } from '../../../events/text/throughput.ts';
-import type { Line } from '../../engines/line/contract.ts';
+import type { Limit, PastLimit } from '../../events/text/throughput.ts';
+import type { Line, LineDirection } from '../engines/line/contract.ts';
 
 export interface Observed {
   /** `out`: this host sends. */
@@ -41,4 +41,13 @@ export function limitOf({ way, bits, limitBits, waiting, suspended, line, peer, 
   if (model?.full && peer.bits >= LEAST_FILL * model.rateBits) return 'line';
   // The application remains only if the peer reports, and a full line would have shown.
   return line.in?.fresh && line.in.baseRttMs >= LOCAL_RTT_MS ? 'application' : 'unknown';
+}
+
+export const lossOf = (model: LineDirection | undefined): number | undefined =>
+  model?.fresh && model.ownLoss !== null ? model.ownLoss + model.congestionLoss : undefined;
+
+/** The same, but tells a line that loses packets at any load from a full one. */
+export function pastLimitOf(observed: Observed): PastLimit {
+  const limit = limitOf(observed);
+  return limit === 'line' && (observed.line[observed.way]?.ownLoss ?? 0) >= 0.05 ? 'loss' : limit;
 }

@@ -1,0 +1,46 @@
+/** Wires the measurements to the counters of the engines and the kernel. */
+import { join } from 'node:path';
+import { oncePerTick } from '../engines/once-per-tick.ts';
+import type { TproxyService } from '../engines/tproxy/contract.ts';
+import { freeBytes } from '../health/host.ts';
+import type { Measurements, Side } from '../measurements/contract.ts';
+import { createMeasurements } from '../measurements/measurements.ts';
+import type { Core } from './core.ts';
+import type { Engines } from './engines.ts';
+
+/** Call it before the engines start, so that the last reading has the bytes that they carry while they stop. */
+export function wireMeasurements({ settings, logger, undo, clock, identity }: Core) {
+  let stop = async (): Promise<void> => {};
+  undo.add('measurements', () => stop());
+
+  return {
+    start({ engine, counts }: Engines): Measurements {
+      const endAt = (side: Side) => (service: TproxyService) =>
+        [service.serviceId, { side, peerId: service.peerId, limitBits: service.limitBitsPerSecond }] as const;
+      const ends = oncePerTick(() => {
+        const { entries, exits } = engine.configured();
+        return new Map([...entries.map(endAt('entry')), ...exits.map(endAt('exit'))]);
+      });
+      const measurements = createMeasurements(
+        {
+          path: join(settings.dataDir, 'measurements.db'),
+          peerId: identity.peerId,
+          clientDays: settings.clientHistoryDays,
+        },
+        {
+          clock,
+          logger,
+          counts,
+          relay: engine,
+          endOf: (id) => ends().get(id),
+          freeBytes: () => freeBytes(settings.dataDir),
+        },
+      );
+      void measurements.start();
+      stop = measurements.stop;
+      // A relay that has stopped counts no connections.
+      undo.add('last reading of the relay', measurements.read);
+      return measurements;
+    },
+  };
+}

@@ -1,0 +1,69 @@
+/**
+ * Joins the parts:
+ *
+ *   counts, relay ─► recorder ─► reading ─┬─► live figures
+ *                                         ├─► recent readings ───────────┬─► answers/
+ *                                         └─► store ─► archive ─► file ──┘
+ */
+import { isoTime } from '../../events/time/hlc.ts';
+import { clientRatesOf, largestOf, ratesOf } from './answers/rates.ts';
+import { ratesAt, seriesOf } from './answers/series.ts';
+import { clientAccess, type Sources } from './answers/sources.ts';
+import { speedOf } from './answers/speed.ts';
+import { usageOf } from './answers/usage.ts';
+import type { Measurements } from './contract.ts';
+import { emptyInterval } from './interval.ts';
+import { createRecent } from './recent.ts';
+import { createRecorder, type RecorderDeps } from './recorder.ts';
+import { createStore, type StoreDeps, type StoreOptions } from './store.ts';
+
+export function createMeasurements(
+  options: StoreOptions,
+  deps: StoreDeps & Omit<RecorderDeps, 'onReading' | 'keepsClients'>,
+): Measurements & { start(): Promise<void>; read(): Promise<void>; stop(): Promise<void> } {
+  const { clientDays } = options;
+  const store = createStore(options, deps);
+  const recent = createRecent();
+  const recorder = createRecorder({
+    ...deps,
+    keepsClients: clientDays > 0,
+    onReading(until, reading) {
+      recent.add(until, reading);
+      store.add(until, reading);
+    },
+  });
+  const sources = (): Sources => ({ store, recent, present: recorder.present(), clientDays });
+
+  return {
+    /** Starts in this tick. It and `read` resolve when their writes are done. */
+    async start() {
+      store.start();
+      recorder.start();
+      await store.settled();
+    },
+    read: () => recorder.read().then(store.settled),
+    async stop() {
+      await recorder.stop();
+      await store.stop();
+    },
+    fault: store.fault,
+    throughput: () => recorder.latest()?.throughput ?? new Map(),
+    clientsNow(most, isAllowed) {
+      const reading = recorder.latest() ?? emptyInterval();
+      const access = clientAccess(clientDays, isAllowed);
+      return {
+        at: isoTime(recorder.present()),
+        clients_kept: access,
+        services: largestOf(reading.cells.values()).map((cell) => ({
+          ...ratesOf(cell, reading.ms),
+          side: cell.subject.side,
+        })),
+        clients: access === 'kept' ? clientRatesOf(reading, most) : [],
+      };
+    },
+    usage: (query) => usageOf(sources(), query),
+    speed: (query) => speedOf(sources(), query),
+    series: (id, period) => seriesOf(sources(), id, period),
+    ratesAt: (time) => ratesAt(sources(), time),
+  };
+}

@@ -1,0 +1,49 @@
+/** The readings of the last hour without their clients, for plots that move. They are kept encoded, which takes a tenth of the memory. */
+import type { Work } from '../../events/slices.ts';
+import type { Period } from './contract.ts';
+import { createCodec } from './encoding.ts';
+import { type Dated, HOUR_MS, type Interval, MINUTE_MS, type Subject } from './interval.ts';
+
+/** A request for the last hour arrives a little after its start. */
+const KEPT_MS = HOUR_MS + MINUTE_MS;
+/** An hour of about 40 busy services. */
+const MOST_BYTES = 4e6;
+
+export type Recent = ReturnType<typeof createRecent>;
+
+export function createRecent() {
+  const codec = createCodec();
+  const rows: { readonly start: number; readonly end: number; readonly data: Buffer }[] = [];
+  let bytes = 0;
+
+  return {
+    add(end: number, reading: Interval): void {
+      const start = end - reading.ms;
+      const data = codec.encode('', reading, [...reading.cells.values()]);
+      // Times stay in order when the clock is set back.
+      const isStale = (first: number) =>
+        bytes > MOST_BYTES || first < end - KEPT_MS || (rows.at(-1)?.end ?? 0) > start;
+      while (rows[0] !== undefined && isStale(rows[0].start)) {
+        bytes -= rows.shift()?.data.length ?? 0;
+      }
+      rows.push({ start, end, data });
+      bytes += data.length;
+    },
+    /** From this time on it has every reading. */
+    since: (): number | undefined => rows[0]?.start,
+    /** Visits the readings whose middle lies in the period. */
+    *scan(
+      { since, until }: Period,
+      wanted: (subject: Subject) => boolean,
+      visit: (reading: Dated) => void,
+    ): Work {
+      for (const { start, end, data } of rows.filter(
+        (row) => row.start + row.end >= 2 * since && row.start + row.end < 2 * until,
+      )) {
+        const reading = codec.decode('', data, wanted);
+        if (reading !== undefined) visit({ ...reading, start, end });
+        yield;
+      }
+    },
+  };
+}
