@@ -53,7 +53,7 @@ export const usage: Run = async (context, input) => {
     terminal.data(usageCsv(hosts, query.by));
     noteSilent(context, members, 'the usage of');
     for (const host of hosts)
-      for (const gap of gapsOf(host, clock.now())) terminal.note(printable(`Note: on ${host.name}, ${gap}.`));
+      for (const gap of gapsOf(host)) terminal.note(printable(`Note: on ${host.name}, ${gap}.`));
   } else {
     const joined: Immutable<Static<typeof UsageOfAll>> = { complete, members };
     await output.either(all ? joined : hosts[0]?.answer, () =>

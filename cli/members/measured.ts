@@ -25,12 +25,9 @@ export const WITHOUT_CLIENTS: Readonly<Record<ClientsKept, string | undefined>> 
 
 type Covered = Pick<Answer<'GET /v1/usage'>, 'since' | 'until' | 'measured_ms'>;
 
-/** The agent measures every two seconds, so the newest moments are always missing. */
-const SLACK_MS = 5_000;
-
-/** Undefined if the whole period was measured, as far as it has passed. */
-export function unmeasuredText({ since, until, measured_ms }: Covered, now: number): string | undefined {
-  const passed = Math.min(now, Date.parse(until)) - Date.parse(since);
-  if (passed - measured_ms <= SLACK_MS) return undefined;
-  return `the figures cover only ${lengthText(measured_ms)} of ${lengthText(passed)}`;
+/** Undefined if the whole period was measured. The agent ends the period at the present. */
+export function unmeasuredText({ since, until, measured_ms }: Covered, what = 'figures'): string | undefined {
+  const length = Date.parse(until) - Date.parse(since);
+  if (measured_ms >= length) return undefined;
+  return `the ${what} miss ${lengthText(length - measured_ms)} of this period`;
 }

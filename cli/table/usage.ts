@@ -50,7 +50,7 @@ export const USAGE: Group = {
           short: 'n',
           type: 'integer',
           value: 'N',
-          summary: 'Only the N largest rows, and the sum of the others.',
+          summary: 'The N largest rows (default 100); the others are one sum.',
         },
         ALL_MEMBERS,
         {

@@ -58,11 +58,11 @@ function clientLines({ clients, clients_kept }: Measurement): readonly string[] 
   ];
 }
 
-function measuredFields({ measurement, entry: { name, error } }: Speed, now: number): readonly Field[] {
+function measuredFields({ measurement, entry: { name, error } }: Speed): readonly Field[] {
   if (measurement === null) return [['Unknown', [`${name} gave no figures: ${error}`]]];
   if (measurement.measured_ms === 0) return [['Unknown', [`${name} has no measurements of this time`]]];
   const { download, upload, connections, failures, other_services } = measurement;
-  const unmeasured = unmeasuredText(measurement, now);
+  const unmeasured = unmeasuredText(measurement);
   return [
     ['Download', paceLines(download)],
     ['Upload', paceLines(upload)],
@@ -104,10 +104,10 @@ function eventLines({ events }: Around, until: string | undefined): readonly str
   return events.length === 0 ? ['none within an hour'] : withRest(shown, events.length);
 }
 
-export function speedLines(speed: Speed, { output, clock }: Context): readonly string[] {
+export function speedLines(speed: Speed, { output }: Context): readonly string[] {
   const { measurement, around } = speed;
   const fields: readonly Field[] = [
-    ...measuredFields(speed, clock.now()),
+    ...measuredFields(speed),
     ['Problems', around ? problemLines(around, speed) : []],
     ['Changes', around ? eventLines(around, measurement?.until) : []],
   ];

@@ -53,12 +53,19 @@ function columnsOf({ by, rows }: Usage): readonly Column<Row>[] {
 }
 
 /** The parts that an answer lacks, as clauses. */
-export function gapsOf({ answer }: HostUsage, now: number): readonly string[] {
-  if (answer.measured_ms === 0) return ['the host has no measurements of this period'];
-  return [unmeasuredText(answer, now), WITHOUT_CLIENTS[answer.clients ?? 'kept']].flatMap((gap) => gap ?? []);
+export function gapsOf({ answer }: HostUsage): readonly string[] {
+  const { measured_ms, line_measured_ms = measured_ms, clients = 'kept' } = answer;
+  if (measured_ms === 0) return ['the host has no measurements of this period'];
+  return [
+    unmeasuredText(answer),
+    line_measured_ms < measured_ms
+      ? unmeasuredText({ ...answer, measured_ms: line_measured_ms }, 'bytes on the line')
+      : undefined,
+    WITHOUT_CLIENTS[clients],
+  ].flatMap((gap) => gap ?? []);
 }
 
-export function usageText(host: HostUsage, zone: Zone, { output, clock }: Context): string {
+export function usageText(host: HostUsage, zone: Zone, { output }: Context): string {
   const { rows, total, since, until, measured_ms } = host.answer;
   const both = (sent: number, received: number): string =>
     `${volumeText(sent + received)} (sent ${volumeText(sent)}, received ${volumeText(received)})`;
@@ -75,7 +82,7 @@ export function usageText(host: HostUsage, zone: Zone, { output, clock }: Contex
     measured_ms === 0 || rows.length === 0 ? '' : `${output.renderTable(rows, columnsOf(host.answer))}\n`,
     output.renderFields([
       ...(measured_ms === 0 ? [] : totals),
-      ...gapsOf(host, clock.now()).map((gap) => [measured_ms === 0 ? 'Unknown' : 'Incomplete', gap] as const),
+      ...gapsOf(host).map((gap) => [measured_ms === 0 ? 'Unknown' : 'Incomplete', gap] as const),
     ]),
   ].join('');
 }

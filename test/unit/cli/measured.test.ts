@@ -84,7 +84,7 @@ t.test('history says why a service was slow', async (t) => {
     `Speed of web from paris to london, 2025-03-01 14:00 to 14:01 UTC
   Download:    3.1 Mbit/s, limited by loss on the line (peak 4.0 Mbit/s)
   Upload:      idle
-  Incomplete:  the figures cover only 40 s of 1 min 0 s
+  Incomplete:  the figures miss 20 s of this period
   Connections: 12 new, 1 failed
   Line:        round trip 52 ms (usually 48 ms)
                loss 25 % (usually 0.1 %)
@@ -152,14 +152,14 @@ DAY            SENT  RECEIVED  LINE SENT  LINE RECEIVED  FAILED  MEASURED
 
 Payload:      41.2 GB (sent 1.23 GB, received 40.0 GB)
 On the line:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
-Incomplete:   the figures cover only 1 d 0 h of 2 d 0 h
+Incomplete:   the figures miss 1 d 0 h of this period
 `,
   );
   t.match(await run('usage', '--all'), { code: 4, stdout: 'Usage of paris is unknown: the agent is older' });
   t.match(await run('usage', '--peer', 'paris'), { code: 1, stderr: 'older than 1.7' });
   t.match(await run('usage', '--by', 'day', '-o', 'csv'), {
     stdout: /"2025-03-02","","","","","","","","0"\r\n$/,
-    stderr: 'on london, the figures cover only',
+    stderr: 'on london, the figures miss',
   });
 
   for (const [argv, since, until] of [
