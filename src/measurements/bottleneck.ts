@@ -46,8 +46,14 @@ export function limitOf({ way, bits, limitBits, waiting, suspended, line, peer, 
 export const lossOf = (model: LineDirection | undefined): number | undefined =>
   model?.fresh && model.ownLoss !== null ? model.ownLoss + model.congestionLoss : undefined;
 
-/** The same, but tells a line that loses packets at any load from a full one. */
+/** The model needs up to half a minute to learn that a new loss is the line's own. Heavy loss without a queue counts at once. */
+function isLossy(model: LineDirection | undefined): boolean {
+  if (model === undefined) return false;
+  return (model.ownLoss ?? 0) >= 0.05 || ((lossOf(model) ?? 0) >= 0.1 && model.queueMs < 10);
+}
+
+/** The same as `limitOf`, but tells a line that loses packets at any load from a full one. */
 export function pastLimitOf(observed: Observed): PastLimit {
   const limit = limitOf(observed);
-  return limit === 'line' && (observed.line[observed.way]?.ownLoss ?? 0) >= 0.05 ? 'loss' : limit;
+  return limit === 'line' && isLossy(observed.line[observed.way]) ? 'loss' : limit;
 }
