@@ -16,7 +16,7 @@ type Period = { readonly since: string; readonly until: string };
 type Entered = { readonly id: string; readonly name: string; readonly entry: Member };
 
 /** The reach of the nearby events. A longer period lists its own events, and has no one moment for its problems. */
-const NEARBY_MS = 3_600_000;
+export const NEARBY_MS = 3_600_000;
 
 /** A service can change its entry, and a new service can take the name of a deleted one. */
 async function entriesThen(

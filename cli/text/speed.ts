@@ -1,11 +1,11 @@
 /** Why a service was as fast or slow as it was: the first lines of `history`. */
 import { DIRECTIONS, figureText } from '../../events/line-test.ts';
-import { paceText } from '../../events/text/throughput.ts';
+import { megabitsText, paceText } from '../../events/text/throughput.ts';
 import { spanText, utcText } from '../../events/time/moment.ts';
 import type { Context } from '../context.ts';
-import type { Speed } from '../members/entry-speed.ts';
+import { NEARBY_MS, type Speed } from '../members/entry-speed.ts';
 import { unmeasuredText, WITHOUT_CLIENTS } from '../members/measured.ts';
-import { millisecondsText, rateText } from './figures.ts';
+import { millisecondsText } from './figures.ts';
 import { authorText, entry } from './story.ts';
 
 type Measurement = NonNullable<Speed['measurement']>;
@@ -16,16 +16,14 @@ type Field = readonly [title: string, lines: readonly string[]];
 /** Of each list. The JSON output has more. */
 const MOST = 3;
 
-const megabits = (mbps: number): string => rateText(mbps * 1e6);
-
 function paceLines(pace: Measurement['download']): readonly string[] {
   if (pace === null) return ['unknown'];
-  return [`${paceText(pace)}${pace.limited_by === 'idle' ? '' : ` (peak ${megabits(pace.peak_mbps)})`}`];
+  return [`${paceText(pace)}${pace.limited_by === 'idle' ? '' : ` (peak ${megabitsText(pace.peak_mbps)})`}`];
 }
 
 const LINE = [
-  ['download_mbps', (value: number) => `download up to ${megabits(value)}`, megabits],
-  ['upload_mbps', (value: number) => `upload up to ${megabits(value)}`, megabits],
+  ['download_mbps', (value: number) => `download up to ${megabitsText(value)}`, megabitsText],
+  ['upload_mbps', (value: number) => `upload up to ${megabitsText(value)}`, megabitsText],
   ['round_trip_ms', (value: number) => `round trip ${millisecondsText(value)}`, millisecondsText],
   [
     'loss_percent',
@@ -41,8 +39,8 @@ const lineLines = ({ line, usual_line }: Measurement): readonly string[] =>
   });
 
 function userLine(name: string, rates: Rates): string {
-  const moving = DIRECTIONS.filter((way) => rates[`${way}_mbps`] > 0);
-  return `${name}: ${moving.map((way) => `${way} ${megabits(rates[`${way}_mbps`])}`).join(', ') || 'idle'}`;
+  const moving = DIRECTIONS.filter((way) => rates[`${way}_mbps`] >= 0.001);
+  return `${name}: ${moving.map((way) => `${way} ${megabitsText(rates[`${way}_mbps`])}`).join(', ') || 'under 1 kbit/s'}`;
 }
 
 function clientLines({ clients, clients_kept }: Measurement): readonly string[] {
@@ -77,21 +75,28 @@ function measuredFields({ measurement, entry: { name, error } }: Speed): readonl
 const withRest = (shown: readonly string[], count: number): readonly string[] =>
   count > shown.length ? [...shown, `${count - shown.length} more with --json`] : shown;
 
-/** The problems of this service and its two ends come before those of others. */
+/** A warning that had stood for long, and concerns neither the service nor its ends, explains no slowness. */
 function problemLines({ problems }: Around, { service, entry: own }: Speed): readonly string[] {
   const subjects = [service, ...problems.map(({ name }) => name)];
-  const found = problems
-    .flatMap(({ name, answer }) => answer?.conditions.map((one) => ({ ...one, host: name })) ?? [])
-    .filter(({ severity }) => severity !== 'info')
-    .map((one) => ({ ...one, rank: one.subject == null || subjects.includes(one.subject) ? 0 : 1 }))
-    .sort((a, b) => a.rank - b.rank);
+  const all = problems.flatMap(({ name, answer }) =>
+    (answer?.conditions ?? [])
+      .filter(({ severity }) => severity !== 'info')
+      .map(({ severity, subject, since, text }) => ({
+        text: `on ${name}: ${text}`,
+        matters:
+          severity === 'critical' ||
+          subjects.includes(subject ?? '') ||
+          Date.parse(answer?.at ?? '') - Date.parse(since) <= NEARBY_MS,
+      })),
+  );
+  const found = all.filter(({ matters }) => matters).map(({ text }) => text);
   const unknown = problems.flatMap(({ peer_id, name, answer, error }) => {
     const why = error ?? answer?.unrecorded;
     const isTold = peer_id === own.peer_id && error === own.error && error !== null;
     return why ? `unknown on ${name}${isTold ? '' : `: ${why}`}` : [];
   });
-  const shown = found.slice(0, MOST).map(({ host, text }) => `on ${host}: ${text}`);
-  return found.length + unknown.length === 0 ? ['none'] : [...withRest(shown, found.length), ...unknown];
+  if (found.length + unknown.length > 0) return [...withRest(found.slice(0, MOST), found.length), ...unknown];
+  return [all.length === 0 ? 'none' : `no new ones (${all.length} older with --json)`];
 }
 
 /** A change can only be a cause if it came before the period's end, so those have the first claim. */

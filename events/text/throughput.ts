@@ -16,7 +16,7 @@ const LIMIT_WORDS: Readonly<Record<Exclude<PastLimit, 'idle'>, string>> = {
   unknown: 'limit unknown',
 };
 
-const rateText = (mbps: number): string =>
+export const megabitsText = (mbps: number): string =>
   mbps < 0.1 ? `${figureText(mbps * 1_000)} kbit/s` : `${figureText(mbps)} Mbit/s`;
 
 /** `28 Mbit/s, limited by the line`. A newer agent may name further limits. */
@@ -27,7 +27,7 @@ export const paceText = ({
   readonly mbps: number;
   readonly limited_by: PastLimit;
 }): string =>
-  limited_by === 'idle' ? 'idle' : `${rateText(mbps)}, ${LIMIT_WORDS[limited_by] ?? LIMIT_WORDS.unknown}`;
+  limited_by === 'idle' ? 'idle' : `${megabitsText(mbps)}, ${LIMIT_WORDS[limited_by] ?? LIMIT_WORDS.unknown}`;
 
 interface Figures {
   readonly rate_mbps: number | null;
@@ -58,7 +58,7 @@ export const LINE_ROWS: readonly (readonly [title: string, text: (figures: Figur
   [
     'Rate',
     ({ rate_mbps, limit_found }) =>
-      rate_mbps === null ? '-' : `${limit_found ? '' : 'at least '}${rateText(rate_mbps)}`,
+      rate_mbps === null ? '-' : `${limit_found ? '' : 'at least '}${megabitsText(rate_mbps)}`,
   ],
   ['Base round trip', ({ base_rtt_ms }) => withUnit(base_rtt_ms, 'ms')],
   ['Queue', ({ queue_ms }) => withUnit(queue_ms, 'ms')],

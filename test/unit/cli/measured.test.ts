@@ -67,13 +67,14 @@ t.test('history says why a service was slow', async (t) => {
     clients_kept: 'kept',
     clients: [rate('10.1.0.7', 2.9), rate(null, 0.2)],
   };
-  const warning = { severity: 'warning', text: 'The disk is nearly full.' };
+  const warning = { severity: 'warning', text: 'The disk is nearly full.', since: change.time };
+  const standing = { severity: 'warning', text: 'The API has no TLS.', since: '2025-01-01T00:00:00.000Z' };
   const { api, run, query } = await cluster(t, {
     'GET /v1/history': ({ query }) => ({
       body: { ...history, events: String(query.get('since')) < change.time ? [change] : [] },
     }),
     'GET /v1/problems': (asked) => ({
-      body: { unrecorded: null, conditions: isFar(asked) ? [] : [warning] },
+      body: { at: measurement.until, unrecorded: null, conditions: [isFar(asked) ? standing : warning] },
     }),
     'GET /v1/measurements': (asked) => (isFar(asked) ? { body: measurement } : OLD),
   });
@@ -82,15 +83,15 @@ t.test('history says why a service was slow', async (t) => {
   t.equal(
     (await ask(...at)).stdout.split('\n\n')[0],
     `Speed of web from paris to london, 2025-03-01 14:00 to 14:01 UTC
-  Download:    3.1 Mbit/s, limited by loss on the line (peak 4.0 Mbit/s)
+  Download:    3.1 Mbit/s, limited by loss on the line (peak 4 Mbit/s)
   Upload:      idle
   Incomplete:  the figures miss 20 s of this period
   Connections: 12 new, 1 failed
   Line:        round trip 52 ms (usually 48 ms)
                loss 25 % (usually 0.1 %)
   Clients:     10.1.0.7: download 2.9 Mbit/s
-               others: download 200 kbit/s
-  Same line:   service logs: upload 1.0 Mbit/s
+               others: download 0.2 Mbit/s
+  Same line:   service logs: upload 1 Mbit/s
   Problems:    on london: The disk is nearly full.
   Changes:     13:52:10 service web changed (by ann on london)`,
   );
