@@ -34,9 +34,11 @@ const send = (url: string, init: RequestInit): Promise<Response> =>
     throw new Error('The agent does not answer.');
   });
 
+export class Forbidden extends Error {}
+
 async function refusal(response: Response): Promise<Error> {
   const body = await response.json().catch(() => ({}));
-  return new Error(
+  return new (response.status === 403 ? Forbidden : Error)(
     String(body.error_description ?? body.error ?? `The agent answered with HTTP ${response.status}.`),
   );
 }
@@ -80,6 +82,7 @@ export const keptGrant = (): Grant | undefined =>
 /** `onEnd` is called once the agent no longer accepts the token. */
 export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => void): Api {
   const scopes = scope.split(' ').map((one) => one.split(':').at(-1));
+  if (scopes.includes('history.read')) scopes.push('peers.read', 'services.read');
 
   async function ask(path: string, query: Query, { host, timeoutMs }: Asking): Promise<Response> {
     const response = await send(path + queryText(query), {
@@ -91,7 +94,7 @@ export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => voi
     if (response.status === 401 && host) await ask('/v1/timeline/head', {}, {});
     else if (response.status === 401) onEnd(api);
     if (response.status === 404 && host)
-      throw new Error('That peer is no member, or runs a version before 1.5.0.');
+      throw new Error('That peer is no member, or its version is too old for this view.');
     throw await refusal(response);
   }
 

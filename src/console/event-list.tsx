@@ -1,10 +1,9 @@
 /** Events between the marks of the timeline, with a filter and an export. */
 import { useState } from 'preact/hooks';
-import { utcText } from '../../events/time/moment.ts';
 import type { LogEvent } from './answers.ts';
 import { messageOf, type Query } from './api.ts';
 import { KIND_NAMES } from './format.ts';
-import { Author, Badge, Empty, Link, Problem, Table } from './parts.tsx';
+import { Author, Badge, Empty, Link, Problem, Table, Time } from './parts.tsx';
 import { useAnswer, useSession } from './session.ts';
 
 export const Differences = ({ items }: { readonly items: LogEvent['differences'] }) => (
@@ -38,7 +37,7 @@ export const EventTable = ({
                 ...(host && { host, from: undefined }),
               }}
             >
-              {utcText(event.time)}
+              <Time of={event.time} />
             </Link>
           </td>
           <td>

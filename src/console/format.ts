@@ -12,10 +12,12 @@ export const NOTABLE = 'change,drift,fault,repair';
 
 export const rounded = (value: number): string => String(Number(value.toPrecision(3)));
 
-export function rateText(bits: number): string {
-  const power = Math.max(0, Math.min(3, Math.floor(Math.log10(bits) / 3)));
-  return `${rounded(bits / 1_000 ** power)} ${['', 'k', 'M', 'G'][power]}bit/s`;
+function withPrefix(value: number, unit: string): string {
+  const power = Math.max(0, Math.min(4, Math.floor(Math.log10(Number(rounded(value))) / 3)));
+  return `${rounded(value / 1_000 ** power)} ${['', 'k', 'M', 'G', 'T'][power]}${unit}`;
 }
+export const rateText = (bits: number): string => withPrefix(bits, 'bit/s');
+export const sizeText = (bytes: number): string => withPrefix(bytes, 'B');
 
 const NUMBERS = new Intl.NumberFormat('en');
 export const counted = (count: number, noun: string): string =>

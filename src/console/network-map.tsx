@@ -89,7 +89,9 @@ function Labels({ ring, ...scene }: Scene & { readonly ring: Ring }) {
 function networksOf(site: Site, { services }: Network): readonly string[] {
   const own = services.filter((one) => endsOf(one).includes(site.id));
   const cidrs = own.flatMap(({ target_peer_id, routes }) =>
-    routes.flatMap((route) => (target_peer_id === site.id ? route.dest_cidr : route.source_cidr) ?? []),
+    routes.map((route) =>
+      target_peer_id === site.id ? (route.dest_cidr ?? 'any server') : (route.source_cidr ?? 'any client'),
+    ),
   );
   const networks = [...new Set(cidrs)];
   // The answer has only the first routes of each service.
@@ -129,7 +131,6 @@ function SiteCard({
           {networks.map((text) => (
             <code key={text}>{text}</code>
           ))}
-          {networks.length === 0 && network.services.length > 0 && 'no routed network'}
         </span>
       )}
     </a>

@@ -18,6 +18,8 @@ export const Badge = ({ tone, children = tone }: { readonly tone: string } & Par
   </span>
 );
 
+export const Time = ({ of }: { readonly of: string }) => <>{useSession().zone.text(of)}</>;
+
 export const Problem = ({ error }: { readonly error: string | undefined }) =>
   error ? (
     <p class="problem" role="alert">

@@ -12,6 +12,8 @@ const KEYS = [
   // The length and the end of the timeline.
   'span',
   'end',
+  // `local` shows times in the browser's zone.
+  'zone',
   // The member whose log is shown, the selected service or site, and a filter of its routes.
   'host',
   'focus',

@@ -3,6 +3,8 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { LogEvent } from './answers.ts';
+import { useSession } from './session.ts';
+import type { Zone } from './zone.ts';
 
 interface Props {
   readonly title: string;
@@ -13,9 +15,10 @@ interface Props {
   readonly events: readonly LogEvent[];
   /** The time that the timeline shows. */
   readonly mark: string | undefined;
+  readonly isWide?: boolean;
 }
 
-const HEIGHT = 190;
+const HEIGHT = 200;
 const COLOURS = ['--blue', '--violet'];
 const EVENT_COLOURS = {
   change: '--blue',
@@ -44,8 +47,19 @@ function drawRule(plot: uPlot, time: string, name: string, dashed: boolean): voi
   ctx.restore();
 }
 
+/** The time of day, or the day for steps of days. The day, or the year, stands under the first label and where it changes. */
+function timeLabels(times: readonly number[], step: number, zone: Zone): string[] {
+  const [from, to, larger] = step >= 86_400_000 ? [5, 10, 4] : [11, step < 60_000 ? 19 : 16, 10];
+  const texts = times.map(zone.text);
+  return texts.map((text, at) => {
+    const below = text.slice(0, larger);
+    return text.slice(from, to) + (texts[at - 1]?.startsWith(below) ? '' : `\n${below}`);
+  });
+}
+
 export function Plot(props: Props) {
-  const { title, times, lines, text, events, mark } = props;
+  const { title, times, lines, text, events, mark, isWide } = props;
+  const { go, zone } = useSession();
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   const latest = useRef(props);
@@ -72,22 +86,34 @@ export function Plot(props: Props) {
         index != null && Math.abs(self.valToPos(Date.parse(time), 'x') - left) < NEAR;
       setPointer({ index, event: latest.current.events.find(isNear) });
     };
+    const zoom = (self: uPlot) => {
+      const { left, width } = self.select;
+      self.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+      if (width < NEAR) return;
+      const [first, last] = [self.posToVal(left, 'x'), self.posToVal(left + width, 'x')];
+      go({ span: `${Math.max(60, Math.ceil((last - first) / 1_000))}s`, end: isoTime(Math.round(last)) });
+    };
     const made = new uPlot(
       {
         width: element.clientWidth,
         height: HEIGHT,
         ms: 1,
         legend: { show: false },
-        cursor: { sync: { key: 'traffic' }, y: false, drag: { x: false } },
+        cursor: {
+          sync: { key: 'traffic', filters: { pub: (type) => type !== 'mousedown' && type !== 'mouseup' } },
+          y: false,
+          drag: { setScale: false },
+        },
+        ...(!zone.isLocal && { tzDate: (time: number) => uPlot.tzDate(new Date(time), 'Etc/UTC') }),
         scales: { y: { range: (_, _least, most) => [0, (most || 1) * 1.1] } },
         axes: [
           {
             ...axis,
-            size: 28,
-            gap: 10,
-            space: 80,
-            grid: { show: false },
-            values: (_, times) => times.map((time) => isoTime(time).slice(11, 19)),
+            size: 40,
+            gap: 8,
+            space: (_, _axis, least, most) => (most - least < 300_000 ? 56 : 42),
+            grid: { stroke: () => colour('--rule'), width: 1 },
+            values: (_, times, _axis, _space, step) => timeLabels(times, step, zone),
           },
           {
             ...axis,
@@ -105,7 +131,7 @@ export function Plot(props: Props) {
             fill: () => `${colour(name)}22`,
           })),
         ],
-        hooks: { draw: [draw], setCursor: [point] },
+        hooks: { draw: [draw], setCursor: [point], setSelect: [zoom] },
       },
       undefined,
       element,
@@ -117,15 +143,16 @@ export function Plot(props: Props) {
       resizing.disconnect();
       made.destroy();
     };
-  }, []);
+  }, [zone]);
   useLayoutEffect(() => {
     plot.current?.setData([[...times], ...lines.map((line) => [...line])]);
-  }, [lines, events, mark]);
+  }, [lines, events, mark, zone]);
 
   const index = pointer.index ?? times.findLastIndex((time) => !mark || time <= Date.parse(mark));
+  const pointed = times[pointer.index ?? -1];
   const peak = Math.max(0, ...lines.flat().map(Number));
   return (
-    <section class="card plot">
+    <section class={isWide ? 'card plot wide' : 'card plot'}>
       <div class="heading directions">
         <h2 class="grow">{title}</h2>
         {lines.map(({ [index]: value }, line) => (
@@ -133,7 +160,11 @@ export function Plot(props: Props) {
         ))}
       </div>
       <div ref={box} role="img" aria-label={`${title}, at most ${text(peak)}`} />
-      <p class="muted">{pointer.event && `${pointer.event.actor}: ${pointer.event.text}`}</p>
+      <p class="muted">
+        {pointer.event
+          ? `${pointer.event.actor}: ${pointer.event.text}`
+          : pointed !== undefined && zone.text(pointed)}
+      </p>
     </section>
   );
 }

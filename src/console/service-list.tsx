@@ -95,7 +95,7 @@ function ServiceTable({ network, observations }: Scene) {
         onInput={(event) => go({ search: event.currentTarget.value }, 'replace')}
       />
       {rows.length > 0 ? (
-        <Table columns={['Service', 'Entry → exit', 'State']}>
+        <Table columns={['Service', 'Entry → exit', 'Traffic', 'State']}>
           {rows.slice(0, MOST_ROWS).map(({ id, name, path, state }) => {
             const { reason, bits_per_second: rate } = observations.get(id) ?? {};
             return (
@@ -104,8 +104,9 @@ function ServiceTable({ network, observations }: Scene) {
                   <Link to={{ focus: id, route: undefined }}>{shortened(name, 18)}</Link>
                 </td>
                 <td title={path}>{path}</td>
+                <td>{rate ? rateText(rate) : ''}</td>
                 <td title={reason ?? undefined}>
-                  <Badge tone={state}>{state === 'up' && rate ? rateText(rate) : state}</Badge>
+                  <Badge tone={state} />
                 </td>
               </tr>
             );

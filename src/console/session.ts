@@ -4,11 +4,12 @@ import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact
 import type { AnswerTo } from '../../cli/answers.ts';
 import { type Api, messageOf, type Query } from './api.ts';
 import type { Go, Place } from './place.ts';
+import type { Zone } from './zone.ts';
 
 /** Keeps a change visible within a second. Unlike a stream, polling holds none of the browser's six connections. */
 const POLL_MS = 300;
 /** Measurements are reloaded as often as the agent samples them. */
-const TICK_MS = 5_000;
+export const TICK_MS = 5_000;
 
 export interface Pulse {
   readonly peerId?: string;
@@ -25,6 +26,7 @@ export interface Session {
   readonly place: Place;
   readonly go: Go;
   readonly pulse: Pulse;
+  readonly zone: Zone;
 }
 
 export const SessionContext = createContext<Session | undefined>(undefined);

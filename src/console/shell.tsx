@@ -11,6 +11,7 @@ import { Link, Problem } from './parts.tsx';
 import { hrefOf, usePlace } from './place.ts';
 import { SessionContext, useAnswer, usePulse, useSession } from './session.ts';
 import { Timeline } from './timeline.tsx';
+import { zoneOf } from './zone.ts';
 
 const PAGES = [
   { page: 'map', title: 'Map', View: MapPage },
@@ -25,7 +26,7 @@ export function Shell({ api, onSignOut }: { readonly api: Api; readonly onSignOu
   const [place, go] = usePlace();
   const pulse = usePulse(api, place.host);
   return (
-    <SessionContext.Provider value={{ api, place, go, pulse }}>
+    <SessionContext.Provider value={{ api, place, go, pulse, zone: zoneOf(place.zone) }}>
       {(pulse.peerId ?? pulse.error) && <Frame onSignOut={onSignOut} />}
     </SessionContext.Provider>
   );
@@ -93,7 +94,11 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
           </p>
         )}
         <Problem error={error} />
-        {current.page === 'health' ? <HealthPage /> : network && <current.View network={network} />}
+        {current.page === 'health' ? (
+          <HealthPage network={network} />
+        ) : (
+          network && <current.View network={network} />
+        )}
       </main>
     </div>
   );

@@ -1,7 +1,6 @@
 /** The bar of all events, with one or two marks to drag. */
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { isoTime } from '../../events/time/hlc.ts';
-import { utcText } from '../../events/time/moment.ts';
 import type { Summary } from './answers.ts';
 import { counted } from './format.ts';
 import { useSession } from './session.ts';
@@ -38,7 +37,7 @@ export function Bar(props: {
   readonly from: number | undefined;
   readonly step: (mark: Mark, forward: boolean) => void;
 }) {
-  const { place, go } = useSession();
+  const { place, go, zone } = useSession();
   const bar = useRef<HTMLDivElement>(null);
   // The scale stands still under the pointer.
   const [drag, setDrag] = useState<{ readonly mark: Mark; readonly summary: Summary } | undefined>(undefined);
@@ -125,15 +124,15 @@ export function Bar(props: {
             tabIndex={0}
             aria-label={mark === 'at' ? 'Moment shown' : 'Start of the comparison'}
             aria-valuenow={Math.round(shareOf(mark) * 100)}
-            aria-valuetext={props[mark] === undefined ? 'live' : utcText(props[mark])}
+            aria-valuetext={props[mark] === undefined ? 'live' : zone.text(props[mark])}
             onKeyDown={(event) => press(mark, event)}
           />
         ))}
       </div>
       <div class="axis">
-        <span>{utcText(since)}</span>
+        <span>{zone.text(since)}</span>
         {[0.25, 0.5, 0.75, 1].map((share) => (
-          <span key={share}>{utcText(timeAt(share)).slice(...(length > DAY_MS ? [0, 16] : [11, 19]))}</span>
+          <span key={share}>{zone.text(timeAt(share)).slice(...(length > DAY_MS ? [0, 16] : [11, 19]))}</span>
         ))}
       </div>
     </>

@@ -2,14 +2,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isoTime } from '../../events/time/hlc.ts';
-import {
-  calendarSpan,
-  durationOf,
-  MOMENT_SHAPE,
-  momentOf,
-  momentText,
-  utcText,
-} from '../../events/time/moment.ts';
+import { calendarSpan, durationOf, MOMENT_SHAPE, momentText } from '../../events/time/moment.ts';
 import type { Network } from './answers.ts';
 import { messageOf } from './api.ts';
 import { KIND_NAMES, NOTABLE } from './format.ts';
@@ -21,7 +14,7 @@ import { Bar, type Mark } from './timeline-bar.tsx';
 const EVENTS_A_TICK = 100_000;
 /** Up to this length the bar follows every event. */
 const SHORT_LOG = 20_000;
-const SPANS = ['5m', '1h', '24h', '7d', undefined];
+const SPANS = ['5m', '1h', '24h', '7d', '30d', undefined];
 
 /** Undefined for a position: only the agent knows its time. */
 const timeOf = (mark: string | undefined): number | undefined => calendarSpan(mark ?? '')?.last;
@@ -32,13 +25,13 @@ function TimeField(props: {
   readonly time: number | undefined;
   readonly onError: (error?: string) => void;
 }) {
-  const { go, pulse } = useSession();
+  const { go, pulse, zone } = useSession();
   const [typed, setTyped] = useState<string | undefined>(undefined);
   const submit = (event: Event) => {
     event.preventDefault();
     if (typed === undefined) return;
     const text = typed.trim();
-    const moment = momentOf(text, Date.now() + pulse.skew);
+    const moment = zone.read(text, Date.now() + pulse.skew);
     if (moment === undefined && text !== '') return props.onError(`'${text}' is not ${MOMENT_SHAPE}.`);
     props.onError();
     setTyped(undefined);
@@ -54,7 +47,7 @@ function TimeField(props: {
       <label>
         {props.label}
         <input
-          value={typed ?? (props.time === undefined ? '' : utcText(props.time))}
+          value={typed ?? (props.time === undefined ? '' : zone.text(props.time))}
           placeholder="now, 2h, yesterday 14:00"
           spellcheck={false}
           onInput={(event) => setTyped(event.currentTarget.value)}
@@ -73,7 +66,7 @@ export function Timeline({
   readonly network: Network | undefined;
   readonly stale: boolean;
 }) {
-  const { api, place, go, pulse } = useSession();
+  const { api, place, go, pulse, zone } = useSession();
   const { host } = place;
   const [error, setError] = useState<string | undefined>(undefined);
   const length = durationOf(place.span ?? '');
@@ -158,6 +151,13 @@ export function Timeline({
           Compare
         </button>
         {place.from && <TimeField mark="from" label="Since" time={from} onError={setError} />}
+        <button
+          type="button"
+          aria-pressed={zone.isLocal}
+          onClick={() => go({ zone: zone.isLocal ? undefined : 'local' }, 'replace')}
+        >
+          Local time
+        </button>
         <div class="joined spans">
           {SPANS.map((span) => (
             <button
@@ -177,7 +177,7 @@ export function Timeline({
         <p>
           {latest && (
             <>
-              <Badge tone={latest.kind}>{latest.time.slice(11, 19)}</Badge> {latest.text} ·{' '}
+              <Badge tone={latest.kind}>{zone.text(latest.time).slice(11, 19)}</Badge> {latest.text} ·{' '}
               <Author by={latest} />
             </>
           )}

@@ -13,7 +13,7 @@ import { strict } from '../schemas/fields.ts';
 const LINK_MS = 300_000;
 /** Unused links of one credential. A further one replaces the oldest. */
 const MOST_LINKS = 16;
-const READ_SCOPES = SCOPES.filter((scope) => scope.endsWith('.read') && scope !== 'history.read');
+const READ_SCOPES = SCOPES.filter((scope) => scope.endsWith('.read'));
 
 interface Link {
   readonly clientId: ClientId;

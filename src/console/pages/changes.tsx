@@ -1,17 +1,19 @@
 import { shellWord } from '../../../cli/output/shell-word.ts';
 import { lateLines } from '../../../events/text/late-text.ts';
-import { utcText } from '../../../events/time/moment.ts';
 import type { Change } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { counted } from '../format.ts';
-import { Author, Badge, Copyable, Empty, Link, Pending, Problem } from '../parts.tsx';
+import { Author, Badge, Copyable, Empty, Link, Pending, Problem, Time } from '../parts.tsx';
 import { useLoad, useSession } from '../session.ts';
 import { undoCommand } from '../undo.ts';
 
 const Signature = ({ by }: { readonly by: Change['by'] }) =>
   by && (
     <span class="signature">
-      <Author by={by} /> · <Link to={{ page: 'map', at: String(by.position) }}>{utcText(by.time)}</Link>
+      <Author by={by} /> ·{' '}
+      <Link to={{ page: 'map', at: String(by.position) }}>
+        <Time of={by.time} />
+      </Link>
     </span>
   );
 
@@ -42,7 +44,7 @@ function ChangeCard({ change, undo }: { readonly change: Change; readonly undo: 
 }
 
 export function ChangesPage() {
-  const { api, place, pulse } = useSession();
+  const { api, place, pulse, zone } = useSession();
   const { from, at, host } = place;
   const { data, error, stale } = useLoad([from, at, host], at ?? pulse.head, async () => {
     // A position means nothing without its host, so both are loaded together.
@@ -64,7 +66,7 @@ export function ChangesPage() {
       <div class="heading">
         <h2>{counted(data.total, 'difference')}</h2>
         <span class="muted">
-          between {utcText(data.from.time)} and {untilNow ? 'now' : utcText(data.to.time)}
+          between {zone.text(data.from.time)} and {untilNow ? 'now' : zone.text(data.to.time)}
         </span>
       </div>
       {data.late && (

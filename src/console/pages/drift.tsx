@@ -1,14 +1,13 @@
 import type { Answer } from '../../../cli/answers.ts';
 import { HEADLINES, measureText } from '../../../events/text/deviation-text.ts';
-import { utcText } from '../../../events/time/moment.ts';
 import type { LogEvent, Network } from '../answers.ts';
-import type { Api } from '../api.ts';
+import { Forbidden } from '../api.ts';
 import { Differences, EventList, EventTable } from '../event-list.tsx';
 import { counted, siteName } from '../format.ts';
 import { askEach } from '../members.ts';
 import { Badge, Link, NeedsScope, Pending, Problem } from '../parts.tsx';
-import type { Place } from '../place.ts';
-import { useLoad, useSession } from '../session.ts';
+import { type Session, useLoad, useSession } from '../session.ts';
+import type { Zone } from '../zone.ts';
 
 const MOST_DIFFERENCES = 20;
 const MOST_FAR_EVENTS = 10;
@@ -22,13 +21,17 @@ interface Verdict {
 }
 
 /** An agent before 1.7 counts no traffic. */
-function trafficVerdict({ traffic }: Answer<'GET /v1/drift'>, isPast: boolean): readonly Verdict[] {
+function trafficVerdict(
+  { traffic }: Answer<'GET /v1/drift'>,
+  isPast: boolean,
+  zone: Zone,
+): readonly Verdict[] {
   if (traffic === undefined || (isPast && traffic.length === 0)) return [];
   const lines = traffic
     .slice(0, MOST_DIFFERENCES)
     .map(
       (one) =>
-        `Service ${one.service}: ${HEADLINES[one.outcome]} since ${utcText(one.since)} (${measureText(one)}).`,
+        `Service ${one.service}: ${HEADLINES[one.outcome]} since ${zone.text(one.since)} (${measureText(one)}).`,
     );
   const text = lines.join(' ') || 'The traffic at this host goes as intended.';
   return [
@@ -36,9 +39,14 @@ function trafficVerdict({ traffic }: Answer<'GET /v1/drift'>, isPast: boolean): 
   ];
 }
 
-/** Only `admin` may have the kernel read. Other readers get the result of each reconciler's last pass. */
-async function verdicts(api: Api, { at, host }: Place): Promise<readonly Verdict[]> {
-  if (!api.may('admin')) {
+/** Having the kernel read needs `history.read`, or `admin` before 1.7. Other readers get the result of each reconciler's last pass. */
+async function verdicts({ api, place: { at, host }, zone }: Session): Promise<readonly Verdict[]> {
+  const drift =
+    api.may('history.read') &&
+    (await api.get('/v1/drift', { at }, { host }).catch((error) => {
+      if (!(error instanceof Forbidden)) throw error;
+    }));
+  if (!drift) {
     if (at || !api.may('services.read')) return [];
     return (await api.get('/v1/reconcilers', {}, { host })).reconcilers.map((one) => ({
       reconciler: one.name,
@@ -46,20 +54,19 @@ async function verdicts(api: Api, { at, host }: Place): Promise<readonly Verdict
       text:
         one.last_error ??
         one.condition ??
-        (one.last_run_at ? `Last pass at ${utcText(one.last_run_at)}.` : 'No pass yet.'),
+        (one.last_run_at ? `Last pass at ${zone.text(one.last_run_at)}.` : 'No pass yet.'),
       differences: [],
     }));
   }
-  const drift = await api.get('/v1/drift', { at }, { host });
-  if ('at' in drift) return [...drift.reconcilers, ...trafficVerdict(drift, true)];
+  if ('at' in drift) return [...drift.reconcilers, ...trafficVerdict(drift, true, zone)];
   const kernel = drift.reconcilers.map(({ reconciler, differences, since }) => {
     if (differences.length === 0)
       return { reconciler, state: 'matched', text: 'No difference from the log.', differences };
-    const began = since ? ` since ${utcText(since.time)}` : '';
+    const began = since ? ` since ${zone.text(since.time)}` : '';
     const text = `${counted(differences.length, 'difference')}${began}, by ${since?.by?.program ?? 'an unknown program'}. ${since?.reason ?? ''}`;
     return { reconciler, state: 'drifted', text, differences };
   });
-  return [...kernel, ...trafficVerdict(drift, false)];
+  return [...kernel, ...trafficVerdict(drift, false, zone)];
 }
 
 /** Drift is recorded only on its own host, so every other member is asked. */
@@ -103,8 +110,11 @@ function OtherMembers({ network }: { readonly network: Network }) {
 }
 
 export function DriftPage({ network }: { readonly network: Network }) {
-  const { api, place, pulse } = useSession();
-  const { data, error } = useLoad([place.at, place.host], place.at ?? pulse.head, () => verdicts(api, place));
+  const session = useSession();
+  const { api, place, pulse } = session;
+  const { data, error } = useLoad([place.at, place.host, place.zone], place.at ?? pulse.head, () =>
+    verdicts(session),
+  );
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;
   const here = network.sites.find(({ id }) => id === pulse.peerId)?.name ?? 'this host';
   return (

@@ -1,11 +1,13 @@
 import { useState } from 'preact/hooks';
-import type { Answer } from '../../../cli/answers.ts';
+import type { Answer, ItemOf } from '../../../cli/answers.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { roleText } from '../../../events/text/role-text.ts';
-import { utcText } from '../../../events/time/moment.ts';
+import type { Network } from '../answers.ts';
+import type { Asking } from '../api.ts';
 import { counted, rounded } from '../format.ts';
+import { askEach } from '../members.ts';
 import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
-import { useAnswer, useSession } from '../session.ts';
+import { useAnswer, useLoad, useSession } from '../session.ts';
 
 /** A remedy quotes its commands, or ends with one after a colon. It may hold a name, so no shell syntax is accepted. */
 const COMMAND =
@@ -25,20 +27,31 @@ function Remedy({ text }: { readonly text: string }) {
 }
 
 const MOST_ALIKE = 3;
+const SEVERITIES = ['critical', 'warning', 'info'];
+
+type Condition = ItemOf<Answer<'GET /v1/cluster/status'>['conditions']> & {
+  readonly hosts: readonly string[];
+};
+
+const worstFirst = <T extends { readonly severity: string }>(conditions: readonly T[]): readonly T[] =>
+  conditions.toSorted((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
+
+const whereText = (subject: string | null | undefined, hosts: readonly string[]): string =>
+  `${subject ? `${subject} · ` : ''}on ${hosts.join(', ')}`;
 
 /** The findings of one condition. One lost exit is a finding for each of its services, so many are folded behind the first. */
-function Findings({ alike }: { readonly alike: Answer<'GET /v1/cluster/status'>['conditions'] }) {
+function Findings({ alike }: { readonly alike: readonly Condition[] }) {
   const [unfolded, setUnfolded] = useState(false);
   const areMany = alike.length > MOST_ALIKE;
   return (
     <>
       {(areMany && !unfolded ? alike.slice(0, 1) : alike).map(
-        ({ code, subject, severity, text, remedy }, at) => (
-          <li key={text} class="card finding">
+        ({ code, subject, severity, text, remedy, hosts }, at) => (
+          <li key={`${hosts} ${text}`} class="card finding">
             <div class="heading">
               <Badge tone={severity} />
               <h3>{code}</h3>
-              <span class="muted grow">{subject}</span>
+              <span class="muted grow">{whereText(subject, hosts)}</span>
               {areMany && at === 0 && (
                 <button type="button" aria-expanded={unfolded} onClick={() => setUnfolded(!unfolded)}>
                   {unfolded ? 'Hide' : 'Show'} {alike.length - 1} more
@@ -56,29 +69,72 @@ function Findings({ alike }: { readonly alike: Answer<'GET /v1/cluster/status'>[
 
 const megabytes = (bytes: number): string => `${rounded(bytes / 1e6)} MB`;
 
-/** The conditions that the host recorded for the moment of the timeline. */
-function PastConditions({ at }: { readonly at: string }) {
+interface Scene {
+  readonly network: Network | undefined;
+}
+
+/** Each member judges only its own conditions, so every other one is asked too. This host comes first. */
+function useMembers<T>(
+  { network }: Scene,
+  own: T | undefined,
+  version: unknown,
+  ask: (how: Asking) => Promise<T>,
+) {
+  const { pulse } = useSession();
+  const sites = network?.sites.filter(({ member }) => member !== false) ?? [];
+  const others = sites.filter(({ id }) => id !== pulse.peerId);
+  const ids = others.map(({ id }) => id);
+  const { data } = useLoad(ids, version, () => askEach(ids, ask));
+  const here = sites.find(({ id }) => id === pulse.peerId)?.name ?? 'this host';
+  const far = others.map(({ id, name }) => ({ host: name, answer: data?.get(id), wasAsked: data?.has(id) }));
+  const silent = far
+    .filter(({ answer, wasAsked }) => wasAsked && answer === undefined)
+    .map(({ host }) => host);
+  return {
+    answers: [{ host: here, answer: own }, ...far].flatMap(({ host, answer }) =>
+      answer ? [{ host, answer }] : [],
+    ),
+    silence: silent.length > 0 && <p class="muted">No answer from {silent.join(', ')}.</p>,
+  };
+}
+
+/** The conditions that the hosts recorded for the moment of the timeline. */
+function PastConditions({ at, network }: Scene & { readonly at: string }) {
+  const { api, zone } = useSession();
   const { data, error } = useAnswer('/v1/problems', { at });
+  // Positions belong to one log, so the others are asked by time.
+  const { answers, silence } = useMembers({ network }, data, network?.time, (how) =>
+    api.get('/v1/problems', { at: network?.time }, how),
+  );
   if (data === undefined) return <Pending error={error} />;
-  const { unrecorded, conditions } = data;
+  const conditions = worstFirst(
+    answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host }))),
+  );
+  const unknown = answers.filter(({ answer }) => answer.unrecorded !== null);
   return (
     <div class="stack">
       <div class="heading">
-        <h2>{unrecorded === null ? counted(conditions.length, 'condition') : `Unknown: ${unrecorded}`}</h2>
-        <Badge tone="past">{utcText(data.at)}</Badge>
+        <h2>{unknown.length === answers.length ? 'Unknown' : counted(conditions.length, 'condition')}</h2>
+        <Badge tone="past">{zone.text(data.at)}</Badge>
       </div>
+      {unknown.map(({ host, answer }) => (
+        <p key={host} class="muted">
+          Unknown on {host}: {answer.unrecorded}
+        </p>
+      ))}
+      {silence}
       <ul class="stack">
-        {conditions.map(({ code, subject, severity, text, since, until }) => (
-          <li key={`${code} ${text}`} class="card finding">
+        {conditions.map(({ host, code, subject, severity, text, since, until }) => (
+          <li key={`${host} ${code} ${text}`} class="card finding">
             <div class="heading">
               <Badge tone={severity} />
               <h3>{code}</h3>
-              <span class="muted grow">{subject}</span>
+              <span class="muted grow">{whereText(subject, [host])}</span>
             </div>
             <p>{text}</p>
             <p class="muted">
-              From {utcText(since)}
-              {until && ` until ${utcText(until)}`}
+              From {zone.text(since)}
+              {until && ` until ${zone.text(until)}`}
             </p>
           </li>
         ))}
@@ -87,34 +143,46 @@ function PastConditions({ at }: { readonly at: string }) {
   );
 }
 
-export function HealthPage() {
+export function HealthPage({ network }: Scene) {
   const { api, place } = useSession();
-  return place.at && api.may('admin') ? <PastConditions at={place.at} /> : <PresentHealth />;
+  return place.at && api.may('history.read') ? (
+    <PastConditions at={place.at} network={network} />
+  ) : (
+    <PresentHealth network={network} />
+  );
 }
 
-function PresentHealth() {
-  const { api, place } = useSession();
+function PresentHealth({ network }: Scene) {
+  const { api, place, pulse, zone } = useSession();
   const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
     measured: true,
   });
+  const { answers, silence } = useMembers({ network }, data, pulse.tick, (how) =>
+    api.get('/v1/cluster/status', {}, how),
+  );
   if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
   if (data === undefined) return <Pending error={error} />;
+  const all = answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host })));
+  const conditions = worstFirst(
+    [...groupBy(all, ({ code, text, remedy }) => `${code} ${text} ${remedy}`).values()].flatMap((same) =>
+      same.slice(0, 1).map((one) => ({ ...one, hosts: same.map(({ host }) => host) })),
+    ),
+  );
   return (
     <div class="stack">
       <Problem error={error} />
       <div class="heading">
         <h2>
-          {data.conditions.length === 0
-            ? 'No condition needs attention'
-            : counted(data.conditions.length, 'condition')}
+          {conditions.length === 0 ? 'No condition needs attention' : counted(conditions.length, 'condition')}
         </h2>
         <span class="muted">
           Arctic {data.version} · license {data.license_state}
         </span>
-        {place.at && <Badge tone="past">Without the scope admin, this page shows the present</Badge>}
+        {place.at && <Badge tone="past">Without the scope history.read, this page shows the present</Badge>}
       </div>
+      {silence}
       <ul class="stack">
-        {[...groupBy(data.conditions, ({ code }) => code)].map(([code, alike]) => (
+        {[...groupBy(conditions, ({ code }) => code)].map(([code, alike]) => (
           <Findings key={code} alike={alike} />
         ))}
       </ul>
@@ -134,7 +202,7 @@ function PresentHealth() {
               <td>{peer.agent_version}</td>
               <td>{peer.lag === 0 ? 'up to date' : `${counted(peer.lag, 'event')} behind`}</td>
               <td>
-                {peer.is_local ? 'this host' : peer.last_seen_at ? utcText(peer.last_seen_at) : 'never'}
+                {peer.is_local ? 'this host' : peer.last_seen_at ? zone.text(peer.last_seen_at) : 'never'}
               </td>
             </tr>
           ))}

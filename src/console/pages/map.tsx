@@ -1,4 +1,3 @@
-import { utcText } from '../../../events/time/moment.ts';
 import type { Network, Observations } from '../answers.ts';
 import { counted } from '../format.ts';
 import { askEach } from '../members.ts';
@@ -30,13 +29,13 @@ function useObservations(network: Network): Observations {
 }
 
 export function MapPage({ network }: { readonly network: Network }) {
-  const { api, place } = useSession();
+  const { api, place, zone } = useSession();
   const observations = useObservations(network);
   return (
     <div class="map-page">
       <section class="card map" aria-label="Map">
         <p class="heading">
-          <Badge tone={place.at ? 'past' : 'up'}>{place.at ? utcText(network.time) : 'Live'}</Badge>
+          <Badge tone={place.at ? 'past' : 'up'}>{place.at ? zone.text(network.time) : 'Live'}</Badge>
           <span class="muted grow">
             {counted(network.sites.length, 'site')}
             {api.may('services.read') &&

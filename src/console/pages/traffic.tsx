@@ -1,17 +1,21 @@
+import { useRef } from 'preact/hooks';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { Network, Samples } from '../answers.ts';
 import { EventTable } from '../event-list.tsx';
 import { NOTABLE, rateText, rounded, siteName } from '../format.ts';
+import { LargestUsers } from '../largest-users.tsx';
 import { LineNow } from '../line-now.tsx';
+import { LineThen } from '../line-then.tsx';
 import { Empty, NeedsScope, Problem } from '../parts.tsx';
 import { rangeOf } from '../place.ts';
 import { Plot } from '../plot.tsx';
-import { useLoad, useSession } from '../session.ts';
+import { TICK_MS, useLoad, useSession } from '../session.ts';
 
 const MOST_EVENTS = 100;
-const SAMPLE_MS = 5_000;
+/** A plot of long steps is reloaded once a minute. */
+const MOST_TICKS = 12;
 
-type Metric = Exclude<keyof Samples, 'times'>;
+type Metric = Exclude<keyof Samples, 'times' | 'step_ms'>;
 
 /** Two hosts sample at different instants: the values of one, at the times of the other. */
 function aligned(samples: Samples | undefined, metric: Metric, times: readonly number[]) {
@@ -19,7 +23,7 @@ function aligned(samples: Samples | undefined, metric: Metric, times: readonly n
   return times.map((time) => {
     const distance = (at: number) => Math.abs((samples?.times[at] ?? Number.POSITIVE_INFINITY) - time);
     while (distance(index + 1) < distance(index)) index += 1;
-    return distance(index) <= SAMPLE_MS ? (samples?.[metric][index] ?? null) : null;
+    return distance(index) <= (samples?.step_ms ?? TICK_MS) ? (samples?.[metric][index] ?? null) : null;
   });
 }
 
@@ -29,7 +33,7 @@ function plotsOf(near: Samples, far: Samples | undefined) {
   const unit = (name: string) => (value: number) => `${rounded(value)} ${name}`;
   const whole = (value: number) => (Number.isInteger(value) ? String(value) : '');
   return [
-    { title: 'Throughput', lines: [near.received, near.sent], text: rateText },
+    { title: 'Throughput', lines: [near.received, near.sent], text: rateText, isWide: true },
     { title: 'Waiting for the limit', lines: both('limit_wait'), text: unit('ms/s') },
     { title: 'Open connections', lines: [near.connections], text: whole },
     ...(near.waiting_connections?.some(Boolean)
@@ -45,7 +49,7 @@ function plotsOf(near: Samples, far: Samples | undefined) {
 }
 
 export function TrafficPage({ network }: { readonly network: Network }) {
-  const { api, place, go, pulse } = useSession();
+  const { api, place, go, pulse, zone } = useSession();
   const here = pulse.peerId ?? '';
   const peers = network.sites.filter(({ id }) => id !== here);
   const choices = [...network.services, ...peers];
@@ -53,20 +57,20 @@ export function TrafficPage({ network }: { readonly network: Network }) {
   const service = network.services.find((one) => one.id === id);
   const ends = service ? [service.source_peer_id, service.target_peer_id] : [here, id];
   const [near = '', far = ''] = ends[1] === here ? ends.reverse() : ends;
-  const range = rangeOf(place);
-  const { data, error, stale } = useLoad([id, near, far, range], pulse.tick, async () => {
+  // Position 0 is the beginning of the log, as on the timeline.
+  const range = { since: '0', ...rangeOf(place) };
+  const ticksAStep = useRef(1);
+  const version = place.end ?? Math.floor((pulse.tick ?? 0) / ticksAStep.current);
+  const { data, error, stale } = useLoad([id, near, far, range], version, async () => {
     if (id === undefined || !api.may('services.read')) return undefined;
     const [samples, farSamples] = await Promise.all([
       api.get('/v1/traffic/samples', { id, ...range }, { host: near }),
       api
-        .get(
-          '/v1/traffic/samples',
-          { id: service ? id : near, ...range },
-          { host: far, timeoutMs: SAMPLE_MS },
-        )
+        .get('/v1/traffic/samples', { id: service ? id : near, ...range }, { host: far, timeoutMs: TICK_MS })
         .catch(() => undefined),
     ]);
-    const { times } = samples;
+    const { times, step_ms = TICK_MS } = samples;
+    ticksAStep.current = Math.max(1, Math.min(MOST_TICKS, step_ms / TICK_MS));
     const query = {
       since: isoTime(times[0] ?? Date.now() + pulse.skew),
       until: range.until,
@@ -106,7 +110,8 @@ export function TrafficPage({ network }: { readonly network: Network }) {
           {nearName} → {farName}
         </b>
         <span class="muted">
-          {data?.oneEnd && `${farName} gives no samples. `}Dashed lines are events. Times are UTC.
+          {data?.oneEnd && `${farName} gives no samples. `}Dashed lines are events. Drag to zoom. Times are{' '}
+          {zone.isLocal ? 'local' : 'UTC'}.
         </span>
       </div>
       <Problem error={error} />
@@ -117,13 +122,18 @@ export function TrafficPage({ network }: { readonly network: Network }) {
           serviceId={service?.id}
         />
       )}
+      {place.at && service && <LineThen entry={service.source_peer_id} service={id} at={network.time} />}
       {data &&
         (data.times.length < 2 ? (
-          <Empty>
-            No samples in this period. The agent keeps those of the last three hours since its start.
-          </Empty>
+          <Empty>No measurements in this period.</Empty>
         ) : (
           <div class="plots">
+            <LargestUsers
+              host={service?.source_peer_id ?? near}
+              of={service ? { service: id } : { peer: id }}
+              range={range}
+              version={version}
+            />
             {data.plots.map((plot) => (
               <Plot
                 key={plot.title}

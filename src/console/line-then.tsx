@@ -1,0 +1,49 @@
+/** The limit of a service in the minute of the timeline's mark, and its line beside the usual values. */
+import { paceText } from '../../events/text/throughput.ts';
+import { rateText, rounded } from './format.ts';
+import { Table } from './parts.tsx';
+import { useLoad, useSession } from './session.ts';
+
+const megabits = (value: number) => rateText(value * 1e6);
+const LINE_ROWS = [
+  ['Download rate', 'download_mbps', megabits],
+  ['Upload rate', 'upload_mbps', megabits],
+  ['Round trip', 'round_trip_ms', (value: number) => `${rounded(value)} ms`],
+  ['Loss', 'loss_percent', (value: number) => `${rounded(value)} %`],
+] as const;
+
+/** An entry before 1.7 has no such figures. */
+export function LineThen({ entry, service, at }: { entry: string; service: string; at: string }) {
+  const { api } = useSession();
+  const { data } = useLoad([entry, service, at], at, () =>
+    api.get('/v1/measurements', { service, since: at, until: at }, { host: entry }),
+  );
+  if (!data?.download || !data.upload) return null;
+  const row = (title: string, ...cells: readonly string[]) => (
+    <tr key={title}>
+      <th scope="row">{title}</th>
+      {cells.map((cell, column) => (
+        <td key={String(column)}>{cell}</td>
+      ))}
+    </tr>
+  );
+  return (
+    <section class="card line-now" aria-label="Line and limits then">
+      <Table columns={['Service', 'Then']}>
+        {row('Download', paceText(data.download))}
+        {row('Upload', paceText(data.upload))}
+        {data.connections !== null && row('New connections', `${data.connections}, ${data.failures} failed`)}
+      </Table>
+      {data.line && (
+        <Table columns={['Line', 'Then', 'Usually']}>
+          {LINE_ROWS.map(([title, key, text]) =>
+            row(
+              title,
+              ...[data.line?.[key], data.usual_line?.[key]].map((one) => (one == null ? '-' : text(one))),
+            ),
+          )}
+        </Table>
+      )}
+    </section>
+  );
+}
