@@ -157,7 +157,7 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
     Map: /web [\d.]+ [kM]bit\/s/,
     Changes: /service <img/,
     Traffic:
-      /limited by its bandwidth limit.*Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
+      /limited by its bandwidth limit.*Largest clients.*10\.91\.1\.2[\d.]+ [kM]B.*Throughput[\d.]+ [kM]bit\/s.*for the limit[1-9][\d.]* ms\/s.*Round trip[\d.]+ ms/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
     Audit: /<img/,
     Health: /TLS.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
@@ -182,6 +182,20 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
     await page.setViewportSize({ width: 1280, height: 820 });
     await page.emulateMedia({ colorScheme: 'light' });
   }
+});
+
+t.test('a past moment has its limit; a drag zooms; times can be local', async (t) => {
+  await open('Health');
+  await sees('main', /on .*london/);
+  await open('Traffic');
+  await enter('Time', '1s');
+  await sees('main', /Download[\d.]+ [kM]bit\/s, limit/);
+  const plot = page.locator('.u-over').first();
+  await plot.dragTo(plot, { sourcePosition: { x: 20, y: 20 }, targetPosition: { x: 400, y: 20 } });
+  await page.waitForURL(/span=\d+s&end=/);
+  await button('Local time').click();
+  t.match(await sees('.axis', /[+-]\d\d:\d\d/), /^\d{4}-/);
+  await page.evaluate("location.hash = '#/map'");
 });
 
 t.test('a link signs in once, and only to read', async (t) => {
