@@ -6,6 +6,8 @@ export interface Observed {
   /** `out`: this host sends. */
   readonly way: keyof Line;
   readonly bits: number;
+  /** Most of them pass the tunnel. */
+  readonly tunnelled?: boolean;
   /** The bandwidth limit; 0 for none. */
   readonly limitBits: number;
   /** Seconds a second that its connections waited for that limit. Only the sender counts them. */
@@ -29,8 +31,11 @@ const LEAST_CPU_BITS = 10e6;
 const LEAST_FILL = 0.4;
 /** Connections that always have data get equal shares of a line or a thread. A service under this part of one share has no more data. */
 const QUIET = 0.25;
+/** The tunnel's threads do not report their load, and a small CPU may be saturated above this rate. */
+const MOST_EASY_TUNNEL_BITS = 200e6;
 
-export function limitOf({ way, bits, limitBits, waiting, suspended, line, peer, host }: Observed): Limit {
+export function limitOf(observed: Observed): Limit {
+  const { way, bits, limitBits, waiting, suspended, line, peer, host } = observed;
   if (bits === 0) return suspended ? 'line' : 'idle';
   if (limitBits > 0 && bits >= limitBits * (waiting >= 0.5 ? 0.5 : NEAR_LIMIT)) return 'bandwidth_limit';
   if (bits < QUIET * peer.flowBits) return 'application';
@@ -39,6 +44,9 @@ export function limitOf({ way, bits, limitBits, waiting, suspended, line, peer, 
   if (busy && bits >= Math.max(LEAST_CPU_BITS, QUIET * host.flowBits)) return 'cpu';
   const model = line[way];
   if (model?.full && peer.bits >= LEAST_FILL * model.rateBits) return 'line';
+  // A peer reports nothing about the tunnel, but its receipts would show the sender a full line.
+  const isProbed = observed.tunnelled && model?.fresh && model.baseRttMs >= LOCAL_RTT_MS;
+  if (isProbed && peer.bits < MOST_EASY_TUNNEL_BITS) return 'application';
   // The application remains only if the peer reports, and a full line would have shown.
   return line.in?.fresh && line.in.baseRttMs >= LOCAL_RTT_MS ? 'application' : 'unknown';
 }

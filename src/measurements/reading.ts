@@ -168,6 +168,7 @@ export function readCounters(counters: Counters): Reading {
       const observed: Observed = {
         way,
         bits: bitsOf(moved?.tcp[way]) + bitsOf(moved?.other[way]),
+        tunnelled: moved !== undefined && moved.other[way] > moved.tcp[way],
         limitBits,
         waiting: way === 'out' ? waitMs / rateMs : 0,
         suspended,

@@ -49,6 +49,14 @@ t.test("either host's CPU limits only the services that load it", async (t) => {
   t.equal(download(20, { in: ROOM }, { host: { busy: 0.97, flowBits: 900e6 } }), 'application');
 });
 
+t.test('the sender of a service without TCP knows its limit', async (t) => {
+  const udp = { way: 'out', tunnelled: true } as const;
+  t.equal(download(8, { out: ROOM }, udp), 'application');
+  t.equal(download(28, { out: FULL }, udp), 'line');
+  t.equal(download(900, { out: ROOM }, udp), 'unknown', 'it may be the CPU');
+  t.equal(download(8, { out: ROOM }, { tunnelled: true }), 'unknown', 'the receiver gets no report');
+});
+
 t.test('without figures nothing is guessed', async (t) => {
   t.equal(download(20, {}), 'unknown', 'a local path');
   t.equal(download(900, { in: direction({ baseRttMs: 0.2 }) }), 'unknown', 'also with an association');
