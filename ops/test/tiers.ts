@@ -52,6 +52,8 @@ const SLOW = [
   'unit/engines/tproxy/member-rules',
   'unit/events/audit',
   'unit/gossip/stolen-identity',
+  'unit/measurements/faults',
+  'unit/measurements/model',
   'unit/reconcilers/refusals',
   'unit/reconcilers/refused-messages',
   'unit/setup/install',

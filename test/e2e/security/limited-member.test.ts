@@ -217,6 +217,19 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       t.notMatch(config, id, 'the command line falls back to no limited member');
   });
 
+  await t.test("a forwarded request needs the history's scope for clients' addresses", async (t) => {
+    for (const [scope, status] of Object.entries({ 'services.read': 403, 'history.read': 200 })) {
+      const made = await ask(hq, 'POST', '/v1/credentials', { scopes: [scope] });
+      const token = await obtainToken(hq.agent, made.client_id, made.client_secret);
+      const atBranch = () =>
+        hq.agent.request('GET', '/v1/usage?by=client', { token, headers: { 'x-arctic-peer': branchId } });
+      await eventually('the branch knows the credential', async () => (await atBranch()).status !== 401);
+      t.match(await atBranch(), { status, text: status === 200 ? branchId : 'needs the scope history.read' });
+    }
+    const upward = { token: branch.token, headers: { 'x-arctic-peer': hqId } };
+    t.match(await branch.agent.request('GET', '/v1/usage?by=client', upward), { status: 403 });
+  });
+
   await t.test('a reader of the history changes nothing, and sees no license', async (t) => {
     const made = await ask(hq, 'POST', '/v1/credentials', { scopes: ['history.read'] });
     const token = await obtainToken(hq.agent, made.client_id, made.client_secret);

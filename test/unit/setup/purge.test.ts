@@ -13,6 +13,8 @@ const DATA = [
   'peer.key.retired-2026',
   '.peer.key.71.0123456789ab',
   'history.mark',
+  'measurements.db',
+  'measurements.db-wal',
   'before-restore-2026-01-02T03-04-05-678Z/peer.key',
   '.backup-a1B2c3/arctic.db',
 ];
