@@ -53,8 +53,12 @@ const DECLARED: readonly (readonly [step: RegExp, sql: RegExp, reason: string])[
   ],
   [/^FILTER events/, /AS due/, 'verification reads every event'],
 ];
-/** Runs once on a log of format 1, and reads all of it. */
-const EXEMPT = ['events/log/migrate.ts'];
+const EXEMPT = [
+  // Runs once on a log of format 1, and reads all of it.
+  'events/log/migrate.ts',
+  // Not on the log. The tests in `test/unit/measurements` hold this file to its budget.
+  'src/measurements/file.ts',
+];
 
 const statements = new Set<string>();
 const { prepare, exec } = Database.prototype;

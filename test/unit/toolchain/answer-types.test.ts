@@ -9,7 +9,7 @@ const PLANTED = [
   ['services', 'carried_by', 'services'],
   ['routes', 'route_ids', 'routes'],
   ['peers', 'last_seen_at', 'peers'],
-  ['traffic', 'congestion_control', 'traffic'],
+  ['traffic', 'congestion_control', 'flows'],
 ] as const;
 
 t.test('a field renamed in a schema does not compile until the CLI follows', async (t) => {

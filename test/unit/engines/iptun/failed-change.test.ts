@@ -26,6 +26,7 @@ async function startWith(t: Test, first: TunnelPeer) {
   const calls: Partial<NativeAddon> = {
     openTun: (name) => (name === BROKEN.device ? -EBUSY : 0),
     tunnelRead: () => -1,
+    tunnelTakeUsage: () => '[]',
     tunnelPolicy(_slot, number, encoded) {
       if (number === 1) staged = encoded !== undefined && encoded[8] !== 0xff;
       return 0;
