@@ -3,18 +3,21 @@
  *
  *   node --import=tsx ops/bench/lines.ts [--lines=dsl,geo] [--ways=bbr,auto] [--works=one,eight] [--seconds=15] [--rounds=3]
  *                                        [--side-by-side=4] [--json=FILE] [--program=ANOTHER/dist/cli/main.js] [--list]
+ *                                        [--capacity=DOWN,UP] [--seed=1] [--rtt=60] [--queue=800] [--jitter=0] [--loss=0]
  *
  * Needs root. `--list` names the lines, ways and works; all run by default. README.md has the method.
  */
 import './lab-programs.ts';
 import { setMaxListeners } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import type { LinkOptions } from '../lab/lab.ts';
 import { requirePrograms } from '../lab/packages.ts';
-import { LINES, runsAlone } from './lines/kinds.ts';
+import { parseCapacity } from './lines/capacity.ts';
+import { LINES, playing, runsAlone, vehicle } from './lines/kinds.ts';
 import { installPrograms, PROGRAMS } from './lines/programs.ts';
 import { createSites, WAYS } from './lines/sites.ts';
 import { type Result, table } from './lines/tables.ts';
@@ -35,13 +38,39 @@ const { values: options } = parseArgs({
     'side-by-side': { type: 'string', default: '4' },
     json: { type: 'string' },
     program: { type: 'string' },
+    capacity: { type: 'string' },
+    seed: { type: 'string', default: '1' },
+    rtt: { type: 'string', default: '60' },
+    queue: { type: 'string', default: '800' },
+    jitter: { type: 'string', default: '0' },
+    loss: { type: 'string', default: '0' },
     list: { type: 'boolean', default: false },
   },
 });
 
-function count(option: 'seconds' | 'rounds' | 'side-by-side'): number {
+function count(option: 'seconds' | 'rounds' | 'side-by-side' | 'seed' | 'rtt' | 'queue'): number {
   if (!/^[1-9]\d*$/.test(options[option])) throw new Error(`--${option} takes a whole number from 1`);
   return Number(options[option]);
+}
+
+function amount(option: 'jitter' | 'loss'): number {
+  if (!/^\d+(\.\d+)?$/.test(options[option])) throw new Error(`--${option} takes a number from 0`);
+  return Number(options[option]);
+}
+
+/** Capacity files replace all other lines. */
+function knownLines(): Readonly<Record<string, LinkOptions>> {
+  const rest = {
+    delayMs: count('rtt') / 2,
+    queueMs: count('queue'),
+    jitterMs: amount('jitter'),
+    lossPercent: amount('loss'),
+  };
+  if (options.capacity === undefined) return { ...LINES, vehicle: vehicle(count('seed'), rest) };
+  const [down, up, ...more] = options.capacity.split(',');
+  if (!down || !up || more.length > 0) throw new Error('--capacity takes two files: DOWN,UP');
+  const read = (file: string): number[] => parseCapacity(readFileSync(file, 'utf8'), file);
+  return { file: playing({ down: read(down), up: read(up) }, rest) };
 }
 
 function chosen<T>(option: 'lines' | 'ways' | 'works', all: Readonly<Record<string, T>>): [string, T][] {
@@ -79,7 +108,7 @@ const [seconds, rounds, sideBySide] = [count('seconds'), count('rounds'), count(
 const ways = chosen('ways', Object.fromEntries(WAYS.map((way) => [way, way]))).map(([way]) => way);
 const works = chosen('works', { ...LOADS, ...PROGRAMS });
 const worksOn = (line: string) => works.filter(([work]) => work in PROGRAMS === (line === 'programs'));
-const lines = chosen('lines', LINES).filter(([line]) => worksOn(line).length > 0);
+const lines = chosen('lines', knownLines()).filter(([line]) => worksOn(line).length > 0);
 if (options.list) process.exit();
 if (lines.length === 0)
   throw new Error('nothing to run: real programs run on the line "programs", and loads on the others');
@@ -110,6 +139,7 @@ async function play(group: typeof lines, width: number): Promise<void> {
           if (result.work === 'idle' && round > 0) continue;
           await sites.drain();
           const job = async (): Promise<void> => {
+            sites.lab.rewindLink();
             const before = processorTime();
             const figures = await run(sites, seconds);
             const after = processorTime();

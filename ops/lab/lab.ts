@@ -5,7 +5,7 @@
  * The process that makes the lab stays outside. It reaches an agent's API through a unix socket served by a relay in
  * the agent's namespace: no extra interface, so the hosts see only the topology, and no network but the lab's.
  */
-import { chmodSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -59,6 +59,8 @@ export interface LinkOptions {
   readonly policerKb?: number;
   /** A cycle of factors of both rates; 0 drops everything. */
   readonly steps?: readonly (readonly [ms: number, factor: number])[];
+  /** The times, in milliseconds, at which 1,500 bytes may pass. They repeat. The rates then only size the queues. */
+  readonly capacity?: { readonly down: readonly number[]; readonly up: readonly number[] };
 }
 
 export interface LabOptions {
@@ -92,6 +94,8 @@ export interface Lab {
   /** HTTP as sent from this host to an address and port it can reach (127.0.0.1 is the host itself). */
   http(host: string, address: string, port: number): Promise<ApiClient>;
   setInterface(host: string, name: string, state: 'up' | 'down'): Promise<void>;
+  /** Plays the link's `capacity` from its beginning. */
+  rewindLink(): void;
   /** Leaves everything standing when this process ends; `ops/lab/remove.ts` takes it away. */
   keep(): void;
   /** Stops the agents, then removes processes, namespaces and directory. */
@@ -178,6 +182,15 @@ async function buildNetwork(
   );
 }
 
+function capacityArguments({ capacity }: LinkOptions, directory: string): string[] {
+  if (capacity === undefined) return [];
+  return (['up', 'down'] as const).flatMap((way) => {
+    const file = join(directory, `capacity.${way}`);
+    writeFileSync(file, capacity[way].join('\n'));
+    return [`-${way[0]}`, file];
+  });
+}
+
 function emulatorArguments(link: LinkOptions): string[] {
   return [
     link.rateMbit,
@@ -204,6 +217,7 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
   if (options.link !== undefined && agentNames.length !== 2 && !options.sites)
     throw new Error('an emulated link joins two agents');
   const emulator = options.link === undefined ? undefined : await compileTool('linkemulator');
+  let link: LabProcess | undefined;
 
   const prefix = freePrefix();
   const directory = mkdtempSync(join(tmpdir(), `${prefix}-`));
@@ -330,6 +344,7 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     async setInterface(name, device, state) {
       await ipBatch([`link set ${device} ${state}`], host(name).namespace);
     },
+    rewindLink: () => link?.kill('SIGUSR1'),
     keep() {
       kept = true;
       writeRecord({ ...record, kept: true });
@@ -355,10 +370,12 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
       const ends = [...emulated.ends]
         .sort((a, b) => Number(isFar(a)) - Number(isFar(b)))
         .flatMap((end) => [namespacePath(namespaceOf(end.host)), end.name]);
-      const link = spawn('client', [emulator, ...ends, ...emulatorArguments(options.link)]);
+      const files = capacityArguments(options.link, directory);
+      const started = spawn('client', [emulator, ...files, ...ends, ...emulatorArguments(options.link)]);
+      link = started;
       await until('link emulator', 5_000, () => {
-        if (!link.running) throw new Error(`the link emulator ended:\n${link.output()}`);
-        return link.output().includes('ready');
+        if (!started.running) throw new Error(`the link emulator ended:\n${started.output()}`);
+        return started.output().includes('ready');
       });
     }
     await Promise.all(plan.hosts.map((one) => ipBatch(addressing(one), namespaceOf(one.name))));

@@ -1,6 +1,6 @@
 // Emulates a long, lossy, rate-limited link between two network namespaces, TUN to TUN, where the kernel has no netem.
 //
-//   linkemulator NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS SEED BURST
+//   linkemulator [-u FILE] [-d FILE] NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS SEED BURST
 //                [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]
 //
 // NETNS is a path. Each direction is a FIFO of its own: rate limiter with tail drop beyond QUEUE_MS, then loss, then
@@ -10,6 +10,9 @@
 //
 // UP_MBIT is the rate from A to B. A POLICER_KB above 0 replaces the queue by a token bucket of that size. The steps
 // repeat, and each multiplies both rates for a time. The queue keeps its size in bytes; a factor of 0 drops everything.
+//
+// -u and -d name the capacity from A to B and back, in Mahimahi's format: each line is a time in milliseconds at which 1,500
+// bytes may pass. The rate then only sizes the queue. A file repeats, and SIGUSR1 rewinds it.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -35,6 +38,7 @@ enum {
   TX_QUEUE_LENGTH = 20000,
   MAX_RING = 262144,
   MAX_STEPS = 64,
+  CHANCE_BYTES = 1500,
 };
 
 #define NANOSECONDS_PER_MS 1e6
@@ -50,8 +54,16 @@ struct packet {
   uint8_t data[PACKET_SIZE];
 };
 
+struct capacity {
+  uint32_t* times;
+  uint64_t count, began;
+  // Counted from `began`: the first chance that has not passed, and the bytes of all chances that are taken or have passed.
+  uint64_t next, taken;
+};
+
 struct direction {
   int in, out;
+  struct capacity capacity;
   struct packet* ring;
   uint32_t head, tail, mask;
   double bytes_per_ns, tokens;
@@ -72,11 +84,14 @@ struct link {
   int step_count;
 };
 
-static volatile sig_atomic_t stopping;
+static volatile sig_atomic_t stopping, rewinding = 1;
 
 static void on_signal(int signal) {
-  (void)signal;
-  stopping = 1;
+  if (signal == SIGUSR1) {
+    rewinding = 1;
+  } else {
+    stopping = 1;
+  }
 }
 
 static void fail(const char* what) {
@@ -138,9 +153,43 @@ static double factor_at(const struct link* link, uint64_t t) {
   return step->factor;
 }
 
+static struct capacity read_capacity(const char* path) {
+  struct capacity c = {0};
+  FILE* file = fopen(path, "r");
+  if (!file) fail(path);
+  for (uint32_t time; fscanf(file, "%" SCNu32, &time) == 1;) {
+    // The room doubles when it is full.
+    if ((c.count & (c.count + 1)) == 0) c.times = realloc(c.times, 2 * (c.count + 1) * sizeof time);
+    if (!c.times) fail("memory for the capacity");
+    c.times[c.count++] = time;
+  }
+  errno = EINVAL;
+  if (!feof(file) || c.count == 0 || c.times[c.count - 1] == 0) fail(path);
+  fclose(file);
+  return c;
+}
+
+static uint64_t chance_at(const struct capacity* c, uint64_t chance) {
+  return c->began + (chance / c->count * c->times[c->count - 1] + c->times[chance % c->count]) * 1000000;
+}
+
+// An unused chance is lost at the end of its millisecond.
+static int take_chances(const struct link* link, struct direction* d, uint64_t t, uint64_t length) {
+  struct capacity* c = &d->capacity;
+  while (chance_at(c, c->next) + 1000000 <= t) c->next++;
+  uint64_t passed = c->next * CHANCE_BYTES;
+  if (c->taken < passed) c->taken = passed;
+  if ((double)(c->taken - passed) > d->bytes_per_ns * (double)link->queue) return 0;
+  c->taken += length;
+  uint64_t at = chance_at(c, (c->taken - 1) / CHANCE_BYTES);
+  d->departed = at > t ? at : t;
+  return 1;
+}
+
 // Sets the packet's time of departure. False if the queue or the policer drops it.
 static int admit(const struct link* link, struct direction* d, double length) {
   uint64_t t = now();
+  if (d->capacity.times) return take_chances(link, d, t, (uint64_t)length);
   uint64_t begin = d->departed > t ? d->departed : t;
   double factor = factor_at(link, begin);
   if (factor <= 0 || (double)(begin - t) * factor > (double)link->queue) return 0;
@@ -210,9 +259,13 @@ static void wait_until(uint64_t due, int a, int b) {
 }
 
 int main(int argc, char** argv) {
+  struct capacity capacities[2] = {{0}, {0}};
+  for (; argc > 2 && (!strcmp(argv[1], "-u") || !strcmp(argv[1], "-d")); argc -= 2, argv += 2) {
+    capacities[argv[1][1] == 'd'] = read_capacity(argv[2]);
+  }
   if (argc < 12 || argc % 2 != 0 || argc > 14 + 2 * MAX_STEPS) {
     fprintf(stderr,
-            "usage: linkemulator NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS "
+            "usage: linkemulator [-u FILE] [-d FILE] NETNS_A IF_A NETNS_B IF_B RATE_MBIT DELAY_MS JITTER_MS LOSS_PERCENT QUEUE_MS "
             "SEED BURST [UP_MBIT POLICER_KB [STEP_MS FACTOR]...]\n");
     return 2;
   }
@@ -249,6 +302,7 @@ int main(int argc, char** argv) {
   while (size < wanted && size < MAX_RING) size <<= 1;
   struct direction directions[2] = {{.in = a, .out = b, .bytes_per_ns = up}, {.in = b, .out = a, .bytes_per_ns = down}};
   for (int i = 0; i < 2; i++) {
+    directions[i].capacity = capacities[i];
     directions[i].mask = size - 1;
     directions[i].ring = malloc((size_t)size * sizeof(struct packet));
     if (!directions[i].ring) fail("memory for the ring");
@@ -256,6 +310,7 @@ int main(int argc, char** argv) {
 
   signal(SIGTERM, on_signal);
   signal(SIGINT, on_signal);
+  signal(SIGUSR1, on_signal);
   prctl(PR_SET_TIMERSLACK, 1000);
   // The link must not be the victim of contention for the processor. Without the right to it, it runs as it is.
   struct sched_param priority = {.sched_priority = 10};
@@ -263,6 +318,13 @@ int main(int argc, char** argv) {
   fprintf(stderr, "ready: %s Mbit/s, %s ms, ring of %u\n", argv[5], argv[6], size);
 
   while (!stopping) {
+    if (rewinding) {
+      rewinding = 0;
+      for (int i = 0; i < 2; i++) {
+        directions[i].capacity = capacities[i];
+        directions[i].capacity.began = now();
+      }
+    }
     uint64_t next = now() + IDLE_NS;
     for (int i = 0; i < 2; i++) {
       take_in(&link, &directions[i]);

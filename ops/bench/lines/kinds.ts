@@ -1,5 +1,6 @@
 /** The emulated lines. Their values resemble their names; they are not recordings. `delayMs` is half the round trip. */
 import type { LinkOptions } from '../../lab/lab.ts';
+import { drawVehicle, meanMbit } from './capacity.ts';
 
 export const LINES: Readonly<Record<string, LinkOptions>> = {
   dsl: { rateMbit: 30, upMbit: 6, delayMs: 15, queueMs: 300 },
@@ -39,6 +40,19 @@ export const LINES: Readonly<Record<string, LinkOptions>> = {
   ocean: { rateMbit: 300, delayMs: 140, lossPercent: 0.1, queueMs: 50 },
   programs: { rateMbit: 100, delayMs: 75, lossPercent: 0.5, queueMs: 50 },
 };
+
+type Capacity = NonNullable<LinkOptions['capacity']>;
+
+/** The queue holds `queueMs` of each direction's mean rate. */
+export const playing = (capacity: Capacity, rest: Omit<LinkOptions, 'rateMbit'>): LinkOptions => ({
+  ...rest,
+  rateMbit: meanMbit(capacity.down),
+  upMbit: meanMbit(capacity.up),
+  capacity,
+});
+
+export const vehicle = (seed: number, rest: Omit<LinkOptions, 'rateMbit'>): LinkOptions =>
+  playing(drawVehicle(seed, 5, 2), rest);
 
 /** A faster line needs both cores of a small machine. */
 export const runsAlone = (link: LinkOptions): boolean => link.rateMbit > 100;

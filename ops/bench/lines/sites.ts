@@ -6,6 +6,7 @@ import { compileTool, preloadTool } from '../../lab/build-tools.ts';
 import { createLab, type ExecResult, type Lab, type LabProcess, type LinkOptions } from '../../lab/lab.ts';
 import { watchLine } from '../../lab/line-counters.ts';
 import { writeSysctls } from '../../lab/namespaces.ts';
+import { addSecondClient } from '../../lab/second-client.ts';
 import { addService } from '../tcp-lab.ts';
 import { kcptun } from '../tcp-peers.ts';
 
@@ -18,6 +19,7 @@ const BYPASS = '10.91.3.3';
 const ENTRY = '10.91.1.1';
 const LOAD_PORT = 9_000;
 const NEIGHBOUR_PORT = 9_001;
+const SECOND_PORT = 9_002;
 const TUNED_BUFFERS = {
   'net.ipv4.tcp_rmem': '4096 131072 67108864',
   'net.ipv4.tcp_wmem': '4096 16384 67108864',
@@ -44,6 +46,8 @@ export interface Sites {
   /** Runs a program on the client. A failure is a result. */
   run(argv: readonly string[], seconds: number): Promise<ExecResult>;
   load(mode: string, ...what: readonly number[]): Promise<Load>;
+  /** The same from another address. */
+  secondLoad(mode: string, ...what: readonly number[]): Promise<Load>;
   /** One direct cubic download. */
   neighbour(seconds: number): Promise<Load>;
   /** Bytes that the exit has put on the line, with IP headers and with those that the line dropped. */
@@ -134,6 +138,9 @@ export async function createSites(way: string, link: LinkOptions, program?: stri
   const server = await listen(LOAD_PORT, [loadtool, 'serve', String(LOAD_PORT)]);
   await listen(NEIGHBOUR_PORT, [loadtool, 'serve', String(NEIGHBOUR_PORT)], cubic);
   const target = await reach(LOAD_PORT);
+  await addSecondClient(lab, SECOND_PORT);
+  await listen(SECOND_PORT, [loadtool, 'serve', String(SECOND_PORT)]);
+  const secondTarget = await reach(SECOND_PORT);
   return {
     lab,
     link,
@@ -141,6 +148,7 @@ export async function createSites(way: string, link: LinkOptions, program?: stri
     drain,
     serve: (port, argv) => listen(port, argv).then(() => reach(port)),
     load: (mode, ...what) => load(target, mode, what),
+    secondLoad: (mode, ...what) => load(secondTarget, mode, what),
     neighbour: (seconds) => load([BYPASS, NEIGHBOUR_PORT], 'down', [1, seconds], cubic),
     sent: () => counters().sent,
     uploaded: () => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${server.pid}/io`, 'utf8'))?.[1]),

@@ -27,6 +27,7 @@ async function sparse(sites: Sites, seconds: number): Promise<Figures> {
   ]);
   const times = [...call.stdout.matchAll(/time=([\d.]+) ms$/gm)].map(([, time]) => Number(time));
   return {
+    'call p50, ms': times.length === 0 ? Infinity : quantile(times, 0.5),
     'call p95, ms': times.length === 0 ? Infinity : quantile(times, 0.95),
     'call loss, %': 100 * (1 - times.length / count),
     'terminal p50, ms': terminal.ops === 0 ? Infinity : terminal.p50_us / 1_000,
@@ -72,6 +73,17 @@ export const LOADS: Readonly<Record<string, Work>> = {
     async run(sites, seconds) {
       const [own, other] = await Promise.all([sites.load('down', 4, seconds), sites.neighbour(seconds)]);
       return { 'down, Mbit/s': own.mbit, 'neighbour, Mbit/s': other.mbit, errors: own.errors + other.errors };
+    },
+  },
+  clients: {
+    title: "A client's download beside another client's 32",
+    async run(sites, seconds) {
+      const [one, many] = await Promise.all([
+        sites.secondLoad('down', 1, seconds),
+        sites.load('down', 32, seconds),
+      ]);
+      const mbit = one.mbit + many.mbit;
+      return { 'down, Mbit/s': mbit, 'share of the one': one.mbit / mbit, errors: one.errors + many.errors };
     },
   },
   upload: { title: '1 upload', run: (sites, seconds) => upload(sites, 1, seconds) },
