@@ -55,8 +55,7 @@ Stream* Association::Open() {
 void Association::Write(Stream* stream, const uint8_t* bytes, size_t length) {
   if (length == 0) return;
   stream->send.Write(bytes, length, MostSegment());
-  if (std::exchange(stream->active, true)) return;
-  active_.insert(active_.begin() + static_cast<ptrdiff_t>(sparse_++), stream);
+  turns_.Add(stream, true);
 }
 
 void Association::Consume(Stream* stream, size_t length, int64_t now_us) {
@@ -86,7 +85,7 @@ void Association::Kill(Stream* stream) {
 }
 
 void Association::Drop(Stream* stream) {
-  Deactivate(stream);
+  turns_.Remove(stream);
   for (auto* list : {&opened, &readable, &writable, &killed, &telling_}) {
     list->erase(std::remove(list->begin(), list->end(), stream), list->end());
   }
@@ -118,20 +117,6 @@ void Association::GiveUp(Stream* stream) {
   if (stream->killed) return;
   stream->killed = true;
   killed.push_back(stream);
-}
-
-void Association::Activate(Stream* stream) {
-  if (stream->active) return;
-  stream->active = true;
-  active_.push_back(stream);
-}
-
-void Association::Deactivate(Stream* stream) {
-  if (!stream->active) return;
-  stream->active = false;
-  const auto place = std::find(active_.begin(), active_.end(), stream);
-  if (static_cast<size_t>(place - active_.begin()) < sparse_) sparse_ -= 1;
-  active_.erase(place);
 }
 
 void Association::TellReadable(Stream* stream) {
@@ -233,7 +218,7 @@ bool Association::Segments(const uint8_t* text, size_t length, int64_t now_us) {
         }
         stream->send.AckBefore(segment.una);
         stream->send.SetEdge(segment.una + segment.window);
-        if (stream->send.sendable()) Activate(stream);
+        if (stream->send.sendable()) turns_.Add(stream, false);
         break;
       }
       case Command::kPing:
@@ -299,7 +284,7 @@ bool Association::OnPush(const SegmentHeader& segment, const uint8_t* payload) {
   }
   stream->send.AckBefore(segment.una);
   stream->send.SetEdge(segment.una + segment.window);
-  if (stream->send.sendable()) Activate(stream);
+  if (stream->send.sendable()) turns_.Add(stream, false);
   if (stream->owner == nullptr || stream->killed) return true;
   if (pool_.holdings().segments >= kMostHeld) {
     // Its owner gives it up, and says so to the peer.
@@ -429,7 +414,7 @@ void Association::Lose(uint64_t counter, Sent* sent, int64_t now_us) {
     const auto found = streams_.find(of.conversation);
     if (found == streams_.end()) continue;
     found->second->send.Lost(of.number, counter);
-    Activate(found->second.get());
+    turns_.Add(found->second.get(), false);
   }
 }
 

@@ -16,7 +16,7 @@
 #include "pacer.h"
 #include "path_size.h"
 #include "receipts.h"
-#include "stream.h"
+#include "turns.h"
 
 namespace arctic::kcp {
 
@@ -91,6 +91,7 @@ class Association {
   void Close(int64_t now_us, Batch* out, const char* why = "closed");
 
   Stream* Open();
+  void SetClient(Stream* stream, line::Client client) { turns_.SetClient(stream, client); }
   void Write(Stream* stream, const uint8_t* bytes, size_t length);
   bool Writable(const Stream* stream) const { return stream->send.unsent() < MostUnsent(); }
   size_t Peek(const Stream* stream, uint8_t* to, size_t room) const { return stream->receive.Peek(to, room); }
@@ -191,7 +192,7 @@ class Association {
   void Tick(int64_t now_us, Batch* out);
   bool HasData();
   void AskLine(int64_t now_us);
-  bool WindowOpen() const { return in_flight_ < (sparse_ > 0 ? 2 : 1) * allowance_.window; }
+  bool WindowOpen() const { return in_flight_ < (turns_.sparse() ? 2 : 1) * allowance_.window; }
   int64_t PingAt() const;
   bool Probes() const { return probing_ && !allowance_.own_loss; }
   void SendControl(int64_t now_us, Batch* out);
@@ -201,10 +202,7 @@ class Association {
   void Leave(int64_t now_us, DatagramHeader header, size_t text, Batch* out);
   int64_t GroupDue() const;
   void Rest(Stream* stream);
-  void EndTurn();
   void AskWindows(int64_t now_us);
-  void Activate(Stream* stream);
-  void Deactivate(Stream* stream);
   void TellWritable(Stream* stream);
   void TellReadable(Stream* stream);
   void Drop(Stream* stream);
@@ -248,9 +246,7 @@ class Association {
   int64_t heard_at_, moved_at_;
 
   std::unordered_map<uint32_t, std::unique_ptr<Stream>> streams_;
-  // They take turns. The first `sparse_` had nothing to send a moment ago, and go before the others (RFC 8290, 4.2).
-  std::deque<Stream*> active_;
-  size_t sparse_ = 0;
+  Turns turns_;
   std::vector<Stream*> telling_;
   // Conversations whose peer has shut the window, and those to ask about it now.
   std::unordered_set<uint32_t> blocked_;

@@ -25,7 +25,8 @@ constexpr size_t kMostTold = 16;
 }  // namespace
 
 bool Association::Urgent() const {
-  return std::any_of(active_.begin(), active_.end(), [](const Stream* stream) { return stream->send.begun() < kBeginning; });
+  const Stream::Order& all = turns_.all();
+  return std::any_of(all.begin(), all.end(), [](const auto& turn) { return turn.second->send.begun() < kBeginning; });
 }
 
 size_t Association::ParityOf(size_t data, bool urgent) const {
@@ -35,7 +36,7 @@ size_t Association::ParityOf(size_t data, bool urgent) const {
 
 void Association::AskLine(int64_t now_us) {
   // A keystroke must not claim a whole share from the TCP links.
-  allowance_ = share_.Ask(now_us, pacer_.dry() ? 0 : active_.size());
+  allowance_ = share_.Ask(now_us, pacer_.dry() ? 0 : share_.Weigh(now_us, turns_.claims()));
   // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
   allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
   pacer_.Advance(now_us, allowance_.rate, allowance_.burst_us);
@@ -51,8 +52,8 @@ int64_t Association::PingAt() const {
 
 bool Association::HasData() {
   if (!kills_.empty() || want_ping_) return true;
-  while (!active_.empty()) {
-    Stream* stream = active_.front();
+  while (!turns_.empty()) {
+    Stream* stream = turns_.first();
     if (stream->send.sendable() && stream->send.Next(kMostSegment) != nullptr) return true;
     Rest(stream);
   }
@@ -114,14 +115,8 @@ void Association::AskWindows(int64_t now_us) {
 
 // Out of the turn: it has nothing that may leave.
 void Association::Rest(Stream* stream) {
-  stream->active = false;
-  EndTurn();
+  turns_.Remove(stream);
   if (stream->send.blocked()) blocked_.insert(stream->conversation);
-}
-
-void Association::EndTurn() {
-  active_.pop_front();
-  if (sparse_ > 0) sparse_ -= 1;
 }
 
 void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batch* out) {
@@ -234,8 +229,8 @@ void Association::SendData(int64_t now_us, Batch* out) {
     used += kSegmentHeader;
     note(kills_.front(), 0, true);
   }
-  while (!active_.empty() && used + kSegmentHeader < MostText()) {
-    Stream* stream = active_.front();
+  while (!turns_.empty() && used + kSegmentHeader < MostText()) {
+    Stream* stream = turns_.first();
     Segment* piece = stream->send.Next(MostText() - used - kSegmentHeader);
     if (piece == nullptr) {
       // Nothing left, or nothing that fits here.
@@ -261,9 +256,7 @@ void Association::SendData(int64_t now_us, Batch* out) {
     note(stream->conversation, piece->number, false);
     TellWritable(stream);
     moved_at_ = now_us;
-    // One segment each in turn.
-    EndTurn();
-    active_.push_back(stream);
+    turns_.Charge(kSegmentHeader + piece->length);
   }
   if (used == 0) {
     SegmentHeader segment;
@@ -344,10 +337,10 @@ void Association::Send(int64_t now_us, Batch* out) {
     }
     if (probes_ > 0) {
       probes_ -= 1;
-    } else if (!WindowOpen() || !pacer_.MaySend(sparse_ > 0)) {
+    } else if (!WindowOpen() || !pacer_.MaySend(turns_.sparse())) {
       break;
     }
-    if (!active_.empty() || !kills_.empty()) {
+    if (!turns_.empty() || !kills_.empty()) {
       SendData(now_us, out);
       continue;
     }
@@ -363,7 +356,7 @@ void Association::Send(int64_t now_us, Batch* out) {
 
 // More to come is waited for longer than for nothing.
 int64_t Association::GroupDue() const {
-  const bool more = !active_.empty();
+  const bool more = !turns_.empty();
   return group_at_ + (more ? std::max<int64_t>(kTailUs, allowance_.base_rtt_us / 4) : kTailUs);
 }
 
@@ -372,7 +365,7 @@ int64_t Association::NextAt(int64_t now_us) const {
   int64_t next = std::min({ack_at_, loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
   if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
-  const bool waiting = !active_.empty() || !kills_.empty() || want_ping_;
+  const bool waiting = !turns_.empty() || !kills_.empty() || want_ping_;
   if (waiting && WindowOpen()) next = std::min({next, std::max(now_us, pacer_.NextAt()), allowance_.until});
   if (!blocked_.empty()) next = std::min(next, asked_at_ + 4 * Timeout());
   return next;

@@ -4,9 +4,12 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
+#include "../line/claims.h"
 #include "datagram.h"
 
 namespace arctic::kcp {
@@ -147,6 +150,8 @@ class ReceiveQueue {
 };
 
 struct Stream {
+  using Order = std::multimap<uint64_t, Stream*>;
+
   Stream(uint32_t number, SegmentPool* pool, uint32_t first_sent, uint32_t first_received)
       : conversation(number), send(pool, first_sent), receive(pool, first_received) {}
 
@@ -155,8 +160,11 @@ struct Stream {
   void* owner = nullptr;
   SendQueue send;
   ReceiveQueue receive;
+  // These two belong to Turns.
+  line::Client client = 0;
+  std::optional<Order::iterator> turn;
   // In the association's lists.
-  bool active = false, told_readable = false, told_writable = true, tell_window = false, killed = false, overrun = false;
+  bool told_readable = false, told_writable = true, tell_window = false, killed = false, overrun = false;
   int tell_again = 0;
 };
 

@@ -1,5 +1,7 @@
 #include "ledger.h"
 
+#include <algorithm>
+
 #include "../base/clock.h"
 #include "model.h"
 
@@ -9,12 +11,16 @@ namespace {
 // A sender that has said nothing for so long claims nothing.
 constexpr int64_t kClaimHoldsUs = 500'000;
 constexpr double kFadeUs = 200'000;
+// Weights are renewed this often. With many clients the period grows, so that counting takes under 1 % of the time.
+constexpr int64_t kWeighEveryUs = 10'000, kWeighPerClientUs = 20;
 
 double Faded(double bytes, int64_t passed_us) {
   return bytes * std::exp(-static_cast<double>(std::max<int64_t>(passed_us, 0)) / kFadeUs);
 }
 
 }  // namespace
+
+bool Ledger::Account::HasClaim(int64_t now_us) const { return weight > 0 && now_us - said_at <= kClaimHoldsUs; }
 
 Ledger::Ledger(std::function<int64_t()> wall) : wall_(std::move(wall)), model_(std::make_unique<Model>()) {}
 
@@ -103,24 +109,44 @@ void Share::Report(int64_t now_us, const Feedback& feedback) {
   model->Report(now_us, all);
 }
 
-Allowance Share::Ask(int64_t now_us, size_t flows) {
+double Share::Weigh(int64_t now_us, Claims* claims) {
+  if (claims->clients_.empty()) return 0;
+  if (now_us < claims->weighed_until_) return claims->weight_;
+  claims->weighed_until_ = now_us + kWeighEveryUs + kWeighPerClientUs * static_cast<int64_t>(claims->clients());
+  claims->weight_ = 0;
   const std::lock_guard lock(ledger_->mutex_);
-  account_->flows = flows;
+  const Model* model = ledger_->ModelOf(*account_);
+  account_->clients.clear();
+  for (auto& [client, flows] : claims->clients_) {
+    flows.elsewhere = 0;
+    for (const Ledger::Account& other : ledger_->accounts_) {
+      if (&other == &*account_ || ledger_->ModelOf(other) != model || !other.HasClaim(now_us)) continue;
+      const auto found = std::lower_bound(other.clients.begin(), other.clients.end(), std::pair(client, size_t{0}));
+      if (found != other.clients.end() && found->first == client) flows.elsewhere += found->second;
+    }
+    account_->clients.emplace_back(client, flows.here);
+    claims->weight_ += static_cast<double>(flows.here) / static_cast<double>(flows.here + flows.elsewhere);
+  }
+  return claims->weight_;
+}
+
+Allowance Share::Ask(int64_t now_us, double weight) {
+  const std::lock_guard lock(ledger_->mutex_);
+  account_->weight = weight;
   account_->said_at = now_us;
   const Model* model = ledger_->ModelOf(*account_);
   Allowance allowance = model->Allow(now_us);
-  size_t others = 0;
-  double taken = 0;
+  double others = 0, taken = 0;
   for (const Ledger::Account& other : ledger_->accounts_) {
     if (&other == &*account_ || ledger_->ModelOf(other) != model) continue;
-    if (other.flows > 0 && now_us - other.said_at <= kClaimHoldsUs) {
-      others += other.flows;
+    if (other.HasClaim(now_us)) {
+      others += other.weight;
     } else {
       taken += Faded(other.used, now_us - other.reported_at) / kFadeUs;
     }
   }
-  const double own = static_cast<double>(std::max<size_t>(flows, 1));
-  const double part = std::max(1 - taken / allowance.rate, 0.25) * own / (own + static_cast<double>(others));
+  const double own = weight > 0 ? weight : 1;
+  const double part = std::max(1 - taken / allowance.rate, 0.25) * own / (own + others);
   allowance.rate *= part;
   allowance.window = static_cast<uint64_t>(std::max(static_cast<double>(allowance.window) * part, 4 * kPacket));
   return allowance;

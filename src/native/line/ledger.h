@@ -8,7 +8,9 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
+#include "claims.h"
 #include "feedback.h"
 
 namespace arctic::line {
@@ -33,13 +35,17 @@ class Ledger {
  private:
   friend class Share;
   struct Account {
-    // Flows that the line holds back, and when that was said.
-    size_t flows = 0;
+    // Of the flows that the line holds back, and when that was said.
+    double weight = 0;
     int64_t said_at = 0;
+    // The number of those flows for each client, sorted.
+    std::vector<std::pair<Client, size_t>> clients;
     // As of its last feedback. `used` is its recent bytes, fading.
     int64_t reported_at = 0, lag_us = 0;
     double used = 0;
     bool backlogged = false, self_regulated = false;
+
+    bool HasClaim(int64_t now_us) const;
   };
 
   void FollowApart();
@@ -55,7 +61,7 @@ class Ledger {
   View incoming_;
 };
 
-// One sender's part of a line. Senders that the line holds back divide it by their flows, after the others have taken theirs.
+// One sender's part of a line. Senders that the line holds back divide it by their weights, after the others have taken theirs.
 class Share {
  public:
   explicit Share(std::shared_ptr<Ledger> ledger, bool self_regulated = false);
@@ -64,8 +70,10 @@ class Share {
   Share& operator=(const Share&) = delete;
 
   void Report(int64_t now_us, const Feedback& feedback);
-  // `flows`: those of this sender that have more to send than they may. Ask again after a report, and at `until`.
-  Allowance Ask(int64_t now_us, size_t flows);
+  // The sum of the weights of these flows. It exchanges their counts with the other senders.
+  double Weigh(int64_t now_us, Claims* claims);
+  // `weight`: of this sender's flows that have more to send than they may. Ask again after a report, and at `until`.
+  Allowance Ask(int64_t now_us, double weight);
   // The line as this sender's model has it.
   View Show(int64_t now_us) const;
   const Ledger& ledger() const { return *ledger_; }

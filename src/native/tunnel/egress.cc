@@ -24,7 +24,9 @@ constexpr double kDrainGain = 1.1;
 
 Shaper::Queued Cut(const Segmenter& segments, size_t index, Label label) {
   const Segment segment = segments.At(index);
-  Shaper::Queued packet{std::vector<uint8_t>(segment.length), segment.needs_csum, segments.packet().tos, label};
+  const Packet& whole = segments.packet();
+  const line::Client client = line::ClientOf(label.use.answer ? whole.dest : whole.source, whole.address_length);
+  Shaper::Queued packet{std::vector<uint8_t>(segment.length), segment.needs_csum, whole.tos, label, client};
   segments.Write(index, packet.bytes.data());
   return packet;
 }
@@ -299,7 +301,7 @@ void Egress::Tend(const PeerEntry& entry, Traffic traffic) {
   const uint64_t now_ns = MonotonicNanoseconds();
   const int64_t now = Microseconds(now_ns);
   gauge.Notice(now, traffic);
-  const std::optional<Pace> pace = gauge.Allow(now, SentTo(peer), headers, shaper.flows());
+  const std::optional<Pace> pace = gauge.Allow(now, SentTo(peer), headers, gauge.Weigh(now, shaper.claims()));
   if (pace) line.held_until.store(Gauge::kNever, std::memory_order_release);
   if (line.holds()) {
     Pace draining = shaper.pace();

@@ -57,9 +57,9 @@ int64_t Gauge::ProbeAt(int64_t now) const {
   return now < bulk_until_ ? std::max(newest_.at + kProbeUs, now) : kNever;
 }
 
-std::optional<Pace> Gauge::Allow(int64_t now, Count sent, size_t headers, size_t flows) {
+std::optional<Pace> Gauge::Allow(int64_t now, Count sent, size_t headers, double weight) {
   const bool measures = now < bulk_until_ && now - heard_at_ < kPatienceUs + 2 * rtt_ && now >= contested_until_;
-  const line::Allowance allowance = share_.Ask(now, measures ? flows : 0);
+  const line::Allowance allowance = share_.Ask(now, measures ? weight : 0);
   changes_at_ = kNever;
   holds_ = measures && allowance.binding && allowance.rate < kFastRate;
   if (!holds_) {

@@ -29,8 +29,9 @@ class Gauge {
   int64_t HeedsAt(Traffic traffic) const;
 
   // The pace of bulk flows, or none if they are not held back. `sent`: all so far. `headers`: the bytes of IP and UDP in front
-  // of a datagram. `flows`: those with a backlog.
-  std::optional<Pace> Allow(int64_t now, Count sent, size_t headers, size_t flows);
+  // of a datagram. `weight`: of the flows with a backlog.
+  std::optional<Pace> Allow(int64_t now, Count sent, size_t headers, double weight);
+  double Weigh(int64_t now, line::Claims* claims) { return share_.Weigh(now, claims); }
   bool ProbeIsDue(int64_t now) const { return now >= ProbeAt(now); }
   // The ticket of a probe that leaves now. `slack`: the flows were held back and have not used their pace; none if they were
   // not held back.

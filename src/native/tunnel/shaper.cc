@@ -37,14 +37,14 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   // A queue that a lower rate has made too long is left to drain.
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
-  backlog.last_turn = std::max(backlog.last_turn, served_turn_) + packet.bytes.size();
-  backlog.packets += 1;
+  if (backlog.packets++ == 0) claims_.Add(backlog.client = packet.client);
+  const uint64_t step = packet.bytes.size() * claims_.Crowd(backlog.client);
+  backlog.last_turn = std::max(backlog.last_turn, served_turn_) + step;
   waiting_bytes_ += packet.bytes.size();
-  turns_.emplace(backlog.last_turn, Waiting{std::move(packet), now_ns});
+  turns_.emplace(backlog.last_turn, Waiting{std::move(packet), now_ns, step});
   while (waiting_bytes_ > room && turns_.size() > 1) {
     const auto last = std::prev(turns_.end());
-    const Queued& victim = last->second.packet;
-    backlogs_[victim.label.flow].last_turn -= victim.bytes.size();
+    backlogs_[last->second.packet.label.flow].last_turn -= last->second.step;
     Remove(last);
     dropped_ += 1;
   }
@@ -92,7 +92,10 @@ Shaper::Queued Shaper::Remove(Turns::iterator turn) {
   turns_.erase(turn);
   waiting_bytes_ -= packet.bytes.size();
   const auto backlog = backlogs_.find(packet.label.flow);
-  if (--backlog->second.packets == 0) backlogs_.erase(backlog);
+  if (--backlog->second.packets == 0) {
+    claims_.Remove(backlog->second.client);
+    backlogs_.erase(backlog);
+  }
   return packet;
 }
 

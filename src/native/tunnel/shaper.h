@@ -1,8 +1,9 @@
 // Holds packets back to a rate: a service's bandwidth limit, or the tunnel's part of a line. It has no socket and no clock.
 //
 // Flows share the rate by self-clocked fair queueing. A packet's turn is the number of bytes that its flow will have sent with
-// it, counted from the turn being served. So a flow without a backlog goes first, and the last turn belongs to the longest
-// backlog. A backlog that stands loses packets as in CoDel (RFC 8289), which slows its sender down.
+// it, divided by the flow's weight (line/claims.h) and counted from the turn being served. So a flow without a backlog goes
+// first, and the last turn belongs to the longest backlog. A backlog that stands loses packets as in CoDel (RFC 8289), which
+// slows its sender down.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "../line/claims.h"
 #include "flows.h"
 
 namespace arctic::tunnel {
@@ -35,6 +37,7 @@ class Shaper {
     bool needs_csum = false;
     uint8_t tos = 0;
     Label label;
+    line::Client client = 0;
   };
   // The flows that have to wait. Packets of the others leave at once, and are charged to the rate.
   enum class Holds { kAll, kBulk };
@@ -54,6 +57,7 @@ class Shaper {
   bool empty() const { return turns_.empty() && passing_.empty(); }
   // Flows with a backlog.
   size_t flows() const { return backlogs_.size(); }
+  line::Claims* claims() { return &claims_; }
   // Packets dropped since the last call.
   size_t TakeDropped() { return std::exchange(dropped_, 0); }
   // Whether a part of the rate has gone unused since the last call.
@@ -62,9 +66,11 @@ class Shaper {
  private:
   struct Waiting {
     Queued packet;
-    uint64_t since_ns;
+    // `step`: from the flow's turn before.
+    uint64_t since_ns, step;
   };
   struct Backlog {
+    line::Client client = 0;
     uint64_t last_turn = 0;
     size_t packets = 0;
     // CoDel's next drop, 0 while the backlog is short; and its drops since then.
@@ -88,6 +94,7 @@ class Shaper {
   Turns turns_;
   uint64_t served_turn_ = 0;
   std::unordered_map<uint32_t, Backlog> backlogs_;
+  line::Claims claims_;
   std::deque<Queued> passing_;
   size_t waiting_bytes_ = 0, passing_bytes_ = 0, dropped_ = 0;
   bool slack_ = false;

@@ -35,6 +35,8 @@ struct LinkCongestion {
 struct LinkShare {
   // It sends bulk data on a long path, and is sampled.
   bool bulk = false;
+  // Of its last flow, whose data may still wait in the socket.
+  line::Client client = 0;
   // The kernel's totals at the last sample.
   int64_t looked_at = 0;
   uint64_t rwnd_limited_us = 0, retransmissions = 0;

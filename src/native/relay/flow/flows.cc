@@ -53,6 +53,8 @@ Flow* Flows::Begin(int fd, Side side, FlowOwner* owner, std::shared_ptr<ServiceS
 void Flows::Join(Flow* flow, Link* link) {
   link->flow = flow;
   flow->link = link;
+  link->share.client = flow->client();
+  if (link->stream != nullptr) link->line->association->SetClient(link->stream, link->share.client);
   congestion_.RenewEstimate(link);
   if (flow->suspended()) return;
   flow->reused = link->number > 1;

@@ -74,7 +74,13 @@ void Pacing::Sample(Link* link, Group* group) {
 void Pacing::Divide(Group* group, int64_t period_us) {
   const int64_t now = thread_.now();
   const std::vector<Sender> senders = std::exchange(group->senders, {});
-  const auto flows = static_cast<size_t>(std::count_if(senders.begin(), senders.end(), [](auto& one) { return one.backlogged; }));
+  line::Claims claims;
+  size_t flows = 0;
+  for (const Sender& sender : senders) {
+    if (!sender.backlogged) continue;
+    claims.Add(sender.link->share.client);
+    flows += 1;
+  }
   const double parts = static_cast<double>(std::max<size_t>(flows, 1));
   if (flows == 0 || group->idle_at == 0) group->idle_at = now;
   const double known = static_cast<double>(group->share.ledger().Outgoing(now).bytes_per_second);
@@ -85,14 +91,16 @@ void Pacing::Divide(Group* group, int64_t period_us) {
     feedback.lag_us = period_us + static_cast<int64_t>(smoothing);
     group->share.Report(now, feedback);
   }
-  const line::Allowance& allowance = group->allowance = group->share.Ask(now, flows);
-  const double left = allowance.rate - std::exchange(group->others, 0);
-  const double share = std::max(left / parts, allowance.rate / static_cast<double>(senders.size())) * 1e6;
+  const double weight = group->share.Weigh(now, &claims);
+  const line::Allowance& allowance = group->allowance = group->share.Ask(now, weight);
+  const double least = allowance.rate * parts / static_cast<double>(senders.size());
+  const double left = std::max(allowance.rate - std::exchange(group->others, 0), least) * 1e6;
   for (const Sender& sender : senders) {
-    const double payload = share * sender.path.mss / static_cast<double>(sender.path.mss + kSegmentOverhead);
+    const double part = flows == 0 ? 1 : 1 / (weight * static_cast<double>(claims.Crowd(sender.link->share.client)));
+    const double payload = left * part * sender.path.mss / static_cast<double>(sender.path.mss + kSegmentOverhead);
     CapRate(sender.link, allowance.binding ? std::max<uint64_t>(static_cast<uint64_t>(payload), sender.path.mss) : 0);
     const bool may_grow = allowance.binding && allowance.has_room;
-    Hasten(sender, may_grow ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : kBelowShare * known / parts);
+    Hasten(sender, may_grow ? kBelowCap * payload * (1 - allowance.own_loss.value_or(0)) : kBelowShare * known * part);
   }
 }
 

@@ -1,6 +1,6 @@
 // Makes the TCP links of one thread a sender of their peer's line: reports what the kernel has measured, and divides the allowed
-// rate among them. The kernel's BBR stays in charge below that cap. It grows by only a quarter in eight round trips, so a link
-// that lags behind its share searches again, which the cap makes harmless.
+// rate among them by their weights. The kernel's BBR stays in charge below that cap. It grows by only a quarter in eight round
+// trips, so a link that lags behind its share searches again, which the cap makes harmless.
 #pragma once
 
 #include "congestion.h"
