@@ -114,13 +114,22 @@ const REFUSED = [
 
 const hex = (bytes: string): string => (bytes === '' ? '-' : bytes);
 
-function build(t: Test): (requests: readonly string[]) => readonly string[] {
+function build(t: Test, flags: readonly string[]): (requests: readonly string[]) => readonly string[] {
   const directory = mkdtempSync(join(tmpdir(), 'arctic-aead-'));
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   const program = join(directory, 'aead');
   const include = existsSync(HEADERS) ? [`-I${HEADERS}`] : [];
   const sources = [join(HERE, 'aead-program.cc'), join(CORE, 'aead.cc'), join(CORE, 'aegis128l.cc')];
-  execFileSync('g++', ['-std=c++17', '-O1', ...include, ...sources, '-o', program, '-l:libcrypto.so.3']);
+  execFileSync('g++', [
+    '-std=c++17',
+    '-O1',
+    ...flags,
+    ...include,
+    ...sources,
+    '-o',
+    program,
+    '-l:libcrypto.so.3',
+  ]);
   return (requests) =>
     execFileSync(program, { input: requests.map((one) => `${one}\n`).join('') })
       .toString()
@@ -128,8 +137,8 @@ function build(t: Test): (requests: readonly string[]) => readonly string[] {
       .split('\n');
 }
 
-t.test('official vectors and the reference code', async (t) => {
-  const ask = build(t);
+function compare(t: Test, flags: readonly string[]): void {
+  const ask = build(t, flags);
   const hasAegis = loadAddon().tunnelHasAegis() === 1;
   const usable = (aead: number): boolean => aead !== AEGIS || hasAegis;
 
@@ -203,4 +212,12 @@ t.test('official vectors and the reference code', async (t) => {
     cases.map(({ text }) => hex(text.toString('hex'))),
     'opened again',
   );
-});
+}
+
+t.test('official vectors and the reference code', async (t) => compare(t, []));
+
+t.test('the same on a processor without AVX', async (t) =>
+  compare(t, [
+    '-D__builtin_cpu_supports(name)=(__builtin_strcmp(name, "avx") && __builtin_cpu_supports(name))',
+  ]),
+);
