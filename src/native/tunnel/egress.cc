@@ -100,7 +100,7 @@ void Egress::Run() {
       return epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), most);
     });
     if (count < 0 && errno != EINTR) return;
-    const size_t budget = std::max(kMostBytes, kMostVisit / static_cast<size_t>(std::max(count, 1)));
+    const size_t budget = std::max(kLeastVisit, kMostVisit / static_cast<size_t>(std::max(count, 1)));
     bool woken = false;
     for (int i = 0; i < count; ++i) {
       const uint32_t index = events[i].data.u32;

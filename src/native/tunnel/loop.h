@@ -66,11 +66,12 @@ class Egress {
   Usage usage;
 
  private:
-  // What is sent between two looks at the device: enough for a full UDP_SEGMENT send, little enough that small flows hardly wait.
+  // What is sent between two looks at the device, little enough that small flows hardly wait. A frame of 64 KiB is slightly more
+  // than a UDP_SEGMENT send takes: alone it needs two sends, while three frames need four.
   static constexpr int kMostFrames = 128;
-  static constexpr size_t kMostBytes = 60 * 1024;
-  // What one visit takes when no other peer has anything to send.
-  static constexpr size_t kMostVisit = 1024 * 1024;
+  static constexpr size_t kMostBytes = 180 * 1024;
+  // What one visit takes when many other peers have something to send, and when none has.
+  static constexpr size_t kLeastVisit = 60 * 1024, kMostVisit = 1024 * 1024;
 
   void Adopt();
   // Sends what the device has, up to `budget` bytes of it.
@@ -133,9 +134,9 @@ class Ingress : private Receiver {
   static constexpr size_t kBuffer = 65536;
   // Messages that wait for those that may overtake them.
   static constexpr size_t kSlots = 32;
-  // What is delivered between two looks at the socket. A TCP frame of 64 KiB comes as two messages, since UDP_SEGMENT takes less;
-  // this is room for both, so that they are one frame again: one write, one acknowledgement.
-  static constexpr size_t kMostBytes = 120 * 1024;
+  // What is delivered between two looks at the socket. A TCP frame of 64 KiB spans two messages, since UDP_SEGMENT takes less.
+  // This is room for all messages of a sender's batch, so that each frame is whole again: one write, one acknowledgement.
+  static constexpr size_t kMostBytes = 240 * 1024;
   // Overtaking messages taken at a time, so that they cannot keep the others waiting for good.
   static constexpr size_t kMostOvertaking = 16;
   // Frames that this thread writes itself after a sleep: waking a delivery thread takes longer than so few writes.
