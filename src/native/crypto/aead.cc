@@ -1,5 +1,6 @@
 #include "aead.h"
 
+#include <endian.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/params.h>
@@ -28,8 +29,8 @@ std::array<OSSL_PARAM, 2> TagAt(uint8_t* tag) {
 
 CipherNonce NonceOf(Aead aead, uint64_t counter) {
   CipherNonce nonce{};
-  const size_t at = aead == Aead::kAegis128L ? 8 : 4;
-  for (size_t i = 0; i < 8; ++i) nonce.bytes[at + i] = static_cast<uint8_t>(counter >> (8 * i));
+  const uint64_t little = htole64(counter);
+  memcpy(nonce.bytes + (aead == Aead::kAegis128L ? 8 : 4), &little, sizeof little);
   return nonce;
 }
 
