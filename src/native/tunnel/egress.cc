@@ -22,11 +22,14 @@ constexpr int64_t kInOrderUs = 50'000;
 // Packets that need no longer be held back leave faster by this factor with each look, instead of in one burst.
 constexpr double kDrainGain = 1.1;
 
+line::Client ClientOf(const Packet& packet, Label label) {
+  return line::ClientOf(label.use.answer ? packet.dest : packet.source, packet.address_length);
+}
+
 Shaper::Queued Cut(const Segmenter& segments, size_t index, Label label) {
   const Segment segment = segments.At(index);
   const Packet& whole = segments.packet();
-  const line::Client client = line::ClientOf(label.use.answer ? whole.dest : whole.source, whole.address_length);
-  Shaper::Queued packet{std::vector<uint8_t>(segment.length), segment.needs_csum, whole.tos, label, client};
+  Shaper::Queued packet{std::vector<uint8_t>(segment.length), segment.needs_csum, whole.tos, label, ClientOf(whole, label)};
   segments.Write(index, packet.bytes.data());
   return packet;
 }
@@ -139,7 +142,7 @@ void Egress::Visit(const PeerEntry& entry, size_t budget) {
 }
 
 bool Egress::Fill(const PeerEntry& entry, size_t* budget) {
-  const uint64_t now = MonotonicNanoseconds();
+  const uint64_t now = filled_ns_ = MonotonicNanoseconds();
   const bool in_order = !entry.limits.empty() || Microseconds(now) < entry.peer->line.held_until.load(std::memory_order_relaxed);
   bool more = false;
   while (uint8_t* frame = waiting_.Room()) {
@@ -180,13 +183,15 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
   // The device's own neighbour and group chatter.
   const Packet& packet = segments.packet();
   if (packet.version == 6 ? packet.dest[0] == 0xff : packet.dest[0] >= 224) return;
-  traffic_ = std::max(traffic_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
+  auto limit = entry.limits.end();
   if (entry.policy) {
     const Use use = entry.policy->Outbound(packet, frame + sizeof header, length - sizeof header);
     label.use = entry.Counted(use, true, packet, frame + sizeof header, length - sizeof header);
-    const auto limit = entry.limits.find(use.service);
-    if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);
+    limit = entry.limits.find(use.service);
   }
+  label.bulk = label.bulk || entry.peer->swarms.Note(ClientOf(packet, label), length, filled_ns_ / 1000);
+  traffic_ = std::max(traffic_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
+  if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);
   if (entry.peer->line.holds()) {
     for (size_t i = 0; i < segments.count(); ++i) Forward(entry, Cut(segments, i, label), flags);
     return;

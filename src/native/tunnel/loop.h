@@ -114,6 +114,8 @@ class Egress {
   FrameQueue waiting_;
   ShortSleeps sleeps_;
   Flows flows_;
+  // When frames were last read.
+  uint64_t filled_ns_ = 0;
   Packer packer_;
   // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
   size_t packets_ = 0, bytes_ = 0;

@@ -38,13 +38,17 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
   if (backlog.packets++ == 0) claims_.Add(backlog.client = packet.client);
-  const uint64_t step = packet.bytes.size() * claims_.Crowd(backlog.client);
-  backlog.last_turn = std::max(backlog.last_turn, served_turn_) + step;
+  const uint64_t price = packet.bytes.size() * claims_.Crowd(backlog.client), paid = std::min(price, backlog.credit);
+  backlog.credit -= paid;
+  backlog.last_turn = std::max(backlog.last_turn, served_turn_) + price - paid;
   waiting_bytes_ += packet.bytes.size();
-  turns_.emplace(backlog.last_turn, Waiting{std::move(packet), now_ns, step});
+  turns_.emplace(backlog.last_turn, Waiting{std::move(packet), now_ns, price, paid});
   while (waiting_bytes_ > room && turns_.size() > 1) {
     const auto last = std::prev(turns_.end());
-    backlogs_[last->second.packet.label.flow].last_turn -= last->second.step;
+    const Waiting& victim = last->second;
+    Backlog& longest = backlogs_[victim.packet.label.flow];
+    longest.last_turn -= victim.price - victim.paid;
+    longest.credit += victim.paid;
     Remove(last);
     dropped_ += 1;
   }
@@ -72,7 +76,9 @@ std::optional<Shaper::Queued> Shaper::Pop(uint64_t now_ns) {
   }
   while (!turns_.empty() && tokens_ > 0) {
     served_turn_ = turns_.begin()->first;
-    const bool drops = MustDrop(turns_.begin()->second, now_ns);
+    const Waiting& first = turns_.begin()->second;
+    const bool drops = MustDrop(first, now_ns);
+    if (drops) backlogs_[first.packet.label.flow].credit += first.price;
     Queued packet = Remove(turns_.begin());
     if (!drops) {
       tokens_ -= Cost(packet);

@@ -66,12 +66,15 @@ class Shaper {
  private:
   struct Waiting {
     Queued packet;
-    // `step`: from the flow's turn before.
-    uint64_t since_ns, step;
+    uint64_t since_ns;
+    // The packet's weighted length, and the part of it that the flow's credit has paid.
+    uint64_t price, paid;
   };
   struct Backlog {
     line::Client client = 0;
     uint64_t last_turn = 0;
+    // The turns that CoDel's drops have used up. Without them a flow over its share would get less than its share.
+    uint64_t credit = 0;
     size_t packets = 0;
     // CoDel's next drop, 0 while the backlog is short; and its drops since then.
     uint64_t drop_at_ns = 0;

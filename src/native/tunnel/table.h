@@ -23,6 +23,7 @@
 #include "policy.h"
 #include "send_counter.h"
 #include "shaper.h"
+#include "swarms.h"
 
 namespace arctic::tunnel {
 
@@ -132,6 +133,7 @@ class Peer {
   Line line;
   Totals totals;
   Askers askers;
+  Swarms swarms;
   // As its newest datagram says.
   std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false};
   // How many probes it has answered, and their highest ticket.
