@@ -8,12 +8,15 @@
 #include <list>
 #include <mutex>
 
+#include "../../line/claims.h"
+
 namespace arctic::relay {
 
 class TokenBucket {
  public:
   struct Reservation {
     const size_t bytes;
+    const line::Client client;
     // Without the line's `delay_us_`.
     int64_t due;
   };
@@ -45,11 +48,16 @@ class TokenBucket {
     delay_us_ += Microseconds(bytes);
     return true;
   }
-  // Takes the bytes, and a place at the end of the line. A reader with `more` to read may get more.
-  Ticket Reserve(size_t bytes, bool more) {
+  // Takes the bytes, and a place at the end of the line. A reader with `more` to read may get more, or less: each client's
+  // readers together get an equal part of a cycle.
+  Ticket Reserve(size_t bytes, bool more, line::Client client) {
     const std::lock_guard lock(mutex_);
-    if (more) bytes = std::max(bytes, static_cast<size_t>(bytes_per_us_ * kLeastCycleUs) / (line_.size() + 1));
-    line_.push_back({bytes, PaidAt(-tokens_) - delay()});
+    claims_.Add(client);
+    if (more) {
+      const size_t cycle = std::max(bytes * (line_.size() + 1), static_cast<size_t>(bytes_per_us_ * kLeastCycleUs));
+      bytes = std::max<size_t>(cycle / claims_.clients() / claims_.Crowd(client), 1);
+    }
+    line_.push_back({bytes, client, PaidAt(-tokens_) - delay()});
     tokens_ -= static_cast<double>(bytes);
     return std::prev(line_.end());
   }
@@ -71,6 +79,7 @@ class TokenBucket {
     const std::lock_guard lock(mutex_);
     has_gaps_ = has_gaps_ || unused > 0;
     tokens_ += static_cast<double>(unused);
+    claims_.Remove(ticket->client);
     line_.erase(ticket);
   }
   // Returns unused bytes of TryTake or TakeAhead.
@@ -108,6 +117,7 @@ class TokenBucket {
   double ahead_ = 0, delay_us_ = 0;
   int64_t at_, closed_up_at_ = 0;
   std::list<Reservation> line_;
+  line::Claims claims_;
   bool has_gaps_ = false;
 };
 

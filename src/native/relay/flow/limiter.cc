@@ -37,7 +37,7 @@ size_t Limiter::Allow(Flow* flow, size_t most) {
     }
     // A small message must not delay the flows behind it by a whole quantum.
     const size_t wanted = std::clamp<size_t>(unread, 1, ration.bytes);
-    ration.ticket = ration.bucket->Reserve(wanted, wanted == ration.bytes);
+    ration.ticket = ration.bucket->Reserve(wanted, wanted == ration.bytes, flow->client());
     ration.bytes = (*ration.ticket)->bytes;
     // The end of the stream need not wait.
     if (unread == 0) return ration.bytes;
