@@ -82,21 +82,29 @@ void Pacing::Divide(Group* group, int64_t period_us) {
     flows += 1;
   }
   const double parts = static_cast<double>(std::max<size_t>(flows, 1));
+  const double weight = group->share.Weigh(now, &claims);
+  const auto part_of = [&](const Sender& one) {
+    return flows == 0 ? 1 : 1 / (weight * static_cast<double>(claims.Crowd(one.link->share.client)));
+  };
+  // The round trips of slow links include delayed acknowledgements, so the thread with the fastest link has to count.
+  double fastest = flows == 0 ? 1 : 0;
+  for (const Sender& sender : senders) {
+    if (sender.backlogged) fastest = std::max(fastest, part_of(sender) * std::min(weight, 1.0));
+  }
   if (flows == 0 || group->idle_at == 0) group->idle_at = now;
   const double known = static_cast<double>(group->share.ledger().Outgoing(now).bytes_per_second);
   if (line::Feedback feedback = std::exchange(group->feedback, {}); feedback.delivered > 0) {
     feedback.backlogged = now - group->idle_at > feedback.rtt_us + period_us;
     feedback.self_regulated = true;
-    const double smoothing = known > 0 ? std::min(kSmoothingSegments * line::kPacket * parts / known * 1e6, kMostSmoothingUs) : 0;
+    const double smoothing = known > 0 ? std::min(kSmoothingSegments * line::kPacket / (fastest * known) * 1e6, kMostSmoothingUs) : 0;
     feedback.lag_us = period_us + static_cast<int64_t>(smoothing);
     group->share.Report(now, feedback);
   }
-  const double weight = group->share.Weigh(now, &claims);
   const line::Allowance& allowance = group->allowance = group->share.Ask(now, weight);
   const double least = allowance.rate * parts / static_cast<double>(senders.size());
   const double left = std::max(allowance.rate - std::exchange(group->others, 0), least) * 1e6;
   for (const Sender& sender : senders) {
-    const double part = flows == 0 ? 1 : 1 / (weight * static_cast<double>(claims.Crowd(sender.link->share.client)));
+    const double part = part_of(sender);
     const double payload = left * part * sender.path.mss / static_cast<double>(sender.path.mss + kSegmentOverhead);
     CapRate(sender.link, allowance.binding ? std::max<uint64_t>(static_cast<uint64_t>(payload), sender.path.mss) : 0);
     const bool may_grow = allowance.binding && allowance.has_room;
