@@ -189,6 +189,7 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
     label.use = entry.Counted(use, true, packet, frame + sizeof header, length - sizeof header);
     limit = entry.limits.find(use.service);
   }
+  if (label.turned) entry.peer->swarms.Forget(ClientOf(packet, label));
   label.bulk = label.bulk || entry.peer->swarms.Note(ClientOf(packet, label), length, filled_ns_ / 1000);
   traffic_ = std::max(traffic_, label.bulk ? Traffic::kBulk : Traffic::kSparse);
   if (limit != entry.limits.end()) return Enqueue(entry, *limit->second, segments, label);

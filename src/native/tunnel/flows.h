@@ -32,6 +32,8 @@ struct Label {
   // The flow sends more than a call does, so the line may hold it back.
   bool bulk = false;
   Use use{};
+  // It has become bulk with this frame.
+  bool turned = false;
 };
 
 // One egress thread's notes on the flows that it reads.
@@ -47,7 +49,8 @@ class Flows {
     }
     bucket.bytes += length;
     if (bucket.bytes > kMostInWindow) bucket.large_until_ns = now_ns + kLargeNs;
-    return {flow, IsBulk(&bucket, flow, length, now_ns)};
+    const bool was_bulk = bucket.owner.bulk, bulk = IsBulk(&bucket, flow, length, now_ns);
+    return {flow, bulk, {}, bulk && !was_bulk};
   }
 
   // Tells flows that send little from those that fill queues, as fq_codel's list of new flows does (RFC 8290, 4.2). A packet of

@@ -14,8 +14,8 @@ class Swarms {
  public:
   // Counts a frame of a flow that is not bulk by itself. Answers whether all such flows of the client are bulk together.
   bool Note(line::Client client, size_t length, uint64_t now_us) {
-    const uint64_t mixed = client * 0x9e3779b97f4a7c15, owner = mixed << 16 & kOwner;
-    std::atomic<uint64_t>& slot = slots_[(mixed >> 48) % slots_.size()];
+    const uint64_t owner = OwnerOf(client);
+    std::atomic<uint64_t>& slot = SlotOf(client);
     const uint64_t before = slot.load(std::memory_order_relaxed);
     uint64_t ahead = (before - now_us) & kTime;
     // Another thread may have read the clock later.
@@ -30,12 +30,20 @@ class Swarms {
     slot.store(owner | (bulk ? kBulk : 0) | ((now_us + ahead) & kTime), std::memory_order_relaxed);
     return bulk;
   }
+  // One of the client's flows has become bulk. Its first bytes must not count against the client's calls.
+  void Forget(line::Client client) {
+    std::atomic<uint64_t>& slot = SlotOf(client);
+    if ((slot.load(std::memory_order_relaxed) & kOwner) == OwnerOf(client)) slot.store(0, std::memory_order_relaxed);
+  }
 
  private:
-  // Twice the bounds of one flow (flows.h), so two video calls pass: bulk from 500 kB ahead of 8 Mbit/s, until two seconds behind
-  // 1 Mbit/s.
-  static constexpr uint64_t kCallsUsPerByte = 1, kCallsAheadUs = 500'000;
-  static constexpr uint64_t kBulkUsPerByte = 8, kBulkAheadUs = 2'000'000;
+  static uint64_t Mixed(line::Client client) { return client * 0x9e3779b97f4a7c15; }
+  static uint64_t OwnerOf(line::Client client) { return Mixed(client) << 16 & kOwner; }
+  std::atomic<uint64_t>& SlotOf(line::Client client) { return slots_[(Mixed(client) >> 48) % slots_.size()]; }
+
+  // Bulk from 2 MB ahead of 8 Mbit/s, which two video calls are not; until two seconds behind 4 Mbit/s, which one call is.
+  static constexpr uint64_t kCallsUsPerByte = 1, kCallsAheadUs = 2'000'000;
+  static constexpr uint64_t kBulkUsPerByte = 2, kBulkAheadUs = 2'000'000;
   // A slot is a leaky bucket of one client: the time at which it is empty, a flag, and a part of the client's hash.
   static constexpr uint64_t kBulk = uint64_t{1} << 44, kTime = kBulk - 1, kOwner = ~(kBulk | kTime);
 
