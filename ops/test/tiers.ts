@@ -35,6 +35,7 @@ const SLOW = [
   'kernel/reconcilers/narrowed-routes',
   'kernel/reconcilers/neighbours',
   'kernel/reconcilers/sequences',
+  'simulation/clients',
   'simulation/convergence',
   'simulation/far-behind',
   'simulation/forks',

@@ -96,7 +96,8 @@ void Pacing::Divide(Group* group, int64_t period_us) {
   if (line::Feedback feedback = std::exchange(group->feedback, {}); feedback.delivered > 0) {
     feedback.backlogged = now - group->idle_at > feedback.rtt_us + period_us;
     feedback.self_regulated = true;
-    const double smoothing = known > 0 ? std::min(kSmoothingSegments * line::kPacket / (fastest * known) * 1e6, kMostSmoothingUs) : 0;
+    const double smoothing =
+        known > 0 ? std::min(kSmoothingSegments * line::kPacket / (fastest * known) * 1e6, kMostSmoothingUs) : 0;
     feedback.lag_us = period_us + static_cast<int64_t>(smoothing);
     group->share.Report(now, feedback);
   }
