@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
@@ -63,8 +63,8 @@ export interface Builder {
     sources: readonly string[],
     options?: { readonly libfuzzer?: boolean },
   ): string;
-  /** Without sanitizers, over the objects of the add-on as `npm run build` has left them: in two seconds instead of a minute. */
-  overAddon(name: string, files: readonly string[]): string;
+  /** Without sanitizers, over the objects of the add-on as `npm run build` has left them: in two seconds instead of a minute. The files stand in for the object `replaced`. */
+  overAddon(name: string, files: readonly string[], replaced?: string): string;
   /** The add-on with sanitizers, whose runtime the process has to preload. */
   addon(sanitizers: 'thread' | typeof SANITIZERS): string;
   remove(): void;
@@ -99,9 +99,12 @@ export function createBuilder(): Builder {
       run(compiler, [...made, link, '-l:libcrypto.so.3', '-pthread', '-o', program]);
       return program;
     },
-    overAddon(name, files) {
+    overAddon(name, files, replaced) {
       const program = join(directory, `${name}-over-addon`);
-      const sources = [...files.map((file) => join(HERE, file)), ...addonObjects()];
+      const sources = [
+        ...files.map((file) => compile('g++', [...FLAGS, ...(replaced ? ['-w'] : [])], resolve(HERE, file))),
+        ...addonObjects().filter((object) => object !== join(ADDON_OBJECTS, replaced ?? '')),
+      ];
       run('g++', [...FLAGS, ...sources, '-l:libcrypto.so.3', '-pthread', '-o', program]);
       return program;
     },

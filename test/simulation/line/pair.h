@@ -39,9 +39,12 @@ class Pair {
     terminal_ = Open();
   }
 
-  void AddFlows(int count, bool both_ways) {
-    both_ways_ = both_ways;
+  // End 0 sends on `count` flows, and end 1 on `back` further ones.
+  void AddFlows(int count, int back) {
     for (int flow = 0; flow < count; flow += 1) ends[0].bulk.push_back(Open());
+    for (int flow = 0; flow < back; flow += 1) ends[0].association->Write(Open(), bytes_, 1);
+    last_forward_ = terminal_->conversation + static_cast<uint32_t>(count);
+    ends[0].due = 0;
   }
   void Step() {
     if (typing && typed_at_ == 0) {
@@ -91,7 +94,7 @@ class Pair {
     for (auto& [at, bytes] : std::exchange(end->inbox, {}))
       association.Receive(bytes.data(), bytes.size(), now_ + end->clock, now_ - at);
     for (Stream* stream : std::exchange(association.opened, {})) {
-      if (both_ways_ && stream->conversation != terminal_->conversation) end->bulk.push_back(stream);
+      if (stream->conversation > last_forward_) end->bulk.push_back(stream);
     }
     for (Stream* stream : std::exchange(association.readable, {})) Read(end, stream);
     for (Stream* stream : end->bulk) {
@@ -119,7 +122,8 @@ class Pair {
   std::mt19937_64 random_;
   Stream* terminal_;
   int64_t typed_at_ = 0;
-  bool both_ways_ = false, sending_ = true;
+  uint32_t last_forward_ = UINT32_MAX;
+  bool sending_ = true;
   arctic::kcp::Batch batch_;
   uint8_t bytes_[16384] = {};
 };

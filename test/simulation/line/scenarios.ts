@@ -16,8 +16,12 @@ export interface Outcome {
   readonly back: number;
   readonly sent: number;
   readonly capacity: number;
-  /** Round trips: the 95th percentile of a call, and the median of a terminal. */
+  /** An association has given up. The relay would dial again, which the simulator does not. */
+  readonly dead: boolean;
+  /** Round trips: the 95th percentile and the median of a call, and the median of a terminal. */
   readonly call: number;
+  readonly callMedian: number;
+  readonly callLoss: number;
   readonly terminal: number;
   readonly model: { readonly rate: number; readonly rtt: number; readonly loss: number };
 }
@@ -27,19 +31,51 @@ export const words = (scenario: Scenario): string =>
     .map(([name, value]) => `${name}=${typeof value === 'number' ? Number(value.toPrecision(4)) : value}`)
     .join(' ');
 
-export function createSimulator(): { run(scenario: Scenario): Outcome; remove(): void } {
-  const builder = createBuilder();
-  const program = builder.overAddon('line', ['../../simulation/line/simulate.cc']);
+export function parse(text: string): Scenario {
+  const pairs = text.split(' ').map((word) => word.split('='));
+  return Object.fromEntries(
+    pairs.map(([name, value]) => [name, Number.isNaN(Number(value)) ? value : Number(value)]),
+  );
+}
+
+export interface Simulator {
+  run(scenario: Scenario): Outcome;
+  remove(): void;
+}
+
+/** `model`: a file in place of model.cc. */
+export function createSimulator(builder = createBuilder(), model?: string): Simulator {
+  const main = '../../simulation/line/simulate.cc';
+  const program = model
+    ? builder.overAddon('changed', [main, model], 'line/model.o')
+    : builder.overAddon('line', [main]);
   return {
     run: (scenario) => JSON.parse(execFileSync(program, { input: words(scenario), encoding: 'utf8' })),
     remove: builder.remove,
   };
 }
 
+export const total = (outcome: Outcome): number => outcome.rates.reduce((sum, rate) => sum + rate);
+
 /** The part of the line's payload that the agents carry. Headers take 6 %, and the simulator's call 75 kbit/s. */
 export const use = (outcome: Outcome, scenario: Scenario): number =>
-  outcome.rates.reduce((sum, rate) => sum + rate) /
-  ((outcome.capacity - 0.075) * 0.941 * (1 - Number(scenario['loss'] ?? 0) / 100));
+  total(outcome) / ((outcome.capacity - 0.075) * 0.941 * (1 - Number(scenario['loss'] ?? 0) / 100));
+
+export function figuresOf(outcome: Outcome, scenario: Scenario) {
+  const loss = Number(scenario['lossThen'] ?? scenario['loss'] ?? 0);
+  const used = use(outcome, { ...scenario, loss });
+  return {
+    use: used,
+    /** The use of other users; and of the agent with the least, by an equal share. */
+    others: (used * outcome.others) / total(outcome),
+    least: (used * Math.min(...outcome.rates) * outcome.rates.length) / total(outcome),
+    /** Milliseconds added to a call, at the 95th percentile. */
+    delay: Math.min(outcome.call, 5_000) - scenario.rtt - Number(scenario['longer'] ?? 0),
+    callLoss: outcome.callLoss,
+    /** Bytes sent for a byte of payload, without those that the line loses by itself. */
+    waste: (outcome.sent * (1 - loss / 100)) / Math.max(outcome.rates[0] ?? 0, 0.01),
+  };
+}
 
 /** A line with a long buffer, a short one or a policer; with or without jitter, loss and bursts of loss. */
 export function drawLine(seed: number): Scenario {
@@ -59,4 +95,17 @@ export function drawLine(seed: number): Scenario {
     ...(chance() < 0.4 && { jitter: Math.min(20, 0.3 * rtt * chance()) }),
     ...(chance() < 0.6 && { loss: between(0.05, 6), burst: chance() < 0.3 ? 3 : 1 }),
   };
+}
+
+/** A mobile line in motion: its rate jumps about ten times a second, and it pauses for up to two seconds. */
+export function drawMobile(seed: number): Scenario {
+  const chance = seededRandom(seed).fraction;
+  const between = (least: number, most: number): number => least * (most / least) ** chance();
+  let level = 0;
+  const steps = Array.from({ length: 300 }, () => {
+    if (chance() < 0.02) return `${Math.round(between(100, 2_000))}:0`;
+    level = 0.8 * level + 1.6 * (chance() - 0.5);
+    return `${Math.round(between(30, 300))}:${Math.exp(level - 0.3).toFixed(2)}`;
+  });
+  return { seed, down: between(2, 10), rtt: between(40, 90), queue: 800, downCapacity: steps.join() };
 }
