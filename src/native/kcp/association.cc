@@ -7,8 +7,10 @@
 namespace arctic::kcp {
 namespace {
 
-// An acknowledgement waits a sixteenth of the round trip, within these bounds: the way back may be far slower than the way here.
+// An acknowledgement waits a sixteenth of the round trip, and so long that it takes at most a sixteenth of the way back, which may
+// be far slower than the way here. These are the bounds of that time.
 constexpr int64_t kAckDelayUs = 2000, kMostAckDelayUs = 10'000;
+constexpr double kAckBytes = kUdpOverhead + kHeader + kSegmentHeader + Ack::kFixed + 8 + kTag;
 constexpr int64_t kMostAckGapUs = 100'000;
 constexpr uint64_t kAckEvery = 20;
 
@@ -171,7 +173,8 @@ void Association::NoteArrival(uint64_t counter, size_t length, int64_t now_us) {
   unacknowledged_ += 1;
   // The first after a pause is answered at once: somebody may wait for just that.
   const bool paused = now_us - acked_at_ > srtt_;
-  const int64_t delay = std::clamp(allowance_.base_rtt_us / 16, kAckDelayUs, kMostAckDelayUs);
+  const auto affordable = static_cast<int64_t>(16 * kAckBytes / allowance_.rate);
+  const int64_t delay = std::clamp(std::max(allowance_.base_rtt_us / 16, affordable), kAckDelayUs, kMostAckDelayUs);
   const int64_t wanted = unacknowledged_ >= kAckEvery || paused ? now_us : now_us + delay;
   ack_at_ = std::min(ack_at_, wanted);
 }
