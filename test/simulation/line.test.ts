@@ -1,9 +1,11 @@
 /**
- * The model of a line, under real KCP associations and a virtual clock. The simulated wire is the witness.
+ * The model of a line, under real KCP associations or TCP links and a virtual clock. The simulated wire is the witness.
  * LINE_SEEDS=FIRST,COUNT draws other lines.
  */
+import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { createSimulator, drawLine, type Scenario, use, words } from './line/scenarios.ts';
+import { createSimulator, drawLine, drawMobile, parse, type Scenario, use, words } from './line/scenarios.ts';
+import { AIMS, type AimName } from './line/search.ts';
 
 const DSL = { down: 30, up: 6, rtt: 30, queue: 300 };
 const SHALLOW = { down: 50, rtt: 80, queue: 10 };
@@ -41,10 +43,16 @@ scene('a long buffer stays short', { ...DSL, flows: 8 }, ({ use, call, terminal,
   'the model has the rate and the round trip': Math.abs(model.rate - 30) < 1 && Math.abs(model.rtt - 30) < 2,
 }));
 
-scene('both directions are full at once', { ...DSL, both: 1 }, ({ use, back, call }) => ({
+scene('both directions are full at once', { ...DSL, ups: 1 }, ({ use, back, call }) => ({
   'both carry': use > 0.95 && back > 5,
   'each keeps a short queue': call < 90,
 }));
+
+scene(
+  'acknowledgements leave room for an upload on a thin way back',
+  { down: 16, up: 0.9, rtt: 35, queue: 600, flows: 4, ups: 2 },
+  ({ use, back }) => ({ 'both carry': use > 0.95 && back > 0.62 }),
+);
 
 scene("another user's upload does not slow a download", { ...DSL, uploads: 1 }, ({ use, call }) => ({
   'the way back is full': call > 200,
@@ -144,6 +152,39 @@ for (const [name, line] of Object.entries({ geo: GEO, policed: POLICED })) {
 scene('a host that stalls is no queue', { ...DSL, stall: 15 }, ({ use }) => ({
   'the line is nearly full': use > 0.9,
 }));
+
+for (const [name, line] of Object.entries({ dsl: DSL, shallow: SHALLOW, policed: POLICED })) {
+  scene(
+    `TCP links fill a ${name} line without flooding it`,
+    { ...line, way: 'tcp', flows: 8 },
+    ({ use, waste, call }) => ({
+      'the line is nearly full': use > 0.88,
+      'little is sent twice': waste < 1.15,
+      'a call waits under 30 ms': call < line.rtt + 30,
+    }),
+  );
+}
+
+t.test('a line that jumps and pauses carries nearly as much as under BBR, with half its delay', async (t) => {
+  const rates: number[] = [];
+  for (let seed = FIRST; seed < FIRST + COUNT / 4; seed += 1) {
+    const scenario = { ...drawMobile(seed), flows: 8, seconds: 30 };
+    const [ours, direct] = [run(scenario), run({ ...scenario, way: 'bbr' })];
+    rates.push(ours.rate / direct.rate);
+    const halved = ours.callMedian - scenario.rtt < (direct.callMedian - scenario.rtt) / 2;
+    t.ok(ours.rate > 0.86 * direct.rate && halved, `seed ${seed}`, { ours, direct });
+  }
+  t.ok(rates.reduce((sum, rate) => sum + rate) > 0.91 * rates.length, 'on average', { rates });
+});
+
+t.test('the worst lines that the search has found get no worse', async (t) => {
+  for (const row of readFileSync(new URL('./line/worst.txt', import.meta.url), 'utf8').split('\n')) {
+    const [, aim, least, line = ''] = /^(\w+) (\S+) (.+)/.exec(row) ?? [];
+    if (aim === undefined) continue;
+    const score = AIMS[aim as AimName].score(simulator, parse(line));
+    t.ok(score > Number(least), row, { score });
+  }
+});
 
 t.test('no line at random is starved or flooded', async (t) => {
   const uses: number[] = [];

@@ -20,16 +20,9 @@ class Ceiling {
     double sent, loss, own_loss;
     // The best rate of the last minute.
     double record;
-    // No limit of the line was known.
-    bool first;
   };
 
   void Cut(const Alarm& alarm) {
-    Alarm cause = alarm;
-    if (Reduced(alarm.rtt_us)) {
-      cause.own_loss = alarm_.own_loss;
-      cause.first = alarm_.first;
-    }
     // Loss under the last limit, on a line that has hardly any of its own, comes from other users.
     cut_ = Rate(alarm.rtt_us) < limit_ && alarm.own_loss < 0.003 ? 2 * kCut : kCut;
     // Gross loss means another line, not another user.
@@ -37,7 +30,7 @@ class Ceiling {
     top_ = alarm.loss > alarm.own_loss + 0.15 ? 0 : std::max(faded, measured_ ? limit_ : 0);
     before_ = limit_;
     limit_ = std::max(alarm.sent * std::min((1 - alarm.loss) / (1 - alarm.own_loss), 1.0), kLeastRate);
-    alarm_ = cause;
+    alarm_ = alarm;
     age_ = 0;
     measured_ = false;
   }

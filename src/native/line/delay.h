@@ -31,9 +31,11 @@ class Delay {
     }
     least_ = std::min(least_, there);
   }
-  // This much of the queue has turned out to be a longer path.
+  // This much of the queue has turned out to be a longer path. The way back has probably grown too; a shorter round trip corrects
+  // that.
   void Lengthen(int64_t us) {
-    base_ += us;
+    base_ += us + std::exchange(back_, 0);
+    one_way_base_ += static_cast<uint32_t>(us);
     next_base_ = kNone;
     least_ = before_ = 0;
   }

@@ -11,6 +11,8 @@ constexpr double kLeastWindow = 6 * kPacket;
 constexpr double kSlowestPacketUs = 100'000;
 // A line with room in its queue is believed to keep it for about this time.
 constexpr double kDepthHoldsUs = 20e6;
+// A shorter delay may be jitter, on a line with a policer and no buffer.
+constexpr int64_t kLeastBufferUs = 3000;
 // Reports in a row that show a queue before it counts. One late packet may have waited in a busy host.
 constexpr int kFullReports = 4;
 
@@ -35,6 +37,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   }
   reported_at_ = now_us;
   depth_ *= std::exp(-Real(passed) / kDepthHoldsUs);
+  least_queue_ = std::min(least_queue_ + Real(passed) / 500, Real(delay_.queue()));
 
   // The sender has waited for its window or its host, or the line was silent, as when a satellite hands over.
   const bool silence = Real(passed - 2 * lag_us_) > 25'000 + 4 * kPacket / std::max(rate_, kLeastRate);
@@ -48,6 +51,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   rivals_.Shorten(delay_.queue());
   FollowRate(sent_at, silence && passed > delay_.queue());
   if (feedback.backlogged && (!feedback.presumed || full_reports_ == kFullReports)) full_at_ = now_us;
+  if (feedback.backlogged && !searching()) usual_.Note(rate_, passed);
   if (!outage) {
     loss_.Tally(feedback);
     if (before_cut && feedback.lost > 0) MeasureLimit();
@@ -58,6 +62,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
                                        lag_us_, rate_, trim_.peak(), QueueStands(), may_pause});
   if (longer > 0) delay_.Lengthen(longer);
   trim_.Note(now_us, feedback, delay_.queue() > 2 * Target());
+  if (trim_.Probe(now_us, trims_ && feedback.backlogged, delay_.queue(), Target())) delay_.Lengthen(delay_.queue());
   if (trim_.GivesUp(now_us) && trims_ && !QueueStands()) {
     loss_.Adopt(trim_.innocent());
     ceiling_ = {};
@@ -98,10 +103,9 @@ void Model::FollowLoss(int64_t now_us, const Feedback& feedback) {
   const bool alarm = loss_.Note(feedback, LoadOf(feedback), !presses, lump);
   const bool explained = ceiling_.IsExplainedBy(loss_.own());
   const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || ceiling_.Rate() > (QueueStands() ? 2 : 16) * rate_);
-  if (explained && ceiling_.alarm().first) full_rate_ = 0;
   if (explained || outgrown) {
     ceiling_ = {};
-  } else if (alarm && (delay_.queue() < Target() * 9 / 8 || rivals_.Floor(now_us) > 0)) {
+  } else if (alarm && delay_.queue() < Target() * 9 / 8) {
     // A queue above its target lowers the rate anyway.
     Cut(now_us);
   }
@@ -113,6 +117,8 @@ Loss::Load Model::LoadOf(const Feedback& feedback) const {
   if (!feedback.backlogged && in_round < kLeastWindow && feedback.packets < 8) return Loss::Load::kLight;
   if (queue > OwnTarget() * 3 / 2) return Loss::Load::kHeavy;
   if (searching() && !loss_.settled()) return Loss::Load::kFirst;
+  // Other users keep a short buffer full, so a loss that outlasts our cut is still congestion.
+  if (ceiling_.stands() && Real(queue - kLeastBufferUs) > least_queue_ && Real(queue) > depth_ * 0.7) return Loss::Load::kHeavy;
   if (!trims_ && ceiling_.Yielded()) return Loss::Load::kYielded;
   if (!trims_ && ceiling_.measured() && ceiling_.Reduced(delay_.rtt())) return Loss::Load::kReduced;
   if (depth_ > Real(OwnTarget()) && Real(queue) < depth_ * 0.8) return Loss::Load::kRoomy;
@@ -123,7 +129,7 @@ Loss::Load Model::LoadOf(const Feedback& feedback) const {
 void Model::Cut(int64_t now_us) {
   const double steered = std::min(ceiling_.Rate(), rate_ > 0 ? Gain() * rate_ : kFirstRate);
   const double sent = std::max(steered, trims_ ? trim_.Least(now_us) : 0);
-  ceiling_.Cut({now_us, delay_.base(), delay_.rtt(), sent, loss_.alarming(), loss_.own(), trim_.record(), searching()});
+  ceiling_.Cut({now_us, delay_.base(), delay_.rtt(), sent, loss_.alarming(), loss_.own(), trim_.record()});
   cut_while_trimming_ = trims_;
   depth_ = Real(delay_.queue());
   rate_ = full_rate_ = ceiling_.limit();
@@ -146,12 +152,13 @@ double Model::Gain() const {
   const double known = trims_ ? std::max(trim_.peak(), full_rate_) : full_rate_;
   const double search = QueueStands() ? 0 : std::clamp(rate_ / known - 1.03, 0.0, 1.0);
   // So may one whose queue is empty well under its recent rate.
-  const bool recovers = rate_ < std::max(0.8 * trim_.peak(), 0.5 * trim_.record()) && delay_.queue() < OwnTarget() / 2;
+  const bool recovers = rate_ < 0.8 * trim_.peak() && delay_.queue() < OwnTarget() / 2;
   return std::clamp(gain + std::max(search, recovers ? 0.4 : 0), 0.5, 2.0);
 }
 
 Allowance Model::Allow(int64_t now_us) const {
   Allowance allowance{kFirstRate, static_cast<uint64_t>(kFirstWindow), rivals_.NextChange(now_us), !searching(), !QueueStands()};
+  if (trims_ && trim_.probes()) allowance.has_room = true;
   if (delay_.known()) allowance.base_rtt_us = delay_.base();
   if (loss_.known()) allowance.own_loss = loss_.own();
   if (rate_ == 0) return allowance;
@@ -163,15 +170,20 @@ Allowance Model::Allow(int64_t now_us) const {
     allowance.window = std::max(allowance.window, 4 * best_round_);
     return allowance;
   }
-  double rate = std::min(std::max(Gain() * rate_, rivals_.Floor(now_us)), ceiling_.Rate());
+  // A short queue shows that a dip of the line is over.
+  const double expected = delay_.queue() < Target() ? usual_.After(rate_) : rate_;
+  double rate = std::min(std::max(Gain() * expected, rivals_.Floor(now_us)), ceiling_.Rate());
   if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least(now_us) : 2 * rate_);
   // The line has a buffer, but a short one. Where it also loses much by itself, that is too uncertain to slow a busy host for.
-  if (ceiling_.stands() && ceiling_.Rate() < 1.3 * ceiling_.limit() && depth_ > 3000 && loss_.own() < 0.02) {
+  if (ceiling_.stands() && ceiling_.Rate() < 1.3 * ceiling_.limit() && depth_ > kLeastBufferUs && loss_.own() < 0.02) {
     allowance.burst_us = static_cast<int64_t>(std::clamp(depth_ / 2, 4000.0, 60'000.0));
   }
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
-  const int64_t holds = delay_.base() + delay_.back() + std::max(Target(), rivals_.Defended(now_us)) * 3 / 2 + 10'000;
-  allowance.window = static_cast<uint64_t>(std::max(std::max(rate, rate_) * Real(holds) * sent_per_arrived, kLeastWindow));
+  const int64_t holds = delay_.base() + delay_.back() + Target() * 3 / 2 + 10'000;
+  // A line that speeds up needs packets in its queue for the round trip until that is known here.
+  const double reserve = 4 * usual_.swing() * Real(delay_.base());
+  const double window = std::max(rate, usual_.After(rate_)) * (Real(holds) + reserve) * sent_per_arrived;
+  allowance.window = static_cast<uint64_t>(std::max(window, kLeastWindow));
   allowance.rate = (rivals_.Pauses(now_us) ? rivals_.paused_rate() : rate) * sent_per_arrived;
   return allowance;
 }

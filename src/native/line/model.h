@@ -10,6 +10,7 @@
 #include "meter.h"
 #include "rivals.h"
 #include "trim.h"
+#include "usual.h"
 
 namespace arctic::line {
 
@@ -42,6 +43,7 @@ class Model {
   Ceiling ceiling_;
   Rivals rivals_;
   Trim trim_;
+  Usual usual_;
   // The rate of arrivals that the line allows; and the same when it was last seen to be full, 0 if never.
   double rate_ = 0, full_rate_ = 0;
   // The most bytes that have arrived within one round trip.
@@ -59,6 +61,8 @@ class Model {
   bool after_gross_loss_ = false;
   // The longest queue that the line has held without loss, fading.
   double depth_ = 0;
+  // The shortest queue of the last seconds. It may belong to a longer path.
+  double least_queue_ = 0;
 };
 
 }  // namespace arctic::line

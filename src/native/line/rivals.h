@@ -33,6 +33,8 @@ class Rivals {
       return 0;
     }
     if (sight.sent_at >= pause_.from) pause_.rest = std::min(pause_.rest, sight.queue);
+    // The pause was sized for a queue that a faster line has drained at once.
+    if (IsEmpty(pause_.rest, sight)) pause_.until = std::min(pause_.until, sight.now);
     if (sight.sent_at < pause_.until) return 0;
     pause_.open = false;
     Judge(sight);
@@ -42,8 +44,6 @@ class Rivals {
   // The queue of others.
   int64_t foreign() const { return foreign_; }
   double Floor(int64_t now_us) const { return now_us < pause_.until + 2 * Period(pause_.until - pause_.from) ? floor_ : 0; }
-  // The queue in which the floor was set; 0 without a floor.
-  int64_t Defended(int64_t now_us) const { return Floor(now_us) > 0 ? pause_.queue : 0; }
   bool Pauses(int64_t at) const { return at >= pause_.from && at < pause_.until; }
   double paused_rate() const { return kPauseGain * pause_.rate; }
   int64_t NextChange(int64_t now_us) const {
@@ -68,13 +68,19 @@ class Rivals {
   // A delay that pauses leave unchanged for this long belongs to the path.
   static constexpr int64_t kSteadyUs = 7'000'000;
 
+  // A user who fills the queue does not let it run empty for this long.
+  static constexpr int64_t kEmptyHoldsUs = 2'500'000;
+
+  static bool IsEmpty(int64_t queue, const Sight& sight) { return queue < sight.own_target / 3; }
   static int64_t Period(int64_t length) { return kEveryUs * (1 + 4 * length / kEveryUs); }
 
   void Plan(const Sight& sight) {
-    const int64_t now = sight.now, defended = Defended(now);
+    // `defended`: the queue in which the floor was set.
+    const int64_t now = sight.now, defended = Floor(now) > 0 ? pause_.queue : 0;
     const bool excess = sight.queue > std::max(foreign_ + sight.own_target, defended) * 3 / 2;
     if (!excess || excess_since_ == 0) excess_since_ = excess ? now : 0;
-    if (!sight.may_pause || sight.queue < sight.own_target / 2) return;
+    if (IsEmpty(sight.queue, sight) && sight.sent_at > pause_.until + 2 * sight.round) needless_until_ = now + kEmptyHoldsUs;
+    if (!sight.may_pause || sight.queue < sight.own_target / 2 || now < needless_until_) return;
     // A lower rate should have shown by now.
     const bool stuck = excess && sight.sent_at > std::max(excess_since_, pause_.until) + (defended > 0 ? 0 : sight.round);
     const bool again = doubtful_ && sight.queue_stands && sight.sent_at > pause_.until + 2 * sight.round;
@@ -131,6 +137,8 @@ class Rivals {
   int64_t alone_until_ = 0;
   // Since then the queue is far above its target; 0 while it is not.
   int64_t excess_since_ = 0;
+  // The queue has run empty without a pause, so no pause is needed until then.
+  int64_t needless_until_ = 0;
 };
 
 }  // namespace arctic::line

@@ -25,6 +25,19 @@ class Trim {
     // The queue belongs to others, or the path has become longer. Yielding further would only starve the senders.
     if (now_us - calm_at_ >= kPatienceUs) released_until_ = now_us + kReleaseUs;
   }
+  // A queue that stands may be a longer path. The senders then probe for more, and stop when the queue grows. True if they
+  // have got more without that.
+  bool Probe(int64_t now_us, bool backlogged, int64_t queue, int64_t target) {
+    if (queue < target / 2 || queue > 2 * target || !backlogged) short_at_ = now_us;
+    if (probe_.until == 0 && now_us - short_at_ >= kPatienceUs) probe_ = {now_us + kPatienceUs, queue + target / 2, peak()};
+    if (probe_.until == 0) return false;
+    const bool grew = queue > probe_.most_queue, gained = peak() > 1.15 * probe_.peak;
+    if (!grew && !gained && now_us < probe_.until) return false;
+    probe_ = {};
+    short_at_ = now_us + kPatienceUs;
+    return gained && !grew;
+  }
+  bool probes() const { return probe_.until > 0; }
   // True once the senders have stayed well under their best rate for long. Least follows the peak, and the peak follows Least,
   // so a cause that does not go away would lower both without end. The senders are then released for a moment.
   bool GivesUp(int64_t now_us) {
@@ -40,7 +53,7 @@ class Trim {
   double peak() const { return std::max(best_, before_); }
   // The same of about the last minute under load.
   double record() const { return record_; }
-  double Least(int64_t now_us) const { return peak() * (now_us < released_until_ ? 1.25 : 0.85); }
+  double Least(int64_t now_us) const { return peak() * (now_us < released_until_ || probes() ? 1.25 : 0.85); }
 
  private:
   static constexpr int64_t kCountUs = 750'000, kWindowUs = 5'000'000, kPatienceUs = 4'000'000, kReleaseUs = 10'000'000;
@@ -67,6 +80,12 @@ class Trim {
   uint64_t bytes_ = 0;
   double best_ = 0, before_ = 0, record_ = 0;
   int64_t counted_since_ = 0, window_at_ = 0, calm_at_ = 0, released_until_ = 0;
+  // When the queue was last short.
+  int64_t short_at_ = 0;
+  struct {
+    int64_t until = 0, most_queue = 0;
+    double peak = 0;
+  } probe_;
   // The best rate since the senders were last released by GivesUp, and their time under load since they were near it.
   double top_ = 0;
   int64_t slower_us_ = 0;
