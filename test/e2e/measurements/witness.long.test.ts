@@ -3,6 +3,7 @@ import { type Story, witness } from './witness.ts';
 
 const LOSSY = { rateMbit: 50, delayMs: 20, lossPercent: 3 };
 const STORIES: readonly Story[] = [
+  { seed: 1, link: { rateMbit: 200, delayMs: 2 }, transport: 'tcp', killed: 'entry' },
   { seed: 2, link: LOSSY, transport: 'kcp', killed: 'exit' },
   { seed: 3, link: LOSSY, transport: 'tcp', killed: 'entry' },
   { seed: 4, link: { rateMbit: 100, delayMs: 5 }, transport: 'kcp', killed: 'entry', waits: true },
