@@ -1,6 +1,6 @@
-/** Builds the other agents that the slow tests run. A compiler beside those tests would take their CPU. */
+/** Builds the other agents that the slow or long tests run. A compiler beside those tests would take their CPU. */
 import { releaseCommand } from '../lab/release.ts';
 import { hostBinaries } from '../package/binaries.ts';
 
 await releaseCommand('1.6.0');
-hostBinaries();
+if (process.argv.includes('--long')) hostBinaries();

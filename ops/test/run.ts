@@ -227,10 +227,11 @@ async function runFiles(files: readonly string[], environment: NodeJS.ProcessEnv
 
 async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
   const at = Date.now();
-  const end = await runNode(['--import=tsx', join(ROOT, 'ops', 'test', 'other-builds.ts')], environment, say);
+  const script = join(ROOT, 'ops', 'test', 'other-builds.ts');
+  const end = await runNode(['--import=tsx', script, ...options], environment, say);
   countOne(end === 0, 'the other builds');
   say(
-    `${end === 0 ? 'ok   ' : 'FAIL '} builds of the last release and for the package's Node (${seconds(Date.now() - at)})`,
+    `${end === 0 ? 'ok   ' : 'FAIL '} the other builds (${seconds(Date.now() - at)})`,
   );
 }
 
