@@ -230,9 +230,7 @@ async function buildOthers(environment: NodeJS.ProcessEnv): Promise<void> {
   const script = join(ROOT, 'ops', 'test', 'other-builds.ts');
   const end = await runNode(['--import=tsx', script, ...options], environment, say);
   countOne(end === 0, 'the other builds');
-  say(
-    `${end === 0 ? 'ok   ' : 'FAIL '} the other builds (${seconds(Date.now() - at)})`,
-  );
+  say(`${end === 0 ? 'ok   ' : 'FAIL '} the other builds (${seconds(Date.now() - at)})`);
 }
 
 /** A file that fails is one that failed; what a sanitizer found is printed with it. */
