@@ -22,6 +22,7 @@ export const FEATURES = {
   chacha: { since: '1.7.0', title: 'ChaCha20-Poly1305 on links and KCP' },
   outcomes: { since: '1.7.0', title: 'counts of traffic and the history of problems' },
   roles: { since: '1.7.0', title: 'limited members' },
+  uplinks: { since: '1.7.0', title: 'several uplinks' },
   historyScope: { since: '1.7.0', title: 'the scope history.read' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

@@ -36,6 +36,9 @@ export interface PeerView {
   /** The ports to dial there. */
   readonly inside_tproxy_port?: number;
   readonly inside_tunnel_port?: number;
+  /** Absent if none is declared; `uplinksOf` numbers them. Not part of the digest. */
+  readonly uplinks?: readonly string[];
+  readonly standby_uplinks?: readonly string[];
   readonly api_access: 'open' | 'internal';
   /** From the log alone; `active`, `pending` and `unreachable` are told apart by sessions (src/gossip). */
   readonly membership: 'member' | 'left' | 'removed' | 'set_aside';

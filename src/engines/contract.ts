@@ -28,3 +28,33 @@ export type UsageRow<Id = string> = readonly [
 /** The state of one transport on the path to a peer (src/native/path/state.h). */
 export type Phase = 'probing' | 'up' | 'suspect' | 'down';
 export const isFailing = (phase: Phase | undefined): boolean => phase === 'suspect' || phase === 'down';
+
+/** One way to a peer. Either end may open it, so it also works if only one of them can be dialed. */
+export interface EnginePath {
+  /** `pathNumber` of events/net/uplinks.ts, with this host's uplink first. */
+  readonly number: number;
+  /** SO_MARK that sends a packet through this host's uplink. */
+  readonly mark: number;
+  /** The peer's IP address on this path, where its usual ports apply. Absent: only the peer can open the path. */
+  readonly ip?: string;
+  /** One of its uplinks is metered: it carries traffic only while no other path works. */
+  readonly standby: boolean;
+}
+
+/** One transport on one path, as an engine sees it now. */
+export interface PathReport {
+  readonly peerId: string;
+  readonly number: number;
+  readonly transport: 'tcp' | 'kcp' | 'tunnel';
+  readonly phase: Phase;
+  /** The engine may put traffic on it now. False for a standby that is not needed. */
+  readonly carries: boolean;
+  readonly rttMs: number | null;
+  /** Totals since the engine's start, without IP, TCP and UDP headers. */
+  readonly sentBytes: number;
+  readonly receivedBytes: number;
+}
+
+/** The key of a path in the atlas of lines and in the engines' statistics (`NameOf` of src/native/path/number.h). */
+export const pathKey = (peerId: string, number: number): string =>
+  number === 0 ? peerId : `${peerId}/${number.toString(16).padStart(2, '0')}`;

@@ -3,7 +3,7 @@
  * enter JavaScript.
  */
 
-import type { EngineRoutes, Phase, UsageRow } from '../contract.ts';
+import type { EnginePath, EngineRoutes, PathReport, Phase, UsageRow } from '../contract.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
@@ -25,6 +25,8 @@ export interface TunnelPeer {
   readonly device: string;
   /** Where the peer listens; a host name has not resolved yet, and is ignored. Undefined while not known: the peer may still find us. */
   readonly endpoint: { readonly host: string; readonly port: number } | undefined;
+  /** Absent while neither host has uplinks. They replace the host of `endpoint`. */
+  readonly paths?: readonly EnginePath[];
   readonly policy: TunnelPolicy;
   /** Bits a second this host may send for a service; absent means unlimited. */
   readonly limits: readonly { readonly serviceId: string; readonly bitsPerSecond: number }[];
@@ -67,6 +69,8 @@ export interface TunnelPeerStats {
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
   readonly phase: Phase;
+  /** For a peer that is configured with `paths`. The other fields sum them, or show the one that carries most. */
+  readonly paths?: readonly PathReport[];
   readonly mtu: number;
   readonly sent: {
     readonly packets: number;

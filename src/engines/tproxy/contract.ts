@@ -1,4 +1,4 @@
-import type { EngineRoutes, Phase, UsageRow } from '../contract.ts';
+import type { EnginePath, EngineRoutes, PathReport, Phase, UsageRow } from '../contract.ts';
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
@@ -36,6 +36,8 @@ export interface TproxyPeer {
   /** `host` and `port` of the peer's carrier listener (TPROXY_PORT). */
   readonly host: string;
   readonly port: number;
+  /** Absent while neither host has uplinks. They replace `host`. */
+  readonly paths?: readonly EnginePath[];
 }
 
 /**
@@ -151,6 +153,8 @@ export interface CarrierSession {
   readonly resumes?: boolean;
   /** The peer's agent has the feature `chacha`. */
   readonly chacha?: boolean;
+  /** The peer's agent has the feature `uplinks`, so it tells paths apart. */
+  readonly paths?: boolean;
 }
 
 export interface FlowCounters {
@@ -298,6 +302,8 @@ export interface TproxyStats {
   readonly kcp: Readonly<Record<string, KcpStats>>;
   /** By peer. */
   readonly lines: Readonly<Record<string, Line>>;
+  /** The paths of peers that are configured with `paths`. The fields above sum them, or show the one that carries most. */
+  readonly paths: readonly (PathReport & { readonly line: Line })[];
   /** Memory for the data that resumed flows send again, and how often a flow had to drop some for lack of it. */
   readonly retained: { readonly bytes: number; readonly budget: number; readonly overflows: number };
   /** What belongs to no service: connections nobody redirected, carriers without a session, flows no rule allows. */
@@ -312,6 +318,7 @@ export const NO_STATS: TproxyStats = {
   carriers: {},
   kcp: {},
   lines: {},
+  paths: [],
   retained: { bytes: 0, budget: 0, overflows: 0 },
   refused: { connections: 0, carriers: 0, flows: 0 },
 };

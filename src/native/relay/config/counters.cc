@@ -172,7 +172,8 @@ Json Counters::Stats(int64_t now_us) const {
           {"services", services},
           {"carriers", carriers},
           {"kcp", kcp},
-          {"lines", lines}};
+          {"lines", lines},
+          {"paths", Json::Array()}};
 }
 
 }  // namespace arctic::relay
