@@ -60,6 +60,8 @@ import {
   PeerRegistered,
   PeerRemoved,
   PeerUpdated,
+  PeerUplinksAnnounced,
+  PeerUplinksSet,
 } from './catalogue/peer.ts';
 import { InvitationLimited, PeerLimitAccepted, PeerLimited, PeerRaised } from './catalogue/role.ts';
 import {
@@ -166,6 +168,14 @@ export const CATALOGUE = {
     1,
     PeerPortsSet,
     'An operator set the ports at which a peer is dialed.',
+    'fact',
+  ),
+  'peer.uplinks_set': row('config', 1, PeerUplinksSet, 'An operator declared the uplinks of a peer.', 'fact'),
+  'peer.uplinks_announced': row(
+    'config',
+    1,
+    PeerUplinksAnnounced,
+    'An agent announced the addresses of its uplinks.',
     'fact',
   ),
   'peer.limited': row('config', 1, PeerLimited, 'A full member limited a peer, or set its reach.'),

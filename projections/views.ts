@@ -39,6 +39,8 @@ export interface PeerView {
   /** Absent if none is declared; `uplinksOf` numbers them. Not part of the digest. */
   readonly uplinks?: readonly string[];
   readonly standby_uplinks?: readonly string[];
+  /** The IP addresses of each declared uplink, by its name. Absent until the peer has announced one. */
+  readonly uplink_addresses?: Readonly<Record<string, readonly string[]>>;
   readonly api_access: 'open' | 'internal';
   /** From the log alone; `active`, `pending` and `unreachable` are told apart by sessions (src/gossip). */
   readonly membership: 'member' | 'left' | 'removed' | 'set_aside';

@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
 import { roleText } from '../../events/text/role-text.ts';
+import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
 import type { Peer } from '../answers.ts';
 import { peerId } from '../client/resolve.ts';
@@ -51,6 +52,7 @@ function fieldsOf(row: Peer, thirds: readonly Peer[] = []): readonly (readonly [
     ['Address', show(row, 'address')],
     ...(row.inside_address ? [['Behind NAT', row.inside_address] as const] : []),
     ['Endpoints', show(row, 'endpoints')],
+    ...(row.uplinks?.length ? [['Uplinks', uplinksText(row)] as const] : []),
     ...(at
       ? [['Traffic', `${at.host}${ip}, carriers ${at.tproxy_port}, tunnel ${at.tunnel_port}`] as const]
       : []),
@@ -145,9 +147,14 @@ export const update: Run = async (context, input) => {
   const access = input.text('api-access');
   const [tproxy, tunnel] = [input.number('tproxy-port'), input.number('tunnel-port')];
   const { role, reach } = roleFields(input);
-  if ([name, address, access, tproxy, tunnel, role, reach].every((value) => value === undefined))
+  const [uplinks, standbys] = [input.list('uplinks'), input.list('standby-uplinks')];
+  if (
+    [name, address, access, tproxy, tunnel, uplinks, standbys, role, reach].every(
+      (value) => value === undefined,
+    )
+  )
     throw usageFailure(
-      'nothing to change: give --name, --address, --tproxy-port, --tunnel-port, --role, --reach or --api-access.',
+      'nothing to change: give --name, --address, --tproxy-port, --tunnel-port, --uplinks, --standby-uplinks, --role, --reach or --api-access.',
     );
   const client = await context.client();
   const id = await peerId(input.arg(0), client);
@@ -157,6 +164,8 @@ export const update: Run = async (context, input) => {
     ...(access === undefined ? {} : { api_access: access }),
     ...(tproxy === undefined ? {} : { tproxy_port: tproxy }),
     ...(tunnel === undefined ? {} : { tunnel_port: tunnel }),
+    ...(uplinks && { uplinks }),
+    ...(standbys && { standby_uplinks: standbys }),
     ...roleFields(input),
   };
   const row = await client.put(`/v1/peers/${encodeURIComponent(id)}`, { body });

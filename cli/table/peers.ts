@@ -115,7 +115,7 @@ export const PEERS: Group = {
     },
     {
       name: 'peers update',
-      summary: 'Change the name, the address, the ports, the role or the API access of a peer.',
+      summary: 'Change the name, the address, the ports, the uplinks, the role or the API access of a peer.',
       args: [PEER],
       flags: [
         { name: 'name', type: 'text', value: 'NAME', summary: 'New name.' },
@@ -138,6 +138,18 @@ export const PEERS: Group = {
           summary: 'Outside UDP port of its TUNNEL_PORT; valid until its port settings change.',
         },
         {
+          name: 'uplinks',
+          type: 'list',
+          value: 'UPLINK,...',
+          summary: "Lines that it uses together, each INTERFACE or INTERFACE@GATEWAY; '' for none.",
+        },
+        {
+          name: 'standby-uplinks',
+          type: 'list',
+          value: 'UPLINK,...',
+          summary: "Metered lines that it uses only while no other uplink works; '' for none.",
+        },
+        {
           name: 'api-access',
           type: 'text',
           value: 'ACCESS',
@@ -151,6 +163,11 @@ export const PEERS: Group = {
         { line: 'arctic peers update paris --name paris-1', says: 'rename' },
         { line: 'arctic peers update paris --address 203.0.113.9:8080', says: 'it has moved' },
         { line: 'arctic peers update paris --tproxy-port 62000', says: 'its router forwards 62000' },
+        { line: 'arctic peers update paris --uplinks wan1,wan2', says: 'use both of its lines' },
+        {
+          line: 'arctic peers update paris --uplinks wan1 --standby-uplinks lte0',
+          says: 'keep a metered line in reserve',
+        },
         { line: 'arctic peers update paris --api-access internal', says: 'close its API to clients' },
         {
           line: 'arctic peers update paris --role limited --reach 10.2.0.0/16',

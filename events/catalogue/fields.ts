@@ -33,6 +33,12 @@ export const AddressField = Type.String({
   pattern: '^(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9._-]+):[0-9]{1,5}$',
 });
 export const EndpointField = Type.String({ maxLength: 300, pattern: '^https?://[^\\s/]+$' });
+export const UplinkField = Type.String({
+  minLength: 1,
+  maxLength: 61,
+  description: 'An interface, or `INTERFACE@GATEWAY`.',
+  examples: ['wan1'],
+});
 export const CidrField = Type.String({ minLength: 3, maxLength: 43 });
 export const TimestampField = Type.String({ format: 'date-time' });
 export const HlcField = Type.String({ pattern: '^[0-9a-f]{12}\\.[0-9a-f]{4}$' });

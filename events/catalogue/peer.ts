@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { MOST_UPLINK_ADDRESSES, MOST_UPLINKS } from '../net/uplinks.ts';
 import {
   AddressField,
   ClusterIdField,
@@ -9,6 +10,7 @@ import {
   PeerIdField,
   PortField,
   PublicKeyField,
+  UplinkField,
 } from './fields.ts';
 
 const ApiAccess = Type.Union([Type.Literal('open'), Type.Literal('internal')]);
@@ -87,6 +89,26 @@ export const PeerPortsAnnounced = Type.Object(
 /** The same by an operator's word. */
 export const PeerPortsSet = Type.Object(
   { tproxy_port: Type.Optional(PortField), tunnel_port: Type.Optional(PortField) },
+  { additionalProperties: false },
+);
+
+const Uplinks = Type.Array(UplinkField, { maxItems: MOST_UPLINKS });
+
+/** Always both lists, so that two concurrent declarations cannot mix into an invalid one. */
+export const PeerUplinksSet = Type.Object(
+  { uplinks: Uplinks, standby_uplinks: Uplinks },
+  { additionalProperties: false },
+);
+
+/** The IP addresses of each uplink, by its name. It counts only if the peer itself wrote it. */
+export const PeerUplinksAnnounced = Type.Object(
+  {
+    uplink_addresses: Type.Record(
+      Type.String(),
+      Type.Array(Type.String({ maxLength: 45 }), { maxItems: MOST_UPLINK_ADDRESSES }),
+      { maxProperties: MOST_UPLINKS },
+    ),
+  },
   { additionalProperties: false },
 );
 

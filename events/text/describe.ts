@@ -6,6 +6,7 @@ import { choiceSuffix, choiceText } from '../net/route-choice.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import { reachText } from './role-text.ts';
+import { uplinksText } from './uplink-text.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
@@ -110,6 +111,13 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `peer ${name(entity)} is reached at ${d.outside}, through a NAT to ${d.inside}`,
   'peer.ports_announced': (d, entity, name) => `peer ${name(entity)} announced ${settings(d, name)}`,
   'peer.ports_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
+  'peer.uplinks_set': (d, entity, name) => `uplinks of peer ${name(entity)} set to ${uplinksText(d)}`,
+  'peer.uplinks_announced': (d, entity, name) =>
+    `peer ${name(entity)} announced the addresses of its uplinks: ${
+      Object.entries(d.uplink_addresses)
+        .map(([uplink, ips]) => `${uplink} has ${ips.join(' and ') || 'none'}`)
+        .join(', ') || 'none'
+    }`,
   'peer.limited': (d, entity, name) =>
     `peer ${name(entity)} is limited${d.consent ? '' : ` after its event ${d.last_seq}`}, and ${reachText(d.reach)}`,
   'peer.limit_accepted': (_, entity, name) => `peer ${name(entity)} accepted its limit`,

@@ -27,6 +27,9 @@ interface Fields {
   inside_tunnel_port: number;
   inside: string;
   outside: string;
+  uplinks: string[];
+  standby_uplinks: string[];
+  uplink_addresses: Record<string, string[]>;
 }
 export const PEER_FIELDS = [
   'name',
@@ -40,9 +43,12 @@ export const PEER_FIELDS = [
   'inside_tunnel_port',
   'inside',
   'outside',
+  'uplinks',
+  'standby_uplinks',
+  'uplink_addresses',
 ] as const satisfies readonly (keyof Fields)[];
 
-const UPDATES = ['peer.updated', 'peer.ports_set', 'peer.address_adopted'];
+const UPDATES = ['peer.updated', 'peer.ports_set', 'peer.address_adopted', 'peer.uplinks_set'];
 
 /** A leave or a removal. It stands until an admission names it; no clock undoes it. */
 interface Departure {
@@ -132,6 +138,8 @@ export class Peers implements Collection<PeerId, PeerView> {
         inside_tunnel_port: event.data.tunnel_port,
       };
       write(entry.registers, PEER_FIELDS, { ...inside, ...event.data }, stamp);
+    } else if (event.type === 'peer.uplinks_announced') {
+      if (event.origin === entry.id) write(entry.registers, PEER_FIELDS, event.data, stamp);
     } else if (UPDATES.includes(event.type)) {
       write(entry.registers, PEER_FIELDS, event.data as Partial<Fields>, stamp);
     } else if (event.type === 'peer.left') {
@@ -295,6 +303,19 @@ function standing(entry: Entry): readonly Departure[] {
 const joinedAt = (entry: Entry, cluster: ClusterId | undefined): Stamp | undefined =>
   entry.registeredCluster === cluster ? entry.registered : (entry.admitted ?? entry.registered);
 
+/** Addresses of an uplink that is no longer declared are left out. */
+function uplinkFields({ uplinks = [], standby_uplinks = [], uplink_addresses = {} }: Partial<Fields>) {
+  const announced = new Map(Object.entries(uplink_addresses));
+  const addresses = [...uplinks, ...standby_uplinks].map(
+    (name) => [name, announced.get(name) ?? []] as const,
+  );
+  return {
+    ...(uplinks.length > 0 && { uplinks }),
+    ...(standby_uplinks.length > 0 && { standby_uplinks }),
+    ...(addresses.some(([, ips]) => ips.length > 0) && { uplink_addresses: Object.fromEntries(addresses) }),
+  };
+}
+
 function toRow(
   entry: Entry,
   created: Stamp,
@@ -329,6 +350,7 @@ function toRow(
           inside_tunnel_port: values.inside_tunnel_port ?? DEFAULT_PORTS.tunnel_port,
         }
       : {}),
+    ...uplinkFields(values),
     api_access: values.api_access ?? 'open',
     membership:
       removals.length > 0 ? 'removed' : departures.length > 0 ? 'left' : setAside ? 'set_aside' : 'member',

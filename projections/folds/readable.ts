@@ -3,6 +3,7 @@ import { versionOf } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { isCidr } from '../../events/net/cidr.ts';
 import { type Choice, checkPorts, isNarrowed } from '../../events/net/route-choice.ts';
+import { canonicalIp, faultOfUplinks } from '../../events/net/uplinks.ts';
 
 /**
  * An event that the fold counts and does not read: one of a version newer than ours, whose data may mean something else, and one
@@ -24,6 +25,10 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
       return isNetwork(data.source_cidr) && isNetwork(data.dest_cidr) && isChoice(data);
     case 'route.choice_set':
       return isChoice(data);
+    case 'peer.uplinks_set':
+      return faultOfUplinks(data) === undefined;
+    case 'peer.uplinks_announced':
+      return Object.values(data.uplink_addresses).every((ips) => ips.every((ip) => canonicalIp(ip) === ip));
     case 'service.created':
     case 'service.updated':
       return (

@@ -79,6 +79,6 @@ export async function routingAt(
   const concerns = ({ type, entity, data }: AnyEvent): boolean =>
     type === 'route.include_local_set'
       ? data.routes.some((key) => things.has(key))
-      : things.has(entity) && !/^peer\.(updated|moved|address_adopted|ports_)/.test(type);
+      : things.has(entity) && !/^peer\.(updated|moved|address_adopted|ports_|uplinks_)/.test(type);
   return { past, late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null };
 }

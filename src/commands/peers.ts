@@ -11,6 +11,7 @@ import {
   PORT_FIELDS,
 } from '../../events/net/data-ports.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
+import type { Declared } from '../../events/net/uplinks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
@@ -19,6 +20,7 @@ import { requireFeature } from './features.ts';
 import { requireChangeable, requireFull, requireWritable } from './gate.ts';
 import { type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
 import { sameValue } from './same-value.ts';
+import { uplinkEvents } from './uplinks.ts';
 
 /** A peer that has proved its key in a handshake. */
 export interface PeerCandidate {
@@ -33,7 +35,10 @@ export interface PeerCandidate {
 }
 
 /** A port that is null stays as it is, so that an answer of the API can be sent back. */
-export interface UpdatePeerCommand extends RoleCommand, Partial<Record<keyof DataPorts, number | null>> {
+export interface UpdatePeerCommand
+  extends RoleCommand,
+    Declared,
+    Partial<Record<keyof DataPorts, number | null>> {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -185,7 +190,10 @@ export function decideUpdatePeer(
     const set = Object.fromEntries(ports.map((field) => [field, command[field]]));
     events.push({ type: 'peer.ports_set', entity: id, data: set });
   }
-  return { events: [...events, ...roleEvents(views, peer, command, context)], result: id };
+  return {
+    events: [...events, ...uplinkEvents(peer, command), ...roleEvents(views, peer, command, context)],
+    result: id,
+  };
 }
 
 /** The members that dial a peer as their exit. */

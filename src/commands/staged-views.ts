@@ -180,7 +180,7 @@ export function stageViews(base: Views): StagedViews {
         if (type.startsWith('service.')) stageService(entity as ServiceId, event);
         else if (event.type === 'route.include_local_set') yield* stageIncludeLocal(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
-        else if (type === 'peer.updated' || type === 'peer.ports_set') {
+        else if (['peer.updated', 'peer.ports_set', 'peer.uplinks_set'].includes(type)) {
           const row = peers.get(entity as PeerId);
           const { version: _, ...settings } = event.data as EventData['peer.updated'];
           if (row !== undefined) peers.put(row.id, { ...row, ...settings });

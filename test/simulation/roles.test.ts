@@ -20,6 +20,8 @@ const OWN_FACTS = [
   'peer.address_adopted',
   'peer.ports_announced',
   'peer.ports_set',
+  'peer.uplinks_set',
+  'peer.uplinks_announced',
   'peer.left',
   'peer.limit_accepted',
 ];

@@ -7,6 +7,7 @@ import {
   PeerIdField,
   PortField,
   ServiceIdField,
+  UplinkField,
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { Nullable, Reach, RoleField, SecretText, strict, Time, Version } from './fields.ts';
@@ -41,6 +42,15 @@ export const Peer = Type.Object(
     }),
     tproxy_port: Nullable(PortField, { description: 'The port for carriers, if announced or set.' }),
     tunnel_port: Nullable(PortField, { description: 'The port for the tunnel, if announced or set.' }),
+    uplinks: Type.Array(UplinkField, {
+      description: "The active uplinks. Empty: it uses its host's routing.",
+    }),
+    standby_uplinks: Type.Array(UplinkField, {
+      description: 'Uplinks that carry traffic only while no active one works.',
+    }),
+    uplink_addresses: Type.Record(Type.String(), Type.Array(Type.String()), {
+      description: 'The IP addresses that its agent last announced, by uplink.',
+    }),
     dialed_at: Nullable(
       Type.Object(
         {
@@ -171,6 +181,10 @@ export const MergePreview = Type.Object(
   },
   strict,
 );
+const UplinkList = Type.Array(UplinkField, {
+  maxItems: 16,
+  description: 'Replaces the list; an empty one clears it. Both lists together hold at most four uplinks.',
+});
 export const UpdatePeerBody = Type.Object(
   {
     name: Type.Optional(NameField),
@@ -181,6 +195,8 @@ export const UpdatePeerBody = Type.Object(
     reach: Type.Optional(Reach),
     tproxy_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
     tunnel_port: Type.Optional(Nullable(PortField, { description: 'Null leaves it as it is.' })),
+    uplinks: Type.Optional(UplinkList),
+    standby_uplinks: Type.Optional(UplinkList),
   },
   { ...strict, minProperties: 1 },
 );
