@@ -223,6 +223,7 @@ export function createHarness(
       carriers: {},
       kcp: {},
       lines: {},
+      paths: [],
       threads: [],
       retained: { bytes: 0, budget: 0, overflows: 0 },
     }),

@@ -129,6 +129,7 @@ t.test('traffic names services and sides; what the fallback does not measure is 
           peer_y: { ...links, idle: 0, leased: 0 },
         },
         lines: {},
+        paths: [],
         threads: [],
         kcp: {
           peer_x: {

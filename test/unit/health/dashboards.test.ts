@@ -21,6 +21,7 @@ async function exported(t: Parameters<typeof createHarness>[0]): Promise<Readonl
       carriers: {},
       kcp: {},
       lines: {},
+      paths: [],
       retained: { bytes: 0, budget: 0, overflows: 0 },
       refused,
       threads: [],

@@ -10,6 +10,7 @@ t.test('operators see refusals without a service, and the load of each thread', 
     carriers: {},
     kcp: {},
     lines: {},
+    paths: [],
     retained: { bytes: 0, budget: 0, overflows: 0 },
     threads: [
       { busyMs: 0, flows: 0 },
