@@ -1,6 +1,7 @@
 import type { Cidr } from '../../events/brand.ts';
 import { type DataPorts, portsBy } from '../../events/net/data-ports.ts';
 import { choiceOf } from '../../events/net/route-choice.ts';
+import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import type { Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
@@ -13,7 +14,7 @@ export interface ClusterState {
   readonly services: readonly ServiceState[];
 }
 
-export interface MemberState extends Partial<DataPorts>, RoleSpec {
+export interface MemberState extends Partial<DataPorts>, Declared, RoleSpec {
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -73,7 +74,7 @@ const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
 /** An older agent lacks these. */
-type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts | keyof RoleSpec;
+type Later = 'heard_by' | 'reached_by' | 'inside_address' | keyof DataPorts | keyof Declared | keyof RoleSpec;
 export type PeerRow = Pick<
   Peer,
   Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'
@@ -91,6 +92,7 @@ export function readState(peers: readonly PeerRow[], services: readonly ServiceR
         address: show(row, 'address'),
         ...(row.inside_address && { inside_address: row.inside_address }),
         ...portsBy((field) => row[field]),
+        ...uplinksBy((field) => row[field]?.length && row[field]),
         ...(row.role === 'limited' && roleOf(row)),
         endpoints: row.endpoints,
         api_access: row.api_access,

@@ -1,6 +1,7 @@
 import { parseAddress } from '../../events/net/address.ts';
 import { type DataPorts, PORT_FIELDS, portsBy } from '../../events/net/data-ports.ts';
 import { CHOICE_FIELDS, PROTOCOLS, type Protocol } from '../../events/net/route-choice.ts';
+import { UPLINK_FIELDS } from '../../events/net/uplinks.ts';
 import type { Role } from '../../events/roles/standing.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';
 import type { Variables } from './interpolation.ts';
@@ -25,6 +26,8 @@ export interface ParsedPeer {
   readonly api_access: ApiAccess;
   readonly shared_address: boolean;
   readonly ports: Partial<DataPorts>;
+  readonly uplinks: Placed<readonly string[]> | undefined;
+  readonly standby_uplinks: Placed<readonly string[]> | undefined;
   readonly role: Role | undefined;
   readonly reach: Placed<readonly string[]> | undefined;
 }
@@ -58,6 +61,7 @@ const PEER_KEYS = [
   'shared_address',
   'role',
   'reach',
+  ...UPLINK_FIELDS,
 ] as const;
 const SERVICE_KEYS = [...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)), 'routes'];
 const ROUTE_KEYS = ['priority', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'include_local'] as const;
@@ -167,6 +171,8 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
     api_access: access?.value ?? 'open',
     role: reader.choice(mapping, 'role', what, ['full', 'limited'])?.value,
     reach: reader.words(mapping, 'reach', what),
+    uplinks: reader.words(mapping, 'uplinks', what),
+    standby_uplinks: reader.words(mapping, 'standby_uplinks', what),
     shared_address: reader.boolean(mapping, 'shared_address', what)?.value ?? false,
     ports: portsBy((key) => reader.number(mapping, key, what, { min: 1, max: 65_535, whole: true })?.value),
   };

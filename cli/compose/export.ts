@@ -2,6 +2,7 @@ import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { EXIT } from '../../events/errors.ts';
 import { portsBy } from '../../events/net/data-ports.ts';
 import { portRanges } from '../../events/net/route-choice.ts';
+import { uplinksBy } from '../../events/net/uplinks.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import { Failure } from '../failure.ts';
 import { PORTABLE } from '../output/yaml-writer.ts';
@@ -62,6 +63,7 @@ export function specOf(state: ClusterState): Exported {
     address,
     api_access,
     ...portsBy((field) => more[field]),
+    ...uplinksBy((field) => more[field]),
     ...roleOf(more),
   }));
   return { spec: { license: undefined, peers, services }, left };
@@ -101,6 +103,7 @@ const peerData = (peer: PeerSpec, _index: number, all: readonly PeerSpec[]) => (
     ? { shared_address: true }
     : {}),
   ...(peer.api_access === 'internal' ? { api_access: peer.api_access } : {}),
+  ...uplinksBy((field) => peer[field]),
   ...roleOf(peer),
 });
 

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
 import { ADDED_SETTINGS, peersIn } from '../../events/service-settings.ts';
 import { REFUSED } from '../../events/text/describe.ts';
 import type { ListedEvent, Route } from '../answers.ts';
@@ -26,14 +27,15 @@ const TYPES_OF_1_5 = [
   'route.include_local_set',
   ...ADDED_SETTINGS.map(({ added }) => added.event),
 ];
-const UNDONE_TYPES = [...TYPES_OF_1_5, 'route.narrow_added', 'route.choice_set', 'peer.ports_set'];
+const TYPES_OF_1_6 = [...TYPES_OF_1_5, 'route.narrow_added', 'route.choice_set', 'peer.ports_set'];
+const UNDONE_TYPES = [...TYPES_OF_1_6, 'peer.uplinks_set'];
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
 const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
 
 /** The projections in the `state` of `GET /v1/replay`. */
 export interface PastState {
-  readonly peers: readonly Pick<MemberState, 'id' | 'name' | 'api_access'>[];
+  readonly peers: readonly Pick<MemberState, 'id' | 'name' | 'api_access' | keyof Declared>[];
   readonly services: readonly Omit<ServiceRow, 'routes'>[];
   readonly routes: readonly Omit<Route, 'created_at' | 'version'>[];
 }
@@ -68,7 +70,7 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
     for await (const event of client.pages('/v1/events', 'events', query))
       if (!event.lost?.some(({ reason }) => reason === REFUSED)) yield event;
   }
-  for (const types of [UNDONE_TYPES, TYPES_OF_1_5])
+  for (const types of [UNDONE_TYPES, TYPES_OF_1_6, TYPES_OF_1_5])
     try {
       return yield* read(types);
     } catch (error) {
@@ -147,6 +149,7 @@ export function wantedPast(
       name: show(then, 'name'),
       address,
       api_access: then.api_access,
+      ...uplinksBy((field) => then[field] ?? []),
     };
   });
   const finalNames = new Map(peers.map((peer) => [peer.id ?? '', peer.name]));

@@ -2,6 +2,7 @@ import type { Clock } from '../../events/clock.ts';
 import { EXIT } from '../../events/errors.ts';
 import { portsBy } from '../../events/net/data-ports.ts';
 import { choiceOf } from '../../events/net/route-choice.ts';
+import { uplinksBy } from '../../events/net/uplinks.ts';
 import { isDefault, mapPeers } from '../../events/service-settings.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
@@ -134,7 +135,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       if (member === undefined) throw error;
       peerIds.set(peer.name, show(member, 'id'));
     }
-    const settings = { ...portsBy((field) => peer[field]), ...(peer.role === 'limited' && roleOf(peer)) };
+    const settings = {
+      ...portsBy((field) => peer[field]),
+      ...uplinksBy((field) => peer[field]?.length && peer[field]),
+      ...(peer.role === 'limited' && roleOf(peer)),
+    };
     if (Object.keys(settings).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, settings);
   }
 

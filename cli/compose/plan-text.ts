@@ -1,5 +1,6 @@
 import { portsBy } from '../../events/net/data-ports.ts';
 import { choiceOf, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
+import { uplinksBy } from '../../events/net/uplinks.ts';
 import { isDefault } from '../../events/service-settings.ts';
 import { utcText } from '../../events/time/moment.ts';
 import type { Style } from '../output/style.ts';
@@ -84,6 +85,7 @@ type Line = readonly [Sign, string];
 const peerRows = (peer: PeerSpec): readonly (readonly [string, Value])[] => [
   ['address', peer.address],
   ...Object.entries(portsBy((field) => peer[field])),
+  ...Object.entries(uplinksBy((field) => peer[field])),
   ['api_access', peer.api_access],
   ...Object.entries(roleOf(peer)),
 ];

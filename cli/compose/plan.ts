@@ -3,6 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type DataPorts, PORT_FIELDS } from '../../events/net/data-ports.ts';
 import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
+import { type Declared, UPLINK_FIELDS } from '../../events/net/uplinks.ts';
 import { Failure } from '../failure.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState } from './cluster-state.ts';
 import {
@@ -32,7 +33,14 @@ export interface FieldChange<Field extends string = string> {
   readonly after: Value;
 }
 
-export type PeerField = 'name' | 'address' | keyof DataPorts | 'api_access' | 'role' | 'reach';
+export type PeerField =
+  | 'name'
+  | 'address'
+  | keyof DataPorts
+  | keyof Declared
+  | 'api_access'
+  | 'role'
+  | 'reach';
 
 export interface AddPeer {
   readonly kind: 'peer';
@@ -119,7 +127,17 @@ export interface PlanRequest {
   readonly removable: (service: ServiceState) => boolean;
 }
 
-const PEER_FIELDS: readonly PeerField[] = ['name', 'address', ...PORT_FIELDS, 'api_access', 'role', 'reach'];
+const PEER_FIELDS: readonly PeerField[] = [
+  'name',
+  'address',
+  ...PORT_FIELDS,
+  ...UPLINK_FIELDS,
+  'api_access',
+  'role',
+  'reach',
+];
+/** The values of the fields that a member lacks. */
+const UNSET: Partial<Record<PeerField, Value>> = { role: 'full', uplinks: [], standby_uplinks: [] };
 
 /**
  * What it takes to make a cluster equal to what is wanted. Pure, and the only place that compares: `diff`, `apply` and
@@ -213,7 +231,7 @@ function planPeer(
     return [{ kind: 'peer', action: 'add', name: peer.name, peer, contact }];
   }
   const fields = PEER_FIELDS.flatMap((field): readonly FieldChange<PeerField>[] => {
-    const [before = field === 'role' ? 'full' : null, after] = [member[field], peer[field]];
+    const [before = UNSET[field] ?? null, after] = [member[field], peer[field]];
     // A file that names the private address does not undo its adoption of a NAT's.
     const stays =
       after === undefined ||

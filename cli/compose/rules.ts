@@ -2,6 +2,7 @@ import type { Cidr } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { type Checked, checkInterface, checkNetwork, familyOf } from '../../events/net/cidr.ts';
 import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-choice.ts';
+import { canonicalUplink, type Declared, faultOfUplinks, uplinksBy } from '../../events/net/uplinks.ts';
 import { peersIn } from '../../events/service-settings.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
@@ -49,7 +50,7 @@ function refuseTwice(
 function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly PeerSpec[] {
   const names = new Map<string, string>();
   const addresses = new Map<string, string>();
-  return peers.map(({ name, address, api_access, shared_address, ports, ...rights }, index) => {
+  return peers.map(({ name, address, api_access, shared_address, ports, ...more }, index) => {
     refuseTwice(
       names,
       name.value,
@@ -63,7 +64,8 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       address: address.value,
       api_access,
       ...ports,
-      ...checkRole(rights, refuse),
+      ...checkUplinks(more, refuse),
+      ...checkRole(more, refuse),
     };
     if (shared_address) return { ...peer, shared_address };
     refuseTwice(
@@ -76,6 +78,15 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
     );
     return peer;
   });
+}
+
+function checkUplinks(peer: Pick<ParsedPeer, keyof Declared>, refuse: Refuse): Declared {
+  const declared = uplinksBy((field) => peer[field]?.value.map(canonicalUplink));
+  // Standbys alone join the active uplinks that the peer has.
+  const found = faultOfUplinks(declared.uplinks ? declared : { uplinks: declared.standby_uplinks });
+  const place = found && (peer[found.field] ?? peer.standby_uplinks);
+  if (place) refuse(place.at, found.fault);
+  return declared;
 }
 
 function checkRole({ role, reach }: Pick<ParsedPeer, 'role' | 'reach'>, refuse: Refuse): RoleSpec {

@@ -117,6 +117,17 @@ const Peer = Type.Object(
         description: "The networks to which a limited member's operator may route. Default: as they are.",
       }),
     ),
+    uplinks: Type.Optional(
+      Type.Union([Type.String(), Type.Array(Type.String())], {
+        description:
+          'The lines that it uses together, each INTERFACE or INTERFACE@GATEWAY. Default: as they are.',
+      }),
+    ),
+    standby_uplinks: Type.Optional(
+      Type.Union([Type.String(), Type.Array(Type.String())], {
+        description: 'Metered lines that it uses only while no other uplink works. Default: as they are.',
+      }),
+    ),
     shared_address: Type.Optional(
       orVariable(
         Type.Boolean(),

@@ -1,6 +1,7 @@
 import type { Cidr } from '../../events/brand.ts';
 import type { DataPorts } from '../../events/net/data-ports.ts';
 import { type Choice, choiceSuffix } from '../../events/net/route-choice.ts';
+import type { Declared } from '../../events/net/uplinks.ts';
 import type { Role } from '../../events/roles/standing.ts';
 import {
   mapPeers,
@@ -19,8 +20,8 @@ export interface ClusterSpec {
   readonly services: readonly ServiceSpec[];
 }
 
-/** A port that is absent stays as it is. */
-export interface PeerSpec extends Partial<DataPorts>, RoleSpec {
+/** A port or a list of uplinks that is absent stays as it is. */
+export interface PeerSpec extends Partial<DataPorts>, Declared, RoleSpec {
   readonly name: string;
   /** `host:port`. */
   readonly address: string;

@@ -1,6 +1,7 @@
 import { type DataPorts, portsBy } from '../../events/net/data-ports.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { type Choice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
+import { type Declared, uplinksBy } from '../../events/net/uplinks.ts';
 import type { Plan } from './plan.ts';
 import {
   type ApiAccess,
@@ -56,7 +57,7 @@ export type Step =
   /** Last of all: afterwards this peer answers nobody but its recovery token. */
   | { readonly kind: 'close api'; readonly peer: string };
 
-export interface PeerBody extends Partial<DataPorts>, RoleSpec {
+export interface PeerBody extends Partial<DataPorts>, Declared, RoleSpec {
   readonly name?: string;
   readonly address?: string;
   readonly endpoints?: readonly string[];
@@ -145,6 +146,7 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
         ? { address, endpoints: [`${schemeOf(change.member.endpoints)}://${address}`] }
         : {}),
       ...portsBy(wanted),
+      ...uplinksBy(wanted),
       ...roleOf({ role: wanted('role') as RoleSpec['role'], reach: wanted('reach') as RoleSpec['reach'] }),
       ...(wanted('api_access') === 'open' ? { api_access: 'open' } : {}),
     };

@@ -101,6 +101,6 @@ export function tellEvent(
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
   if (type === 'service.updated') return `service ${name(entity)}`;
-  if (['peer.updated', 'peer.ports_set', 'peer.uplinks_set'].includes(type)) return `peer ${name(entity)}`;
+  if (type === 'peer.updated' || type === 'peer.ports_set') return `peer ${name(entity)}`;
   return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;
 }

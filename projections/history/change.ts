@@ -54,8 +54,9 @@ const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
 /** The fold of version 1.5.0. It has today's fields, but did not know the types that add these things. */
 const FOLD_OF_1_5 = 168_654_803;
 const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
-/** The fold of version 1.6.0. Only types that change nothing were added since. */
+/** The fold of version 1.6.0. It and the earlier ones counted these types, and did not read them. */
 const FOLD_OF_1_6 = 19_873_633;
+const ADDED_SINCE_1_6 = ['peer.uplinks_set', 'peer.uplinks_announced'];
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -111,7 +112,9 @@ export function createChanges(): Changes {
         written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const data = upcast(written.type, written.version, written.data) ?? written.data;
-      const change = applyChange(fold, { ...written, data } as unknown as AnyEvent);
+      const type =
+        followed !== FOLD_VERSION && ADDED_SINCE_1_6.includes(written.type) ? 'newer' : written.type;
+      const change = applyChange(fold, { ...written, type, data } as unknown as AnyEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
     },

@@ -64,7 +64,15 @@ function undoPeer(change: Change): readonly string[] {
   return is
     ? update(
         `peers update ${shellWord(change.id)}`,
-        oldFlags(change, ['name', 'address', 'tproxy_port', 'tunnel_port', 'api_access']),
+        oldFlags(change, [
+          'name',
+          'address',
+          'tproxy_port',
+          'tunnel_port',
+          'uplinks',
+          'standby_uplinks',
+          'api_access',
+        ]),
       )
     : [];
 }

@@ -24,7 +24,17 @@ const MOST_ROWS = 200;
 
 /** The only fields that leave: a field that a view gains later stays private until it is listed here. */
 const SHOWN = {
-  peers: ['name', 'address', 'tproxy_port', 'tunnel_port', 'api_access', 'membership', 'agent_version'],
+  peers: [
+    'name',
+    'address',
+    'tproxy_port',
+    'tunnel_port',
+    'uplinks',
+    'standby_uplinks',
+    'api_access',
+    'membership',
+    'agent_version',
+  ],
   services: SERVICE_FIELDS,
   routes: ['id', 'service_id', 'source_cidr', 'dest_cidr', ...CHOICE_FIELDS, 'priority', 'include_local'],
   credentials: ['name', 'scopes', 'revoked'],
