@@ -50,6 +50,8 @@ export interface PathReport {
   /** The engine may put traffic on it now. False for a standby that is not needed. */
   readonly carries: boolean;
   readonly rttMs: number | null;
+  /** The IP address from which the peer was last heard on it. Behind NAT nothing else tells whose bytes those are. */
+  readonly remoteIp?: string;
   /** Totals since the engine's start, without IP, TCP and UDP headers. */
   readonly sentBytes: number;
   readonly receivedBytes: number;
