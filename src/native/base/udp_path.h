@@ -56,6 +56,8 @@ struct UdpPath {
   in6_addr local{};
   // Datagrams leave from `local`, not from the address that the route prefers.
   bool pinned = false;
+  // SO_MARK that chooses this host's uplink; 0 for the socket's own.
+  uint32_t mark = 0;
 
   bool ipv4() const { return IN6_IS_ADDR_V4MAPPED(&remote.sin6_addr); }
 
@@ -65,9 +67,11 @@ struct UdpPath {
     if (remote.sin6_port == seen.remote.sin6_port && IN6_ARE_ADDR_EQUAL(&remote.sin6_addr, &seen.remote.sin6_addr) &&
         IN6_ARE_ADDR_EQUAL(&local, &seen.local))
       return;
-    *this = seen;
-    pinned = pinned && !RoutePrefersLocal(socket);
+    remote = seen.remote;
+    local = seen.local;
+    pinned = seen.pinned && !RoutePrefersLocal(socket);
   }
+  UdpPath Unpinned() const { return {remote, {}, false, mark}; }
 
   // Whether a send that failed with `error` may have failed because the pinned address is gone.
   bool LostLocal(int error) const { return pinned && (error == ENETUNREACH || error == EINVAL); }
@@ -77,9 +81,9 @@ struct UdpPath {
     UdpName name = UdpName::Of(remote);
     const int fd = socket(name.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0) return false;
-    int mark = 0;
-    socklen_t length = sizeof mark;
-    if (getsockopt(marked, SOL_SOCKET, SO_MARK, &mark, &length) == 0) setsockopt(fd, SOL_SOCKET, SO_MARK, &mark, length);
+    uint32_t used = mark;
+    socklen_t length = sizeof used;
+    if (used != 0 || getsockopt(marked, SOL_SOCKET, SO_MARK, &used, &length) == 0) setsockopt(fd, SOL_SOCKET, SO_MARK, &used, length);
     length = sizeof name;
     const bool routed = connect(fd, &name.any, length) == 0 && getsockname(fd, &name.any, &length) == 0;
     close(fd);
@@ -122,6 +126,7 @@ class UdpEnvelope {
     name_ = UdpName::Of(path.remote);
     msghdr message = Header(const_cast<uint8_t*>(bytes), length, 0);
     if (segment != 0) Put(&message, SOL_UDP, UDP_SEGMENT, static_cast<uint16_t>(segment));
+    if (path.mark != 0) Put(&message, SOL_SOCKET, SO_MARK, path.mark);
     if (path.ipv4()) {
       if (tos != 0) Put(&message, SOL_IP, IP_TOS, tos);
       if (path.pinned) Put(&message, SOL_IP, IP_PKTINFO, in_pktinfo{0, {path.local.s6_addr32[3]}, {}});
@@ -174,7 +179,7 @@ inline int SendUdp(int socket, UdpPath* path, const uint8_t* bytes, size_t lengt
       *path = tried;
       return 0;
     }
-    if (tried.LostLocal(errno)) tried = {tried.remote};
+    if (tried.LostLocal(errno)) tried = tried.Unpinned();
     else if (errno != EINTR) return errno;
   }
 }

@@ -16,6 +16,8 @@ struct Session {
   bool resumes = false;
   // The peer knows ChaCha20-Poly1305. An older one would close the link.
   bool chacha = false;
+  // The peer tells paths apart by their numbers.
+  bool paths = false;
   bool retired = false;
   ~Session();
 
