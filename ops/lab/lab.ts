@@ -33,6 +33,7 @@ import {
 } from './namespaces.ts';
 import { type ExecOptions, type ExecResult, execIn, type LabProcess, spawnIn } from './process.ts';
 import { type HostPlan, type LabHost, type LinkPlan, planTopology, type TopologyPlan } from './topology.ts';
+import { filterSources } from './uplinks.ts';
 
 export type { AgentOptions, LabAgent } from './agent.ts';
 export type { ApiClient, ApiRequest, ApiResponse } from './http.ts';
@@ -70,6 +71,11 @@ export interface LabOptions {
   readonly link?: LinkOptions;
   /** Each agent has a LAN and a line to the router `core`, which nat.ts can turn into a NAT. */
   readonly sites?: boolean;
+  /**
+   * Makes the agents sites, and gives these the lines `wan0`, `wan1`, ... (uplinks.ts). Each is emulated, or a plain wire. "Up" leads
+   * away from the site.
+   */
+  readonly uplinks?: Readonly<Record<string, readonly (LinkOptions | 'wire')[]>>;
 }
 
 export interface Lab {
@@ -165,7 +171,7 @@ function addressing(host: HostPlan): string[] {
 async function buildNetwork(
   plan: TopologyPlan,
   namespaceOf: (host: string) => string,
-  skip?: LinkPlan,
+  skip: readonly LinkPlan[],
 ): Promise<void> {
   await ipBatch(plan.hosts.map(({ name }) => `netns add ${namespaceOf(name)}`));
   await Promise.all(
@@ -173,7 +179,7 @@ async function buildNetwork(
       writeSysctls(namespaceOf(name), { ...SYSCTLS, ...(forwards ? FORWARDING : {}) }),
     ),
   );
-  const wires = plan.links.filter((link) => link !== skip);
+  const wires = plan.links.filter((link) => !skip.includes(link));
   await ipBatch(
     wires.map(
       ({ ends: [a, b] }) =>
@@ -182,10 +188,10 @@ async function buildNetwork(
   );
 }
 
-function capacityArguments({ capacity }: LinkOptions, directory: string): string[] {
+function capacityArguments({ capacity }: LinkOptions, stem: string): string[] {
   if (capacity === undefined) return [];
   return (['up', 'down'] as const).flatMap((way) => {
-    const file = join(directory, `capacity.${way}`);
+    const file = `${stem}.${way}`;
     writeFileSync(file, capacity[way].join('\n'));
     return [`-${way[0]}`, file];
   });
@@ -206,6 +212,17 @@ function emulatorArguments(link: LinkOptions): string[] {
   ].map(String);
 }
 
+/** `ends` begins with the one from which "up" leads. */
+function emulatedLinks(plan: TopologyPlan, { link, uplinks = {} }: LabOptions, second: string | undefined) {
+  return plan.links.flatMap((wire) => {
+    const [a, b] = wire.ends;
+    const line = b.host === 'core' ? uplinks[a.host]?.[Number(a.name.slice('wan'.length))] : undefined;
+    if (typeof line === 'object') return [{ wire, ends: [a, b], line }];
+    const far = wire.ends.find(({ host, name }) => host === second && name === 'wan0');
+    return link && far ? [{ wire, ends: [far === a ? b : a, far], line: link }] : [];
+  });
+}
+
 /**
  * Makes the lab. First removes labs whose owner died. Everything is removed when this process exits or is ended by a
  * signal; after SIGKILL by the next lab.
@@ -213,11 +230,13 @@ function emulatorArguments(link: LinkOptions): string[] {
 export async function createLab(options: LabOptions = {}): Promise<Lab> {
   sweepDeadLabs();
   const agentNames = options.agents ?? ['entry', 'exit'];
-  const plan = planTopology(agentNames, options.sites);
-  if (options.link !== undefined && agentNames.length !== 2 && !options.sites)
+  const sites = options.sites || options.uplinks !== undefined;
+  const plan = planTopology(agentNames, sites, (agent) => options.uplinks?.[agent]?.length ?? 1);
+  if (options.link !== undefined && agentNames.length !== 2 && !sites)
     throw new Error('an emulated link joins two agents');
-  const emulator = options.link === undefined ? undefined : await compileTool('linkemulator');
-  let link: LabProcess | undefined;
+  const emulated = emulatedLinks(plan, options, agentNames[1]);
+  const emulator = emulated.length === 0 ? '' : await compileTool('linkemulator');
+  const emulators: LabProcess[] = [];
 
   const prefix = freePrefix();
   const directory = mkdtempSync(join(tmpdir(), `${prefix}-`));
@@ -344,7 +363,9 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     async setInterface(name, device, state) {
       await ipBatch([`link set ${device} ${state}`], host(name).namespace);
     },
-    rewindLink: () => link?.kill('SIGUSR1'),
+    rewindLink() {
+      for (const one of emulators) one.kill('SIGUSR1');
+    },
     keep() {
       kept = true;
       writeRecord({ ...record, kept: true });
@@ -363,22 +384,23 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
   };
 
   try {
-    const isFar = (end: LinkPlan['ends'][number]) => end.host === agentNames[1] && end.name === 'wan0';
-    const emulated = options.link && plan.links.find(({ ends }) => ends.some(isFar));
-    await buildNetwork(plan, namespaceOf, emulated);
-    if (emulator !== undefined && options.link !== undefined && emulated !== undefined) {
-      const ends = [...emulated.ends]
-        .sort((a, b) => Number(isFar(a)) - Number(isFar(b)))
-        .flatMap((end) => [namespacePath(namespaceOf(end.host)), end.name]);
-      const files = capacityArguments(options.link, directory);
-      const started = spawn('client', [emulator, ...files, ...ends, ...emulatorArguments(options.link)]);
-      link = started;
+    await buildNetwork(
+      plan,
+      namespaceOf,
+      emulated.map(({ wire }) => wire),
+    );
+    for (const { ends, line } of emulated) {
+      const devices = ends.flatMap((end) => [namespacePath(namespaceOf(end.host)), end.name]);
+      const files = capacityArguments(line, join(directory, `capacity-${emulators.length}`));
+      const started = spawn('client', [emulator, ...files, ...devices, ...emulatorArguments(line)]);
+      emulators.push(started);
       await until('link emulator', 5_000, () => {
         if (!started.running) throw new Error(`the link emulator ended:\n${started.output()}`);
         return started.output().includes('ready');
       });
     }
     await Promise.all(plan.hosts.map((one) => ipBatch(addressing(one), namespaceOf(one.name))));
+    if (options.uplinks) await filterSources(lab, Object.keys(options.uplinks));
   } catch (error) {
     await lab.destroy();
     throw error;

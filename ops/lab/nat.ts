@@ -1,6 +1,7 @@
 /** The lines of a lab's sites. The router `core` translates for all of them, with nftables and conntrack. */
 import type { Lab } from './lab.ts';
 import { writeSysctls } from './namespaces.ts';
+import { findLine, furtherLines } from './uplinks.ts';
 
 export type Line =
   | 'public'
@@ -32,11 +33,13 @@ const API_PORT = 8080;
 /** RFC 5737. */
 const [CARRIER, PROVIDER] = ['198.51.100', '203.0.113'];
 
-export function createNat(lab: Lab, sites: readonly string[]): Nat {
+/** A further uplink of a site counts as a site of its own here: `entry/wan1`. */
+export function createNat(lab: Lab, agents: readonly string[]): Nat {
+  const sites = [...agents, ...agents.flatMap((agent) => furtherLines(lab, agent))];
   const lines = new Map<string, Line>();
   const lineOf = (site: string): Line => lines.get(site) ?? 'public';
-  const insideOf = (site: string): string => lab.host(site).address.ipv4;
-  const deviceOf = (site: string): string => `wan${sites.indexOf(site)}`;
+  const insideOf = (site: string): string => findLine(lab, site).own.ipv4;
+  const deviceOf = (site: string): string => findLine(lab, site).provider.name;
 
   function addressOf(site: string): string {
     const line = lineOf(site);

@@ -60,6 +60,10 @@ function routeVia(
   return [`${network.ipv4} via ${gateway.ipv4}`, `${network.ipv6} via ${gateway.ipv6}`];
 }
 
+/** The core's end of the line `wan0`, `wan1`, ... of the agent with this index. */
+export const providerDevice = (index: number, line: number): string =>
+  `wan${index}${line === 0 ? '' : `-${line}`}`;
+
 /** The host behind an agent's `lan0`. */
 export const lanHostOf = (agents: readonly string[], agent: string): string =>
   ['client', 'server'][agents.indexOf(agent)] ?? `${agent}-lan`;
@@ -67,8 +71,13 @@ export const lanHostOf = (agents: readonly string[], agent: string): string =>
 /**
  * The first agent is the client's gateway, the second the server's; further ones stand on the wide area only.
  * As `sites`, even two agents meet at the core, and each further one has a LAN too: 10.91.5.0/24, 10.91.6.0/24, ...
+ * A site may have several `uplinks`. Each has a default route, and that of `wan0` wins.
  */
-export function planTopology(agents: readonly string[], sites = false): TopologyPlan {
+export function planTopology(
+  agents: readonly string[],
+  sites = false,
+  uplinks: (agent: string) => number = () => 1,
+): TopologyPlan {
   const [entry, exit] = agents;
   if (entry === undefined || exit === undefined) throw new Error('a lab needs at least two agents');
   if (agents.length > (sites ? 16 : 200)) throw new Error('a lab has addresses for 200 agents or 16 sites');
@@ -118,8 +127,10 @@ export function planTopology(agents: readonly string[], sites = false): Topology
     };
   }
 
-  const wanOf = (index: number): LabInterface => at(20 + index, 1, 'wan0');
-  const gatewayOf = (index: number): LabInterface => at(20 + index, 254, `wan${index}`);
+  const wanOf = (index: number, line = 0): LabInterface => at(20 + 20 * line + index, 1, `wan${line}`);
+  const gatewayOf = (index: number, line: number): LabInterface =>
+    at(20 + 20 * line + index, 254, providerDevice(index, line));
+  const linesOf = (agent: string): number[] => [...Array(uplinks(agent)).keys()];
   const lans = [[entryLan], [exitLan]];
   const routes = [...routeVia(CLIENT_NETWORK, wanOf(0)), ...routeVia(SERVER_NETWORK, wanOf(1))];
   for (const agent of sites ? agents.slice(2) : []) {
@@ -137,22 +148,29 @@ export function planTopology(agents: readonly string[], sites = false): Topology
     routes.push(...routeVia({ ipv4: `10.91.${network}.0/24`, ipv6: `fd91:${network}::/64` }, wanOf(index)));
   }
   const hosts = agents.map((name, index): HostPlan => {
-    const interfaces = [wanOf(index), ...(lans[index] ?? [])];
-    return { name, forwards: true, interfaces, routes: defaultVia(gatewayOf(index)) };
+    const interfaces = [...linesOf(name).map((line) => wanOf(index, line)), ...(lans[index] ?? [])];
+    const defaults = linesOf(name).flatMap((line) =>
+      defaultVia(gatewayOf(index, line)).map((route) =>
+        line === 0 ? route : `${route} metric ${2_000 + line}`,
+      ),
+    );
+    return { name, forwards: true, interfaces, routes: defaults };
   });
   const core: HostPlan = {
     name: 'core',
     forwards: true,
-    interfaces: agents.map((_, index) => gatewayOf(index)),
+    interfaces: agents.flatMap((name, index) => linesOf(name).map((line) => gatewayOf(index, line))),
     routes,
   };
-  const spokes = agents.map(
-    (host, index): LinkPlan => ({
-      ends: [
-        { host, name: 'wan0' },
-        { host: 'core', name: `wan${index}` },
-      ],
-    }),
+  const spokes = agents.flatMap((host, index) =>
+    linesOf(host).map(
+      (line): LinkPlan => ({
+        ends: [
+          { host, name: `wan${line}` },
+          { host: 'core', name: providerDevice(index, line) },
+        ],
+      }),
+    ),
   );
   return { hosts: [...ends, ...hosts, core], links: [...links, ...spokes] };
 }
