@@ -1,10 +1,13 @@
 import { hash } from 'node:crypto';
 import type { ServiceId } from '../../events/brand.ts';
+import { MOST_UPLINKS } from '../../events/net/uplinks.ts';
 import { MARK } from './contract.ts';
 import type { Relevant } from './relevant.ts';
 
 /** Numbers from 1: a mark without one names nobody. */
 const SPACE = MARK.numberMask;
+/** The numbers after this one name uplinks. A socket that a service has accepted must not have the mark of one. */
+const BEFORE_UPLINKS = 0x3ff0;
 
 /**
  * A number for each id, from its SHA-256; where two meet, linear probing in id order, which is that of their creation. So an id
@@ -12,7 +15,7 @@ const SPACE = MARK.numberMask;
  */
 export function assignNumbers<Id extends string>(ids: Iterable<Id>): ReadonlyMap<Id, number> {
   const numbers = new Map<Id, number>();
-  const taken = new Set<number>();
+  const taken = new Set(Array.from({ length: MOST_UPLINKS }, (_, at) => BEFORE_UPLINKS + at));
   for (const id of [...ids].sort()) {
     let slot = Number.parseInt(hash('sha256', id, 'hex').slice(0, 8), 16) % SPACE;
     while (taken.has(slot)) slot = (slot + 1) % SPACE;
@@ -24,6 +27,10 @@ export function assignNumbers<Id extends string>(ids: Iterable<Id>): ReadonlyMap
 
 /** `kind` (a constant of MARK) with the number in its low bits, as the unsigned value the kernel shows. */
 export const markOf = (kind: number, number: number): number => (kind | number) >>> 0;
+
+/** Sends a packet of the agent through this uplink. */
+export const uplinkMark = (uplink: number): number =>
+  uplink === 0 ? MARK.own : markOf(MARK.own, BEFORE_UPLINKS + uplink);
 
 export type ServiceMarks = ReadonlyMap<ServiceId, number>;
 

@@ -29,7 +29,7 @@ export type Enforcement = ReturnType<typeof wireEnforcement>;
 
 export function wireEnforcement(
   core: Core,
-  { gossip, addresses, location: { isClone } }: Peering,
+  { gossip, addresses, uplinks, location: { isClone } }: Peering,
   { engine, tunnel }: Engines,
   handover: Handover,
 ) {
@@ -93,6 +93,7 @@ export function wireEnforcement(
     kernel,
     gossip,
     addresses,
+    uplinks,
     engine,
     tunnel,
     record,

@@ -19,6 +19,7 @@ import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { createLocation, type Location } from './location.ts';
 import { type PeerAddresses, wirePeerAddresses } from './peer-addresses.ts';
+import { wireUplinks } from './uplinks.ts';
 import { watchWaitingFlows } from './waiting-flows.ts';
 
 export type Peering = Awaited<ReturnType<typeof wirePeering>>;
@@ -32,6 +33,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     return { address, endpoints: [`${scheme}://${address}`], ports: settings.advertisePorts };
   };
 
+  const uplinks = await wireUplinks(core);
   const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
   const fingerprintOf = (pem: Buffer) => new X509Certificate(pem).fingerprint256;
   let certificate = settings.tls && fingerprintOf(settings.tls.cert);
@@ -134,6 +136,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
   return {
     gossip,
     addresses,
+    uplinks,
     location,
     tunnel,
     advertise,

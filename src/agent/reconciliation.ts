@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -18,11 +19,12 @@ import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { tunnelDigest } from '../reconcilers/iptun/desired.ts';
 import { createIptunReconciler } from '../reconcilers/iptun.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
-import { passable } from '../reconcilers/pass.ts';
+import { passable, together } from '../reconcilers/pass.ts';
 import { createReconcilers, type ReconcilersDeps } from '../reconcilers/runner.ts';
 import { createTproxyReconciler } from '../reconcilers/tproxy.ts';
 import type { Settings } from '../settings.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
+import type { Uplinks } from './uplinks.ts';
 
 export interface ReconciliationDeps {
   readonly clock: Clock;
@@ -35,6 +37,7 @@ export interface ReconciliationDeps {
   readonly kernel: Kernel;
   readonly gossip: Pick<GossipService, 'observed' | 'onPathsChanged'>;
   readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
+  readonly uplinks: Uplinks;
   readonly engine: TproxyEngine;
   readonly tunnel: TunnelEngine;
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -61,12 +64,17 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     const at = deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
+  const pathsOf = (peer: PeerId) => {
+    const host = endpointFor('tproxy_port')(peer)?.host ?? '';
+    return deps.uplinks.pathsTo(peer, isIP(host) === 0 ? undefined : host);
+  };
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
     engine,
     desired: () => desired.part('tproxy'),
     awaitFirewall: () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]),
     endpointOf: endpointFor('tproxy_port'),
+    pathsOf,
   });
   const reconcilers: Reconcilers = createReconcilers(
     { resyncMs: settings.resyncSeconds * 1_000, observeOnly: settings.observeOnly },
@@ -83,6 +91,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           desired.onChanged(listener),
           deps.gossip.onPathsChanged(() => listener('peers')),
           deps.addresses.onChanged(() => listener('peers')),
+          deps.uplinks.onChanged(() => listener('peers')),
         ];
         return () => {
           for (const end of ends) end();
@@ -91,13 +100,16 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       watchKernel: (listener) => kernel.watch(listener),
       reconcilers: [
         {
-          passable: passable(
-            createNetworkReconciler(
-              { parentInterface: settings.parentInterface },
-              { kernel, desired: () => desired.part('interfaces') },
+          passable: together(
+            passable(deps.uplinks.reconciler),
+            passable(
+              createNetworkReconciler(
+                { parentInterface: settings.parentInterface },
+                { kernel, desired: () => desired.part('interfaces') },
+              ),
             ),
           ),
-          digest: () => desired.digest('interfaces'),
+          digest: () => deps.uplinks.reconciler.digest(desired.digest('interfaces')),
           wakesOn: ['interfaces'],
           watches: ['link', 'address', 'rule', 'route', 'nftables', 'sysctl'],
         },
@@ -148,6 +160,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
                   .some((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin)),
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
               endpointOf: endpointFor('tunnel_port'),
+              pathsOf,
               memory,
               pause,
             }),
@@ -166,5 +179,12 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       ],
     },
   );
+  let declared = JSON.stringify(deps.uplinks.reconciler.desired());
+  // Not for every change of a peer: a pass lists all interfaces.
+  projections.bus.on('changed', (name) => {
+    const before = declared;
+    if (name === 'peers') declared = JSON.stringify(deps.uplinks.reconciler.desired());
+    if (declared !== before) void reconcilers.applied('network');
+  });
   return reconcilers;
 }

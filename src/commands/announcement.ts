@@ -49,6 +49,15 @@ export function placeOf(
   return stands ? known : found;
 }
 
+/**
+ * An older copy of the database may lack events that this host has signed, and one more under the same number would end its
+ * history. So it first hears from a peer that would hold them.
+ */
+export function isHeard(views: Views, self: PeerId, isActive: (peer: PeerId) => boolean): boolean {
+  const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== self);
+  return others.length === 0 || others.some(({ id }) => isActive(id));
+}
+
 /** Tells the other members once, after a start, what is new about this host since it last ran. */
 export interface Announcement {
   start(): void;
@@ -74,15 +83,6 @@ export function createAnnouncement(
   let pause = FIRST_PAUSE_MS;
   let cancel = () => {};
 
-  /**
-   * An older copy of the database may lack events that this host has signed, and one more under the same number would end its
-   * history. So it first hears from a peer that would hold them.
-   */
-  const isHeard = (): boolean => {
-    const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== peerId);
-    return others.length === 0 || others.some(({ id }) => deps.isActive(id));
-  };
-
   /** False: it has to be tried again. */
   const tell = (): boolean => {
     const peer = views.peers.get(peerId);
@@ -95,7 +95,7 @@ export function createAnnouncement(
       : [];
     if (data !== undefined) events.unshift({ type: 'peer.updated', entity: peerId, data });
     if (events.length === 0) return true;
-    if (!isHeard()) return false;
+    if (!isHeard(views, peerId, deps.isActive)) return false;
     executor.execute({ actor: SYSTEM, correlationId: newCorrelationId(ids) }, () => ({
       events,
       result: null,

@@ -60,6 +60,8 @@ for (const cidr of '0.0.0.0/8 127.0.0.0/8 169.254.0.0/16 224.0.0.0/3 ::/127 fe80
   NEVER_PROBED.addSubnet(network, Number(length), isIPv6(network) ? 'ipv6' : 'ipv4');
 }
 
+export const leadsToPeers = (ip: string): boolean => !NEVER_PROBED.check(ip, isIPv6(ip) ? 'ipv6' : 'ipv4');
+
 type Proofs = Set<DataPort['protocol']>;
 const isComplete = (proofs: Proofs): boolean => proofs.size === 2;
 const beats = (other: Proofs, own: Proofs): boolean =>
@@ -150,7 +152,7 @@ export function createAddressChoice(deps: AddressChoiceDeps): AddressChoice {
     const isCurrent = (at: Resolved): boolean => current !== undefined && keyOf(at) === keyOf(current);
     const others = all
       .filter((at, index) => !isCurrent(at) && all.findIndex((one) => keyOf(one) === keyOf(at)) === index)
-      .filter(({ ip }) => !NEVER_PROBED.check(ip, isIPv6(ip) ? 'ipv6' : 'ipv4'))
+      .filter(({ ip }) => leadsToPeers(ip))
       .slice(0, MOST_PROBED)
       .map((at) => ({ at, proofs: new Set() as Proofs }));
     if (others.length === 0) return void conclude(choice);

@@ -15,6 +15,7 @@ import type { SysctlMemory } from '../reconcilers/firewall/sysctls.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { removeTunnels } from '../reconcilers/iptun.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
+import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import type { Settings } from '../settings.ts';
 import { requireNetAdmin } from './requirements.ts';
 import { guardPath, hasGuard, loadSavedGuard, saveGuard } from './saved-guard.ts';
@@ -129,6 +130,7 @@ export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<read
         { kernel, desired: NOTHING, serviceName: (id) => id, memory },
       ),
       createNetworkReconciler({ parentInterface: undefined }, { kernel, desired: NOTHING }),
+      createUplinksReconciler({ apiPort: 0 }, { kernel, desired: NOTHING, routed: () => undefined }),
     ];
     await kernel.nft.deleteTable(LINES_TABLE.family, LINES_TABLE.name);
     await removeTunnels({ kernel, memory });

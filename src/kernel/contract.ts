@@ -204,6 +204,8 @@ export interface Link {
   readonly mac: string | undefined;
   readonly mtu: number;
   readonly up: boolean;
+  /** Up, but its cable or modem is not. */
+  readonly noCarrier?: true;
   /** IFLA_IFALIAS: Arctic marks its own devices with `arctic:<service id>`. */
   readonly alias: string | undefined;
   /** IFLA_GROUP, 0 unless set. Unlike the alias it is there from the creation on. */
@@ -256,6 +258,8 @@ export interface Route {
   readonly gateway: string | undefined;
   /** Of the first next hop, if there are several. */
   readonly oif: number | undefined;
+  /** Only if there are several. */
+  readonly nextHops?: readonly Pick<Route, 'gateway' | 'oif'>[];
   readonly metric: number;
   readonly protocol: number;
 }
@@ -272,6 +276,8 @@ export interface PolicyRule {
   readonly source: string | undefined;
   readonly destination: string | undefined;
   readonly iif: string | undefined;
+  /** One end of the range, if the rule names several. */
+  readonly sourcePort?: number;
   /** `ip rule add not ...` */
   readonly inverted?: true;
   readonly protocol: number;
@@ -314,9 +320,11 @@ export interface Rtnetlink {
 export interface RouteRequest {
   readonly family: IpFamily;
   readonly table: number;
-  readonly type: 'unicast' | 'local';
+  readonly type: 'unicast' | 'local' | 'unreachable' | 'throw';
   readonly destination: string;
   readonly gateway?: string;
+  /** The gateway is a neighbour, even if no network of the interface contains it. */
+  readonly onLink?: true;
   readonly oif?: number;
   readonly metric?: number;
   /** RTPROT_*, who made it; Arctic unless given. */
@@ -333,6 +341,8 @@ export interface RuleRequest {
   readonly fwmark?: number;
   readonly fwmask?: number;
   readonly source?: string;
+  /** Of TCP. */
+  readonly sourcePort?: number;
   readonly iif?: string;
 }
 

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
+import { endsOfPath } from '../../events/net/uplinks.ts';
 import { pairChangedRoutes, sizeOf } from '../../projections/desired/route-table.ts';
-import type { EngineRoutes } from '../engines/contract.ts';
+import type { EnginePath, EngineRoutes } from '../engines/contract.ts';
 import type { Difference } from './contract.ts';
 
 /** Whether an engine treats both alike. Reads only the blocks that differ. */
@@ -14,6 +15,12 @@ export function isSameRoutes(a: EngineRoutes, b: EngineRoutes): boolean {
   }
   return true;
 }
+
+export const describePaths = (paths: readonly EnginePath[] = []): string[] =>
+  paths.map(({ number, ip, standby }) => {
+    const { own, theirs } = endsOfPath(number);
+    return `${standby ? 'standby ' : ''}path from uplink ${own} to uplink ${theirs}${ip ? ` at ${ip}` : ''}`;
+  });
 
 /** What an engine should have against what it has: one difference for each thing that is missing, foreign or altered. */
 export function compareItems<T>(

@@ -12,7 +12,7 @@ import type { SysctlMemory } from './firewall/sysctls.ts';
 import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
 import { createTables, type ObservedTables, type Ruleset, type TablesPlan } from './firewall/tables.ts';
 import { readIpFamilies } from './ip-families.ts';
-import { createTunnelConfig, type EndpointOf } from './iptun/config.ts';
+import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
 import {
   carriesIpv6,
   type DesiredTunnels,
@@ -51,6 +51,7 @@ export interface IptunDeps {
   readonly nameOf?: (id: string) => string;
   /** Where a peer's tunnel listens; undefined while its address is not known. */
   readonly endpointOf: EndpointOf;
+  readonly pathsOf?: PathsOf;
   readonly memory: SysctlMemory;
   /** Claim the owner flag for the table where the kernel has it. */
   readonly firewallOwner?: boolean;
@@ -87,7 +88,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   const { kernel, engine, pause } = deps;
   const tables = createTables([TUNNEL_TABLE], SECOND_LOOK, { nft: kernel.nft, pause });
   const sweeps = createSweeps();
-  const configOf = createTunnelConfig(deps.endpointOf);
+  const configOf = createTunnelConfig(deps.endpointOf, deps.pathsOf);
   let owned: boolean | undefined;
   let features: KernelFeatures | undefined;
   let mss: ObservedClamps | undefined;

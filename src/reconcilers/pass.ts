@@ -57,3 +57,19 @@ export const passable = <D, O, P extends Plan>(
   serviceStatus: (service) => reconciler.serviceStatus?.(service),
   cleanup: (scope) => reconciler.cleanup(scope),
 });
+
+/** Two reconcilers that run and report as the second. Each applies its plan even if the other fails to. */
+export const together = (first: Passable, second: Passable): Passable => ({
+  ...second,
+  async prepare(atDesired, scope) {
+    const before = await first.prepare(() => undefined, scope);
+    const after = await second.prepare(atDesired, scope);
+    const applyOf = (part: typeof before) => async () => part.differences.length > 0 && part.apply();
+    return {
+      differences: [...before.differences, ...after.differences],
+      problems: [...before.problems, ...after.problems],
+      apply: async () => void (await applyOf(before)().finally(applyOf(after))),
+    };
+  },
+  cleanup: (scope) => second.cleanup(scope).finally(() => first.cleanup(scope)),
+});

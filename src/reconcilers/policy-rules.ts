@@ -44,6 +44,7 @@ export const isSameRule = (there: PolicyRule, asked: RuleRequest): boolean =>
   there.fwmask === asked.fwmask &&
   there.iif === asked.iif &&
   there.source === asked.source &&
+  there.sourcePort === asked.sourcePort &&
   there.destination === undefined;
 
 /** Whether two rules differ in their position at most. */
@@ -78,7 +79,7 @@ export function planRules(wanted: readonly RuleRequest[], observed: readonly Pol
 
 /** Asks for what is there, to have it deleted. */
 export function toRuleRequest(rule: PolicyRule): RuleRequest {
-  const { family, priority, table, goto, fwmark, fwmask, source, iif } = rule;
+  const { family, priority, table, goto, fwmark, fwmask, source, sourcePort, iif } = rule;
   return {
     family,
     priority,
@@ -87,14 +88,16 @@ export function toRuleRequest(rule: PolicyRule): RuleRequest {
     ...(fwmark === undefined ? {} : { fwmark }),
     ...(fwmask === undefined ? {} : { fwmask }),
     ...(source === undefined ? {} : { source }),
+    ...(sourcePort === undefined ? {} : { sourcePort }),
     ...(iif === undefined ? {} : { iif }),
   };
 }
 
 /** As `ip rule` words it. */
 export function describeRule(rule: RuleRequest): string {
-  const { priority, family, source, iif, fwmark, fwmask, goto, table } = rule;
-  const from = source === undefined ? '' : ` from ${source}`;
+  const { priority, family, source, sourcePort, iif, fwmark, fwmask, goto, table } = rule;
+  const port = sourcePort === undefined ? '' : ` sport ${sourcePort}`;
+  const from = source === undefined ? '' : ` from ${source}${port}`;
   const mark =
     fwmark === undefined ? '' : ` fwmark 0x${fwmark.toString(16)}/0x${(fwmask ?? 0xffff_ffff).toString(16)}`;
   const action = goto !== undefined ? `goto ${goto}` : table === 0 ? 'nop' : `lookup ${table}`;

@@ -3,6 +3,7 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredTproxy, DesiredTproxyService } from '../../projections/desired/contract.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sizeOf } from '../../projections/desired/route-table.ts';
+import type { EnginePath } from '../engines/contract.ts';
 import type {
   TproxyConfig,
   TproxyEngine,
@@ -11,7 +12,7 @@ import type {
   TproxyPeer,
   TproxyService,
 } from '../engines/tproxy/contract.ts';
-import { compareItems, isSameRoutes } from './compare-items.ts';
+import { compareItems, describePaths, isSameRoutes } from './compare-items.ts';
 import type { Reconciler } from './contract.ts';
 import type { PlanWithProblems } from './pass.ts';
 
@@ -23,6 +24,7 @@ export interface TproxyDeps {
   readonly awaitFirewall?: () => Promise<void>;
   /** Where a peer's carriers listen; undefined while its address is not known. */
   readonly endpointOf: (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
+  readonly pathsOf?: (peer: PeerId) => readonly EnginePath[] | undefined;
 }
 
 /** Its problems are services whose peer has no known address. */
@@ -49,7 +51,8 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
   const peersOf = ({ entries, exits }: DesiredTproxy): readonly TproxyPeer[] =>
     servicesOf(entries, exits).peerIds.flatMap((peerId) => {
       const endpoint = deps.endpointOf(peerId);
-      return endpoint ? [{ peerId, ...endpoint }] : [];
+      const paths = deps.pathsOf?.(peerId);
+      return endpoint ? [{ peerId, ...endpoint, ...(paths && { paths }) }] : [];
     });
 
   const lastExits = new WeakMap<DesiredTproxyService, TproxyExit>();
@@ -161,4 +164,5 @@ const describeService = (one: TproxyService): string =>
     .join(', ');
 const describeExit = (one: TproxyExit): string =>
   `${describeService(one)}, ${sizeOf(one.allowed)} destinations`;
-const describePeer = (one: TproxyPeer): string => `${one.host}:${one.port}`;
+const describePeer = (one: TproxyPeer): string =>
+  [`${one.host}:${one.port}`, ...describePaths(one.paths)].join(', ');

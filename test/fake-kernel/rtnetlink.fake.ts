@@ -303,6 +303,7 @@ function ruleOf(request: RuleRequest): PolicyRule {
     fwmark,
     fwmask: request.fwmask ?? (fwmark === undefined ? undefined : 0xffffffff),
     source: request.source === undefined ? undefined : canonicalCidr(request.source),
+    ...(request.sourcePort !== undefined && { sourcePort: request.sourcePort }),
     iif: request.iif,
     protocol: ARCTIC_PROTOCOL,
   };
@@ -317,6 +318,7 @@ function isSameRule(a: PolicyRule, b: PolicyRule): boolean {
     'fwmark',
     'fwmask',
     'source',
+    'sourcePort',
     'destination',
     'iif',
   ] as const;

@@ -1,15 +1,16 @@
 /** What rtnetlink dumps say, as the contract's values. */
 import { readHost16, readHost32 } from '../../native/byte-order.ts';
 import type { Address, Link, PolicyRule, Route } from '../contract.ts';
-import type { Of } from '../netlink/codec.ts';
+import { decodeAttributes, type Of } from '../netlink/codec.ts';
 import type { ReceivedMessage } from '../netlink/socket.ts';
 import { cidrText, familyOf, textOfAddress } from './cidr.ts';
 import {
   type addressSchema,
+  IFF_LOWER_UP,
   IFF_UP,
   type linkSchema,
   ROUTE_TYPES,
-  type routeSchema,
+  routeSchema,
   type ruleSchema,
 } from './schema.ts';
 
@@ -33,6 +34,7 @@ export function readLink(value: Of<typeof linkSchema>, { bytes, start }: Receive
     mac: value.mac?.replace(/..(?!$)/g, '$&:'),
     mtu: value.mtu ?? 0,
     up: (flags & IFF_UP) !== 0,
+    ...((flags & (IFF_UP | IFF_LOWER_UP)) === IFF_UP && { noCarrier: true }),
     alias: value.alias,
     group: value.group ?? 0,
     hardwareType: readHost16(bytes, start + 2),
@@ -68,6 +70,23 @@ export const readRoute = (value: Of<typeof routeSchema>, message: ReceivedMessag
     ? readAnyRoute(value, message)
     : undefined;
 
+const gatewayOf = ({ gateway, via }: Of<typeof routeSchema>) => textOfAddress(gateway ?? via?.slice(4));
+
+/** struct rtnexthop, without its attributes. */
+const NEXT_HOP_HEADER = 8;
+
+function readNextHops(multipath: string): NonNullable<Route['nextHops']> {
+  const bytes = Buffer.from(multipath, 'hex');
+  const hops = [];
+  for (let at = 0; at + NEXT_HOP_HEADER <= bytes.length; ) {
+    const end = at + Math.max(NEXT_HOP_HEADER, readHost16(bytes, at));
+    const gateway = gatewayOf(decodeAttributes(routeSchema, bytes, at + NEXT_HOP_HEADER, end));
+    hops.push({ gateway, oif: readHost32(bytes, at + 4) });
+    at = end;
+  }
+  return hops;
+}
+
 export function readAnyRoute(
   value: Of<typeof routeSchema>,
   { bytes, start }: ReceivedMessage,
@@ -76,13 +95,15 @@ export function readAnyRoute(
   if (family === undefined) return undefined;
   const type = bytes.readUInt8(start + 7);
   const names = Object.keys(ROUTE_TYPES) as (keyof typeof ROUTE_TYPES)[];
+  const nextHops = value.multipath === undefined ? undefined : readNextHops(value.multipath);
   return {
     family,
     table: value.table ?? bytes.readUInt8(start + 4),
     type: names.find((name) => ROUTE_TYPES[name] === type) ?? 'other',
     destination: cidrText(family, value.destination, bytes.readUInt8(start + 1)),
-    gateway: textOfAddress(value.gateway ?? value.via?.slice(4)),
-    oif: value.multipath === undefined ? value.oif : readHost32(Buffer.from(value.multipath, 'hex'), 4),
+    gateway: gatewayOf(value),
+    oif: nextHops?.[0]?.oif ?? value.oif,
+    ...(nextHops && { nextHops }),
     metric: value.metric ?? 0,
     protocol: bytes.readUInt8(start + 5),
   };
@@ -108,6 +129,7 @@ export function readRule(
     source: prefix(value.source, bytes.readUInt8(start + 2)),
     destination: prefix(value.destination, bytes.readUInt8(start + 1)),
     iif: value.iif,
+    ...(value.sourcePorts !== undefined && { sourcePort: value.sourcePorts & 0xffff }),
     ...((readHost32(bytes, start + 8) & FIB_RULE_INVERT) !== 0 && { inverted: true }),
     protocol: value.protocol ?? 0,
   };

@@ -1,5 +1,5 @@
 /** The fixed headers and attributes of rtnetlink requests. */
-import { writeHost32 } from '../../native/byte-order.ts';
+import { writeHost16, writeHost32 } from '../../native/byte-order.ts';
 import type { Route, RouteRequest, RuleRequest } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';
 import { canonicalCidr, familyNumber, hexOfAddress, networkOf, parseCidr } from './cidr.ts';
@@ -14,6 +14,8 @@ export const RT_SCOPE_NOWHERE = 255;
 const FR_ACT = { toTable: 1, goto: 2, nop: 3 } as const;
 /** rtm_table and the rule's table are 8 bits; RTA_TABLE and FRA_TABLE carry more. */
 const RT_TABLE_UNSPEC = 0;
+const RTNH_F_ONLINK = 4;
+const IPPROTO_TCP = 6;
 
 /** struct ifinfomsg: family u8, pad u8, type u16, index s32, flags u32, change u32. */
 export function linkHeader(index = 0, flags = 0, change = 0): Buffer {
@@ -48,6 +50,7 @@ const shortTable = (table: number) => (table < 256 ? table : RT_TABLE_UNSPEC);
 
 export function routeScope(route: RouteRequest): number {
   if (route.type === 'local') return RT_SCOPE_HOST;
+  if (route.type !== 'unicast') return RT_SCOPE_UNIVERSE;
   return route.gateway === undefined && route.family === 'ipv4' ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
 }
 
@@ -56,7 +59,19 @@ export function routeHeader(route: RouteRequest, scope: number): Buffer {
   const table = shortTable(route.table);
   const protocol = route.protocol ?? ARCTIC_PROTOCOL;
   const type = ROUTE_TYPES[route.type];
-  return eightBytes(familyNumber(route.family), prefixLength, 0, 0, table, protocol, scope, type);
+  const header = eightBytes(familyNumber(route.family), prefixLength, 0, 0, table, protocol, scope, type);
+  if (route.onLink) writeHost32(header, RTNH_F_ONLINK, 8);
+  return header;
+}
+
+/** An IPv4 route may have an IPv6 gateway (RFC 8950). */
+function gatewayValue({ family, gateway }: RouteRequest): Of<typeof routeSchema> {
+  if (gateway === undefined) return {};
+  const own = parseCidr(gateway).family;
+  if (own === family) return { gateway: hexOfAddress(gateway) };
+  const number = Buffer.alloc(2);
+  writeHost16(number, familyNumber(own), 0);
+  return { via: number.toString('hex') + hexOfAddress(gateway) };
 }
 
 export function routeValue(route: RouteRequest): Of<typeof routeSchema> {
@@ -64,7 +79,7 @@ export function routeValue(route: RouteRequest): Of<typeof routeSchema> {
   return {
     destination: prefixLength === 0 ? undefined : hexOfAddress(networkOf(route.destination)),
     oif: route.oif,
-    gateway: route.gateway === undefined ? undefined : hexOfAddress(route.gateway),
+    ...gatewayValue(route),
     metric: route.metric,
     table: route.table,
   };
@@ -99,6 +114,10 @@ export function ruleValue(rule: RuleRequest): Of<typeof ruleSchema> {
     fwmask: rule.fwmask,
     ...(rule.table === 0 ? {} : { table: rule.table }),
     goto: rule.goto,
+    ...(rule.sourcePort !== undefined && {
+      ipProtocol: IPPROTO_TCP,
+      sourcePorts: rule.sourcePort * 0x1_0001,
+    }),
     protocol: ARCTIC_PROTOCOL,
   };
 }

@@ -88,6 +88,9 @@ export const ruleSchema = {
   fwmask: [16, 'u32'],
   oif: [17, 'str'],
   protocol: [21, 'u8'],
+  ipProtocol: [22, 'u8'],
+  /** struct fib_rule_port_range: first u16, last u16. */
+  sourcePorts: [23, 'u32'],
 } as const satisfies Schema;
 
 export const MACVLAN_MODE_BRIDGE = 4;
@@ -97,6 +100,7 @@ export const ARCTIC_PROTOCOL = 200;
 
 /** net_device_flags: administratively up. */
 export const IFF_UP = 0x1;
+export const IFF_LOWER_UP = 0x1_0000;
 
 /** RTN_* of the routes the contract names. */
 export const ROUTE_TYPES = { unicast: 1, local: 2, blackhole: 6, unreachable: 7, throw: 9 } as const;

@@ -3,13 +3,14 @@ import type { PeerId } from '../../../events/brand.ts';
 import { forEachOf, type Work } from '../../../events/slices.ts';
 import type { RouteTable, TableRoute } from '../../../projections/desired/contract.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
-import type { EngineRoutes } from '../../engines/contract.ts';
+import type { EnginePath, EngineRoutes } from '../../engines/contract.ts';
 import type { TunnelConfig } from '../../engines/iptun/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { agree, type MapValues } from '../firewall/route-maps.ts';
 import { type DesiredTunnels, deviceName } from './desired.ts';
 
 export type EndpointOf = (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
+export type PathsOf = (peer: PeerId) => readonly EnginePath[] | undefined;
 
 type Block = readonly TableRoute[];
 
@@ -44,7 +45,11 @@ function append<Item>(lists: Map<string, Item[]>, key: string, item: Item): void
 }
 
 /** The result takes the tunnel of each service as `values`. */
-export function createTunnelConfig(endpointOf: EndpointOf) {
+export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
+  const pathsField = (peer: PeerId) => {
+    const paths = pathsOf?.(peer);
+    return paths && { paths };
+  };
   const peers = memoLast(peersOf);
   let tunnels: MapValues = new Map();
   /** The routes of a block by tunnel. */
@@ -88,6 +93,7 @@ export function createTunnelConfig(endpointOf: EndpointOf) {
         peerId,
         device: deviceName(mark),
         endpoint: endpointOf(peerId),
+        ...pathsField(peerId),
         policy: {
           entries: { fallback: entry, classes: entering.get(hostWord(mark)) ?? [] },
           exits: { fallback: exit, classes: tproxy.routes.get(peerId) ?? [] },

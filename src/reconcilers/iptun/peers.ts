@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sizeOf } from '../../../projections/desired/route-table.ts';
 import type { TunnelConfig, TunnelPeer, TunnelPeerStats, TunnelSide } from '../../engines/iptun/contract.ts';
-import { compareItems, isSameRoutes } from '../compare-items.ts';
+import { compareItems, describePaths, isSameRoutes } from '../compare-items.ts';
 import type { ServiceReconcileStatus } from '../contract.ts';
 
 /** Applied, with how the tunnel stands: `handshake 12 s ago, 10.0.0.2:51840, 120 B out, 240 B in, 0 lost`. */
@@ -57,11 +57,12 @@ export function planPeers(desired: TunnelConfig, observed: TunnelConfig) {
   };
 }
 
-function describePeer({ device, endpoint, policy, limits }: TunnelPeer): string {
+function describePeer({ device, endpoint, paths, policy, limits }: TunnelPeer): string {
   const routes = sizeOf(policy.entries.classes) + sizeOf(policy.exits.classes);
   const where = endpoint === undefined ? 'address not known' : `${endpoint.host} port ${endpoint.port}`;
   return [
     `${device} to ${where}`,
+    ...describePaths(paths),
     `${routes} routes`,
     ...limits.map(({ serviceId, bitsPerSecond }) => `${serviceId} limited to ${bitsPerSecond} bit/s`),
   ].join(', ');

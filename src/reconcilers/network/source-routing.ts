@@ -159,5 +159,5 @@ const isSameRoute = (there: Route, asked: RouteRequest): boolean =>
   there.gateway === asked.gateway &&
   there.oif === asked.oif;
 
-const describeRoute = ({ destination, gateway, table }: RouteRequest): string =>
-  `route ${destination}${gateway === undefined ? '' : ` via ${gateway}`} table ${table}`;
+export const describeRoute = ({ type, destination, gateway, table }: RouteRequest): string =>
+  `route ${type === 'unicast' ? '' : `${type} `}${destination}${gateway === undefined ? '' : ` via ${gateway}`} table ${table}`;

@@ -1,0 +1,77 @@
+/** The paths from the uplinks of this host to those of a peer. Pure. */
+import { isIPv6 } from 'node:net';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { pathNumber } from '../../events/net/uplinks.ts';
+import { uplinkMark } from '../../projections/desired/marks.ts';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
+import type { EnginePath } from '../engines/contract.ts';
+import type { OwnUplinks, UplinkState } from '../reconcilers/uplinks/contract.ts';
+import { leadsToPeers } from './choose-address.ts';
+
+/** An uplink of either host, with the addresses that it has or has announced. */
+export type End = Pick<UplinkState, 'number' | 'standby' | 'addresses'>;
+
+const UNDECLARED: End = { number: 0, standby: false, addresses: [] };
+
+/** RFC 6598 and RFC 7335: behind the NAT of a carrier. */
+const CARRIERS = ['100.64.0.0/10', '192.0.0.0/29'];
+
+const cidrOf = (ip: string): string => `${ip}/${isIPv6(ip) ? 128 : 32}`;
+const isPublic = (ip: string): boolean =>
+  !isPrivate(cidrOf(ip)) && !CARRIERS.some((network) => isWithin(cidrOf(ip), network));
+
+/** Whether the host reaches this address without a declared uplink, as on its LAN or in a VPN. */
+export function isBesideUplinks({ networks }: OwnUplinks, ip: string): boolean {
+  const lengthOf = (cidr: string): number => Number(cidr.slice(cidr.indexOf('/') + 1));
+  const [longest] = networks
+    .filter(({ cidr }) => isWithin(cidrOf(ip), cidr))
+    .sort((a, b) => lengthOf(b.cidr) - lengthOf(a.cidr));
+  return longest?.byUplink === false;
+}
+
+/**
+ * Undefined while neither host has uplinks. `inUse` is the address at which the peer is dialed without them. It belongs to the
+ * uplink that has announced it, and otherwise to the first one, as a port forward.
+ */
+export function pathsTo(
+  own: OwnUplinks,
+  peer: readonly End[],
+  inUse: string | undefined,
+): EnginePath[] | undefined {
+  if (own.uplinks.length === 0 && peer.length === 0) return undefined;
+  const [near, far] = [own.uplinks, peer].map((ends) => (ends.length > 0 ? ends : [UNDECLARED])) as [
+    End[],
+    End[],
+  ];
+  const owner = far.find(({ addresses }) => inUse !== undefined && addresses.includes(inUse)) ?? far[0];
+  if (inUse !== undefined && isBesideUplinks(own, inUse)) {
+    const number = pathNumber(near[0]?.number ?? 0, owner?.number ?? 0);
+    return [{ number, mark: uplinkMark(0), ip: inUse, standby: false }];
+  }
+  // A private address beside a public one is behind NAT.
+  const mayDial = (ip: string): boolean =>
+    leadsToPeers(ip) &&
+    !isBesideUplinks(own, ip) &&
+    (isPublic(ip) || inUse === undefined || !isPublic(inUse));
+  const isOtherFamily = (ip: string): number => Number(isIPv6(ip) !== isIPv6(inUse ?? ''));
+
+  return near.flatMap((from) => {
+    // An uplink without an address keeps its paths as they were, and its table refuses the packets.
+    const canSend = (ip: string): boolean =>
+      from.addresses.length === 0 || from.addresses.some((source) => isIPv6(source) === isIPv6(ip));
+    const taken = new Set([inUse]);
+    return far.map((to) => {
+      const announced = to.addresses
+        .filter((ip) => !taken.has(ip) && mayDial(ip))
+        .sort((a, b) => isOtherFamily(a) - isOtherFamily(b));
+      const ip = [...(to === owner && inUse !== undefined ? [inUse] : []), ...announced].find(canSend);
+      taken.add(ip);
+      return {
+        number: pathNumber(from.number, to.number),
+        mark: uplinkMark(from.number),
+        ...(ip !== undefined && { ip }),
+        standby: from.standby || to.standby,
+      };
+    });
+  });
+}

@@ -1,0 +1,153 @@
+/** Keeps a routing table for each declared uplink of this host. Its passes count as those of the reconciler `network`. */
+import { hash } from 'node:crypto';
+import { MOST_UPLINKS, type Uplink } from '../../events/net/uplinks.ts';
+import { uplinkMark } from '../../projections/desired/marks.ts';
+import type { Kernel, Route, RouteRequest } from '../kernel/contract.ts';
+import { canonicalCidr } from '../kernel/rt/cidr.ts';
+import { isSameRoute } from '../kernel/rt/encode.ts';
+import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
+import type { Plan, Reconciler } from './contract.ts';
+import { readIpFamilies } from './ip-families.ts';
+import { addressOf } from './network/addresses.ts';
+import { addSources, describeRoute, removeSources, type SourceRouting } from './network/source-routing.ts';
+import { toRouteRequest } from './policy-routes.ts';
+import { planRules } from './policy-rules.ts';
+import { NO_UPLINKS, type OwnUplinks } from './uplinks/contract.ts';
+import { findUplink, type HostRouting, stateOf } from './uplinks/survey.ts';
+import { type Answering, networksOf, uplinkRouting } from './uplinks/tables.ts';
+
+export interface UplinksDeps {
+  readonly kernel: Pick<Kernel, 'rt' | 'sysctl'>;
+  readonly desired: () => readonly Uplink[];
+  /** Called after each pass that has left the routing of these uplinks in place. */
+  readonly routed: (own: OwnUplinks) => void;
+}
+
+type Observed = HostRouting & Pick<Answering, 'strict'>;
+
+export interface UplinksPlan extends Plan {
+  readonly add: SourceRouting;
+  readonly remove: SourceRouting;
+  readonly own: OwnUplinks;
+}
+
+const TABLES = Array.from({ length: MOST_UPLINKS }, (_, at) => uplinkMark(at + 1));
+const NOTHING: Observed = {
+  families: [],
+  links: [],
+  addresses: [],
+  routes: [],
+  rules: [],
+  strict: new Set(),
+};
+
+export function createUplinksReconciler(
+  { apiPort }: Pick<Answering, 'apiPort'>,
+  { kernel, desired, routed }: UplinksDeps,
+): Reconciler<readonly Uplink[], Observed, UplinksPlan> & {
+  /** Extends a digest by the routing of the last plan, so that a change of a gateway or an address is no drift. */
+  digest(ofOthers: string): string;
+} {
+  const { rt, sysctl } = kernel;
+  let planned = '';
+  /** The last plan wanted nothing and found nothing. */
+  let isClean = false;
+
+  async function observeOurs(): Promise<Observed> {
+    const routes: Route[] = [];
+    for (const table of TABLES) routes.push(...(await rt.routes({ table })));
+    return { ...NOTHING, routes, rules: await rt.rules() };
+  }
+
+  async function observeHost(): Promise<Observed> {
+    const links = await rt.links();
+    const filterOf = async (device: string) =>
+      Number(await sysctl.read(`net.ipv4.conf.${device.replaceAll('.', '/')}.rp_filter`));
+    const strict = new Set<string>();
+    for (const { device } of desired())
+      if (Math.max(await filterOf('all'), await filterOf(device)) === 1) strict.add(device);
+    return {
+      families: (await readIpFamilies(kernel)).enabled,
+      links,
+      addresses: await rt.addresses(),
+      routes: await rt.routes(),
+      rules: await rt.rules(),
+      strict,
+    };
+  }
+
+  function plan(declared: readonly Uplink[], host: Observed): UplinksPlan {
+    // A declaration that arrived during a short observation wakes another pass.
+    const uplinks = host.families.length === 0 ? [] : declared.map((one) => findUplink(one, host));
+    const networks = uplinks.length === 0 ? [] : networksOf(uplinks, host);
+    const wanted = uplinkRouting(uplinks, networks, host, { apiPort, strict: host.strict });
+    const rules = planRules(
+      wanted.rules,
+      host.rules.filter(({ table }) => TABLES.includes(table)),
+    );
+    const routes = planRoutes(wanted.routes, host.routes);
+    const differences = [...routes.differences, ...rules.differences];
+    planned = uplinks.length === 0 ? '' : JSON.stringify(wanted);
+    isClean = planned === '' && differences.length === 0;
+    const local = host.addresses.map(({ cidr }) => ({
+      cidr: canonicalCidr(addressOf(cidr)),
+      byUplink: false,
+    }));
+    const own =
+      uplinks.length === 0
+        ? NO_UPLINKS
+        : { uplinks: uplinks.map(stateOf), networks: [...local, ...networks] };
+    if (differences.length === 0) routed(own);
+    return {
+      differences,
+      add: { routes: routes.add, rules: rules.addRules },
+      remove: { routes: routes.remove, rules: rules.deleteRules },
+      own,
+    };
+  }
+
+  /** A rule goes after its successor has come, and no rule leads to an empty table. */
+  async function apply({ add, remove, own }: UplinksPlan): Promise<void> {
+    const isReplaced = (old: RouteRequest) =>
+      add.routes.some((one) => one.table === old.table && one.destination === old.destination);
+    await removeSources(rt, { rules: [], routes: remove.routes.filter(isReplaced) });
+    await addSources(rt, add);
+    await removeSources(rt, { ...remove, routes: remove.routes.filter((old) => !isReplaced(old)) });
+    routed(own);
+  }
+
+  return {
+    name: 'network',
+    desired,
+    observe: async (scope) =>
+      desired().length > 0 ? observeHost() : isClean && scope === 'notice' ? NOTHING : observeOurs(),
+    plan,
+    apply,
+    digest: (ofOthers) => (planned === '' ? ofOthers : hash('sha256', ofOthers + planned, 'hex')),
+    /** The agent's sockets need the routing until they close, which is after the other reconcilers have stopped. */
+    async cleanup(scope) {
+      if (scope === 'all') await apply(plan([], await observeOurs()));
+    },
+  };
+}
+
+/** Any route of another program in these tables goes, because it could lead to another uplink. */
+function planRoutes(wanted: readonly RouteRequest[], routes: readonly Route[]) {
+  const keyOf = ({ table, type, destination }: Route | RouteRequest) => `${table} ${type} ${destination}`;
+  const missing = new Map(wanted.map((route) => [keyOf(route), route]));
+  const remove: RouteRequest[] = [];
+  for (const there of routes) {
+    const { type, table, protocol } = there;
+    if (!TABLES.includes(table) || type === 'blackhole' || type === 'other') continue;
+    const asked = missing.get(keyOf(there));
+    if (asked !== undefined && protocol === ARCTIC_PROTOCOL && isSameRoute(there, asked))
+      missing.delete(keyOf(there));
+    else remove.push({ ...toRouteRequest(there, type), protocol });
+  }
+  const add = [...missing.values()];
+  const differences = [
+    ...add.map((route) => ({ item: describeRoute(route), desired: 'present', observed: null })),
+    ...remove.map((route) => ({ item: describeRoute(route), desired: null, observed: 'present' })),
+  ];
+  return { add, remove, differences };
+}

@@ -1,0 +1,110 @@
+/**
+ * The routing table and rules of each uplink. Pure.
+ *
+ * A table has the number of its uplink's mark. It ends in `unreachable`, so a marked packet never takes another uplink. Networks that
+ * the host reaches without an uplink are `throw` routes, which hand the packet back to the host's own rules.
+ */
+import { MARK } from '../../../projections/desired/contract.ts';
+import { uplinkMark } from '../../../projections/desired/marks.ts';
+import type { IpFamily, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
+import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
+import { addressOf } from '../network/addresses.ts';
+import type { SourceRouting } from '../network/source-routing.ts';
+import { ANYWHERE } from '../policy-routes.ts';
+import { advanceOf, PRIORITIES } from '../policy-rules.ts';
+import type { OwnUplinks } from './contract.ts';
+import { type FoundUplink, type HostRouting, isThroughUplink, specificRoutes, type Way } from './survey.ts';
+
+/** Higher than the metric that the kernel gives a route of either family. */
+const LAST_METRIC = 4_096;
+/** Just before the main table, so that the host's own rules come first. */
+const REVERSE_PATH_PRIORITY = 32_765;
+const EXACTLY = (MARK.kindMask | MARK.numberMask) >>> 0;
+
+export interface Answering {
+  readonly apiPort: number;
+  /** Interfaces with `rp_filter=1`. */
+  readonly strict: ReadonlySet<string>;
+}
+
+type Networks = OwnUplinks['networks'];
+
+/** A route through an uplink only matters inside a network that is reached without one. */
+export function networksOf(uplinks: readonly FoundUplink[], host: HostRouting): Networks {
+  const all = specificRoutes(host).map((route) => ({
+    cidr: route.destination,
+    byUplink: isThroughUplink(route, uplinks),
+  }));
+  const beside = new Set(all.flatMap(({ cidr, byUplink }) => (byUplink ? [] : [cidr])));
+  const lengths = [...new Set([...beside].map((cidr) => parseCidr(cidr).prefixLength))];
+  const isCovered = (cidr: string): boolean => {
+    const { prefixLength } = parseCidr(cidr);
+    return lengths.some(
+      (length) => length < prefixLength && beside.has(networkOf(`${addressOf(cidr)}/${length}`)),
+    );
+  };
+  return all.filter(({ cidr, byUplink }) => !byUplink || isCovered(cidr));
+}
+
+function routesOf({ number, ways }: FoundUplink, family: IpFamily, networks: Networks, host: HostRouting) {
+  const base = { family, table: uplinkMark(number) };
+  const way = ways.find((one) => one.family === family);
+  const routes = new Map<string, RouteRequest>();
+  const put = (route: RouteRequest) => routes.has(route.destination) || routes.set(route.destination, route);
+  // First, because two uplinks often have the same private network, and because a gateway must be known before its use.
+  if (way !== undefined)
+    for (const { cidr } of way.addresses) {
+      const destination = networkOf(cidr);
+      const isNeighbourhood = host.routes.some(
+        (route) => route.oif === way.oif && route.destination === destination && route.gateway === undefined,
+      );
+      if (isNeighbourhood) put({ ...base, type: 'unicast', destination, oif: way.oif });
+    }
+  for (const { cidr: destination, byUplink } of [...networks, { cidr: ANYWHERE[family], byUplink: true }]) {
+    if (parseCidr(destination).family !== family) continue;
+    if (!byUplink) put({ ...base, type: 'throw', destination });
+    else if (way !== undefined) put({ ...base, type: 'unicast', destination, ...hopOf(way) });
+    else if (destination !== ANYWHERE[family]) put({ ...base, type: 'unreachable', destination });
+  }
+  const last = { ...base, type: 'unreachable', destination: ANYWHERE[family], metric: LAST_METRIC } as const;
+  return [last, ...routes.values()];
+}
+
+const hopOf = ({ oif, gateway }: Way) =>
+  ({
+    oif,
+    ...(gateway !== undefined && { gateway, ...(!/^fe[89ab].:/.test(gateway) && { onLink: true as const }) }),
+  }) as const;
+
+function rulesOf(uplinks: readonly FoundUplink[], family: IpFamily, host: HostRouting, answering: Answering) {
+  const priority = PRIORITIES.tunnel - advanceOf(host.rules.filter((rule) => rule.family === family));
+  const rules: RuleRequest[] = [];
+  const owned = new Set<string>();
+  for (const { number, device, ways } of uplinks) {
+    const table = uplinkMark(number);
+    rules.push({ family, priority, table, fwmark: table, fwmask: EXACTLY });
+    for (const { cidr } of ways.find((way) => way.family === family)?.addresses ?? []) {
+      const from = { family, table, source: canonicalCidr(addressOf(cidr)) };
+      if (owned.has(from.source)) continue;
+      owned.add(from.source);
+      rules.push(
+        { ...from, priority: priority + 1, fwmark: MARK.own, fwmask: EXACTLY },
+        { ...from, priority: priority + 1, sourcePort: answering.apiPort, iif: 'lo' },
+      );
+      // The filter looks up the way back without a mark. Other traffic from this address could not get answers on any other way.
+      if (family === 'ipv4' && answering.strict.has(device))
+        rules.push({ ...from, priority: REVERSE_PATH_PRIORITY, iif: 'lo' });
+    }
+  }
+  return rules;
+}
+
+export const uplinkRouting = (
+  uplinks: readonly FoundUplink[],
+  networks: Networks,
+  host: HostRouting,
+  answering: Answering,
+): SourceRouting => ({
+  routes: host.families.flatMap((family) => uplinks.flatMap((one) => routesOf(one, family, networks, host))),
+  rules: host.families.flatMap((family) => rulesOf(uplinks, family, host, answering)),
+});
