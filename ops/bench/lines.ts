@@ -10,7 +10,6 @@
 import './lab-programs.ts';
 import { setMaxListeners } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { cpus } from 'node:os';
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -19,6 +18,7 @@ import { requirePrograms } from '../lab/packages.ts';
 import { parseCapacity } from './lines/capacity.ts';
 import { LINES, playing, runsAlone, vehicle } from './lines/kinds.ts';
 import { installPrograms, PROGRAMS } from './lines/programs.ts';
+import { choose, createSlots, measureRound, wholeNumber } from './lines/rounds.ts';
 import { createSites, WAYS } from './lines/sites.ts';
 import { type Result, table } from './lines/tables.ts';
 import { LOADS } from './lines/works.ts';
@@ -49,8 +49,7 @@ const { values: options } = parseArgs({
 });
 
 function count(option: 'seconds' | 'rounds' | 'side-by-side' | 'seed' | 'rtt' | 'queue'): number {
-  if (!/^[1-9]\d*$/.test(options[option])) throw new Error(`--${option} takes a whole number from 1`);
-  return Number(options[option]);
+  return wholeNumber(option, options[option]);
 }
 
 function amount(option: 'jitter' | 'loss'): number {
@@ -73,42 +72,11 @@ function knownLines(): Readonly<Record<string, LinkOptions>> {
   return { file: playing({ down: read(down), up: read(up) }, rest) };
 }
 
-function chosen<T>(option: 'lines' | 'ways' | 'works', all: Readonly<Record<string, T>>): [string, T][] {
-  const names = Object.keys(all);
-  if (options.list) console.log(`--${option}=${names}`);
-  const wanted = options[option]?.split(',') ?? names;
-  const unknown = wanted.filter((name) => !names.includes(name));
-  if (unknown.length > 0) throw new Error(`--${option} has no ${unknown}; choose from ${names}`);
-  return Object.entries(all).filter(([name]) => wanted.includes(name));
-}
-
-/** Runs at most `size` jobs at once, in the order of their arrival. */
-function createSlots(size: number): <T>(job: () => Promise<T>) => Promise<T> {
-  const waiting: (() => void)[] = [];
-  let free = size;
-  return async (job) => {
-    if (free > 0) free -= 1;
-    else await new Promise<void>((wake) => waiting.push(wake));
-    return job().finally(() => {
-      const next = waiting.shift();
-      if (next === undefined) free += 1;
-      else next();
-    });
-  };
-}
-
-/** Milliseconds of all cores since the machine's start. */
-function processorTime(): { readonly idle: number; readonly all: number } {
-  const times = cpus().map((core) => core.times);
-  const sum = (values: number[]): number => values.reduce((total, value) => total + value, 0);
-  return { idle: sum(times.map(({ idle }) => idle)), all: sum(times.flatMap(Object.values)) };
-}
-
 const [seconds, rounds, sideBySide] = [count('seconds'), count('rounds'), count('side-by-side')];
-const ways = chosen('ways', Object.fromEntries(WAYS.map((way) => [way, way]))).map(([way]) => way);
-const works = chosen('works', { ...LOADS, ...PROGRAMS });
+const ways = choose('ways', options, Object.fromEntries(WAYS.map((way) => [way, way]))).map(([way]) => way);
+const works = choose('works', options, { ...LOADS, ...PROGRAMS });
 const worksOn = (line: string) => works.filter(([work]) => work in PROGRAMS === (line === 'programs'));
-const lines = chosen('lines', knownLines()).filter(([line]) => worksOn(line).length > 0);
+const lines = choose('lines', options, knownLines()).filter(([line]) => worksOn(line).length > 0);
 if (options.list) process.exit();
 if (lines.length === 0)
   throw new Error('nothing to run: real programs run on the line "programs", and loads on the others');
@@ -140,15 +108,7 @@ async function play(group: typeof lines, width: number): Promise<void> {
           await sites.drain();
           const job = async (): Promise<void> => {
             sites.lab.rewindLink();
-            const before = processorTime();
-            const figures = await run(sites, seconds);
-            const after = processorTime();
-            const busy = 100 * (1 - (after.idle - before.idle) / (after.all - before.all));
-            result.rounds.push({ ...figures, 'machine busy, %': busy });
-            const shown = JSON.stringify(result.rounds.at(-1), (_, value) =>
-              typeof value === 'number' ? Number(value.toFixed(2)) : value,
-            );
-            process.stderr.write(`${result.line} ${result.way} ${result.work}: ${shown}\n`);
+            await measureRound(result, () => run(sites, seconds));
             if (options.json !== undefined) writeFileSync(options.json, JSON.stringify({ seconds, results }));
           };
           // An idle line costs no CPU, and needs no slot.

@@ -11,12 +11,12 @@ export interface LineCounters {
 }
 
 /** The result reads the counters without starting a process, so its moment is exact. */
-export async function watchLine(lab: Lab, host: string): Promise<() => LineCounters> {
+export async function watchLine(lab: Lab, host: string, device = 'wan0'): Promise<() => LineCounters> {
   const { pid } = lab.spawn(host, ['sleep', 'infinity']);
-  const { stdout } = await lab.exec(host, ['ip', 'link', 'show', 'wan0']);
+  const { stdout } = await lab.exec(host, ['ip', 'link', 'show', device]);
   const header = stdout.includes('link/ether') ? ETHERNET_HEADER : 0;
   return () => {
-    const row = /wan0:(.*)/.exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8'))?.[1] ?? '';
+    const row = new RegExp(`${device}:(.*)`).exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8'))?.[1] ?? '';
     // proc(5): eight figures for each direction, the first two being bytes and packets.
     const figures = row.trim().split(/\s+/);
     const bytesAt = (at: number): number => Number(figures[at]) - header * Number(figures[at + 1]);

@@ -76,11 +76,19 @@ async function createHosts(way: string, link: LinkOptions, program: string | und
 
 /** `program`: another `arctic` than that of this tree. A lab that fails here is removed when the process ends. */
 export async function createSites(way: string, link: LinkOptions, program?: string): Promise<Sites> {
+  return equipSites(await createHosts(way, link, program), way, link);
+}
+
+/** Starts the servers of the loads. */
+export async function equipSites(lab: Lab, way: string, link: LinkOptions): Promise<Sites> {
   const loadtool = await compileTool('loadtool');
-  const lab = await createHosts(way, link, program);
   const preload = await preloadTool('congestion', lab.directory);
   const cubic = { LD_PRELOAD: preload, TCP_CC: 'cubic' };
-  const own = { ...cubic, TCP_CC: way.startsWith('bbr') ? 'bbr' : 'cubic' };
+  const own = {
+    ...cubic,
+    TCP_CC: way.startsWith('bbr') ? 'bbr' : 'cubic',
+    ...(way.endsWith('mptcp') && { TCP_MULTIPATH: '1' }),
+  };
   const counters = await watchLine(lab, 'exit');
   await lab.exec('server', ['ip', 'address', 'add', `${BYPASS}/24`, 'dev', 'eth0']);
   for (const host of ['client', 'server']) {

@@ -10,12 +10,19 @@ export interface Result {
   readonly rounds: Figures[];
 }
 
-/** The way that a column is compared with. */
-const REFERENCES: Readonly<Record<string, string>> = {
-  'down, Mbit/s': 'bbr',
-  'up, Mbit/s': 'bbr',
-  'time, s': 'bbr',
-  'neighbour, Mbit/s': 'cubic',
+/** A figure that a column is compared with. It follows from the figures of these ways on the same line. */
+export interface Reference {
+  readonly name: string;
+  readonly ways: readonly string[];
+  readonly of: (...figures: number[]) => number;
+}
+
+const beside = (way: string): readonly Reference[] => [{ name: way, ways: [way], of: Math.max }];
+const REFERENCES: Readonly<Record<string, readonly Reference[]>> = {
+  'down, Mbit/s': beside('bbr'),
+  'up, Mbit/s': beside('bbr'),
+  'time, s': beside('bbr'),
+  'neighbour, Mbit/s': beside('cubic'),
 };
 
 function show(value: number): string {
@@ -26,30 +33,43 @@ function show(value: number): string {
 const valuesOf = (result: Result | undefined, column: string): number[] =>
   result?.rounds.map((figures) => figures[column] ?? Number.NaN) ?? [];
 
-function cells(result: Result, column: string, all: readonly Result[]): string[] {
+function cells(
+  result: Result,
+  column: string,
+  all: readonly Result[],
+  references: readonly Reference[] = [],
+): string[] {
   const values = valuesOf(result, column);
   if (column === 'errors') return [String(values.reduce((sum, value) => sum + value, 0))];
-  const reference = REFERENCES[column];
-  if (reference === undefined) return [show(median(values))];
-  const theirs = valuesOf(
-    all.find(({ line, way }) => line === result.line && way === reference),
-    column,
-  );
-  const ratios = values.map((value, round) => value / (theirs[round] ?? Number.NaN));
+  if (references.length === 0) return [show(median(values))];
+  const ratioTo = ({ ways, of }: Reference): string => {
+    const theirs = ways.map((name) =>
+      valuesOf(
+        all.find(({ line, way }) => line === result.line && way === name),
+        column,
+      ),
+    );
+    const ratios = values.map((value, round) => value / of(...theirs.map((one) => one[round] ?? Number.NaN)));
+    return ratios.some(Number.isNaN) || !theirs.flat().every(Number.isFinite) ? '-' : show(median(ratios));
+  };
   // A median alone would hide a round that collapsed.
   const raw = values.length > 1 ? ` (${values.map(show).join(' ')})` : '';
-  return [`${show(median(values))}${raw}`, theirs.every(Number.isFinite) ? show(median(ratios)) : '-'];
+  return [`${show(median(values))}${raw}`, ...references.map(ratioTo)];
 }
 
 /** `results`: those of one work. */
-export function table(results: readonly Result[]): string {
+export function table(results: readonly Result[], references = REFERENCES): string {
   const names = Object.keys(results[0]?.rounds[0] ?? {});
   const columns = names.sort((a, b) => Number(a === 'errors') - Number(b === 'errors'));
-  const head = columns.flatMap((name) => (name in REFERENCES ? [name, `to ${REFERENCES[name]}`] : [name]));
+  const head = columns.flatMap((name) => [name, ...(references[name] ?? []).map((one) => `to ${one.name}`)]);
   return [
     ['line', 'way', ...head],
     ['---', '---', ...head.map(() => '---')],
-    ...results.map((one) => [one.line, one.way, ...columns.flatMap((name) => cells(one, name, results))]),
+    ...results.map((one) => [
+      one.line,
+      one.way,
+      ...columns.flatMap((name) => cells(one, name, results, references[name])),
+    ]),
   ]
     .map((row) => `| ${row.join(' | ')} |`)
     .join('\n');

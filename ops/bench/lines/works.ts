@@ -14,7 +14,7 @@ export interface Work {
 const PINGS_A_SECOND = 50;
 
 /** Pings of a voice packet's size, and a terminal's ping-pong. Both skip the first fifth of the load and end before it. */
-async function sparse(sites: Sites, seconds: number): Promise<Figures> {
+export async function sparse(sites: Sites, seconds: number): Promise<Figures> {
   await sleep(seconds * 200);
   const span = (seconds * 2) / 3;
   const count = Math.ceil(span * PINGS_A_SECOND);
@@ -44,7 +44,7 @@ async function download(sites: Sites, flows: number, seconds: number): Promise<F
   return { 'down, Mbit/s': mbit, 'bytes per byte': (after - before) / bytes, errors };
 }
 
-async function upload(sites: Sites, flows: number, seconds: number): Promise<Figures> {
+export async function upload(sites: Sites, flows: number, seconds: number): Promise<Figures> {
   const [before, begun] = [sites.uploaded(), performance.now()];
   const [{ errors }, mbit] = await Promise.all([
     sites.load('up', flows, seconds),
@@ -53,7 +53,7 @@ async function upload(sites: Sites, flows: number, seconds: number): Promise<Fig
   return { 'up, Mbit/s': mbit, errors };
 }
 
-async function together(...parts: readonly Promise<Figures>[]): Promise<Figures> {
+export async function together(...parts: readonly Promise<Figures>[]): Promise<Figures> {
   const sum: Record<string, number> = {};
   for (const [name, value] of (await Promise.all(parts)).flatMap(Object.entries)) {
     sum[name] = (sum[name] ?? 0) + value;
