@@ -19,6 +19,7 @@ const ROOMS = {
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
   'src/outcomes': ['events', 'projections', 'src/engines', 'src/kernel', 'src/native', 'src/reconcilers'],
+  'src/paths': ['events', 'src/engines'],
   'src/measurements': ['events', 'src/kernel', 'src/reconcilers'],
   'src/host': [
     'events',

@@ -41,6 +41,7 @@ import {
   LogResumed,
   LogStalled,
   OriginQuarantined,
+  PathsSwitched,
   PeerReachable,
   PeerUnreachable,
   ReconcileApplied,
@@ -283,6 +284,15 @@ export const CATALOGUE = {
   'handshake.failed': row('local', 1, HandshakeFailed, 'A handshake failed.'),
   'peer.unreachable': row('local', 1, PeerUnreachable, 'This host lost contact with a peer.'),
   'peer.reachable': row('local', 1, PeerReachable, 'This host regained contact with a peer.'),
+  'peer.path_failed': row('local', 1, PathsSwitched, 'Paths over an uplink to a peer stopped working.'),
+  'peer.path_restored': row('local', 1, PathsSwitched, 'Paths over an uplink to a peer work again.'),
+  'peer.standby_began': row(
+    'local',
+    1,
+    PathsSwitched,
+    'A standby uplink began to carry the traffic to a peer.',
+  ),
+  'peer.standby_ended': row('local', 1, PathsSwitched, 'The traffic to a peer left a standby uplink.'),
   'service.unreachable': row(
     'local',
     1,

@@ -18,6 +18,7 @@ import { ago } from '../parse/duration.ts';
 import { askedHostText } from '../parse/named-host.ts';
 import { roleFields } from '../parse/role-flags.ts';
 import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
+import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
 import { oldPeer, revokedLine, succeed, warnOfKept } from './replace.ts';
@@ -97,7 +98,8 @@ export const get: Run = async (context, input) => {
   const thirds = row.reached_by === 'member' ? await client.list('/v1/peers', 'peers') : [];
   await context.output.either(
     row,
-    () => context.output.renderFields(fieldsOf(row, thirds)) + lineText(row, context),
+    () =>
+      context.output.renderFields(fieldsOf(row, thirds)) + pathTables(row, context) + lineText(row, context),
   );
   return EXIT.success;
 };

@@ -20,6 +20,7 @@ import {
 } from '../members/predecessors.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
+import { uplinksCommand } from '../text/paths.ts';
 
 type Removed = Answer<'DELETE /v1/peers/:id'>;
 type Replaced = Answer<'POST /v1/peers/:id/replace'>;
@@ -66,6 +67,16 @@ function replacedText({ output }: Context, answer: Replaced): string {
   return `${fold(text, output.width)}\n${revokedLine(answer)}`;
 }
 
+/** The new host may call its interfaces otherwise, so its uplinks are not declared for it. */
+function noteUplinks({ terminal }: Context, old: Peer, successor: Peer): void {
+  if (old.uplinks?.length && !successor.uplinks?.length)
+    terminal.note(
+      printable(
+        `Note: the old peer had uplinks. If the new host has the same ones, run: ${uplinksCommand(successor.name, old)}`,
+      ),
+    );
+}
+
 interface Joined {
   /** The values of --replace and --name. */
   readonly old: Peer | undefined;
@@ -93,6 +104,7 @@ export async function succeed(
     );
     terminal.note(replacedText(context, answer).trimEnd());
     warnOfKept(context, answer);
+    noteUplinks(context, from, answer.successor);
     return answer;
   };
   if (old !== undefined) {
@@ -142,6 +154,7 @@ export const replace: Run = async (context, input) => {
   const answer = await requestReplace(client, old, successor);
   await context.output.either(answer, () => replacedText(context, answer));
   warnOfKept(context, answer);
+  noteUplinks(context, old, answer.successor);
   await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   return EXIT.success;
 };

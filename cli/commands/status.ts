@@ -16,6 +16,7 @@ import { readBound } from '../parse/filters.ts';
 import { readMoment } from '../parse/moment.ts';
 import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
+import { pathLines } from '../text/paths.ts';
 import { statusWord } from '../text/service-status.ts';
 import { carriageText, entry, repairText } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
@@ -150,6 +151,16 @@ function outageSections(hosts: Hosts): readonly Section[] {
   return entries.length === 0
     ? []
     : [{ title: 'Connections that lost their link', entries, more: 'status --all | less' }];
+}
+
+/** Absent without uplinks. */
+function pathSections(hosts: Hosts): readonly Section[] {
+  const entries = hosts.flatMap(({ name, answer }) =>
+    pathLines(answer?.cluster.peers ?? []).map((line) => `${labelOf(hosts, name)}${line}`),
+  );
+  return entries.length === 0
+    ? []
+    : [{ title: 'Paths', entries, more: hosts.length > 1 ? 'status --all | less' : 'status | less' }];
 }
 
 function hostSection(hosts: Hosts): Section {
@@ -292,6 +303,7 @@ export const status: Run = async (context, input) => {
         services instanceof Refusal
           ? refused('Services', services)
           : serviceSection(services, cluster, hosts),
+        ...pathSections(hosts),
         ...outageSections(hosts),
         ...(activity instanceof Refusal
           ? [refused('Changes and drift', activity)]

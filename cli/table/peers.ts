@@ -42,7 +42,7 @@ export const PEERS: Group = {
       aliases: ['peers show'],
       summary: 'Show one peer.',
       description:
-        'Shows a peer and the measured line to it. It also shows the current limit of each active service on that line.',
+        'Shows a peer and the measured line to it. It also shows its uplinks, the paths over them, and the current limit of each active service.',
       args: [PEER],
       examples: [{ line: 'arctic peers get london', says: 'everything known about one member' }],
       json: { api: 'PeerWithServices' },

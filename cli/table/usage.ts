@@ -3,11 +3,11 @@ import { ALL_MEMBERS, SINCE, UNTIL } from './history.ts';
 
 export const USAGE: Group = {
   name: 'usage',
-  summary: 'The bytes of a period, by service, peer, client or day.',
+  summary: 'The bytes of a period, by service, peer, client, day or uplink.',
   commands: [
     {
       name: 'usage',
-      summary: 'Sum the traffic of a period by service, peer, client or day.',
+      summary: 'Sum the traffic of a period by service, peer, client, day or uplink.',
       description:
         'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 days. ' +
         "Payload is the data of clients and servers. The bytes on the line include Arctic's overhead, so compare " +
@@ -19,7 +19,7 @@ export const USAGE: Group = {
           name: 'by',
           type: 'text',
           value: 'WHAT',
-          choices: ['service', 'peer', 'client', 'day'],
+          choices: ['service', 'peer', 'client', 'day', 'uplink'],
           summary: 'The rows (default service).',
         },
         { name: 'month', type: 'text', value: 'MONTH', summary: 'A calendar month: this, last or 2026-03.' },
@@ -64,6 +64,7 @@ export const USAGE: Group = {
       ],
       examples: [
         { line: 'arctic usage --month last --by peer', says: "last month's bytes on each line" },
+        { line: 'arctic usage --month this --by uplink', says: 'the cost of a metered line' },
         { line: 'arctic usage --since 7d --by client --service web', says: 'the largest clients of a week' },
         { line: 'arctic usage --all --month 2026-03 --by day -o csv', says: 'every host, for a spreadsheet' },
       ],

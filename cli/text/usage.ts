@@ -29,10 +29,13 @@ const AMOUNTS: readonly (readonly [field: Amount, title: string, dispensable?: n
 ];
 
 const labelOf = ({ name, key }: Row): string => name ?? key ?? '(others)';
+const isCounted = (by: string, field: Amount): boolean => by !== 'uplink' || field.startsWith('line_');
 const amountOf = (row: Row, field: Amount): number | null => (row.measured_ms === 0 ? null : row[field]);
 
 function columnsOf({ by, rows }: Usage): readonly Column<Row>[] {
-  const amounts = AMOUNTS.filter(([field]) => rows.some((row) => row[field] !== null)).map(
+  const amounts = AMOUNTS.filter(
+    ([field]) => isCounted(by, field) && rows.some((row) => row[field] !== null),
+  ).map(
     ([field, title, dispensable = 0]): Column<Row> => ({
       title,
       dispensable,
@@ -66,7 +69,7 @@ export function gapsOf({ answer }: HostUsage): readonly string[] {
 }
 
 export function usageText(host: HostUsage, zone: Zone, { output }: Context): string {
-  const { rows, total, since, until, measured_ms } = host.answer;
+  const { by, rows, total, uplinks = [], since, until, measured_ms } = host.answer;
   const both = (sent: number, received: number): string =>
     `${volumeText(sent + received)} (sent ${volumeText(sent)}, received ${volumeText(received)})`;
   const { line_sent_bytes: sent, line_received_bytes: received } = total;
@@ -75,6 +78,9 @@ export function usageText(host: HostUsage, zone: Zone, { output }: Context): str
     ...(sent === null || received === null
       ? []
       : [['On the line', `${both(sent, received)}, with overhead`] as const]),
+    ...(by === 'uplink' ? [] : uplinks).map(
+      (one) => [`On ${one.name}`, both(one.line_sent_bytes, one.line_received_bytes)] as const,
+    ),
   ];
   const heading = `Usage of ${host.name}, ${spanText(since, until, zone.offset)} ${zone.name}`;
   return [
@@ -97,7 +103,7 @@ export function usageCsv(hosts: readonly HostUsage[], by: string): string {
       answer.until,
       labelOf(row),
       by === 'service' || by === 'peer' ? (row.key ?? '') : '',
-      ...AMOUNTS.map(([field]) => String(amountOf(row, field) ?? '')),
+      ...AMOUNTS.map(([field]) => String(isCounted(by, field) ? (amountOf(row, field) ?? '') : '')),
       String(Math.round((row.measured_ms ?? answer.measured_ms) / 1_000)),
     ]),
   );

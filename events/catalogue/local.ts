@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { AddressField, EventIdField, PeerIdField, TimestampField } from './fields.ts';
+import { AddressField, EventIdField, PeerIdField, TimestampField, UplinkField } from './fields.ts';
 
 const strict = { additionalProperties: false } as const;
 const Reconciler = Type.Union([
@@ -112,3 +112,9 @@ export const RecoveryUsed = Type.Object(
   { method: Type.String({ maxLength: 10 }), path: Type.String({ maxLength: 500 }) },
   strict,
 );
+
+/** Null is the routing of a host without uplinks. */
+const End = Type.Union([UplinkField, Type.Null()]);
+const Paths = Type.Array(Type.Object({ uplink: End, peer_uplink: End }, strict), { maxItems: 25 });
+/** `paths` have changed, and `carrying` have the traffic to the peer afterwards. */
+export const PathsSwitched = Type.Object({ paths: Paths, reason: Reason, carrying: Paths }, strict);

@@ -6,7 +6,7 @@ import { choiceSuffix, choiceText } from '../net/route-choice.ts';
 import { utcText } from '../time/moment.ts';
 import { HEADLINES, measureText } from './deviation-text.ts';
 import { reachText } from './role-text.ts';
-import { uplinksText } from './uplink-text.ts';
+import { carryingText, switchText, uplinksText } from './uplink-text.ts';
 
 /** Gives an id (`svc_...`, `peer_...`, `cli_...`) the name people know it by; undefined when it has none. */
 export type NameOf = (id: string) => string | undefined;
@@ -178,6 +178,12 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `handshake with ${d.peer_id === null ? (d.address ?? 'an unknown peer') : name(d.peer_id)} failed: ${d.reason}`,
   'peer.unreachable': (d, _, name) => `peer ${name(d.peer_id)} unreachable: ${d.reason}`,
   'peer.reachable': (d, _, name) => `peer ${name(d.peer_id)} reachable again`,
+  'peer.path_failed': (d, entity, name) => switchText(d, name(entity), 'failed'),
+  'peer.path_restored': (d, entity, name) => switchText(d, name(entity), 'restored'),
+  'peer.standby_began': (d, entity, name) =>
+    `standby to peer ${name(entity)} in use: ${d.reason}; ${carryingText(d)}`,
+  'peer.standby_ended': (d, entity, name) =>
+    `standby to peer ${name(entity)} left: ${d.reason}; ${carryingText(d)}`,
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,
   'service.reachable': (_, entity, name) => `target of service ${name(entity)} reachable again`,
   'service.tunnel_down': (d, entity, name) => `tunnel of service ${name(entity)} down: ${d.reason}`,

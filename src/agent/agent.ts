@@ -15,6 +15,7 @@ import { wireEnforcement } from './enforcement.ts';
 import { startEngines } from './engines.ts';
 import { wireHandover } from './handover.ts';
 import { wireMeasurements } from './measurements.ts';
+import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import { createRunRecord } from './run-record.ts';
 import { Unwinding } from './unwinding.ts';
@@ -69,7 +70,8 @@ async function assemble(
   const measurements = measuring.start(engines);
   const enforcement = wireEnforcement(core, peering, engines, handover);
   const decisions = wireDecisions(core, peering);
-  const api = wireApi(core, peering, engines, enforcement, decisions, measurements);
+  const paths = wirePaths(core, engines, enforcement.record);
+  const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
 
   const { identity, version, damper } = core;
   const run = createRunRecord(join(settings.dataDir, 'alive.mark'), {
@@ -97,6 +99,7 @@ async function assemble(
     await peering.start(engines.engine);
     await undo.start('announcement', decisions.announcement);
     await undo.start('failover', enforcement.failover);
+    await undo.start('watch of the paths', paths);
     conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {

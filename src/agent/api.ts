@@ -13,6 +13,7 @@ import { createMarkedConnector } from '../kernel/marked-connector.ts';
 import { createLineTester } from '../line-test/tester.ts';
 import type { Measurements } from '../measurements/contract.ts';
 import { acknowledgedBytes } from '../native/acknowledged-bytes.ts';
+import type { Paths } from '../paths/contract.ts';
 import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
 import type { Decisions } from './decisions.ts';
@@ -31,6 +32,7 @@ export function wireApi(
   { reconcilers, serviceState, failover, networks, coveringRoutes, hub, guardFacts, outcomes }: Enforcement,
   { executor }: Decisions,
   measurements: Measurements,
+  paths: Paths,
 ) {
   const { settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
@@ -117,6 +119,7 @@ export function wireApi(
       traffic: engine,
       tunnels: tunnel,
       measurements,
+      paths,
       lineTester,
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),
       dispatcher,

@@ -1,16 +1,20 @@
 /** Wires the counts of traffic: payload from the engines, and bytes on the line from the kernel. */
 
+import { groupBy } from '../../events/group-by.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
+import { uplinksOf } from '../../events/net/uplinks.ts';
 import { MARK } from '../../projections/desired/contract.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
+import type { PathReport } from '../engines/contract.ts';
 import { pathMtu } from '../engines/iptun/socket.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
-import type { Counts } from '../measurements/contract.ts';
+import type { Bytes, Counts } from '../measurements/contract.ts';
 import { createLineCounts } from '../measurements/counts/lines.ts';
-import { sumPayload } from '../measurements/counts/payload.ts';
+import { addBytes, sumPayload } from '../measurements/counts/payload.ts';
 import type { PeerPlace } from '../measurements/counts/peer-places.ts';
+import { createUplinkShares } from '../measurements/counts/uplinks.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
 
@@ -33,8 +37,13 @@ export async function startCounts(
   core: Core,
   { gossip, tunnel, addresses }: Peering,
   engine: TproxyEngine,
-): Promise<Counts> {
+  pathReports: () => readonly PathReport[],
+): Promise<Counts & { ofUplinks(): ReadonlyMap<string, Bytes> }> {
   const { settings, logger, undo, clock, addon, kernel, identity, projections, views } = core;
+
+  const ownUplinks = () => uplinksOf(views.peers.get(identity.peerId) ?? {});
+  /** By peer, as of the last reading. */
+  let paths: ReadonlyMap<string, readonly PathReport[]> = new Map();
 
   function placeOf(peer: PeerView): PeerPlace {
     const data = gossip.dataEndpoints(peer.id);
@@ -44,8 +53,15 @@ export async function startCounts(
       .concat(peer.endpoints.flatMap(endOfUrl));
     return {
       peerId: peer.id,
-      listed: [...data, ...apis].flatMap(({ host }) => addresses.resolver.known(host)),
-      used: [addresses.inUse(peer.id)?.ip, gossip.sourceOf(peer.id)].filter((ip) => ip !== undefined),
+      listed: [
+        ...[...data, ...apis].flatMap(({ host }) => addresses.resolver.known(host)),
+        ...Object.values(peer.uplink_addresses ?? {}).flat(),
+      ],
+      used: [
+        addresses.inUse(peer.id)?.ip,
+        gossip.sourceOf(peer.id),
+        ...(paths.get(peer.id) ?? []).map(({ remoteIp }) => remoteIp),
+      ].filter((ip) => ip !== undefined),
       ports: [...data.flatMap(dataPorts), ...apis.map(({ port }) => ({ protocol: 'tcp', port }) as const)],
     };
   }
@@ -68,6 +84,7 @@ export async function startCounts(
               .list()
               .filter((peer) => peer.id !== identity.peerId && isMember(peer))
               .map(placeOf),
+          devices: () => ownUplinks().map(({ device }) => device),
           mtuTo: (address) => pathMtu(addon, { address, port: settings.tunnelPort }, MARK.own),
           logger,
         },
@@ -79,10 +96,18 @@ export async function startCounts(
     projections.bus.on('changed', (name) => void (name === 'peers' && lines.follow()));
   }
 
+  const share = createUplinkShares();
+  const totals = new Map<string, Bytes>();
   return {
+    ofUplinks: () => totals,
     async take() {
+      const reports = pathReports();
+      paths = groupBy(reports, ({ peerId }) => peerId);
       const payload = sumPayload({ tcp: engine.takeUsage(), other: tunnel.takeUsage() });
-      return { ...payload, lines: (await lines?.take(payload.services)) ?? null };
+      const ofPeers = (await lines?.take(payload.services)) ?? null;
+      const uplinks = share(lines?.takeDevices() ?? new Map(), ownUplinks(), reports);
+      for (const row of uplinks) addBytes(totals, row.uplink, row);
+      return { ...payload, lines: ofPeers, uplinks };
     },
   };
 }

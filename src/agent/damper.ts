@@ -32,6 +32,9 @@ const outage = (topic: string): Rule => ({ topic, free: 6, sets: topic });
 /** One outage can take four passes of a reconciler. */
 const pass = (topic: string): Rule => ({ topic, free: 20, sets: 'pass' });
 
+/** One outage can take four switches, with those of a standby. */
+const SWITCH: Rule = { topic: 'paths', free: 12, sets: 'paths' };
+
 const RULES: Partial<Record<EventType, Rule>> = {
   'peer.unreachable': outage('contact'),
   'peer.reachable': outage('contact'),
@@ -41,6 +44,10 @@ const RULES: Partial<Record<EventType, Rule>> = {
   'service.tunnel_up': outage('tunnel'),
   'tunnel.passed_by': outage('tunnel'),
   'tunnel.resumed': outage('tunnel'),
+  'peer.path_failed': SWITCH,
+  'peer.path_restored': SWITCH,
+  'peer.standby_began': SWITCH,
+  'peer.standby_ended': SWITCH,
   'handshake.succeeded': { topic: 'session', free: 6 },
   'handshake.failed': { topic: 'refusal', free: 6 },
   'clock.skew_detected': { topic: 'clock', free: 6 },

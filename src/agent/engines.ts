@@ -8,6 +8,7 @@ import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
 import { budgetsFor, threadsFor } from '../engines/tproxy/relay-options.ts';
 import { usableCpus, usableMemory } from '../host/cgroup-limits.ts';
 import { createOwnServices } from '../host/firewall/own-services.ts';
+import type { Report } from '../paths/contract.ts';
 import type { Core } from './core.ts';
 import { startCounts } from './counts.ts';
 import type { Handover } from './handover.ts';
@@ -49,11 +50,16 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
     },
   );
   registerTproxyMetrics(registry, engine, (id) => nameOfService(views, id));
-  const counts = await startCounts(core, peering, engine);
+  /** Without uplinks in the cluster, the engines are not asked. */
+  const pathReports = (): readonly Report[] =>
+    views.peers.list().some(({ uplinks }) => uplinks)
+      ? [...engine.stats().paths, ...tunnel.stats().peers.flatMap(({ paths = [] }) => paths)]
+      : [];
+  const counts = await startCounts(core, peering, engine, pathReports);
   await handover.startEngine(engine);
 
   registerTunnelMetrics(registry, tunnel, (id) => views.peers.get(id as PeerId)?.name ?? '');
   await undo.start('tunnel', tunnel);
 
-  return { engine, tunnel, counts };
+  return { engine, tunnel, counts, pathReports };
 }

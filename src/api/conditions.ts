@@ -109,6 +109,14 @@ export function factsOf(context: ApiContext): Facts {
     guard: context.guardFacts(),
     ignoredRoutes: ignoredRoutes(views),
     deviations,
+    uplinks: views.peers
+      .list()
+      .filter(isMember)
+      .flatMap(({ id, name }) =>
+        context.paths
+          .uplinksOf(id)
+          .map((one) => ({ ...one, peerId: id, peer: name, isLocal: id === identity.peerId })),
+      ),
     retained: traffic.retained,
     clones: context.peerSide.clones(),
     admission: {

@@ -45,11 +45,12 @@ export const EventTable = ({
           </td>
           <td>
             {event.text}{' '}
-            {/^(service|route)\.|^peer\.updated/.test(event.type) && event.kind === 'change' && (
-              <Link to={{ page: 'changes', from: String(event.position - 1), at: String(event.position) }}>
-                Details
-              </Link>
-            )}
+            {/^(service|route)\.|^peer\.(updated|uplinks_set)/.test(event.type) &&
+              event.kind === 'change' && (
+                <Link to={{ page: 'changes', from: String(event.position - 1), at: String(event.position) }}>
+                  Details
+                </Link>
+              )}
             <Differences items={event.differences} />
           </td>
           <td>

@@ -3,6 +3,7 @@ import type { Scheme } from '../../events/net/endpoint.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
+import type { UplinkHealth } from '../paths/contract.ts';
 
 /**
  * What the conditions are judged by. Every group may be absent: the agent does not look at an operator's files, and a
@@ -40,6 +41,8 @@ export interface Facts {
   readonly services?: readonly ServiceFacts[];
   /** Only the agent can tell. */
   readonly deviations?: readonly DeviationFacts[];
+  /** Of this host and its peers. Only the agent can tell. */
+  readonly uplinks?: readonly UplinkFacts[];
   readonly retained?: TproxyStats['retained'];
   /** Null: they are stored. */
   readonly measurementFault?: StorageFault | null;
@@ -49,6 +52,12 @@ export interface Facts {
   readonly install?: InstallFacts;
   /** `fault` says why the installed program cannot run an agent. */
   readonly program?: { readonly fault: string | undefined; readonly repair: string };
+}
+
+export interface UplinkFacts extends UplinkHealth {
+  readonly peerId: string;
+  readonly peer: string;
+  readonly isLocal: boolean;
 }
 
 export interface HostFacts {

@@ -14,6 +14,7 @@ import { REPLICATION_CONDITIONS } from './conditions/replication.ts';
 import { ROLE_CONDITIONS } from './conditions/roles.ts';
 import { SERVICE_CONDITIONS } from './conditions/services.ts';
 import { TRAFFIC_CONDITIONS } from './conditions/traffic.ts';
+import { UPLINK_CONDITIONS } from './conditions/uplinks.ts';
 import type { Condition } from './contract.ts';
 
 /** Every health condition there is: what doctor, readyz, the metrics and the cluster status know. */
@@ -25,6 +26,7 @@ export const CONDITIONS: readonly Condition[] = [
   ...PLACEMENT_CONDITIONS,
   ...PEER_CONDITIONS,
   ...PEER_PORT_CONDITIONS,
+  ...UPLINK_CONDITIONS,
   ...REPLICATION_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ADMISSION_CONDITIONS,

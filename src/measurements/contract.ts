@@ -38,6 +38,11 @@ export interface LineBytes extends Bytes {
   readonly peerId: string;
 }
 
+/** The same packets by the uplink of this host that carried them. */
+export interface UplinkBytes extends Bytes {
+  readonly uplink: string;
+}
+
 /** The growth since the last reading. A row without growth is left out. */
 export interface Counted {
   readonly services: readonly ServiceBytes[];
@@ -45,6 +50,7 @@ export interface Counted {
   readonly clients: readonly ClientBytes[];
   /** Null while the kernel does not count them. */
   readonly lines: readonly LineBytes[] | null;
+  readonly uplinks?: readonly UplinkBytes[];
 }
 
 export interface Counts {

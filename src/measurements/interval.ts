@@ -11,16 +11,18 @@ export const DAY_MS = 24 * HOUR_MS;
 export const floorTo = (unit: number, time: number): number => Math.floor(time / unit) * unit;
 export const ceilTo = (unit: number, time: number): number => Math.ceil(time / unit) * unit;
 
-/** A path to a peer, or one side of a service on that path. */
+/** The line to a peer, one side of a service on that line, or an uplink of this host. */
 export interface Subject {
   readonly key: string;
   readonly peerId: string;
   /** Empty for a path. */
   readonly serviceId: string;
   readonly side: Side;
+  /** Only of an uplink, which has neither peer nor service. Its bytes are also in the lines to the peers. */
+  readonly uplink?: string;
 }
 
-/** The second word of a key names the path. It is empty, because each peer has one. */
+/** The second word of a key is empty, except for an uplink. */
 export const subjectOf = (peerId: string, serviceId = '', side: Side = 'entry'): Subject => ({
   key: `${peerId}  ${serviceId} ${side}`,
   peerId,
@@ -29,9 +31,11 @@ export const subjectOf = (peerId: string, serviceId = '', side: Side = 'entry'):
 });
 
 export function subjectAt(key: string): Subject {
-  const [peerId = '', , serviceId = '', side] = key.split(' ');
-  return { key, peerId, serviceId, side: side === 'exit' ? 'exit' : 'entry' };
+  const [peerId = '', uplink, serviceId = '', side] = key.split(' ');
+  return { key, peerId, serviceId, side: side === 'exit' ? 'exit' : 'entry', ...(uplink && { uplink }) };
 }
+
+export const subjectOfUplink = (name: string): Subject => subjectAt(` ${name}  entry`);
 
 /** The places of the figures in a cell. The file stores them in this order, so a new figure takes a new place. */
 export const BYTES = { out: 0, in: 1 } as const;

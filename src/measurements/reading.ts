@@ -19,6 +19,7 @@ import {
   SERVICE,
   STORED_LIMITS,
   subjectOf,
+  subjectOfUplink,
   WAYS,
   type Way,
   waysOf,
@@ -119,6 +120,8 @@ export function readCounters(counters: Counters): Reading {
   const payload = readPayload(counters, cells);
   for (const { peerId, sent, received } of counted.lines ?? [])
     countBytes(figuresOf(cells, subjectOf(peerId)), sent, received, ms);
+  for (const { uplink, sent, received } of counted.uplinks ?? [])
+    countBytes(figuresOf(cells, subjectOfUplink(uplink)), sent, received, ms);
   for (const peerId of new Set([relay.carriers, relay.kcp, relay.lines].flatMap(Object.keys)))
     readPath(counters, cells, peerId);
 

@@ -42,13 +42,14 @@ async function scene(t: Test, firewallOwner = true) {
     used: [],
     ports: [{ protocol: 'tcp', port: THEIRS }],
   };
-  const state = { now: 0, places: [place], warnings: [] as object[] };
+  const state = { now: 0, places: [place], devices: ['wan0'], warnings: [] as object[] };
   const counts = createLineCounts(
     { ownPorts: [{ protocol: 'tcp', port: OWN }], firewallOwner },
     {
       clock: { monotonic: () => state.now },
       kernel,
       places: () => state.places,
+      devices: () => state.devices,
       mtuTo: () => 1500,
       logger: { warn: (fields) => state.warnings.push(fields) },
     },
@@ -65,7 +66,7 @@ async function scene(t: Test, firewallOwner = true) {
   return { lab, kernel, place, state, counts, echo, sent, nft, ipv4, ipv6 };
 }
 
-t.test('a batch of packets counts with all its headers', async (t) => {
+t.test('a batch of packets counts with all its headers, for its peer and its uplink', async (t) => {
   const { lab, counts, echo, ipv4, ipv6 } = await scene(t);
   await counts.follow();
   await lab.exec('entry', ['ethtool', '-K', 'wan0', 'tso', 'off', 'gro', 'on']);
@@ -77,10 +78,10 @@ t.test('a batch of packets counts with all its headers', async (t) => {
     const theirs = other().sent;
     await echo('entry', address, THEIRS);
     const [line] = (await counts.take([])) ?? [];
-    const ratios = [
-      (line?.sent ?? 0) / (read().sent - before),
-      (line?.received ?? 0) / (other().sent - theirs),
-    ];
+    const ratios = [line, counts.takeDevices().get('wan0')].flatMap((bytes) => [
+      (bytes?.sent ?? 0) / (read().sent - before),
+      (bytes?.received ?? 0) / (other().sent - theirs),
+    ]);
     t.ok(
       ratios.every((ratio) => Math.abs(ratio - 1) < 0.015),
       address,

@@ -13,6 +13,7 @@ import { factsOf } from '../conditions.ts';
 import { type ApiContext, type App, actorOf, commandOf, emptyBody } from '../context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from '../resources.ts';
 import { AcquireLockBody, InitBody } from '../schemas/cluster.ts';
+import { overUplinks } from '../traffic/paths.ts';
 import { resumptionOf } from '../traffic/traffic.ts';
 
 /** How long `cluster sync` waits for the gossip round; the round itself goes on. */
@@ -49,7 +50,9 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
       projection_digest: projections.digest(),
       lock: lockResource(liveLock(views, clock.now())),
       conditions: evaluate(factsOf(context)).findings.map(conditionResource),
-      peers: views.peers.list().map((peer) => peerStatus(context, peer)),
+      peers: views.peers
+        .list()
+        .map((peer) => ({ ...peerStatus(context, peer), ...overUplinks(context.paths, peer.id) })),
       resumption: resumptionOf(context.traffic.stats()),
     };
   });

@@ -26,6 +26,7 @@ import {
   ReplacePeerBody,
   UpdatePeerBody,
 } from '../schemas/peers.ts';
+import { overUplinks } from '../traffic/paths.ts';
 import { lineOf } from '../traffic/traffic.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
@@ -40,7 +41,11 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
   const withLine = (peer: PeerView) => {
     const line = context.traffic.stats().lines[peer.id];
-    return { ...peerResource(context, peer), ...(line && { line: lineOf(line) }) };
+    return {
+      ...peerResource(context, peer),
+      ...overUplinks(context.paths, peer.id),
+      ...(line && { line: lineOf(line) }),
+    };
   };
 
   app.get('/v1/peers', { schema: { querystring: ListQuery } }, (request) => {

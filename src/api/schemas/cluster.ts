@@ -8,7 +8,7 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { LicenseState } from '../../../events/catalogue/license.ts';
 import { Nullable, strict, Time } from './fields.ts';
-import { Peer } from './peers.ts';
+import { OverUplinks, Peer } from './peers.ts';
 import { Resumption } from './traffic.ts';
 
 export const ClusterIdentity = Type.Object(
@@ -24,6 +24,7 @@ export const ClusterIdentity = Type.Object(
 const PeerStatus = Type.Object(
   {
     ...Peer.properties,
+    ...OverUplinks,
     membership: Type.String(),
     lag: Type.Integer({
       minimum: 0,

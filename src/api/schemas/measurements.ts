@@ -20,7 +20,9 @@ const ClientsKept = Type.Enum(['kept', 'partly_expired', 'expired', 'off', 'not_
 });
 
 const amounts = {
-  sent_bytes: Count('Payload that this host sent to its peers.'),
+  sent_bytes: Count(
+    'Payload that this host sent to its peers. 0 for an uplink, which counts only on the line.',
+  ),
   received_bytes: Count('Payload that this host received from its peers.'),
   line_sent_bytes: Unknowable(
     "IP packets to the peers, with all of Arctic's overhead. Null for a service or client, which share the line.",
@@ -30,13 +32,13 @@ const amounts = {
   failures: Unknowable('TCP connections that were refused or failed. Null for a client.'),
 };
 
-export const USAGE_GROUPS = ['service', 'peer', 'client', 'day'] as const;
+export const USAGE_GROUPS = ['service', 'peer', 'client', 'day', 'uplink'] as const;
 
 export const UsageRow = Type.Object(
   {
     key: Nullable(Type.String(), {
       description:
-        "The service's or peer's id, the client's address or the date. Null for the sum of all others.",
+        "The service's or peer's id, the client's address, the date or the uplink. Null for the sum of all others.",
     }),
     name: Nullable(Type.String(), { description: 'Of the service or peer, also after its deletion.' }),
     ...amounts,
@@ -58,6 +60,22 @@ export const Usage = Type.Object(
       description: 'Largest first, and the sum of the others last. Days are in order.',
     }),
     total: Type.Object(amounts, strict),
+    uplinks: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            name: Type.String(),
+            line_sent_bytes: Count('IP packets.'),
+            line_received_bytes: Count('IP packets.'),
+          },
+          strict,
+        ),
+        {
+          description:
+            'The bytes on each uplink of this host. Absent without any, and for one service or peer.',
+        },
+      ),
+    ),
   },
   strict,
 );

@@ -11,6 +11,7 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { InventoryItem } from '../../../events/inventory.ts';
 import { Nullable, Reach, RoleField, SecretText, strict, Time, Version } from './fields.ts';
+import { Path, UplinkHealth } from './paths.ts';
 import { LineNow } from './traffic.ts';
 
 export const ApiAccess = Type.Union([Type.Literal('open'), Type.Literal('internal')]);
@@ -117,8 +118,21 @@ export const Peer = Type.Object(
   },
   strict,
 );
+export const OverUplinks = {
+  uplink_states: Type.Optional(
+    Type.Array(UplinkHealth, { description: 'Absent for a peer without uplinks.' }),
+  ),
+  paths: Type.Optional(
+    Type.Array(Path, {
+      description: 'From the queried agent. Absent without a service between the two, or without uplinks.',
+    }),
+  ),
+};
 /** The answer about one peer. `line` is absent until something was measured. */
-export const PeerWithLine = Type.Object({ ...Peer.properties, line: Type.Optional(LineNow) }, strict);
+export const PeerWithLine = Type.Object(
+  { ...Peer.properties, ...OverUplinks, line: Type.Optional(LineNow) },
+  strict,
+);
 export const PeerParams = Type.Object({ id: PeerIdField }, strict);
 export const RemovedPeer = Type.Object(
   {

@@ -83,6 +83,11 @@ export function measurementEndpoints(app: App, context: ApiContext): void {
   app.get('/v1/usage', { schema: { querystring: UsageQuery } }, async (request, reply) => {
     const { by = 'service', service, peer, zone } = request.query;
     if (by === 'client' && !seesClients(request)) throw lackingScope(request.caller, 'history.read');
+    if (by === 'uplink' && (service ?? peer) !== undefined)
+      throw invalid(
+        'by',
+        'cannot be uplink for one service or peer, because an uplink counts all of them together',
+      );
     const work = measurements.usage({
       ...ordered(periodIn(request.query, 30 * 24 * HOUR_MS)),
       by,

@@ -7,6 +7,7 @@ import type { Asking } from '../api.ts';
 import { counted, rounded } from '../format.ts';
 import { askEach } from '../members.ts';
 import { Badge, Copyable, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
+import { PathTable } from '../path-table.tsx';
 import { useAnswer, useLoad, useSession } from '../session.ts';
 
 /** A remedy quotes its commands, or ends with one after a colon. It may hold a name, so no shell syntax is accepted. */
@@ -208,6 +209,7 @@ function PresentHealth({ network }: Scene) {
           ))}
         </Table>
       </section>
+      <PathTable hosts={answers.map(({ host, answer }) => ({ host, peers: answer.peers }))} />
       {data.resumption && (
         <section class="card events">
           <h2>Connections that lost their link</h2>

@@ -7,6 +7,7 @@ import { LargestUsers } from '../largest-users.tsx';
 import { LineNow } from '../line-now.tsx';
 import { LineThen } from '../line-then.tsx';
 import { Empty, NeedsScope, Problem } from '../parts.tsx';
+import { PathsBetween } from '../path-table.tsx';
 import { rangeOf } from '../place.ts';
 import { Plot } from '../plot.tsx';
 import { TICK_MS, useLoad, useSession } from '../session.ts';
@@ -122,6 +123,7 @@ export function TrafficPage({ network }: { readonly network: Network }) {
           serviceId={service?.id}
         />
       )}
+      {!place.at && <PathsBetween near={{ id: near, name: nearName }} far={{ id: far, name: farName }} />}
       {place.at && service && <LineThen entry={service.source_peer_id} service={id} at={network.time} />}
       {data &&
         (data.times.length < 2 ? (

@@ -1,4 +1,4 @@
-/** The amounts of a period by service, peer, client or day. */
+/** The amounts of a period by service, peer, uplink, client or day. */
 import { forEachOf, sorting, type Work } from '../../../events/slices.ts';
 import type { UsageAnswer, UsageQuery } from '../contract.ts';
 import {
@@ -41,6 +41,9 @@ const amountsOf = ({ payload, line }: Sum, hasLine: boolean, hasConnections = tr
   failures: hasConnections ? at(payload, SERVICE.failures) : null,
 });
 
+/** The payload of a flow may take several uplinks, and is not counted by them. */
+const NO_PAYLOAD = { sent_bytes: 0, received_bytes: 0, connections: null, failures: null };
+
 /** The total without these parts. */
 function restOf(total: Sum, parts: readonly Sum[]): Sum {
   const left = (field: 'payload' | 'line') =>
@@ -78,6 +81,7 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
   const clients = watchClients(sources, period, by === 'client');
   const total = emptySum();
   let sums = new Map<string, Sum>();
+  const uplinks = by === 'uplink' ? sums : new Map<string, Sum>();
   const sumOf = (key: string): Sum => entryOf(sums, key, emptySum);
   const largest = () => sorting([...sums], ([, a], [, b]) => sizeOf(b) - sizeOf(a));
   const wanted = (subject: Subject): boolean =>
@@ -102,6 +106,10 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
     clients.see(interval);
     for (const cell of interval.clients?.values() ?? []) addCell(sumOf(cell.address), cell);
     for (const cell of interval.cells.values()) {
+      if (cell.subject.uplink !== undefined) {
+        addCell(entryOf(uplinks, cell.subject.uplink, emptySum), cell);
+        continue;
+      }
       addCell(total, cell);
       const key = by === 'peer' ? cell.subject.peerId : by === 'service' ? cell.subject.serviceId : '';
       if (day ?? key) addCell(day ?? sumOf(key), cell);
@@ -120,7 +128,12 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
   const rowOf = (key: string | null, sum: Sum): UsageAnswer['rows'][number] => ({
     key,
     name: (key !== null && (by === 'service' || by === 'peer') && nameOf(key)) || null,
-    ...amountsOf(sum, by === 'day' ? hasLine(sum) : by === 'peer' && hasLine(total), by !== 'client'),
+    ...amountsOf(
+      sum,
+      by === 'day' ? hasLine(sum) : (by === 'peer' || by === 'uplink') && hasLine(total),
+      by !== 'client',
+    ),
+    ...(by === 'uplink' && NO_PAYLOAD),
     ...(by === 'day' && { measured_ms: sum.ms }),
   });
   const shown =
@@ -147,5 +160,14 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
         : []),
     ],
     total: amountsOf(total, hasLine(total)),
+    ...(uplinks.size > 0 && {
+      uplinks: [...uplinks]
+        .sort(([a], [b]) => a.localeCompare(b))
+        .map(([name, { line }]) => ({
+          name,
+          line_sent_bytes: at(line, BYTES.out),
+          line_received_bytes: at(line, BYTES.in),
+        })),
+    }),
   };
 }

@@ -3,8 +3,17 @@ import type { Clock } from '../../../events/clock.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import type { Kernel, NftChange, NftSet } from '../../kernel/contract.ts';
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
-import { COUNT_SETS, compileLines, LINES_TABLE, peerSets } from '../../reconcilers/firewall/line-counts.ts';
+import {
+  COUNT_SETS,
+  compileLines,
+  hexOfDevice,
+  LINES_TABLE,
+  peerSets,
+  UPLINK_COUNTS,
+  uplinkSet,
+} from '../../reconcilers/firewall/line-counts.ts';
 import type { Bytes, Counted, ServiceBytes } from '../contract.ts';
+import { addBytes } from './payload.ts';
 import { type Owners, ownersOf, type PeerPlace } from './peer-places.ts';
 import { byPeer, createGrowth } from './wire-bytes.ts';
 
@@ -17,12 +26,17 @@ export interface LineCountsDeps {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly kernel: Pick<Kernel, 'nft' | 'features'>;
   readonly places: () => readonly PeerPlace[];
+  /** The interfaces of this host's uplinks. */
+  readonly devices: () => readonly string[];
   readonly mtuTo: (ip: string) => number | undefined;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
 /** By address in hex; null if unknown. */
 type Grown = ReadonlyMap<string, Bytes> | null;
+
+const USUAL_MTU = 1500;
+type Growth = ReturnType<typeof createGrowth>;
 
 /** After a failure. Each commit wakes the other programs that watch nftables. */
 const RETRY_MS = 30_000;
@@ -43,8 +57,10 @@ function changesOf(before: readonly NftSet[], after: readonly NftSet[]): NftChan
 export function createLineCounts(options: LineCountsOptions, deps: LineCountsDeps) {
   const { clock, kernel, logger } = deps;
   const { nft } = kernel;
-  let table: { sets: readonly NftSet[]; owned: boolean; grow: ReturnType<typeof createGrowth> } | undefined;
+  let table: { sets: readonly NftSet[]; owned: boolean; grow: Growth; growDevices: Growth } | undefined;
   let owners: Owners = new Map();
+  /** By interface: read, and not yet taken. */
+  let onDevices = new Map<string, Bytes>();
   /** Packets have passed uncounted since the last reading. */
   let hasGap = false;
   let failure: { readonly reason: string; readonly at: number } | undefined;
@@ -77,7 +93,7 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     const now = clock.monotonic();
     if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
     owners = ownersOf(deps.places(), owners, now);
-    const sets = peerSets([...owners.values()]);
+    const sets = [...peerSets([...owners.values()]), uplinkSet(deps.devices())];
     if (table !== undefined) {
       const changes = changesOf(table.sets, sets);
       if (changes.length > 0) await nft.changeTable({ ...LINES_TABLE, sets }, changes);
@@ -85,7 +101,12 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     } else if (owners.size > 0) {
       const owned = options.firewallOwner && (await kernel.features()).nftOwner;
       await nft.replaceTable({ ...compileLines(options.ownPorts, sets), owned });
-      table = { sets, owned, grow: createGrowth((hex) => deps.mtuTo(textOfAddress(hex) ?? '') ?? 1500) };
+      table = {
+        sets,
+        owned,
+        grow: createGrowth((hex) => deps.mtuTo(textOfAddress(hex) ?? '') ?? USUAL_MTU),
+        growDevices: createGrowth(() => USUAL_MTU),
+      };
     }
   }
 
@@ -94,6 +115,12 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     if (table === undefined) return hasGap ? null : new Map();
     const tallies = await Promise.all(COUNT_SETS.map((set) => nft.tallies(LINES_TABLE, set)));
     const grown = table.grow(tallies, (address) => owners.has(address), clock.monotonic());
+    const devices = new Map(deps.devices().map((name) => [hexOfDevice(name), name]));
+    if (devices.size > 0) {
+      const counts = await nft.tallies(LINES_TABLE, UPLINK_COUNTS);
+      for (const [hex, bytes] of table.growDevices([counts], (one) => devices.has(one), clock.monotonic()))
+        addBytes(onDevices, devices.get(hex) ?? '', bytes);
+    }
     const isWhole = !hasGap;
     [hasGap, failure] = [false, undefined];
     return isWhole ? grown : null;
@@ -109,6 +136,13 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
       last &&= Promise.resolve(null);
       const grown = await reading;
       return grown && byPeer(grown, (address) => owners.get(address)?.peers ?? [], services);
+    },
+
+    /** The bytes on the interfaces of the uplinks, up to the last `take`. */
+    takeDevices(): ReadonlyMap<string, Bytes> {
+      const taken = onDevices;
+      onDevices = new Map();
+      return taken;
     },
 
     async stop(): Promise<void> {

@@ -1,7 +1,7 @@
 /** Turns the kernel's counts into bytes on the line. Pure. */
 import type { NftTally } from '../../kernel/contract.ts';
 import { COUNT_IDLE_MS, readCountKey } from '../../reconcilers/firewall/line-counts.ts';
-import type { Bytes, LineBytes, ServiceBytes } from '../contract.ts';
+import type { Bytes, LineBytes } from '../contract.ts';
 import { addBytes } from './payload.ts';
 
 /** TCP has timestamps, as Linux sends it by default. */
@@ -12,9 +12,9 @@ const TRANSPORT_HEADER = { tcp: 32, udp: 8 } as const;
  * IPv4. The last packet of a batch is half full on average.
  */
 export function wireBytes(key: string, packets: number, bytes: number, mtu: () => number): number {
-  const { address, protocol, isLong } = readCountKey(key);
+  const { protocol, isLong, isIpv6 } = readCountKey(key);
   if (!isLong) return bytes;
-  const header = (address.length === 8 ? 20 : 40) + TRANSPORT_HEADER[protocol];
+  const header = (isIpv6 ? 40 : 20) + TRANSPORT_HEADER[protocol];
   const onWire = (bytes - packets * header) / (mtu() - header) + packets / 2;
   return bytes + Math.round(Math.max(0, onWire - packets) * header);
 }
@@ -45,7 +45,7 @@ export function createGrowth(mtuTo: (address: string) => number) {
 export function byPeer(
   grown: ReadonlyMap<string, Bytes>,
   peersAt: (address: string) => readonly string[],
-  services: readonly ServiceBytes[],
+  services: readonly LineBytes[],
 ): LineBytes[] {
   const payload = new Map<string, Bytes>();
   for (const row of services) addBytes(payload, row.peerId, row);

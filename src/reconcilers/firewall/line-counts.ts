@@ -1,5 +1,5 @@
 /**
- * `table inet arctic_lines` counts the packets between the agents by remote address. It changes no packet. Pure.
+ * `table inet arctic_lines` counts the packets between the agents by remote address, and by uplink. It changes no packet. Pure.
  *
  * A packet counts if it has one of this agent's ports here, or one of a peer's ports there. A peer behind NAT sends before its address
  * is known, so unknown addresses count too. They have a small set of their own, which a scan may fill.
@@ -11,6 +11,7 @@ import {
   countInSet,
   goTo,
   hostWord,
+  jumpTo,
   loadImmediate,
   loadMeta,
   loadPayload,
@@ -20,6 +21,7 @@ import {
   matchOutputInterface,
   outsideOfRange,
   portBytes,
+  verdict,
 } from '../../kernel/nft/expressions.ts';
 import { base } from './hooks.ts';
 import { accept } from './packets.ts';
@@ -33,7 +35,7 @@ const MOST_STRANGERS = 256;
 /** A longer packet is a jumbo frame, or several packets that the kernel handles as one (GSO, GRO). */
 const ETHERNET_MTU = 1500;
 /** Flags in the last part of a count's key. */
-const [SENT, LONG] = [1, 2];
+const [SENT, LONG, IPV6] = [1, 2, 4];
 const PROTOCOLS = { tcp: '06000000', udp: '11000000' } as const;
 
 /** The address is in hex. */
@@ -55,13 +57,34 @@ export const COUNT_SETS = FAMILIES.flatMap((family) => [
   countsOf('strangers', family),
 ]);
 
+/** Its keys have the name of an interface in place of the address. */
+export const UPLINK_COUNTS: NftSet = {
+  name: 'uplink_counts',
+  keyTypes: ['ifname', 'inet_proto', 'mark'],
+  timeoutMs: COUNT_IDLE_MS,
+  elements: [],
+};
+const NAME_BYTES = 16;
+
+export const hexOfDevice = (name: string): string =>
+  Buffer.from(name)
+    .toString('hex')
+    .padEnd(2 * NAME_BYTES, '0');
+
+export const uplinkSet = (devices: readonly string[]): NftSet => ({
+  name: 'uplinks',
+  keyTypes: ['ifname'],
+  elements: elementsOf(devices.map(hexOfDevice)),
+});
+
 export function readCountKey(key: string) {
-  const flags = [0, 1, 2, 3].findIndex((one) => key.endsWith(hostWord(one)));
+  const flags = [0, 1, 2, 3, 4, 5, 6, 7].findIndex((one) => key.endsWith(hostWord(one)));
   return {
     address: key.slice(0, -16),
     protocol: key.slice(-16, -8) === PROTOCOLS.tcp ? 'tcp' : 'udp',
     isSent: (flags & SENT) !== 0,
     isLong: (flags & LONG) !== 0,
+    isIpv6: (flags & IPV6) !== 0,
   } as const;
 }
 
@@ -99,6 +122,25 @@ function chainsOf(direction: 'sent' | 'received'): NftChain[] {
   const theirs = (family: IpFamily) => loadAddress(family, isSent ? 'dest' : 'source', 'packet', 0);
   const behind = (family: IpFamily) => ADDRESSES[family].length / 4;
   const matchInterface = isSent ? matchOutputInterface : matchInputInterface;
+  const device = loadMeta(isSent ? 'oifname' : 'iifname');
+  const restOfKey = (family: IpFamily, isLong: boolean, slot: number) => [
+    loadMeta('l4proto', slot),
+    loadImmediate(
+      hostWord((isSent ? SENT : 0) | (isLong ? LONG : 0) | (family === 'ipv6' ? IPV6 : 0)),
+      slot + 1,
+    ),
+  ];
+  const countOnUplink = (family: IpFamily, isLong: boolean) => ({
+    comment: `${family}${isLong ? ', long' : ''}`,
+    expressions: [
+      ...matchFamily(family),
+      ...(isLong ? matchLong(family) : []),
+      device,
+      ...restOfKey(family, isLong, NAME_BYTES / 4),
+      countInSet(UPLINK_COUNTS.name),
+      verdict('return'),
+    ],
+  });
   const count = (family: IpFamily, whose: 'peers' | 'strangers', isLong: boolean) => ({
     comment: `${whose}, ${family}${isLong ? ', long' : ''}`,
     expressions: [
@@ -106,8 +148,7 @@ function chainsOf(direction: 'sent' | 'received'): NftChain[] {
       ...(isLong ? matchLong(family) : []),
       ...(whose === 'peers' ? [theirs(family), lookupSet(`addresses_${family}`)] : []),
       theirs(family),
-      loadMeta('l4proto', behind(family)),
-      loadImmediate(hostWord((isSent ? SENT : 0) | (isLong ? LONG : 0)), behind(family) + 1),
+      ...restOfKey(family, isLong, behind(family)),
       countInSet(`${whose}_${family}`),
       accept,
     ],
@@ -149,14 +190,24 @@ function chainsOf(direction: 'sent' | 'received'): NftChain[] {
     },
     {
       name: counting,
-      rules: (['peers', 'strangers'] as const).flatMap((whose) =>
-        FAMILIES.flatMap((family) => [count(family, whose, true), count(family, whose, false)]),
-      ),
+      rules: [
+        {
+          comment: 'on an uplink',
+          expressions: [device, lookupSet('uplinks'), jumpTo(`uplink_${direction}`)],
+        },
+        ...(['peers', 'strangers'] as const).flatMap((whose) =>
+          FAMILIES.flatMap((family) => [count(family, whose, true), count(family, whose, false)]),
+        ),
+      ],
+    },
+    {
+      name: `uplink_${direction}`,
+      rules: FAMILIES.flatMap((family) => [countOnUplink(family, true), countOnUplink(family, false)]),
     },
   ];
 }
 
-export const compileLines = (ownPorts: readonly DataPort[], ofPeers: readonly NftSet[]): NftTable => ({
+export const compileLines = (ownPorts: readonly DataPort[], followed: readonly NftSet[]): NftTable => ({
   ...LINES_TABLE,
   sets: [
     {
@@ -164,8 +215,9 @@ export const compileLines = (ownPorts: readonly DataPort[], ofPeers: readonly Nf
       keyTypes: ['inet_proto', 'inet_service'],
       elements: elementsOf(ownPorts.map(portKey)),
     },
-    ...ofPeers,
+    ...followed,
     ...COUNT_SETS,
+    UPLINK_COUNTS,
   ],
   chains: [...chainsOf('sent'), ...chainsOf('received')],
 });

@@ -39,6 +39,7 @@ import { installedPath } from '../../../src/installation.ts';
 import type { Counted } from '../../../src/measurements/contract.ts';
 import { createMeasurements } from '../../../src/measurements/measurements.ts';
 import { acknowledgedBytes } from '../../../src/native/acknowledged-bytes.ts';
+import type { Paths } from '../../../src/paths/contract.ts';
 import { newIdentity, openLocalPeer, random, START, type TestClock } from '../local-peer.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 
@@ -108,6 +109,7 @@ export function createHarness(
     readonly trustedProxies?: readonly string[];
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
+    readonly overUplinks?: Paths;
     readonly tunnels?: TunnelSide;
     /** The growth of the counters at each reading. */
     readonly counted?: () => Counted;
@@ -293,6 +295,7 @@ export function createHarness(
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
       traffic,
       measurements,
+      paths: listen.overUplinks ?? { to: () => [], uplinksOf: () => [] },
       outcomes: listen.outcomes ?? { deviations: () => [], totals: () => [] },
       lineTester: { begin: async () => ({ measure: async () => LINE_FIGURES }), stop() {} },
       tunnels: listen.tunnels ?? { stats: () => ({ port: 51_840, peers: [] }) },

@@ -21,9 +21,20 @@ const NOW = Date.parse('2026-06-01T12:00:00Z');
 const BRANCH = { id: 'peer_01JD0000000000000000000002', name: 'paris', eventsLeft: 5_000, refused: null };
 const ROLES = { full: ['london', 'rome'], tooOld: [], limited: [BRANCH] };
 
+const UPLINK = {
+  peerId: BRANCH.id,
+  peer: 'paris',
+  isLocal: true,
+  name: 'wan1',
+  standby: false,
+  state: 'carrying',
+  reason: null,
+} as const;
+
 const WELL = {
   now: NOW,
   measurementFault: null,
+  uplinks: [UPLINK, { ...UPLINK, standby: true, state: 'ready' }, { ...UPLINK, state: 'unknown' }],
   bypassedRules: [],
   missedTranslations: [],
   placement: { device: 'eth0', peers: [], services: [] },
@@ -210,6 +221,12 @@ const counted = (outcome: Outcome): Partial<Facts> => ({
 });
 
 const ILL: Readonly<Record<string, Partial<Facts>>> = {
+  'uplink-missing': { uplinks: [{ ...UPLINK, state: 'down', reason: 'there is no interface wan1' }] },
+  'uplink-down': { uplinks: [{ ...UPLINK, state: 'down', reason: 'wan1 has no carrier' }] },
+  'uplink-standby-down': {
+    uplinks: [{ ...UPLINK, standby: true, isLocal: false, state: 'down', reason: 'silent' }],
+  },
+  'uplink-standby-in-use': { uplinks: [{ ...UPLINK, standby: true, isLocal: false }] },
   'traffic-unencrypted': counted('unencrypted'),
   'traffic-dropped': counted('dropped'),
   'traffic-failed': counted('failed'),

@@ -1,0 +1,163 @@
+/** Joins the engines' reports into the state of each path and uplink, and finds the switches. Pure. */
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { endsOfPath, type Uplink } from '../../events/net/uplinks.ts';
+import { isFailing } from '../engines/contract.ts';
+import type { Path, Report, State, UplinkHealth } from './contract.ts';
+
+/** A new state counts once it has lasted so long. The gaps of a satellite or mobile line end sooner. */
+const CONFIRM_MS = 2_000;
+/** A path that has not answered for so long is down. An end that only waits for a dial would never find that out. */
+const OPENING_MS = 30_000;
+
+const SILENT = 'the peer does not answer';
+
+export type End = Pick<Uplink, 'number' | 'name' | 'standby'> & {
+  /** Why the host's kernel cannot use it. */
+  readonly fault?: string | null;
+};
+
+/** One look at the paths to a peer. */
+export interface Sight {
+  readonly peerId: string;
+  readonly own: readonly End[];
+  readonly theirs: readonly End[];
+  readonly reports: readonly Report[];
+  /** False for an older peer, towards which the spare paths stay untried. */
+  readonly triesAll: boolean;
+}
+
+export interface Tracked extends Path {
+  readonly hasWorked: boolean;
+  /** The state by the last reports alone. */
+  readonly reported: State;
+  /** Monotonic: since when the reports have shown another state than `state`, and since when they have shown none. */
+  readonly differsSince: number | undefined;
+  readonly openingSince: number | undefined;
+}
+
+const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
+const endsOf = ({ uplink, peer_uplink }: Path) => ({ uplink, peer_uplink });
+
+/** One transport that answers is enough: a closed port has conditions of its own. */
+function stateOf(reports: readonly Report[]): State {
+  const up = reports.filter(({ phase }) => phase === 'up');
+  if (up.length > 0) return up.some(({ carries }) => carries) ? 'carrying' : 'ready';
+  return reports.some(({ phase }) => isFailing(phase)) ? 'down' : 'unknown';
+}
+
+function figuresOf(reports: readonly Report[]) {
+  const trips = reports.flatMap(({ phase, rttMs }) => (phase === 'up' && rttMs !== null ? rttMs : []));
+  return {
+    transports: Object.fromEntries(reports.map(({ transport, phase }) => [transport, phase])),
+    rttMs: trips.length === 0 ? null : Math.min(...trips),
+    sentBytes: reports.reduce((sum, one) => sum + one.sentBytes, 0),
+    receivedBytes: reports.reduce((sum, one) => sum + one.receivedBytes, 0),
+    line: reports.find(({ line }) => line?.out ?? line?.in)?.line,
+  };
+}
+
+/** Paths are known by the names of their ends, because a new declaration renumbers them. */
+export function track(
+  before: readonly Tracked[],
+  { peerId, own, theirs, reports, triesAll }: Sight,
+  time: { readonly now: number; readonly monotonic: number },
+): Tracked[] {
+  const byNumber = [...groupBy(reports, ({ number }) => number)].sort(([a], [b]) => a - b);
+  return byNumber.flatMap(([number, ofPath]) => {
+    const ends = endsOfPath(number);
+    const near = own.find((one) => one.number === ends.own);
+    const far = theirs.find((one) => one.number === ends.theirs);
+    // The engines have not taken the new declaration yet.
+    if ((ends.own > 0 && !near) || (ends.theirs > 0 && !far)) return [];
+    const [uplink, peer_uplink] = [near?.name ?? null, far?.name ?? null];
+    const last = before.find((one) => one.uplink === uplink && one.peer_uplink === peer_uplink);
+
+    const reported = near?.fault ? 'down' : stateOf(ofPath);
+    const openingSince = reported === 'unknown' ? (last?.openingSince ?? time.monotonic) : undefined;
+    const isOverdue = time.monotonic - (openingSince ?? time.monotonic) >= OPENING_MS;
+    const kept = last?.state ?? 'unknown';
+    const seen = reported !== 'unknown' ? reported : !isOverdue ? kept : triesAll ? 'down' : 'unknown';
+    const differsSince = seen === kept ? undefined : (last?.differsSince ?? time.monotonic);
+    const changes = time.monotonic - (differsSince ?? time.monotonic) >= CONFIRM_MS;
+    const state = changes ? seen : kept;
+    return {
+      peerId,
+      uplink,
+      peer_uplink,
+      standby: Boolean(near?.standby || far?.standby),
+      state,
+      reason: state !== 'down' ? null : seen === 'down' ? (near?.fault ?? SILENT) : (last?.reason ?? SILENT),
+      since: changes
+        ? time.now - Math.round(time.monotonic - (differsSince ?? 0))
+        : (last?.since ?? time.now),
+      ...figuresOf(ofPath),
+      reported,
+      hasWorked: works({ state }) || last?.hasWorked === true,
+      differsSince: changes ? undefined : differsSince,
+      openingSince,
+    };
+  });
+}
+
+/** The events between two looks at one peer. A path that has never worked in this run is only a condition. */
+export function switchesBetween(before: readonly Tracked[], after: readonly Tracked[]): AnyNewEvent[] {
+  const [entity] = [...after, ...before].map(({ peerId }) => peerId);
+  if (entity === undefined) return [];
+  const carrying = after.filter(({ reported }) => reported === 'carrying');
+  const event = (
+    change: 'path_failed' | 'path_restored' | 'standby_began' | 'standby_ended',
+    paths: readonly Path[],
+    reason: string,
+  ): AnyNewEvent[] =>
+    paths.length === 0
+      ? []
+      : [
+          {
+            type: `peer.${change}`,
+            entity,
+            data: { paths: paths.map(endsOf), reason, carrying: carrying.map(endsOf) },
+          },
+        ];
+  const turned = (was: (path: Path) => boolean, is: (path: Path) => boolean) =>
+    after.filter(
+      (path) =>
+        is(path) &&
+        before.some(
+          (one) =>
+            one.uplink === path.uplink && one.peer_uplink === path.peer_uplink && one.hasWorked && was(one),
+        ),
+    );
+  const isDown = ({ state }: Path): boolean => state === 'down';
+  const [metered, wereMetered] = [after, before].map((paths) =>
+    paths.filter(({ standby, state }) => standby && state === 'carrying'),
+  ) as [Tracked[], Tracked[]];
+  const hasReturned = metered.length === 0 && carrying.some(({ standby }) => !standby);
+  return [
+    ...[...groupBy(turned(works, isDown), ({ reason }) => reason ?? SILENT)].flatMap(([reason, paths]) =>
+      event('path_failed', paths, reason),
+    ),
+    ...event('path_restored', turned(isDown, works), 'the peer answers again'),
+    ...event('standby_began', wereMetered.length === 0 ? metered : [], 'no active path works'),
+    ...event('standby_ended', hasReturned ? wereMetered : [], 'an active path works again'),
+  ];
+}
+
+/**
+ * An uplink by the paths through it. A peer that no path reaches blames no uplink.
+ * @param peers the paths to each peer that the uplink may lead to
+ */
+export function healthOf(
+  { name, standby, fault }: End,
+  side: 'uplink' | 'peer_uplink',
+  peers: readonly (readonly Path[])[],
+): UplinkHealth {
+  if (fault) return { name, standby, state: 'down', reason: fault };
+  const states = peers.flatMap((paths) =>
+    paths.some(works) ? paths.filter((path) => path[side] === name).map(({ state }) => state) : [],
+  );
+  const state =
+    (['carrying', 'ready', 'unknown', 'down'] as const).find((one) => states.includes(one)) ?? 'unknown';
+  const silence = side === 'uplink' ? 'no peer answers over it' : 'the peer does not answer over it';
+  return { name, standby, state, reason: state === 'down' ? silence : null };
+}
