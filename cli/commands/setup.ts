@@ -42,6 +42,7 @@ import { setLogAside } from '../setup/start-over.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
 import { replacePredecessors } from '../setup/succession.ts';
 import { systemdRuns } from '../setup/systemd.ts';
+import { declareUplinks } from '../setup/uplinks.ts';
 import type { World } from '../setup/world.ts';
 import { askNetworks } from '../text/local-networks.ts';
 
@@ -69,12 +70,13 @@ async function lookAround(context: Context, input: Input): Promise<World> {
     throw usageFailure('setup asks on a terminal; without one, add --yes and give the answers as flags.');
   const probe = await context.clientFor(urlHere(readAgentSettings(context.env).settings));
   const running = await agentAnswers(probe);
-  const { interfaces, settings } = await checkHost(context, running);
+  const { interfaces, lines, settings } = await checkHost(context, running);
   const meetings = new Map<string, Promise<Meeting>>();
   return {
     input,
     asker: attended ? await createAsker(context.output) : undefined,
     interfaces,
+    lines,
     settings,
     hostName: hostname().split('.')[0]?.slice(0, 63) || 'peer',
     rootDirectory: join(context.env['HOME'] || homedir(), 'arctic-root'),
@@ -125,8 +127,9 @@ async function setUpHost(work: Work, plan: Plan): Promise<{ client: Client; memb
   const client = await patiently(clock, () => makeMember(work, plan));
   const member = plan.joining ? await joinCluster(work, client, plan.joining) : undefined;
   if (plan.closed) await patiently(clock, () => closeCluster(work, client));
-  const { address } = plan;
+  const { address, uplinks } = plan;
   if (address) await patiently(clock, () => announceAddress(work, client, address));
+  if (uplinks) await patiently(clock, () => declareUplinks(work, client, uplinks));
   return { client, member };
 }
 

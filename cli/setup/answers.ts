@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import type { Declared } from '../../events/net/uplinks.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
 import { parseExpiry } from '../commands/license-issuer.ts';
 import type { Context } from '../context.ts';
@@ -18,6 +19,8 @@ export interface Answers {
   readonly parent?: string;
   /** HOST:PORT for other peers; null: the one that the agent finds. */
   readonly address?: string | null | undefined;
+  /** Undefined: they stay as they are. */
+  readonly uplinks?: Declared | undefined;
   /** Null: plain HTTP, or TLS as it is configured already. */
   readonly tls?: TlsAnswer | null;
   /** The new cluster requires invitations. */
@@ -37,7 +40,9 @@ export interface Joining {
 }
 
 /** The answers, with a default for each one that is missing. */
-export interface Plan extends Required<Omit<Answers, 'join' | 'invited' | 'reach'>>, Pick<Answers, 'reach'> {
+export interface Plan
+  extends Required<Omit<Answers, 'join' | 'invited' | 'reach' | 'uplinks'>>,
+    Pick<Answers, 'reach' | 'uplinks'> {
   readonly joining: Joining | null;
 }
 

@@ -100,7 +100,7 @@ export async function interruptibly<T>(context: Context, steps: () => Promise<T>
 }
 
 /** The longest summary fits. */
-const PAGE_ROWS = 14;
+const PAGE_ROWS = 15;
 
 const plain = (text: string): string => text;
 

@@ -2,6 +2,7 @@
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
 import { renderFile } from '../compose/export.ts';
 import { shellWord } from '../output/shell-word.ts';
+import { uplinksCommand } from '../text/paths.ts';
 import { type Plan, pathOfLicense, type ServiceAnswer, settingsOf, type Work } from './answers.ts';
 import { isRootKey } from './checks.ts';
 
@@ -41,6 +42,7 @@ export function equivalentCommands(
   if (joining)
     commands.push(`arctic peers add ${joining.secret === undefined ? joining.address : 'INVITATION'}`);
   if (plan.closed) commands.push('arctic cluster close');
+  if (plan.uplinks?.uplinks?.length) commands.push(uplinksCommand(name, plan.uplinks));
   if (service) {
     const { name: serviceName, targetName, destination } = service;
     const reject = service.onFailure === 'reject' ? ' --on-failure reject' : '';

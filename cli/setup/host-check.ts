@@ -47,5 +47,5 @@ export async function checkHost(context: Context, running: boolean) {
     throw configurationFailure(
       "this host is not ready for an agent; fix the above and run 'arctic setup' again.",
     );
-  return { interfaces: inspected.interfaces, settings };
+  return { interfaces: inspected.interfaces, lines: inspected.lines, settings };
 }

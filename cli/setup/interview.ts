@@ -18,6 +18,7 @@ import {
   summaryOf,
   TRANSPORTS,
 } from './summary.ts';
+import { askUplinks, flaggedUplinks } from './uplinks.ts';
 import { checkedFlag, pathOf, refuseFlag, type World } from './world.ts';
 
 const addressFault = (text: string): Fault =>
@@ -61,6 +62,7 @@ function flagged(world: World, saved: Answers): Answers {
     name: checkedFlag(world, 'name', nameFault),
     parent,
     address: address && withPort(world, address),
+    uplinks: flaggedUplinks(world),
     tls: flaggedTls(world),
     closed: input.flag('closed') || undefined,
     onFailure: input.text('on-failure'),
@@ -164,6 +166,8 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       // An address that is not set follows the host's own.
       return { address: address === addressOf(world, { ...plan, address: null }) ? null : address };
     }
+    case 'uplinks':
+      return { uplinks: await askUplinks(world, asker) };
     case 'tls':
       return { tls: await askTls(world, asker) };
     case 'closed': {
@@ -247,6 +251,8 @@ export function agreeOnHost(
     };
 
     let plan = await enter(await findCluster(world, answers));
+    if (asker !== undefined && world.lines.length > 1 && world.standing === undefined && !plan.uplinks)
+      plan = keep({ uplinks: await askUplinks(world, asker) });
     while (asker !== undefined) {
       const lines = summaryOf(world, plan);
       const key = await asker.choose({

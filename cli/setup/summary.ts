@@ -6,6 +6,7 @@ import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { prefixLength } from '../../events/net/cidr.ts';
 import { reachText } from '../../events/text/role-text.ts';
+import { uplinksText } from '../../events/text/uplink-text.ts';
 import { isInternalInterface, isPrivate, siteSegments } from '../../projections/desired/site-networks.ts';
 import { type Answers, expiryDate, type Joining, LIMITS, type Plan, type Transport } from './answers.ts';
 import type { World } from './world.ts';
@@ -58,6 +59,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     name: standing?.name ?? answers.name ?? hostName,
     parent,
     address: answers.address,
+    uplinks: answers.uplinks,
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
     closed,
     reach: attended && closed ? reach : null,
@@ -89,6 +91,7 @@ export interface Line {
     | 'name'
     | 'parent'
     | 'address'
+    | 'uplinks'
     | 'tls'
     | 'closed'
     | 'reach'
@@ -155,6 +158,8 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     standing === undefined && line('name', 'Name', plan.name),
     line('parent', 'Interface', plan.parent),
     line('address', 'Address', isFirst ? `${address}  (behind NAT, give the public one)` : address),
+    (world.asker ? world.lines.length > 1 : plan.uplinks) &&
+      line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'as they are'),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
     isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
     isFirst && plan.closed && world.asker && line('reach', 'Next host', nextHostText(plan)),

@@ -15,6 +15,7 @@ export interface World {
   /** Undefined: nobody is there to answer. */
   readonly asker: Asker | undefined;
   readonly interfaces: Inspection['interfaces'];
+  readonly lines: Inspection['lines'];
   /** The agent's settings before this run. */
   readonly settings: Settings;
   readonly hostName: string;

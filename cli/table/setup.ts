@@ -64,6 +64,18 @@ export const SETUP: Group = {
           summary: 'Parent of service interfaces (default: that of the default route).',
         },
         {
+          name: 'uplinks',
+          type: 'list',
+          value: 'UPLINK,...',
+          summary: 'Lines to use together, each INTERFACE or INTERFACE@GATEWAY.',
+        },
+        {
+          name: 'standby-uplinks',
+          type: 'list',
+          value: 'UPLINK,...',
+          summary: 'Metered lines to use only while none of --uplinks works.',
+        },
+        {
           name: 'tls-self-signed',
           type: 'boolean',
           summary: 'Serve the API with a new self-signed certificate; needs openssl.',

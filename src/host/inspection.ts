@@ -6,13 +6,18 @@ import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { comesBack } from '../kernel/loop-probe.ts';
 import { compareAddresses, defaultInterface } from './address.ts';
+import { defaultLines } from './default-lines.ts';
 import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
 import { type SiteOptions, surveySite } from './site.ts';
+
+const MAIN_TABLE = 254;
 
 export interface Inspection {
   readonly kernel: KernelFacts;
   /** Interfaces that could be a parent: up, and neither loopback nor one of ours; that of the default route first. */
   readonly interfaces: readonly { readonly name: string; readonly addresses: readonly string[] }[];
+  /** The uplinks that the default routes suggest. */
+  readonly lines: readonly string[];
 }
 
 /** What the kernel can do, as the table of conditions asks for it. */
@@ -82,6 +87,7 @@ export async function inspectHost(options: {
       ));
     return {
       interfaces,
+      lines: defaultLines(await kernel.rt.routes({ table: MAIN_TABLE }), links),
       kernel: kernelFactsOf(features, {
         nftables,
         parentInterface: links.find((link) => link.name === wanted)?.name,
