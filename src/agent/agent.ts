@@ -70,7 +70,7 @@ async function assemble(
   const measurements = measuring.start(engines);
   const enforcement = wireEnforcement(core, peering, engines, handover);
   const decisions = wireDecisions(core, peering);
-  const paths = wirePaths(core, engines, enforcement.record);
+  const paths = wirePaths(core, peering, engines, enforcement.record);
   const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
 
   const { identity, version, damper } = core;

@@ -1,20 +1,28 @@
 /** Wires the watch of the paths to the engines, the log and the metrics. */
 import type { PeerId } from '../../events/brand.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
+import { MARK } from '../../projections/desired/contract.ts';
 import { registerPathMetrics } from '../paths/metrics.ts';
 import { createPathWatch } from '../paths/watch.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
+import type { Peering } from './peering.ts';
 
-export function wirePaths(core: Core, { counts, pathReports }: Engines, record: Core['record']) {
+export function wirePaths(
+  core: Core,
+  { uplinks, addresses }: Peering,
+  { counts, pathReports }: Engines,
+  record: Core['record'],
+) {
   const { clock, views, identity, projections, registry } = core;
   const switches = new Map<string, { peerId: string; change: string; count: number }>();
   const watch = createPathWatch({
     clock,
     views,
     localPeer: identity.peerId,
-    own: () => uplinksOf(views.peers.get(identity.peerId) ?? {}),
+    own: uplinks.state,
     reports: pathReports,
+    isBeside: (peer) =>
+      uplinks.state().length > 0 && uplinks.pathsTo(peer, addresses.inUse(peer)?.ip)?.[0]?.mark === MARK.own,
     record(events) {
       for (const { entity: peerId, type } of events) {
         const count = (switches.get(peerId + type)?.count ?? 0) + 1;

@@ -18,6 +18,8 @@ export interface PathWatchDeps {
   readonly localPeer: PeerId;
   readonly own: () => readonly End[];
   readonly reports: () => readonly Report[];
+  /** The host reaches this peer without an uplink, as on its LAN. That path says nothing about any uplink. */
+  readonly isBeside: (peer: PeerId) => boolean;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
@@ -29,7 +31,15 @@ export interface PathWatch extends Paths {
   stop(): void;
 }
 
-export function createPathWatch({ clock, views, localPeer, own, reports, record }: PathWatchDeps): PathWatch {
+export function createPathWatch({
+  clock,
+  views,
+  localPeer,
+  own,
+  reports,
+  isBeside,
+  record,
+}: PathWatchDeps): PathWatch {
   let known = new Map<string, readonly Tracked[]>();
   const declaredBy = (id: string) => uplinksOf(views.peers.get(id as PeerId) ?? {});
   const to = (id: string) => known.get(id) ?? [];
@@ -39,6 +49,7 @@ export function createPathWatch({ clock, views, localPeer, own, reports, record 
     const before = known;
     known = new Map();
     const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, reports]) => {
+      if (isBeside(peerId as PeerId)) return [];
       const triesAll = supports(views.peers.get(peerId as PeerId)?.agent_version, 'uplinks');
       const last = before.get(peerId) ?? [];
       known.set(

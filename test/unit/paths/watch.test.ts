@@ -1,0 +1,133 @@
+/** The watch of the paths on a played line. The witness is the schedule of its outages. */
+import t from 'tap';
+import type { PeerId } from '../../../events/brand.ts';
+import type { AnyEvent } from '../../../events/envelope.ts';
+import { pathNumber, uplinksOf } from '../../../events/net/uplinks.ts';
+import { describeEvent } from '../../../events/text/describe.ts';
+import type { PeerView, Views } from '../../../projections/views.ts';
+import type { Phase } from '../../../src/engines/contract.ts';
+import { createUplinkShares } from '../../../src/measurements/counts/uplinks.ts';
+import type { Report } from '../../../src/paths/contract.ts';
+import { createPathWatch } from '../../../src/paths/watch.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+import { VirtualClock } from '../reconcilers/virtual-clock.ts';
+
+const report = (own: number, phase: Phase, carries = phase === 'up', more: Partial<Report> = {}): Report => ({
+  peerId: 'hub',
+  number: pathNumber(own, 0),
+  transport: 'tcp',
+  phase,
+  carries,
+  rttMs: 20,
+  sentBytes: 0,
+  receivedBytes: 0,
+  ...more,
+});
+
+function scene(agent_version = '1.7.0') {
+  const clock = new VirtualClock();
+  const self = { id: 'site', membership: 'member', uplinks: ['wan1'], standby_uplinks: ['lte0'] };
+  const peers = [self, { id: 'hub', membership: 'member', agent_version }] as unknown as PeerView[];
+  const world = {
+    reports: [report(1, 'up'), report(2, 'up', false)],
+    fault: null as string | null,
+    looks: 0,
+  };
+  const told: string[] = [];
+  const watch = createPathWatch({
+    clock,
+    views: {
+      peers: { list: () => peers, get: (id: string) => peers.find((one) => one.id === id) },
+    } as unknown as Views,
+    localPeer: 'site' as PeerId,
+    own: () => uplinksOf(self).map((one) => ({ ...one, fault: one.name === 'wan1' ? world.fault : null })),
+    reports() {
+      world.looks += 1;
+      return world.reports;
+    },
+    isBeside: () => false,
+    record: (events) =>
+      told.push(...events.map((one) => describeEvent({ ...one, version: 1 } as AnyEvent, String))),
+  });
+  watch.follow();
+  /** The sentences of the switches while these reports last. */
+  const during = async (ms: number, ...reports: Report[]) => {
+    world.reports = reports;
+    await clock.advance(ms);
+    return told.splice(0);
+  };
+  const states = () => watch.uplinksOf('site').map(({ state }) => state);
+  return { clock, self, peers, world, watch, during, states };
+}
+
+const WELL = [report(1, 'up'), report(2, 'up', false)];
+
+t.test('each outage is told once, and no short gap', async (t) => {
+  for (let seed = 1; seed <= 10; seed += 1) {
+    const random = seededRandom(seed);
+    const { during } = scene();
+    const told = await during(5_000, ...WELL);
+    const expected = [];
+    for (let round = 0; round < 20; round += 1) {
+      const isLong = random.fraction() < 0.3;
+      const ms = isLong ? 3_100 + random.fraction() * 9_000 : random.fraction() * 1_900;
+      told.push(...(await during(ms, report(1, 'suspect'), report(2, 'up', isLong))));
+      told.push(...(await during(3_100 + random.fraction() * 3_000, ...WELL)));
+      if (isLong)
+        expected.push(
+          'path to peer hub over wan1 failed: the peer does not answer; traffic uses lte0',
+          'standby to peer hub in use: no active path works; traffic uses lte0',
+          'path to peer hub over wan1 restored: the peer answers again; traffic uses wan1',
+          'standby to peer hub left: an active path works again; traffic uses wan1',
+        );
+    }
+    t.strictSame(told, expected, `seed ${seed}`);
+  }
+});
+
+t.test('an uplink is blamed only while another path reaches the peer', async (t) => {
+  const { during, states, world } = scene();
+  await during(5_000, report(1, 'up'), report(1, 'down', false, { transport: 'kcp' }), report(2, 'down'));
+  t.strictSame(states(), ['carrying', 'down'], 'a dead standby, and a closed UDP port');
+  t.strictSame(await during(5_000, report(1, 'down'), report(2, 'down')), [
+    'path to peer hub over wan1 failed: the peer does not answer; no path is left',
+  ]);
+  t.strictSame(states(), ['unknown', 'unknown'], 'the peer may be gone');
+  await during(5_000, ...WELL);
+  world.fault = 'wan1 has no carrier';
+  t.match(await during(5_000, ...WELL), [/over wan1 failed: wan1 has no carrier/]);
+});
+
+t.test('a path that never opens is down, unless an older peer leaves it untried', async (t) => {
+  for (const [version, state] of [
+    ['1.7.0', 'down'],
+    ['1.6.0', 'unknown'],
+  ] as const) {
+    const { during, states } = scene(version);
+    t.strictSame(await during(40_000, report(1, 'up'), report(2, 'probing')), []);
+    t.strictSame(states(), ['carrying', state], version);
+  }
+});
+
+t.test('a cluster without uplinks is not watched', async (t) => {
+  const { during, peers, watch, world } = scene();
+  await during(5_000, ...WELL);
+  peers.shift();
+  watch.follow();
+  world.looks = 0;
+  await during(5_000, ...WELL);
+  t.strictSame([world.looks, watch.all()], [0, []]);
+});
+
+t.test('gateways on one interface share its bytes by the growth of their paths', async (t) => {
+  const share = createUplinkShares();
+  const uplinks = uplinksOf({ uplinks: ['eth0@192.0.2.1', 'eth0@192.0.2.2'], standby_uplinks: ['lte0'] });
+  const sent = (...totals: number[]) =>
+    share(
+      new Map(['eth0', 'lte0'].map((device) => [device, { sent: 1_000, received: 0 }])),
+      uplinks,
+      totals.map((sentBytes, at) => report(at + 1, 'up', true, { sentBytes })),
+    ).map(({ sent }) => sent);
+  t.strictSame(sent(9e6, 1e6, 0), [900, 100, 1_000]);
+  t.strictSame(sent(10e6, 4e6, 0), [250, 750, 1_000]);
+});
