@@ -28,7 +28,8 @@ const AMOUNTS: readonly (readonly [field: Amount, title: string, dispensable?: n
   ['failures', 'FAILED', 1],
 ];
 
-const labelOf = ({ name, key }: Row): string => name ?? key ?? '(others)';
+const labelOf = ({ name, key }: Row, by: string): string =>
+  name ?? key ?? (by === 'uplink' ? '(no uplink)' : '(others)');
 const isCounted = (by: string, field: Amount): boolean => by !== 'uplink' || field.startsWith('line_');
 const amountOf = (row: Row, field: Amount): number | null => (row.measured_ms === 0 ? null : row[field]);
 
@@ -51,7 +52,11 @@ function columnsOf({ by, rows }: Usage): readonly Column<Row>[] {
     value: ({ measured_ms }) =>
       measured_ms === undefined ? '' : measured_ms ? lengthText(measured_ms) : 'no',
   };
-  const label = { title: by.toUpperCase(), value: labelOf, ...(by !== 'client' && { shrinkTo: 10 }) };
+  const label = {
+    title: by.toUpperCase(),
+    value: (row: Row) => labelOf(row, by),
+    ...(by !== 'client' && { shrinkTo: 10 }),
+  };
   return [label, ...amounts, ...(by === 'day' ? [measured] : [])];
 }
 
@@ -101,7 +106,7 @@ export function usageCsv(hosts: readonly HostUsage[], by: string): string {
       name,
       answer.since,
       answer.until,
-      labelOf(row),
+      labelOf(row, by),
       by === 'service' || by === 'peer' ? (row.key ?? '') : '',
       ...AMOUNTS.map(([field]) => String(isCounted(by, field) ? (amountOf(row, field) ?? '') : '')),
       String(Math.round((row.measured_ms ?? answer.measured_ms) / 1_000)),

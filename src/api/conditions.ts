@@ -14,7 +14,14 @@ import { isClosed } from '../commands/invitations.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
 import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
-import type { AgentFacts, Facts, LicenseFacts, RoleFacts, UntrustedLicenseFacts } from '../health/facts.ts';
+import type {
+  AgentFacts,
+  Facts,
+  LicenseFacts,
+  RoleFacts,
+  UntrustedLicenseFacts,
+  UplinkFacts,
+} from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { deviationFacts } from './traffic/deviations.ts';
@@ -109,14 +116,7 @@ export function factsOf(context: ApiContext): Facts {
     guard: context.guardFacts(),
     ignoredRoutes: ignoredRoutes(views),
     deviations,
-    uplinks: views.peers
-      .list()
-      .filter(isMember)
-      .flatMap(({ id, name }) =>
-        context.paths
-          .uplinksOf(id)
-          .map((one) => ({ ...one, peerId: id, peer: name, isLocal: id === identity.peerId })),
-      ),
+    uplinks: uplinkFacts(context),
     retained: traffic.retained,
     clones: context.peerSide.clones(),
     admission: {
@@ -229,6 +229,22 @@ export function factsOf(context: ApiContext): Facts {
       };
     }),
   };
+}
+
+function uplinkFacts({ views, paths, identity }: ApiContext): readonly UplinkFacts[] {
+  return views.peers
+    .list()
+    .filter(isMember)
+    .flatMap(({ id, name, agent_version }) => {
+      const isLocal = id === identity.peerId;
+      return paths.uplinksOf(id).map((one) => ({
+        ...one,
+        peerId: id,
+        peer: name,
+        isLocal,
+        isIgnored: !isLocal && !supports(agent_version, 'uplinks'),
+      }));
+    });
 }
 
 function roleFacts(views: Views): RoleFacts {

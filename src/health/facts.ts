@@ -58,6 +58,8 @@ export interface UplinkFacts extends UplinkHealth {
   readonly peerId: string;
   readonly peer: string;
   readonly isLocal: boolean;
+  /** The peer was downgraded to a version without uplinks. */
+  readonly isIgnored?: boolean;
 }
 
 export interface HostFacts {

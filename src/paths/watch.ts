@@ -42,6 +42,7 @@ export function createPathWatch({
 }: PathWatchDeps): PathWatch {
   let known = new Map<string, readonly Tracked[]>();
   const declaredBy = (id: string) => uplinksOf(views.peers.get(id as PeerId) ?? {});
+  const knowsUplinks = (id: string) => supports(views.peers.get(id as PeerId)?.agent_version, 'uplinks');
   const to = (id: string) => known.get(id) ?? [];
 
   const looks = recurring(clock, LOOK_MS, () => {
@@ -50,7 +51,7 @@ export function createPathWatch({
     known = new Map();
     const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, reports]) => {
       if (isBeside(peerId as PeerId)) return [];
-      const triesAll = supports(views.peers.get(peerId as PeerId)?.agent_version, 'uplinks');
+      const triesAll = knowsUplinks(peerId);
       const last = before.get(peerId) ?? [];
       known.set(
         peerId,
@@ -72,7 +73,7 @@ export function createPathWatch({
     uplinksOf: (id) =>
       id === localPeer
         ? own().map((one) => healthOf(one, 'uplink', [...known.values()]))
-        : declaredBy(id).map((one) => healthOf(one, 'peer_uplink', [to(id)])),
+        : declaredBy(id).map((one) => healthOf(one, 'peer_uplink', knowsUplinks(id) ? [to(id)] : [])),
     follow: () =>
       views.peers.list().some(({ membership, uplinks }) => membership === 'member' && uplinks)
         ? looks.start()

@@ -31,6 +31,18 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
   },
   {
     ...common,
+    code: 'uplink-ignored',
+    summary: 'A peer with uplinks runs a version without them.',
+    detect: each(
+      ({ isIgnored }) => isIgnored === true,
+      ({ peerId }, label) => ({
+        text: `uplink ${label} is ignored: that agent is older than v1.7.0, and uses only its default route.`,
+        remedy: `Run 'arctic agent upgrade' there, or clear the uplinks with 'arctic peers update ${peerId} --uplinks= --standby-uplinks='.`,
+      }),
+    ),
+  },
+  {
+    ...common,
     code: 'uplink-down',
     summary: 'An active uplink does not work.',
     detect: each(

@@ -1,8 +1,10 @@
 /** Uplinks by the command line, against the real API over a real log. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { undoCommand } from '../../../src/console/undo.ts';
 import type { Counted } from '../../../src/measurements/contract.ts';
 import { createHarness } from '../api/harness.ts';
 import { createHome } from './run-cli.ts';
@@ -32,10 +34,9 @@ t.test('uplinks are declared, refused, exported, rolled back and counted', async
   await good(`bootstrap --url http://127.0.0.1:${port} --license-file ${license} --name paris`);
   const update = 'peers update paris';
   t.match((await run(`${update} --uplinks wan1`)).stderr, /peer paris runs 1\.5\.0, and v1\.7\.0 or later/);
-  agent.log.append([{ type: 'peer.updated', entity: agent.identity.peerId, data: { version: '1.7.0' } }], {
-    actor: { kind: 'system', id: null, address: null },
-    correlationId: 'test',
-  });
+  const record = (event: AnyNewEvent) =>
+    agent.log.append([event], { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
+  record({ type: 'peer.updated', entity: agent.identity.peerId, data: { version: '1.7.0' } });
 
   for (const [flags, fault] of [
     ['--uplinks wan/1', /"wan\/1" is not an uplink/],
@@ -70,8 +71,28 @@ t.test('uplinks are declared, refused, exported, rolled back and counted', async
   t.strictSame(await exported(), [['wan2'], undefined]);
   await good('compose rollback --yes');
   t.strictSame(await exported(), [['wan1', 'wan2'], ['lte0']]);
+  const config = parse(readFileSync(home.configPath, 'utf8'));
+  const { client_id, client_secret } = config.clusters[config.current_cluster];
+  const token = await agent.token(client_id, client_secret);
+  const undoneSince = async (from: number) => {
+    const { changes } = (await agent.send('GET', `/v1/timeline/difference?from=${from}`, { token })).body;
+    return undoCommand(changes[0], changes)?.replace(/^.*? --/, '--');
+  };
+  const declaredAt = agent.log.head;
   await good(`${update} --uplinks= --standby-uplinks=`);
   t.strictSame(await exported(), [undefined, undefined]);
+  t.equal(await undoneSince(declaredAt), '--uplinks wan1,wan2 --standby-uplinks lte0');
+  const clearedAt = agent.log.head;
+  await good(`${update} --uplinks wan1`);
+  t.equal(await undoneSince(clearedAt), "--uplinks ''");
+
+  const old = agent.admit('rome');
+  agent.admit('milan');
+  record({ type: 'peer.uplinks_set', entity: old, data: { uplinks: ['dsl'], standby_uplinks: [] } });
+  t.match(
+    (await run('peers replace rome milan --yes')).stderr,
+    'run: arctic peers update milan --uplinks dsl',
+  );
 
   await agent.measurements.start();
   readings.push({

@@ -222,6 +222,7 @@ const counted = (outcome: Outcome): Partial<Facts> => ({
 
 const ILL: Readonly<Record<string, Partial<Facts>>> = {
   'uplink-missing': { uplinks: [{ ...UPLINK, state: 'down', reason: 'there is no interface wan1' }] },
+  'uplink-ignored': { uplinks: [{ ...UPLINK, isLocal: false, isIgnored: true }] },
   'uplink-down': { uplinks: [{ ...UPLINK, state: 'down', reason: 'wan1 has no carrier' }] },
   'uplink-standby-down': {
     uplinks: [{ ...UPLINK, standby: true, isLocal: false, state: 'down', reason: 'silent' }],
