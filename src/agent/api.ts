@@ -27,7 +27,7 @@ const HELD_IDLE_MS = 2_000;
 
 export function wireApi(
   core: Core,
-  { gossip, advertise, announceCertificate, sockets }: Peering,
+  { gossip, advertise, announceCertificate, sockets, uplinks }: Peering,
   { engine, tunnel }: Engines,
   { reconcilers, serviceState, failover, networks, coveringRoutes, hub, guardFacts, outcomes }: Enforcement,
   { executor }: Decisions,
@@ -51,11 +51,13 @@ export function wireApi(
     });
     const dispatcher = new HttpAgent({
       connect: held?.connector(connect) ?? connect,
-      // A request on a connection that has lost its NAT mapping hangs. Only a new held connection is known to be alive.
+      // A request on a connection that has lost its NAT mapping or its uplink hangs. Only a new connection is known to be alive.
       factory: (origin, options) =>
         new Pool(origin, {
           ...options,
-          ...(isHeldEndpoint(String(origin)) && { keepAliveMaxTimeout: HELD_IDLE_MS }),
+          ...((isHeldEndpoint(String(origin)) || uplinks.state().length > 0) && {
+            keepAliveMaxTimeout: HELD_IDLE_MS,
+          }),
         }),
       headersTimeout: 30_000,
     });
@@ -70,6 +72,7 @@ export function wireApi(
     {
       addon: sockets.addon,
       ownMark: sockets.mark,
+      byUplink: sockets.byUplink,
       resolver: sockets.resolver,
       clock,
       random,

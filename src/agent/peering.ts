@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { PeerId } from '../../events/brand.ts';
+import { splitAddress } from '../../events/net/address.ts';
 import { createWitness } from '../../events/proof/witness.ts';
 import { MARK } from '../../projections/desired/contract.ts';
 import { placeOf } from '../commands/announcement.ts';
@@ -14,7 +15,11 @@ import { createGossip, type GossipService } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
-import { createMarkedConnector, dialMarked } from '../kernel/marked-connector.ts';
+import {
+  createMarkedConnector,
+  dialMarked,
+  type MarkedConnectorOptions,
+} from '../kernel/marked-connector.ts';
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { createLocation, type Location } from './location.ts';
@@ -42,7 +47,20 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     probe: (peer, at, proved): void => tries.probe(peer, { address: at.ip, port: at.tproxy_port }, proved),
   });
   const { resolver } = addresses;
-  const sockets = { addon, mark: MARK.own, timeoutMs: 5_000, resolver };
+  const socketsFor = (
+    isPooled: boolean,
+  ): MarkedConnectorOptions & { readonly resolver: typeof resolver } => ({
+    addon,
+    mark: MARK.own,
+    timeoutMs: 5_000,
+    resolver,
+    byUplink: (host, address, open) => uplinks.race.open(host, address, open, isPooled),
+  });
+  const sockets = socketsFor(false);
+  const uplinkHosts = (peer: PeerId) => {
+    const { host } = splitAddress(views.peers.get(peer)?.address ?? '');
+    return uplinks.hostsOf(peer, resolver.known(host)[0]);
+  };
   const tunnelPort = createTunnelPort(
     { port: settings.tunnelPort, mark: MARK.own },
     {
@@ -78,7 +96,11 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
       clock,
       random,
       resolver,
-      mark: MARK.own,
+      marksTo(address) {
+        const marks = uplinks.race.marksTo(address);
+        return marks.length > 0 ? marks : [MARK.own];
+      },
+      otherHosts: (peer) => uplinkHosts(peer).flatMap(({ ip, standby }) => (standby ? [] : [ip])),
       keys: { current: (peer) => gossip.keys.current(peer) },
       port: tunnelPort,
     },
@@ -114,7 +136,12 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
         peerId: identity.peerId,
         report,
       }),
-      sockets: { connect: createMarkedConnector(sockets), dial: (target) => dialMarked(sockets, target) },
+      sockets: {
+        connect: createMarkedConnector(socketsFor(true)),
+        dial: (target) => dialMarked(sockets, target),
+        onSilent: uplinks.race.doubt,
+      },
+      uplinkHosts,
       ...(protocols === undefined ? {} : { protocols }),
       dataPlane: { ...tries.plane, inUse: addresses.inUse },
     },

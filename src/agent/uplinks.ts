@@ -1,8 +1,11 @@
 /** Wires the routing of this host's uplinks, and the paths that follow from them. */
+import type { Socket } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
+import { endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
+import { uplinkMark } from '../../projections/desired/marks.ts';
 import { observed } from '../desired-state/observed.ts';
-import { pathsTo } from '../desired-state/paths.ts';
+import { pathsTo, uplinksTo } from '../desired-state/paths.ts';
+import { createUplinkRace } from '../host/uplink-race.ts';
 import { NO_UPLINKS } from '../reconcilers/uplinks/contract.ts';
 import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import type { Core } from './core.ts';
@@ -10,7 +13,7 @@ import type { Core } from './core.ts';
 export type Uplinks = Awaited<ReturnType<typeof wireUplinks>>;
 
 /** The routing is in place before the agent's first packet, and until its last. */
-export async function wireUplinks({ settings, logger, undo, kernel, identity, views }: Core) {
+export async function wireUplinks({ settings, logger, undo, clock, kernel, identity, views }: Core) {
   const own = observed(NO_UPLINKS);
   const reconciler = createUplinksReconciler(
     { apiPort: settings.apiPort },
@@ -34,8 +37,24 @@ export async function wireUplinks({ settings, logger, undo, kernel, identity, vi
     }));
   }
 
+  const race = createUplinkRace<Socket>({
+    clock,
+    contenders: (ip) =>
+      uplinksTo(own.current(), ip).map(({ number, standby }) => ({ mark: uplinkMark(number), standby })),
+  });
+  undo.add('race of uplinks', race.stop);
+
   return {
     reconciler,
+    race,
+    /** The address of each uplink of the peer that this host may dial. */
+    hostsOf(peer: PeerId, inUse: string | undefined) {
+      const ends = endsOf(peer);
+      return (pathsTo(own.current(), ends, inUse) ?? []).flatMap(({ number, ip }) => {
+        const end = ends[endsOfPath(number).theirs - 1];
+        return ip !== undefined && end?.addresses.includes(ip) ? [{ ip, standby: end.standby }] : [];
+      });
+    },
     /** The declared uplinks of this host: usable or why not, and their addresses. */
     state: () => own.current().uplinks,
     onChanged: own.onChanged,

@@ -20,8 +20,15 @@ const cidrOf = (ip: string): string => `${ip}/${isIPv6(ip) ? 128 : 32}`;
 const isPublic = (ip: string): boolean =>
   !isPrivate(cidrOf(ip)) && !CARRIERS.some((network) => isWithin(cidrOf(ip), network));
 
+const hasFamilyOf = ({ addresses }: End, ip: string): boolean =>
+  addresses.some((source) => isIPv6(source) === isIPv6(ip));
+
+/** The uplinks that can send to this address now. None if the host reaches it without one. */
+export const uplinksTo = (own: OwnUplinks, ip: string): readonly End[] =>
+  isBesideUplinks(own, ip) ? [] : own.uplinks.filter((uplink) => hasFamilyOf(uplink, ip));
+
 /** Whether the host reaches this address without a declared uplink, as on its LAN or in a VPN. */
-export function isBesideUplinks({ networks }: OwnUplinks, ip: string): boolean {
+function isBesideUplinks({ networks }: OwnUplinks, ip: string): boolean {
   const lengthOf = (cidr: string): number => Number(cidr.slice(cidr.indexOf('/') + 1));
   const [longest] = networks
     .filter(({ cidr }) => isWithin(cidrOf(ip), cidr))
@@ -55,10 +62,12 @@ export function pathsTo(
     (isPublic(ip) || inUse === undefined || !isPublic(inUse));
   const isOtherFamily = (ip: string): number => Number(isIPv6(ip) !== isIPv6(inUse ?? ''));
 
+  // As after a mistyped name. The first uplink then stands for the host's own routing.
+  const isStranded = own.uplinks.every(({ fault }) => fault !== null);
+
   return near.flatMap((from) => {
-    // An uplink without an address keeps its paths as they were, and its table refuses the packets.
-    const canSend = (ip: string): boolean =>
-      from.addresses.length === 0 || from.addresses.some((source) => isIPv6(source) === isIPv6(ip));
+    // An uplink without an address keeps its paths, and its table refuses the packets.
+    const canSend = (ip: string): boolean => from.addresses.length === 0 || hasFamilyOf(from, ip);
     const taken = new Set([inUse]);
     return far.map((to) => {
       const announced = to.addresses
@@ -68,7 +77,7 @@ export function pathsTo(
       taken.add(ip);
       return {
         number: pathNumber(from.number, to.number),
-        mark: uplinkMark(from.number),
+        mark: uplinkMark(isStranded && from === near[0] ? 0 : from.number),
         ...(ip !== undefined && { ip }),
         standby: from.standby || to.standby,
       };

@@ -21,7 +21,7 @@ import type { Gossip, Way } from './contract.ts';
 import { createHeldConnections, type Dial } from './held/connections.ts';
 import type { HeldConnections } from './held/contract.ts';
 import { inventoryDigest, newItems } from './inventory.ts';
-import type { GossipLog, HistoryMark, JoinCommand, Profile, Report } from './machine/core.ts';
+import type { GossipLog, HistoryMark, JoinCommand, MachineDeps, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
 import { createMachine, type Machine } from './machine/machine.ts';
 import type { Sessions } from './sessions.ts';
@@ -64,7 +64,12 @@ export interface GossipDeps {
   /** Protocol versions spoken; those of this release unless a test stands for another one. */
   readonly protocols?: readonly number[];
   /** Opens this host's own connections. Without it the system's are used, and no connection is held. */
-  readonly sockets?: { readonly dial: Dial; readonly connect: buildConnector.connector };
+  readonly sockets?: {
+    readonly dial: Dial;
+    readonly connect: buildConnector.connector;
+    readonly onSilent?: (host: string) => void;
+  };
+  readonly uplinkHosts?: MachineDeps['uplinkHosts'];
   /** Another way to the peers than HTTP, in tests. */
   readonly transport?: HttpTransport;
 }
@@ -126,7 +131,10 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       },
     );
   const transport =
-    deps.transport ?? createHttpTransport(sockets && held && { connect: held.connector(sockets.connect) });
+    deps.transport ??
+    createHttpTransport(
+      sockets && held && { connect: held.connector(sockets.connect), onSilent: sockets.onSilent },
+    );
   const ids = createIds({ clock, random });
   const pathListeners = new Set<() => void>();
   const machine: Machine = createMachine(
@@ -171,6 +179,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       },
       ...(deps.protocols === undefined ? {} : { protocols: deps.protocols }),
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
+      ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.witness === undefined ? {} : { witness: deps.witness }),
       ...(deps.damp === undefined ? {} : { damp: deps.damp }),
       ...(deps.mark === undefined ? {} : { mark: deps.mark }),

@@ -165,6 +165,8 @@ export const MOST_HELD = 256;
 /** Between two dials of a peer that is reached in another way, ms. A new generation of spares ends the pause: the line may have changed. */
 export const redialPause = (heartbeat: number, failures: number): number =>
   retryUnreachable(heartbeat) * 2 ** Math.min(failures, 3);
+/** Between two tries of a peer's active uplinks while it is dialed at a standby, ms. */
+export const leaveStandby = (heartbeat: number): number => Math.min(20_000, 4 * heartbeat);
 /** How long a forwarded request waits for a way to its peer, ms: one dial. */
 export const WAY_SEARCH = HANDSHAKE_TIMEOUT + 500;
 /** How long a lost way, or a member's word for one, still counts, ms: an agent's restart, and the heartbeats that report it. */

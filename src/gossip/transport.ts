@@ -53,8 +53,11 @@ function faultOf(error: unknown): TransportFault {
 export function createHttpTransport(
   options: {
     /** Another way to open connections, such as one that marks its sockets. */ readonly connect?: buildConnector.connector;
+    /** A request to this host has timed out. Called while its connection is still open. */
+    readonly onSilent?: ((host: string) => void) | undefined;
   } = {},
 ): HttpTransport {
+  const { onSilent } = options;
   const createAgent = () =>
     new Agent({
       connections: CONNECTIONS,
@@ -70,18 +73,23 @@ export function createHttpTransport(
     endpoint: string,
     options: Parameters<Transport['post']>[0],
   ): Promise<PostOutcome> => {
+    const signal = AbortSignal.timeout(options.timeoutMs);
+    const silent = () => onSilent?.(new URL(endpoint).hostname.replace(/^\[|\]$/g, ''));
+    signal.addEventListener('abort', silent);
     try {
       const response = await request(new URL(options.path, endpoint), {
         dispatcher: agent,
         method: 'POST',
         headers: { 'content-type': options.contentType },
         body: options.body,
-        signal: AbortSignal.timeout(options.timeoutMs),
+        signal,
       });
       const body = new Uint8Array(await response.body.arrayBuffer());
       return { kind: 'answer', status: response.statusCode, body, endpoint };
     } catch (error) {
       return { kind: 'fault', fault: faultOf(error) };
+    } finally {
+      signal.removeEventListener('abort', silent);
     }
   };
 

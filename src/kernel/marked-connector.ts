@@ -18,6 +18,14 @@ const SAFE_MSS = 1220;
 export interface MarkedConnectorOptions {
   readonly addon: NativeAddon;
   readonly mark: number;
+  /** Opens the connection with the mark of an uplink. Gives undefined if the host's own routing decides. */
+  readonly byUplink?:
+    | ((
+        host: string,
+        address: string,
+        open: (mark: number, signal: AbortSignal) => Promise<Socket>,
+      ) => Promise<Socket | undefined>)
+    | undefined;
   readonly resolver: Pick<Resolver, 'lookup' | 'prefer'>;
   /** Limit of one address's try, ms. */
   readonly timeoutMs: number;
@@ -49,7 +57,9 @@ export async function dialMarked(
   let first: unknown;
   for (const address of await options.resolver.lookup(host)) {
     try {
-      const socket = await open(options, address, port);
+      const openWith = (mark: number, signal?: AbortSignal) =>
+        open({ ...options, mark }, address, port, signal);
+      const socket = (await options.byUplink?.(host, address, openWith)) ?? (await openWith(options.mark));
       const ready = target.protocol === 'https:' ? await secure(options, socket, host) : socket;
       if (first !== undefined) options.resolver.prefer(host, address);
       return ready;
@@ -60,7 +70,12 @@ export async function dialMarked(
   throw first ?? new Error(`${host} has no address`);
 }
 
-function open(options: MarkedConnectorOptions, address: string, port: number): Promise<Socket> {
+function open(
+  options: MarkedConnectorOptions,
+  address: string,
+  port: number,
+  signal?: AbortSignal,
+): Promise<Socket> {
   return settled(
     () => {
       const fd = openDialer(options.addon, {
@@ -72,6 +87,7 @@ function open(options: MarkedConnectorOptions, address: string, port: number): P
       // `manualStart` keeps Node from reading before the socket is connected.
       const socket = new Socket({ fd, manualStart: true } as ConstructorParameters<typeof Socket>[0]);
       socket.setNoDelay(true);
+      signal?.addEventListener('abort', () => socket.destroy(signal.reason));
       return socket.connect({ host: address, port });
     },
     'connect',

@@ -62,7 +62,8 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
   let endpoints = exit.endpoints;
 
   async function dialApi(prepare: (fd: number) => void, own: (socket: Socket) => Channel): Promise<Channel> {
-    const options = { addon, mark: host.ownMark, resolver: host.resolver, timeoutMs: DIAL_MS, prepare };
+    const { ownMark: mark, byUplink, resolver } = host;
+    const options = { addon, mark, byUplink, resolver, timeoutMs: DIAL_MS, prepare };
     const open = async (endpoint: string): Promise<Socket> => {
       if (!order.held || host.takeHeld === undefined) return dialMarked(options, new URL(endpoint));
       const socket = await host.takeHeld(exit.id);

@@ -4,6 +4,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Clock, Random } from '../../events/clock.ts';
 import type { CarrierKeys, TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Resolver } from '../kernel/contract.ts';
+import type { MarkedConnectorOptions } from '../kernel/marked-connector.ts';
 import { descriptorOf } from '../native/acknowledged-bytes.ts';
 import type { NativeAddon } from '../native/addon.ts';
 import type { Channel } from './channel.ts';
@@ -20,6 +21,7 @@ export interface Host {
   readonly takeHeld?: ((peer: PeerId) => Promise<Socket>) | undefined;
   /** SO_MARK of the agent's own connections, which no service captures. */
   readonly ownMark: number;
+  readonly byUplink?: MarkedConnectorOptions['byUplink'];
   readonly resolver: Resolver;
 }
 

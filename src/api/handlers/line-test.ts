@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import type { ServiceId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { BOUNDS, gainOf, type LineFigures, verdictOf } from '../../../events/line-test.ts';
+import { authorityOf } from '../../../events/net/endpoint.ts';
 import { calling } from '../../../events/slices.ts';
 import type { PeerView, ServiceView } from '../../../projections/views.ts';
 import { decideRecordLineTest, requireTestEntry, requireTestExit } from '../../commands/line-test.ts';
@@ -104,7 +105,10 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
       const bounds = { seconds, megabytes };
       const scheme = peerSide.observed(exit.id).certificate === null ? 'http' : 'https';
       // The relay dials the host of the address, so that is the line to compare with.
-      const endpoints = [...new Set([`${scheme}://${exit.address}`, ...exit.endpoints])];
+      const recorded = [`${scheme}://${exit.address}`, ...exit.endpoints];
+      // With uplinks that address may be dead, while gossip has found another.
+      const proved = exit.uplinks && peerSide.observed(exit.id).proved_at;
+      const endpoints = [...new Set(proved ? [`${scheme}://${authorityOf(proved)}`, ...recorded] : recorded)];
       const test = await lineTester.begin({
         serviceId: service.id,
         exit: { id: exit.id, name: exit.name, endpoints },

@@ -19,9 +19,14 @@ const AGAIN = 200;
 /** Probes share a HELLO for so long, ms. A peer keeps only four unconfirmed ones of a session, and the relay needs one. */
 const SAME_HELLO = 5_000;
 
+type Way = Target & { readonly mark: number };
 type Tried = (over: DataPort['protocol'], reached: boolean) => void;
 
-export interface DataPlaneTriesDependencies extends ReachDependencies {
+export interface DataPlaneTriesDependencies extends Omit<ReachDependencies, 'mark'> {
+  /** One SO_MARK for each uplink to try; at least one. */
+  readonly marksTo: (address: string) => readonly number[];
+  /** The IP addresses of the peer's active uplinks. A port is open if it answers at any of them. */
+  readonly otherHosts: (peer: PeerId) => readonly string[];
   readonly clock: Clock;
   readonly random: Random;
   readonly keys: { current(peer: PeerId): CarrierSession | undefined };
@@ -30,12 +35,16 @@ export interface DataPlaneTriesDependencies extends ReachDependencies {
 }
 
 export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneTriesDependencies) {
-  const { clock, random, addon, mark } = deps;
+  const { clock, random, addon } = deps;
   const probes = new Set<() => void>();
   const hellos = new Map<string, Buffer>();
 
   /** Sends until told to stop. */
-  const repeat = (target: Target, bytes: Uint8Array, heard: (bytes: Buffer) => void): (() => void) => {
+  const repeat = (
+    { mark, ...target }: Way,
+    bytes: Uint8Array,
+    heard: (bytes: Buffer) => void,
+  ): (() => void) => {
     const socket = speakWith(addon, target, mark, heard);
     let cancel = (): void => {};
     const send = (): void => {
@@ -59,11 +68,24 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
     return hello;
   };
 
+  /** Skips a way that has no route. */
+  const onEachWay = (addresses: readonly string[], port: number, run: (way: Way) => void): void => {
+    for (const address of new Set(addresses))
+      for (const mark of deps.marksTo(address))
+        try {
+          run({ address, port, mark });
+        } catch (error) {
+          if (!(error instanceof SystemCallError)) throw error;
+        }
+  };
+
   /** Tries the carriers' port over TCP and KCP, and adds to `stops` what ends that. Throws if there is no way there. */
-  const tryCarriers = (peer: PeerId, target: Target, stops: (() => void)[], done: Tried): void => {
+  const tryCarriers = (peer: PeerId, target: Way, stops: (() => void)[], done: Tried): void => {
     const session = deps.keys.current(peer);
     if (session === undefined) return;
-    stops.push(tryCarrier(target, session, deps, (reached) => done('tcp', reached)));
+    stops.push(
+      tryCarrier(target, session, { ...deps, mark: target.mark }, (reached) => done('tcp', reached)),
+    );
     const hello = helloUnder(session);
     const stop = repeat(target, hello, (bytes) => {
       if (!provesKcpWelcome(bytes, hello, session)) return;
@@ -81,11 +103,9 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
     };
     const stops = [clock.after(PATIENCE, end)];
     probes.add(end);
-    try {
-      tryCarriers(peer, target, stops, (over, reached) => reached && proved(over));
-    } catch (error) {
-      if (!(error instanceof SystemCallError)) throw error;
-    }
+    onEachWay([target.address], target.port, (way) =>
+      tryCarriers(peer, way, stops, (over, reached) => reached && proved(over)),
+    );
   };
 
   const plane: DataPlane = {
@@ -101,10 +121,16 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
       const start = async (): Promise<void> => {
         const [address] = await deps.resolver.lookup(ip ?? host);
         if (ended || address === undefined || deps.keys.current(peer) === undefined) return;
-        tryCarriers(peer, { address, port: tproxy_port }, stops, (over, reached) =>
-          tried.set(over === 'tcp' ? overTcp : overKcp, reached),
-        );
-        stops.push(repeat({ address, port: tunnel_port }, portTest(token), () => {}));
+        const addresses = [address, ...deps.otherHosts(peer)];
+        let unrefused = 0;
+        onEachWay(addresses, tproxy_port, (way) => {
+          unrefused += 1;
+          tryCarriers(peer, way, stops, (over, reached) => {
+            if (!reached) unrefused -= 1;
+            if (reached || unrefused === 0) tried.set(over === 'tcp' ? overTcp : overKcp, reached);
+          });
+        });
+        onEachWay(addresses, tunnel_port, (way) => stops.push(repeat(way, portTest(token), () => {})));
       };
       // Without an address, or without a way there, nothing is heard, and time says so.
       start().catch(() => {});

@@ -39,6 +39,8 @@ export interface MachineDeps {
   readonly witness?: Witness;
   /** Tries the data planes' ports; without it they are named at most. */
   readonly dataPlane?: DataPlane;
+  /** The IP address of each uplink of a peer that this host may dial. */
+  readonly uplinkHosts?: (peer: PeerId) => readonly { readonly ip: string; readonly standby: boolean }[];
   /** A sighting of this host, or the `dialed_at` of a peer, may have changed. */
   readonly pathsChanged?: () => void;
   /** Protocol versions spoken; PROTOCOLS, unless a test stands for another release. */

@@ -4,11 +4,12 @@ import { isLimited } from '../../../projections/roles.ts';
 import type { Way } from '../contract.ts';
 import { type TransportFault, transportFailure } from '../failures.ts';
 import { heldEndpoint, splicedEndpoint } from '../held/endpoint.ts';
-import { redialPause, requestTimeout, WAY_SEARCH, wayLifetime } from '../parameters.ts';
+import { leaveStandby, redialPause, requestTimeout, WAY_SEARCH, wayLifetime } from '../parameters.ts';
 import type { Sessions } from '../sessions.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { endpointsOf, type Link } from './links.ts';
+import { withUplinks } from './uplink-endpoints.ts';
 
 /**
  * Chooses the way to a peer's API: a dial while dials are answered, else the connections that the peer holds (holding.ts), else
@@ -46,6 +47,7 @@ export interface WaysDeps {
 }
 
 const SEARCH_PAUSE = 50;
+const NOTHING = { kind: 'offer' as const, vector: [] };
 
 export const faultText = (fault: TransportFault | 'invalid' | 'no_session'): string =>
   fault === 'invalid' || fault === 'no_session'
@@ -63,6 +65,8 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
   const underWay = new Map<Link, Set<() => void>>();
   /** When a peer that holds connections is dialed again, and how often that has failed. */
   const redials = new WeakMap<Link, { at: number; failures: number }>();
+  /** When the active uplinks of a peer are tried that is dialed at a standby. */
+  const leaves = new WeakMap<Link, number>();
   const searches = new Map<Link, ((way: Way) => void)[]>();
 
   const canHold = ({ peer }: Link): boolean =>
@@ -74,7 +78,27 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
     return generation && heldEndpoint(link.peer, generation);
   };
 
+  const uplinksOf = (link: Link) => {
+    const view = views.peers.get(link.peer);
+    const hosts = view?.uplinks && deps.machine.uplinkHosts?.(link.peer);
+    return view && hosts && withUplinks(view, endpointsOf(view, link), hosts);
+  };
+
+  /** A peer that can dial this host chooses its own uplink, and holds connections over it. */
+  const needsStandby = ({ state, holdAskedAt, suspectSince }: Link): boolean =>
+    state !== 'active' ||
+    holdAskedAt !== undefined ||
+    clock.monotonic() - (suspectSince ?? Infinity) > heartbeat;
+
   const addressesOf = (link: Link): readonly string[] => {
+    const uplinks = uplinksOf(link);
+    if (uplinks !== undefined) {
+      const all = [
+        ...uplinks.active,
+        ...(uplinks.active.length === 0 || needsStandby(link) ? uplinks.standby : []),
+      ];
+      return [...new Set([...all.filter((url) => url === link.lastEndpoint), ...all])];
+    }
     const listed = endpointsOf(views.peers.get(link.peer), link);
     return listed.length > 0 || link.lastEndpoint === undefined ? listed : [link.lastEndpoint];
   };
@@ -109,13 +133,27 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
   const redial = (link: Link, failures: number): void => {
     const next = { at: Number.POSITIVE_INFINITY, failures: failures + 1 };
     redials.set(link, next);
-    const nothing = { kind: 'offer' as const, vector: [] };
-    deps.channel.call(link.peer, addressesOf(link), nothing, requestTimeout(heartbeat), (result) => {
+    deps.channel.call(link.peer, addressesOf(link), NOTHING, requestTimeout(heartbeat), (result) => {
       next.at = clock.monotonic() + redialPause(heartbeat, failures) * (0.9 + 0.2 * random.fraction());
       if (!result.ok || links.get(link.peer) !== link) return;
       link.lastEndpoint = result.endpoint ?? link.lastEndpoint;
       redials.delete(link);
       noteDial(link, undefined);
+    });
+  };
+
+  /** Moves gossip and its spares from the peer's standby to an active uplink that answers. */
+  const tryActive = (link: Link): void => {
+    const uplinks = link.direct ? uplinksOf(link) : undefined;
+    if (!uplinks?.standby.includes(link.lastEndpoint ?? '')) return void leaves.delete(link);
+    const at = leaves.get(link) ?? clock.monotonic() + leaveStandby(heartbeat);
+    leaves.set(link, clock.monotonic() < at ? at : Number.POSITIVE_INFINITY);
+    if (clock.monotonic() < at) return;
+    deps.channel.call(link.peer, uplinks.active, NOTHING, requestTimeout(heartbeat), (result) => {
+      leaves.delete(link);
+      if (!result.ok || links.get(link.peer) !== link) return;
+      link.lastEndpoint = result.endpoint ?? link.lastEndpoint;
+      deps.onDirect(link);
     });
   };
 
@@ -195,6 +233,7 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
         if (by !== undefined) link.lastWay = { by, at: now };
         const { at, failures } = redials.get(link) ?? { at: now, failures: 0 };
         if (by === 'held' && now >= at) redial(link, failures);
+        tryActive(link);
       }
     },
   };
