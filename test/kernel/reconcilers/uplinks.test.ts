@@ -1,0 +1,211 @@
+/** The routing of uplinks, as `ip route get` sees it. */
+import t, { type Test } from 'tap';
+import { uplinksOf } from '../../../events/net/uplinks.ts';
+import { ipBatch } from '../../../ops/lab/namespaces.ts';
+import { MARK } from '../../../projections/desired/contract.ts';
+import { assignNumbers, uplinkMark } from '../../../projections/desired/marks.ts';
+import { createKernel } from '../../../src/kernel/kernel.ts';
+import { NO_UPLINKS } from '../../../src/reconcilers/uplinks/contract.ts';
+import { createUplinksReconciler } from '../../../src/reconcilers/uplinks.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+import { makeSpaces, mayMakeNamespaces } from '../netns.ts';
+
+if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
+
+const [FAR, FAR6] = ['203.0.113.9', '2001:db8:ffff::9'];
+const wire = (name: string, ...addresses: string[]) => [
+  `link add ${name} type veth peer name ${name}-far`,
+  `link set ${name}-far up`,
+  `link set ${name} up`,
+  ...addresses.map((one) => `address add ${one} dev ${name}${one.includes(':') ? ' nodad' : ''}`),
+];
+const TWO_LINES = [
+  ...wire('lan0', '10.1.0.1/24', 'fd01::1/64'),
+  ...wire('wan1', '192.0.2.2/24', '2001:db8:1::2/64'),
+  ...wire('wan2', '198.51.100.2/24', '2001:db8:2::2/64'),
+];
+const DEFAULTS = [
+  'route add default via 192.0.2.1 metric 1',
+  'route add default via 198.51.100.1 metric 2',
+  'route add ::/0 via fe80::1 dev wan1 metric 1',
+  'route add ::/0 via 2001:db8:2::1 metric 2',
+];
+
+async function createHost(t: Test, commands: readonly string[], uplinks = ['wan1', 'wan2']) {
+  const [netns] = await makeSpaces(t, 'uplinks');
+  const ip = (...lines: string[]) => ipBatch(lines, netns.name);
+  await ip(...commands);
+  const kernel = createKernel({ netnsPath: netns.path });
+  await kernel.start();
+  t.teardown(() => kernel.stop());
+  let own = NO_UPLINKS;
+  const desired = () => uplinksOf({ uplinks });
+  const reconciler = createUplinksReconciler(
+    { apiPort: 8080 },
+    { kernel, desired, routed: (now) => (own = now) },
+  );
+  const plan = async () => reconciler.plan(desired(), await reconciler.observe());
+  async function pass(): Promise<string[]> {
+    const found = await plan();
+    await reconciler.apply(found);
+    const left = (await plan()).differences;
+    if (left.length > 0) throw new Error(`a second pass finds ${JSON.stringify(left)}`);
+    return found.differences.map(({ item }) => item);
+  }
+  const get = (question: string) =>
+    netns.exec('ip', 'route', 'get', ...question.split(' ')).then(
+      (text) => /(via (inet6 )?\S+ )?dev \S+/.exec(text)?.[0],
+      () => 'nowhere',
+    );
+  await pass();
+  const by = (uplink: number, to = FAR) => get(`${to} mark ${uplinkMark(uplink)}`);
+  return { netns, ip, pass, get, by, reconciler, uplinks: () => own.uplinks };
+}
+
+t.test("marks and answers take their uplink, and other traffic the host's routes", async (t) => {
+  const { get, by, uplinks, reconciler, netns } = await createHost(t, [
+    ...TWO_LINES,
+    ...DEFAULTS,
+    'route add 10.0.0.0/8 via 10.1.0.9',
+    'route add 10.9.9.9 via 192.0.2.1',
+    'route add 100.100.0.5 dev lan0 table 52',
+    'rule add priority 5270 lookup 52',
+  ]);
+  t.same(
+    uplinks().map(({ addresses }) => addresses),
+    [
+      ['192.0.2.2', '2001:db8:1::2'],
+      ['198.51.100.2', '2001:db8:2::2'],
+    ],
+  );
+  const [first, second] = ['via 192.0.2.1 dev wan1', 'via 198.51.100.1 dev wan2'];
+  t.same([await by(1), await by(2), await by(2, '10.9.9.9')], [first, second, second]);
+  t.same([await by(1, FAR6), await by(2, FAR6)], ['via fe80::1 dev wan1', 'via 2001:db8:2::1 dev wan2']);
+  t.same(await Promise.all(['10.1.0.5', '10.2.0.5', 'fd01::5', '100.100.0.5'].map((to) => by(2, to))), [
+    'dev lan0',
+    'via 10.1.0.9 dev lan0',
+    'dev lan0',
+    'dev lan0',
+  ]);
+  const from = `${FAR} from 198.51.100.2`;
+  t.equal(await get(`${from} mark ${MARK.own}`), second, 'an answer of an engine');
+  t.equal(await get(`${from} ipproto tcp sport 8080`), second, 'an answer of the API');
+  t.same([await get(FAR), await get(`${from} ipproto tcp sport 22`)], [first, first]);
+
+  await reconciler.cleanup('all');
+  t.notMatch(await netns.exec('sh', '-c', 'ip rule; ip -6 rule; ip route show table all'), /proto 200/);
+});
+
+t.test('a strict reverse path filter accepts packets on both uplinks', async (t) => {
+  const { get, pass, netns } = await createHost(t, [...TWO_LINES, ...DEFAULTS]);
+  await netns.exec('sysctl', '-qw', 'net.ipv4.conf.all.rp_filter=1');
+  const arrives = () => get(`198.51.100.2 from ${FAR} iif wan2`);
+  t.equal(await arrives(), 'nowhere');
+  await pass();
+  t.equal(await arrives(), 'dev lo');
+});
+
+const KINDS: Record<string, readonly [commands: string[], uplinks: string[], ways: string[]]> = {
+  multipath: [
+    [...TWO_LINES, 'route add default nexthop via 198.51.100.1 nexthop via 192.0.2.1'],
+    ['wan1', 'wan2'],
+    ['via 192.0.2.1 dev wan1', 'via 198.51.100.1 dev wan2'],
+  ],
+  'other tables, behind an early rule': [
+    [
+      ...TWO_LINES,
+      'route add default via 192.0.2.1 table 7',
+      'route add default via 198.51.100.1 table 8',
+      'rule add priority 50 lookup 7',
+    ],
+    ['wan1', 'wan2'],
+    ['via 192.0.2.1 dev wan1', 'via 198.51.100.1 dev wan2'],
+  ],
+  'two gateways on one interface': [
+    wire('eth0', '192.0.2.9/24'),
+    ['eth0@192.0.2.1', 'eth0@192.0.2.2'],
+    ['via 192.0.2.1 dev eth0', 'via 192.0.2.2 dev eth0'],
+  ],
+  'two routers with the same address': [
+    [1, 2].flatMap((n) => [
+      ...wire(`wan${n}`, '192.168.1.2/24'),
+      `route add default via 192.168.1.1 dev wan${n} metric ${n}`,
+    ]),
+    ['wan1', 'wan2'],
+    ['via 192.168.1.1 dev wan1', 'via 192.168.1.1 dev wan2'],
+  ],
+  'gateways outside the network': [
+    [
+      ...wire('wan1', '192.0.2.2/32'),
+      ...wire('wan2', '198.51.100.2/32'),
+      'route add default via 172.31.1.1 dev wan1 onlink',
+      'route add 0.0.0.0/0 via inet6 fe80::1 dev wan2 metric 2',
+    ],
+    ['wan1', 'wan2'],
+    ['via 172.31.1.1 dev wan1', 'via inet6 fe80::1 dev wan2'],
+  ],
+  'no gateway': [
+    [...TWO_LINES, 'route add default dev wan1'],
+    ['wan1', 'wan2'],
+    ['dev wan1', 'nowhere'],
+  ],
+};
+for (const [name, [commands, uplinks, ways]] of Object.entries(KINDS))
+  t.test(name, async (t) => {
+    const { by } = await createHost(t, commands, uplinks);
+    t.same([await by(1), await by(2)], ways);
+  });
+
+t.test('drift is named and repaired', async (t) => {
+  const { ip, pass, by, reconciler } = await createHost(t, [...TWO_LINES, ...DEFAULTS]);
+  const [table, digest] = [uplinkMark(2), reconciler.digest('')];
+  await ip(`route replace default via 192.0.2.1 table ${table}`, `rule del priority 95 table ${table}`);
+  t.match(await pass(), [/via 198.51.100.1/, /via 192.0.2.1/, /ip rule 95 ipv4 fwmark/]);
+  t.equal(await by(2), 'via 198.51.100.1 dev wan2');
+  t.equal(reconciler.digest(''), digest);
+  await ip('route replace default via 198.51.100.77 metric 2');
+  await pass();
+  t.not(reconciler.digest(''), digest, 'a new gateway is no drift');
+});
+
+t.test('the tables follow random changes, and never lead to the other uplink', async (t) => {
+  const { ip, pass, by, uplinks } = await createHost(t, []);
+  const random = seededRandom(Number(process.env['UPLINK_SEED'] ?? 1));
+  const below = (limit: number) => Math.floor(random.fraction() * limit);
+  const FAULTS = [/no interface/, /is down/, /no carrier/, /no address/, /no default route/];
+  const lines = [1, 2].map((number) => ({ number, name: `wan${number}`, state: 0, way: 'nowhere' }));
+  for (let step = 0; step < 16; step += 1) {
+    const line = lines[below(2)] as (typeof lines)[0];
+    const [{ name, number }, network] = [line, `10.${line.number}.${below(3)}`];
+    const [state, gateway] = [Math.min(below(8), FAULTS.length), `${network}.${100 + below(3)}`];
+    const working = [...wire(name, `${network}.2/24`), `route add default via ${gateway} metric ${number}`];
+    const breaking = [
+      `link del ${name}`,
+      `link set ${name} down`,
+      `link set ${name}-far down`,
+      `address flush dev ${name}`,
+      `route del default metric ${number}`,
+    ];
+    await ip(
+      ...(line.state > 0 ? [`link del ${name}`] : []),
+      ...working,
+      ...breaking.slice(state, state + 1),
+    );
+    Object.assign(line, { state, way: state < FAULTS.length ? 'nowhere' : `via ${gateway} dev ${name}` });
+    t.notMatch(await by(number), `wan${3 - number}`, 'before the pass');
+    await pass();
+    t.same(
+      [await by(1), await by(2)],
+      lines.map(({ way }) => way),
+    );
+    t.match(uplinks()[number - 1]?.fault ?? 'none', FAULTS[state] ?? 'none');
+  }
+});
+
+t.test('no service has the number of an uplink', async (t) => {
+  const numbers = new Set(assignNumbers(Array.from({ length: 16_000 }, (_, at) => `svc_${at}`)).values());
+  t.same(
+    [1, 2, 3, 4].filter((uplink) => numbers.has(uplinkMark(uplink) & MARK.numberMask)),
+    [],
+  );
+});

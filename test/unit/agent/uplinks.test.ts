@@ -1,0 +1,152 @@
+/** The paths to a peer, the race of this host's uplinks, and the announcement of their addresses. */
+import { EventEmitter } from 'node:events';
+import t from 'tap';
+import { uplinksOf } from '../../../events/net/uplinks.ts';
+import { uplinkMark } from '../../../projections/desired/marks.ts';
+import type { PeerView } from '../../../projections/views.ts';
+import { createUplinkAnnouncement } from '../../../src/commands/uplink-announcement.ts';
+import { pathsTo } from '../../../src/desired-state/paths.ts';
+import { createUplinkRace } from '../../../src/host/uplink-race.ts';
+import { NO_UPLINKS, type OwnUplinks } from '../../../src/reconcilers/uplinks/contract.ts';
+import { VirtualClock } from '../reconcilers/virtual-clock.ts';
+
+/** Each uplink as its addresses. */
+const host = (
+  active: string[],
+  standby: string[] = [],
+  networks: OwnUplinks['networks'] = [],
+): OwnUplinks => ({
+  networks,
+  uplinks: uplinksOf({ uplinks: active, standby_uplinks: standby }).map((one) => ({
+    ...one,
+    addresses: one.name.split(' ').filter(Boolean),
+    fault: one.name === '' ? 'it is down' : null,
+  })),
+});
+const paths = (own: OwnUplinks, peer: OwnUplinks, inUse: string) =>
+  pathsTo(own, peer.uplinks, inUse)?.map(
+    ({ number, ip, standby, mark }) =>
+      `${number.toString(16).padStart(2, '0')} ${ip ?? '-'}${standby ? ' standby' : ''}${mark === uplinkMark(number >> 4) ? '' : ' unmarked'}`,
+  );
+
+t.test('paths', async (t) => {
+  const [A, B, V6] = ['192.0.2.1', '198.51.100.1', '2001:db8::1'];
+  const two = host(['10.0.1.2'], ['10.0.2.2']);
+  t.equal(paths(NO_UPLINKS, NO_UPLINKS, A), undefined);
+  t.same(paths(two, NO_UPLINKS, A), [`10 ${A}`, `20 ${A} standby`]);
+  t.same(paths(two, host([A, B]), B), [`11 ${A}`, `12 ${B}`, `21 ${A} standby`, `22 ${B} standby`]);
+  const to = (peer: string[], inUse = A) => paths(NO_UPLINKS, host(peer), inUse);
+  t.same(to(['192.168.1.2', B]), [`01 ${A}`, `02 ${B}`], 'a port forward belongs to the first uplink');
+  t.same(to([A, '100.64.0.7', '192.168.8.2']), [`01 ${A}`, '02 -', '03 -'], 'behind NAT');
+  t.same(to(['10.1.0.1', '10.2.0.1'], '10.1.0.1'), ['01 10.1.0.1', '02 10.2.0.1'], 'a private network');
+  t.same(to([A, A, B, B]), [`01 ${A}`, '02 -', `03 ${B}`, '04 -'], 'one address is one way');
+  t.same(to(['10.1.0.1', '127.0.0.1', '169.254.7.7'], '10.1.0.1'), ['01 10.1.0.1', '02 -', '03 -']);
+  t.same(paths(host(['10.0.1.2', '2001:db8:7::2']), host([`${A} ${V6}`, B]), A), [
+    `11 ${A}`,
+    `12 ${B}`,
+    `21 ${V6}`,
+    '22 -',
+  ]);
+  t.same(paths(host(['', '10.0.2.2']), NO_UPLINKS, A), [`10 ${A}`, `20 ${A}`], 'a vanished uplink stays');
+  t.same(paths(host(['', '']), NO_UPLINKS, A), [`10 ${A} unmarked`, `20 ${A}`], 'no uplink is usable');
+  const lan = host(
+    [A, B],
+    [],
+    [
+      { cidr: '10.0.0.0/8', byUplink: false },
+      { cidr: '10.9.0.0/16', byUplink: true },
+    ],
+  );
+  t.same(paths(lan, NO_UPLINKS, '10.1.0.5'), ['10 10.1.0.5 unmarked']);
+  t.same(paths(lan, NO_UPLINKS, '10.9.0.5'), ['10 10.9.0.5', '20 10.9.0.5']);
+});
+
+class Connection extends EventEmitter {
+  isOpen = true;
+  mark = 0;
+  destroy(): void {
+    this.isOpen = false;
+    this.emit('close');
+  }
+}
+
+/** Uplinks 1 and 2 are active, and 3 is a standby. `trips` has their round trips in ms; a dead one has Infinity. */
+function raceOn(trips: number[]) {
+  const clock = new VirtualClock();
+  const tried: number[] = [];
+  const race = createUplinkRace<Connection>({
+    clock,
+    contenders: () => [1, 2, 3].map((mark) => ({ mark, standby: mark === 3 })),
+  });
+  const open = (mark: number, signal: AbortSignal) =>
+    new Promise<Connection>((resolve, reject) => {
+      tried.push(mark);
+      signal.addEventListener('abort', () => reject(signal.reason));
+      clock.after(trips[mark - 1] ?? 0, () => resolve(Object.assign(new Connection(), { mark })));
+      clock.after(5_000, () => reject(new Error('timeout')));
+    });
+  async function dial(): Promise<Connection | undefined> {
+    const dialed = race.open('peer', '192.0.2.1', open, true).catch(() => undefined);
+    await clock.advance(7_000);
+    return dialed;
+  }
+  return { clock, race, tried, dial };
+}
+
+t.test('a dead uplink delays one connection, and a slow line wakes no standby', async (t) => {
+  const { dial, tried } = raceOn([Infinity, 700, 50]);
+  t.same([(await dial())?.mark, (await dial())?.mark], [2, 2]);
+  t.same(tried, [1, 2, 2, 1]);
+  t.equal(await raceOn([Infinity, Infinity, Infinity]).dial(), undefined);
+});
+
+t.test('a standby serves while nothing else works, and is left within a minute', async (t) => {
+  const trips = [Infinity, Infinity, 50];
+  const { dial, clock, race } = raceOn(trips);
+  t.same(race.marksTo('192.0.2.1'), [1, 2]);
+  const connection = await dial();
+  await clock.advance(300_000);
+  t.match(connection, { mark: 3, isOpen: true });
+  t.same(race.marksTo('192.0.2.1'), [1, 2, 3]);
+  trips[1] = 30;
+  await clock.advance(30_000);
+  t.equal(connection?.isOpen, false);
+  t.equal((await dial())?.mark, 2);
+});
+
+t.test('a modem that accepts connections for a dead line loses its place', async (t) => {
+  const { dial, race } = raceOn([1, Infinity, 50]);
+  const marks = [];
+  for (let round = 0; round < 3; round += 1) {
+    marks.push((await dial())?.mark);
+    race.doubt('peer');
+  }
+  t.same(marks, [1, 1, 3]);
+});
+
+t.test('an address that keeps changing is announced seldom, and its last value arrives', async (t) => {
+  const clock = new VirtualClock();
+  let self = { id: 'peer_1', membership: 'member', uplinks: ['wan1'] } as unknown as PeerView;
+  let [addresses, announced] = [['192.0.2.1'], 0];
+  const { review } = createUplinkAnnouncement({
+    clock,
+    self: () => self,
+    uplinks: () => uplinksOf(self).map((one) => ({ ...one, fault: null, addresses })),
+    append(events) {
+      self = { ...self, ...events[0]?.data } as PeerView;
+      announced += 1;
+      return true;
+    },
+  });
+  async function change(next: string[], ms: number): Promise<void> {
+    addresses = next;
+    review();
+    await clock.advance(ms);
+  }
+  for (let flap = 0; flap < 20; flap += 1) await change(flap % 2 === 0 ? ['192.0.2.1'] : [], 5_000);
+  t.equal(announced, 1, 'a line that flaps with one address');
+  for (let step = 0; step < 720; step += 1) await change([`10.0.${step >> 8}.${step & 255}`], 5_000);
+  t.ok(announced < 20, `${announced} events in an hour`);
+  await clock.advance(600_000);
+  t.same(self.uplink_addresses, { wan1: addresses });
+});
