@@ -124,6 +124,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       version: session.version,
       resumes: supports(session.version, 'resumption'),
       chacha: supports(session.version, 'chacha'),
+      paths: supports(session.version, 'uplinks'),
     };
 
   return {

@@ -21,6 +21,8 @@ export interface Evidence {
   readonly line: Line;
   /** The peer's sender follows the model, as agents do from 1.6 on. */
   readonly modelled: boolean;
+  /** The paths that carry KCP now, if there are uplinks. */
+  readonly lanes?: number;
   /** Without it, the transports are not compared. */
   readonly traffic?: Traffic;
 }
@@ -142,6 +144,8 @@ function wishByModel(seen: Evidence, current: 'tcp' | 'kcp', { fast, ceiling }: 
   const lossy = onKcp ? loss > LEAVE_LOSS : loss >= ENTER_LOSS;
   if (fast && !lossy) return { transport: 'tcp', reason: `a fast line, ${megabits(bestRate(line))}` };
   if (ceiling && !lossy) return { transport: 'tcp', reason: 'KCP ran out of CPU time on this line' };
+  const { lanes = 1 } = seen;
+  if (lanes > 1) return { transport: 'kcp', reason: `${lanes} paths, which one connection can use at once` };
   if (rtt >= (onKcp ? LEAVE_LONG_MS : ENTER_LONG_MS)) {
     return { transport: 'kcp', reason: lossy ? `${percent(loss)} loss, ${ms}` : `a long path, ${ms}` };
   }

@@ -47,6 +47,7 @@ import { exitsOf } from './outages.ts';
 import { ownVerdict } from './own-verdict.ts';
 import type { PathSeen } from './path-kind.ts';
 import { createPathKinds } from './path-kinds.ts';
+import { endsOfKey, jointLine, type RelayStats, statsByPeer } from './path-stats.ts';
 import { createWarnSeldom } from './rate-limited-log.ts';
 import { completeOptions, type RelayOptions } from './relay-options.ts';
 import { createServiceNotices } from './service-notices.ts';
@@ -114,13 +115,16 @@ export function createTproxyEngine(
   let listenPort = chosen.listenPort;
   let unsubscribe: () => void = () => undefined;
   let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
-  const counters = oncePerTick(readStats);
+  const byPath = oncePerTick(readStats);
+  const counters = oncePerTick((): TproxyStats & { readonly flows?: number } =>
+    statsByPeer(byPath(), config),
+  );
   const selection = createSelection({
     clock,
     peers: () => config.entries.filter(({ transport }) => transport === 'auto').flatMap(exitsOf),
     evidence: (peerId) => ({
       path: pathTo(peerId) ?? { state: 'trying', roundTripMs: 0, loss: null, lossSamples: 0 },
-      line: counters().lines[peerId] ?? {},
+      ...jointLine(counters(), peerId),
       modelled: keys.current(peerId)?.resumes === true,
       traffic: trafficTo(peerId, config.entries, counters()),
     }),
@@ -135,10 +139,11 @@ export function createTproxyEngine(
   const pathKinds = createPathKinds({
     clock,
     // The relay counts for every peer it ever met; one without a session has been removed.
-    paths: () => pathsOf(counters().carriers).filter(([peerId]) => keys.current(peerId) !== undefined),
-    changed(peerId, { kind, reason }) {
-      logger.debug({ peer: peerId, path: kind, reason }, 'congestion control follows the path');
-      command({ kind: 'setPath', peerId, short: kind === 'short' });
+    paths: () =>
+      pathsOf(byPath().carriers).filter(([key]) => keys.current(endsOfKey(key).peerId) !== undefined),
+    changed(key, { kind, reason }) {
+      logger.debug({ peer: key, path: kind, reason }, 'congestion control follows the path');
+      command({ kind: 'setPath', ...endsOfKey(key), short: kind === 'short' });
     },
   });
   const failures = createFailures({ clock, services: () => counters().services });
@@ -151,7 +156,7 @@ export function createTproxyEngine(
   }
 
   /** `flows` includes the conversations of KCP. Stopping loses nothing when it is 0. */
-  function readStats(): TproxyStats & { readonly flows?: number } {
+  function readStats(): RelayStats & { readonly flows?: number } {
     return slot === undefined ? NO_STATS : JSON.parse(relay.relayStats(slot));
   }
 
@@ -170,10 +175,20 @@ export function createTproxyEngine(
       command({ kind: 'noSession', id: fromHex(sessionId) });
       return;
     }
-    const { peerId, key, initiator, resumes = false, chacha = false } = session;
+    const { peerId, key, initiator, resumes = false, chacha = false, paths = false } = session;
     const current = keys.current(peerId)?.sessionId === sessionId;
     known.set(peerId, resumes);
-    command({ kind: 'setSession', id: fromHex(sessionId), key, peerId, initiator, current, resumes, chacha });
+    command({
+      kind: 'setSession',
+      id: fromHex(sessionId),
+      key,
+      peerId,
+      initiator,
+      current,
+      resumes,
+      chacha,
+      paths,
+    });
   }
 
   function handOverCurrent(peerId: string): void {

@@ -21,6 +21,7 @@ interface Commands {
     current: boolean;
     resumes: boolean;
     chacha: boolean;
+    paths: boolean;
   };
   noSession: { id: Buffer };
   retire: { id: Buffer; peerId: string; removed: boolean };
@@ -28,7 +29,7 @@ interface Commands {
   listenDatagrams: { port: number };
   listenSyns: { fd: number; queue: number };
   ownVerdict: { question: string; errno: number; onward: number };
-  setPath: { peerId: string; short: boolean };
+  setPath: { peerId: string; number: number; short: boolean };
   sampleFlows: { token: number; serviceId: string };
   resetFlows: { serviceId: string; chosen: Rules; sparedMs: number; allowed: Rules };
   resetAll: unknown;
@@ -48,10 +49,11 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
 }
 
 /** Throws RangeError unless `host` is an address. */
-export const relayPeer = ({ peerId, host, port }: TproxyPeer) => ({
+export const relayPeer = ({ peerId, host, port, paths = [] }: TproxyPeer) => ({
   peerId,
   address: addressBytes(host),
   port,
+  paths: paths.map(({ ip, ...path }) => ({ ...path, address: ip ? addressBytes(ip) : Buffer.alloc(0) })),
 });
 
 /** In place of a prefix length (`RuleClass::kAny`). */

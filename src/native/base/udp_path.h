@@ -56,7 +56,8 @@ struct UdpPath {
   in6_addr local{};
   // Datagrams leave from `local`, not from the address that the route prefers.
   bool pinned = false;
-  // SO_MARK that chooses this host's uplink; 0 for the socket's own.
+  // SO_MARK that chooses this host's uplink; 0 for the socket's own. A pinned source chooses it instead: a port forward may
+  // lead to another uplink than the peer thinks.
   uint32_t mark = 0;
 
   bool ipv4() const { return IN6_IS_ADDR_V4MAPPED(&remote.sin6_addr); }
@@ -126,7 +127,7 @@ class UdpEnvelope {
     name_ = UdpName::Of(path.remote);
     msghdr message = Header(const_cast<uint8_t*>(bytes), length, 0);
     if (segment != 0) Put(&message, SOL_UDP, UDP_SEGMENT, static_cast<uint16_t>(segment));
-    if (path.mark != 0) Put(&message, SOL_SOCKET, SO_MARK, path.mark);
+    if (path.mark != 0 && !path.pinned) Put(&message, SOL_SOCKET, SO_MARK, path.mark);
     if (path.ipv4()) {
       if (tos != 0) Put(&message, SOL_IP, IP_TOS, tos);
       if (path.pinned) Put(&message, SOL_IP, IP_PKTINFO, in_pktinfo{0, {path.local.s6_addr32[3]}, {}});

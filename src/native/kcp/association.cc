@@ -1,4 +1,4 @@
-// Conversations and what arrives. What leaves is in sending.cc.
+// What arrives on an association. What leaves is in sending.cc.
 #include "association.h"
 
 #include <algorithm>
@@ -21,116 +21,36 @@ Association::Association(bool dialer, const Key& seal, const Key& open, uint32_t
     : dialer_(dialer),
       peer_name_(peer_name),
       settings_(settings),
-      pool_(settings.holdings == nullptr ? std::make_shared<Holdings>() : settings.holdings),
+      bundle_(settings.bundle != nullptr ? settings.bundle
+                                         : std::make_shared<Bundle>(dialer, settings.most_streams, settings.holdings, settings.ledger)),
       sealer_(seal, settings.suite),
       opener_(open, settings.suite),
       share_(settings.ledger == nullptr ? std::make_shared<line::Ledger>() : settings.ledger),
       allowance_(share_.Ask(now_us, 0)),
-      srtt_(std::max<int64_t>(rtt_us, 50)),
-      rtt_variance_(srtt_ / 2),
-      confirmed_at_(now_us),
+      rtt_variance_(std::max<int64_t>(rtt_us, 50) / 2),
+      // A segment has to fit every lane that may repeat it.
+      path_(settings.bundle == nullptr),
       keyed_at_(now_us),
-      heard_at_(now_us),
-      moved_at_(now_us) {}
-
-Association::~Association() {
-  if (!dialer_) pool_.holdings().conversations -= streams_.size();
+      moved_at_(now_us) {
+  srtt = std::max<int64_t>(rtt_us, 50);
+  most_segment = kBaseSegment;
+  confirmed_at = heard_at = now_us;
+  // A repeated HELLO must not get the data of a bundle, so its acceptor waits for the dialer's first datagram.
+  if (dialer || settings.bundle == nullptr) Join();
 }
 
-// A new conversation may receive at the rate that the peer knows, as far as its share goes.
-uint32_t Association::FirstReceiveWindow() const {
-  const line::View view = share_.ledger().Incoming();
-  const double segments = 2 * static_cast<double>(view.bytes_per_second) * view.base_rtt_us / 1e6 / kMostSegment;
-  const uint32_t share = kFirstInAll / static_cast<uint32_t>(streams_.size() + 2);
-  return std::max(FirstWindow(), static_cast<uint32_t>(std::min<double>(segments, share)));
+void Association::Join() {
+  joined_ = true;
+  stamps_ = bundle_->FirstStamp();
+  bundle_->lanes.Add(this);
 }
 
-Stream* Association::Open() {
-  if (dead() || ended_ || streams_.size() >= settings_.most_streams) return nullptr;
-  last_conversation_ += 1;
-  auto stream = std::make_unique<Stream>(last_conversation_, &pool_, FirstWindow(), FirstReceiveWindow());
-  Stream* raw = stream.get();
-  streams_.emplace(last_conversation_, std::move(stream));
-  return raw;
-}
-
-void Association::Write(Stream* stream, const uint8_t* bytes, size_t length) {
-  if (length == 0) return;
-  stream->send.Write(bytes, length, MostSegment());
-  turns_.Add(stream, true);
-}
-
-void Association::Consume(Stream* stream, size_t length, int64_t now_us) {
-  const Holdings& all = pool_.holdings();
-  const size_t room = kManyHeld > all.segments ? kManyHeld - all.segments : 0;
-  const size_t share = std::min<size_t>(kSegmentsInAll, room) / (streams_.size() + 1);
-  const size_t taken = all.segments + all.promised, spare = kPromised > taken ? (kPromised - taken) / 2 : 0;
-  stream->receive.Consume(length, now_us, srtt_, static_cast<uint32_t>(share + spare));
-  if (ended_ && !stream->receive.readable()) GiveUp(stream);
-  if (!stream->receive.ought_tell()) return;
-  stream->tell_again = 2;
-  if (!stream->tell_window) telling_.push_back(stream);
-  stream->tell_window = true;
-  ack_at_ = std::min(ack_at_, now_us + kAckDelayUs);
-}
-
-void Association::Finish(Stream* stream) {
-  stream->owner = nullptr;
-  stream->receive.Clear();
-  if (stream->send.empty() || ended_) Drop(stream);
-}
-
-void Association::Kill(Stream* stream) {
-  // A peer that has killed it knows already.
-  if (!stream->killed) kills_.push_back(stream->conversation);
-  Drop(stream);
-}
-
-void Association::Drop(Stream* stream) {
-  turns_.Remove(stream);
-  for (auto* list : {&opened, &readable, &writable, &killed, &telling_}) {
-    list->erase(std::remove(list->begin(), list->end(), stream), list->end());
-  }
-  streams_.erase(stream->conversation);
-  if (!dialer_) pool_.holdings().conversations -= 1;
-  if (!streams_.empty()) return;
-  pool_.Trim();
-  if (ended_) Fail("the peer has closed the association");
-}
-
-// The peer ends an association in order when all it has sent is here: an application that reads slowly still gets it.
-void Association::End() {
-  ended_ = true;
-  unanswered_since_ = kNever;
-  std::vector<Stream*> over;
-  for (const auto& [number, stream] : streams_) {
-    if (stream->owner == nullptr) {
-      over.push_back(stream.get());
-    } else if (!stream->receive.readable()) {
-      GiveUp(stream.get());
-    }
-  }
-  for (Stream* stream : over) Drop(stream);
-  if (streams_.empty()) Fail("the peer has closed the association");
-}
-
-// Its owner is told that nothing more comes.
-void Association::GiveUp(Stream* stream) {
-  if (stream->killed) return;
-  stream->killed = true;
-  killed.push_back(stream);
-}
-
-void Association::TellReadable(Stream* stream) {
-  if (stream->told_readable || stream->owner == nullptr) return;
-  stream->told_readable = true;
-  readable.push_back(stream);
-}
-
-void Association::TellWritable(Stream* stream) {
-  if (stream->told_writable || stream->owner == nullptr || stream->send.unsent() > MostUnsent() / 2) return;
-  stream->told_writable = true;
-  writable.push_back(stream);
+void Association::Fail(const char* why) {
+  if (dead_ != nullptr) return;
+  dead_ = why;
+  if (!std::exchange(joined_, false)) return;
+  if (settings_.bundle != nullptr) HandOverUntil(kNever);
+  bundle_->lanes.Remove(this);
 }
 
 bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us, int64_t waited_us) {
@@ -138,10 +58,11 @@ bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us, int64_t
   if (dead() || !DecodeHeader(bytes, length, &header)) return false;
   const size_t text = length - kHeader - kTag;
   if (!opener_.Open(header, bytes, text, now_us)) return false;
+  if (!joined_) Join();
   NoteLossHere();
   const bool local = allowance_.base_rtt_us > 0 && allowance_.base_rtt_us < line::kLocalUs;
   // A busy host is no queue on the line. On a local path it is the only queue there is.
-  heard_at_ = now_us - (local ? std::min<int64_t>(waited_us, 0) : waited_us);
+  heard_at = now_us - (local ? std::min<int64_t>(waited_us, 0) : waited_us);
   totals_.received += 1;
   totals_.received_bytes += length;
   const uint8_t* at = bytes + kHeader;
@@ -169,10 +90,10 @@ bool Association::Receive(uint8_t* bytes, size_t length, int64_t now_us, int64_t
 void Association::NoteArrival(uint64_t counter, size_t length, int64_t now_us) {
   received_bytes_here_ += length;
   received_here_ += 1;
-  if (counter > receipts_.largest()) largest_at_ = heard_at_;
+  if (counter > receipts_.largest()) largest_at_ = heard_at;
   unacknowledged_ += 1;
   // The first after a pause is answered at once: somebody may wait for just that.
-  const bool paused = now_us - acked_at_ > srtt_;
+  const bool paused = now_us - acked_at_ > srtt;
   const auto affordable = static_cast<int64_t>(16 * kAckBytes / allowance_.rate);
   const int64_t delay = std::clamp(std::max(allowance_.base_rtt_us / 16, affordable), kAckDelayUs, kMostAckDelayUs);
   const int64_t wanted = unacknowledged_ >= kAckEvery || paused ? now_us : now_us + delay;
@@ -197,112 +118,30 @@ bool Association::Segments(const uint8_t* text, size_t length, int64_t now_us) {
   const uint8_t* payload = nullptr;
   while (reader.Next(&segment, &payload)) {
     switch (segment.command) {
-      case Command::kPush:
-        moved_at_ = now_us;
-        if (!OnPush(segment, payload)) return false;
-        break;
       case Command::kAck: {
         Ack ack;
         if (!DecodeAck(payload, segment.length, &ack)) return false;
         OnAck(ack, segment, now_us);
         break;
       }
-      case Command::kAskWindow:
-      case Command::kTellWindow: {
-        const auto found = streams_.find(segment.conversation);
-        if (found == streams_.end()) break;
-        Stream* stream = found->second.get();
-        if (segment.command == Command::kAskWindow) {
-          stream->tell_again = 1;
-          if (!stream->tell_window) telling_.push_back(stream);
-          stream->tell_window = true;
-          ack_at_ = now_us;
-          break;
-        }
-        stream->send.AckBefore(segment.una);
-        stream->send.SetEdge(segment.una + segment.window);
-        if (stream->send.sendable()) turns_.Add(stream, false);
-        break;
-      }
       case Command::kPing:
         break;
-      case Command::kKill: {
-        // It may be all that ever comes of it.
-        if (TooFar(segment.conversation)) return false;
-        if (!dialer_) Meet(segment.conversation);
-        const auto found = streams_.find(segment.conversation);
-        if (found == streams_.end()) break;
-        Stream* stream = found->second.get();
-        if (stream->owner == nullptr && !stream->killed) {
-          Drop(stream);
-        } else {
-          GiveUp(stream);
-        }
-        break;
-      }
       case Command::kClose:
-        if (!ended_) End();
+        unanswered_since = kNever;
+        if (bundle_->lanes.several()) {
+          Fail(kClosedByPeer);
+        } else if (joined_ && !ended()) {
+          bundle_->End();
+        }
         return true;
+      case Command::kPush:
+        pushed_at = moved_at_ = now_us;
+        [[fallthrough]];
+      default:
+        if (!bundle_->OnSegment(segment, payload, heard_at)) return false;
     }
   }
   return reader.ok();
-}
-
-// Whether nothing has been heard of it yet. Those before it are still to come, for datagrams overtake each other.
-bool Association::Meet(uint32_t conversation) {
-  if (expected_.erase(conversation) > 0) return true;
-  if (static_cast<int32_t>(conversation - last_conversation_) <= 0) return false;
-  for (uint32_t between = last_conversation_ + 1; between != conversation; between += 1) expected_.insert(between);
-  last_conversation_ = conversation;
-  return true;
-}
-
-// Null for one that is over, or that there is no room for.
-Stream* Association::Accept(uint32_t conversation) {
-  if (dialer_ || ended_ || !Meet(conversation)) return nullptr;
-  if (pool_.holdings().conversations >= settings_.most_streams) {
-    kills_.push_back(conversation);
-    return nullptr;
-  }
-  pool_.holdings().conversations += 1;
-  auto stream = std::make_unique<Stream>(conversation, &pool_, FirstWindow(), FirstReceiveWindow());
-  Stream* raw = stream.get();
-  streams_.emplace(conversation, std::move(stream));
-  opened.push_back(raw);
-  return raw;
-}
-
-bool Association::OnPush(const SegmentHeader& segment, const uint8_t* payload) {
-  const auto found = streams_.find(segment.conversation);
-  Stream* stream = nullptr;
-  if (found != streams_.end()) {
-    stream = found->second.get();
-  } else {
-    if (TooFar(segment.conversation)) return false;
-    stream = Accept(segment.conversation);
-    // Of a conversation that is over: late or repeated.
-    if (stream == nullptr) return true;
-    // Its owner is told of it by `opened`, and reads then.
-    stream->owner = stream;
-  }
-  stream->send.AckBefore(segment.una);
-  stream->send.SetEdge(segment.una + segment.window);
-  if (stream->send.sendable()) turns_.Add(stream, false);
-  if (stream->owner == nullptr || stream->killed) return true;
-  if (pool_.holdings().segments >= kMostHeld) {
-    // Its owner gives it up, and says so to the peer.
-    if (!stream->overrun) killed.push_back(stream);
-    stream->overrun = true;
-    return true;
-  }
-  if (!stream->receive.Push(segment.number, payload, segment.length)) return false;
-  if (stream->receive.readable()) {
-    TellReadable(stream);
-  } else if (!ended_) {
-    // The window has to grow while a lost segment holds up the reader.
-    Consume(stream, 0, heard_at_);
-  }
-  return true;
 }
 
 void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t now_us) {
@@ -317,6 +156,7 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
       if (sent == nullptr || sent->acked) continue;
       sent->acked = true;
       path_.OnAcked(ack.largest - back, sent->bytes, sent->at);
+      most_segment = MostText() - kSegmentHeader;
       if (sent->lost) {
         // It was only late: wait longer from now on.
         reordering_ = std::min<uint64_t>(reordering_ + 4, 256);
@@ -324,14 +164,7 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
         in_flight_ -= sent->bytes;
       }
       newest = std::max(newest, ack.largest - back);
-      for (uint64_t ref = sent->refs; ref < sent->refs + sent->ref_count; ref += 1) {
-        const Ref& of = refs_[ref - refs_base_];
-        const auto found = of.kill ? streams_.end() : streams_.find(of.conversation);
-        if (found == streams_.end()) continue;
-        Stream* stream = found->second.get();
-        stream->send.Ack(of.number);
-        if (stream->owner == nullptr && stream->send.empty()) Drop(stream);
-      }
+      for (uint64_t ref = sent->refs; ref < sent->refs + sent->ref_count; ref += 1) bundle_->OnAcked(refs_[ref - refs_base_]);
     }
   }
   largest_acked_ = std::max(largest_acked_, ack.largest);
@@ -342,16 +175,17 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
     feedback.backlogged = std::exchange(acked_backlog_at_, sent.backlog_at) == sent.backlog_at && sent.at > sent.backlog_at;
     // Only the largest has come without waiting for others; the delay is its own.
     if (newest == ack.largest) {
-      feedback.rtt_us = std::max<int64_t>(heard_at_ - sent.at - segment.time, 50);
+      feedback.rtt_us = std::max<int64_t>(heard_at - sent.at - segment.time, 50);
       if (segment.window == kHasClock) feedback.one_way_us = segment.una - static_cast<uint32_t>(sent.at);
       NoteRoundTrip(std::max<int64_t>(now_us - sent.at - std::min<int64_t>(segment.time, kMostAckDelayUs), 50));
     }
-    share_.Report(heard_at_, feedback);
-    const int64_t gap = feedback.backlogged && allowance_.binding ? std::min(now_us - confirmed_at_, kMostAckGapUs) : 0;
+    share_.Report(heard_at, feedback);
+    const int64_t gap = feedback.backlogged && allowance_.binding ? std::min(now_us - confirmed_at, kMostAckGapUs) : 0;
     ack_gap_ = std::max(gap, ack_gap_ - ack_gap_ / 16);
     backoff_ = 0;
-    confirmed_at_ = now_us;
-    unanswered_since_ = in_flight_ > 0 ? now_us : kNever;
+    doubted = false;
+    confirmed_at = now_us;
+    unanswered_since = in_flight_ > 0 ? now_us : kNever;
     timeout_at_ = in_flight_ > 0 ? now_us + Timeout() : kNever;
   }
   FindLost(now_us);
@@ -374,16 +208,16 @@ line::Feedback Association::CountArrivals(const Ack& ack) {
 
 void Association::NoteRoundTrip(int64_t rtt_us) {
   if (!std::exchange(measured_, true)) {
-    srtt_ = rtt_us;
+    srtt = rtt_us;
     rtt_variance_ = rtt_us / 2;
   }
-  rtt_variance_ += (std::abs(srtt_ - rtt_us) - rtt_variance_) / 4;
-  srtt_ += (rtt_us - srtt_) / 8;
+  rtt_variance_ += (std::abs(srtt - rtt_us) - rtt_variance_) / 4;
+  srtt += (rtt_us - srtt) / 8;
 }
 
 void Association::FindLost(int64_t now_us) {
   loss_at_ = kNever;
-  const int64_t patience = srtt_ + srtt_ / 4 + 10000;
+  const int64_t patience = srtt + srtt / 4 + 10000;
   while (unresolved_ < sent_base_) unresolved_ += 1;
   bool leading = true;
   for (uint64_t counter = unresolved_; counter < largest_acked_; counter += 1) {
@@ -408,17 +242,29 @@ void Association::Lose(uint64_t counter, Sent* sent, int64_t now_us) {
   sent->lost = true;
   in_flight_ -= sent->bytes;
   path_.OnLost(counter, sent->bytes, sent->at, now_us);
-  for (uint64_t ref = sent->refs; ref < sent->refs + sent->ref_count; ref += 1) {
-    const Ref& of = refs_[ref - refs_base_];
-    if (of.kill) {
-      kills_.push_back(of.conversation);
-      continue;
-    }
-    const auto found = streams_.find(of.conversation);
-    if (found == streams_.end()) continue;
-    found->second->send.Lost(of.number, counter);
-    turns_.Add(found->second.get(), false);
+  HandOver(counter, sent);
+}
+
+// Its segments are sent again, on any lane.
+void Association::HandOver(uint64_t counter, Sent* sent) {
+  if (std::exchange(sent->handed_over, true)) return;
+  for (uint64_t ref = sent->refs; ref < sent->refs + sent->ref_count; ref += 1) bundle_->OnLost(refs_[ref - refs_base_], stamps_ + counter);
+}
+
+void Association::HandOverUntil(int64_t sent_until) {
+  for (overdue_ = std::max(overdue_, sent_base_); overdue_ < counter_ && SentOf(overdue_)->at <= sent_until; overdue_ += 1) {
+    if (Sent* sent = SentOf(overdue_); !sent->acked) HandOver(overdue_, sent);
   }
+}
+
+bool Association::HandOverOne(int64_t sent_after) {
+  for (relieved_ = std::max(relieved_, sent_base_); relieved_ < counter_; relieved_ += 1) {
+    Sent* sent = SentOf(relieved_);
+    if (sent->at <= sent_after || sent->acked || sent->handed_over) continue;
+    HandOver(relieved_, sent);
+    return true;
+  }
+  return false;
 }
 
 void Association::ReleaseOld() {

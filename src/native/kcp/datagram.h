@@ -28,6 +28,7 @@ constexpr size_t kBaseDatagram = 1200;
 constexpr size_t kMostText = kMostDatagram - kHeader - kTag;
 constexpr size_t kSegmentHeader = 24;
 constexpr size_t kMostSegment = kMostText - kSegmentHeader;
+constexpr size_t kBaseSegment = kMostSegment - (kMostDatagram - kBaseDatagram);
 // The headers of IPv4 and UDP.
 constexpr size_t kUdpOverhead = 28;
 // In the `window` of an ACK segment: its `una` is the clock of its sender at the arrival of the largest, in microseconds.

@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <unordered_map>
@@ -24,6 +25,7 @@ struct Line {
   uint32_t name = 0;
   std::shared_ptr<Session> session;
   std::unique_ptr<Association> association;
+  path::Number number = 0;
   UdpPath path;
   int socket = -1;
   int64_t unsegmented_until_us = 0;
@@ -34,10 +36,21 @@ struct Line {
   bool dirty = false, gone = false;
   // Conversations when it was last looked at.
   size_t streams = 0;
+  // Its bytes that the owner has counted.
+  uint64_t counted_sent = 0, counted_received = 0;
   // The acceptor's: what it answered to which nonce.
   Nonce dialer_nonce{};
   uint8_t welcome[kWelcomeLength] = {};
   Timer timer;
+};
+
+using path::Id;
+
+// The owner's settings of a path.
+struct Route {
+  uint32_t mark = 0;
+  bool standby = false;
+  std::shared_ptr<line::Ledger> ledger;
 };
 
 // The relay as the endpoint needs it.
@@ -46,16 +59,16 @@ class Owner {
   virtual ~Owner() = default;
   // Null when it is not known (yet); with `ask` it then finds out.
   virtual std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) = 0;
-  virtual std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) = 0;
+  virtual Route RouteOf(const Id& path) = 0;
   // Advances the endpoint's clock.
   virtual void ReadClock() = 0;
   // The association this host dials has come up.
   virtual void OnLineUp(const std::string& peer) = 0;
   // A peer that cannot be dialed sends a knock with this token, if the relay has a way to ask it.
-  virtual void AskForKnock(const std::string& /*peer*/, uint64_t /*token*/) {}
-  // `opened`, `readable`, `writable` or `killed` of the association is not empty.
+  virtual void AskForKnock(const Id& /*path*/, uint64_t /*token*/) {}
+  // `opened`, `readable`, `writable` or `killed` of its bundle is not empty.
   virtual void OnStreams(Line* line) = 0;
-  // It is over: every stream has to be let go before this returns.
+  // It is over. If its bundle has no other lane, every stream has to be let go before this returns.
   virtual void OnLineDown(Line* line, const char* reason) = 0;
 };
 
@@ -87,33 +100,37 @@ class Endpoint {
   // Sends what has come together since.
   void Flush();
 
-  // Keeps a line to the peer from now on, with `probed` one that measures the loss at once; `session` null while there is none.
-  // The endpoint tells `state` of failed dials and lost lines, and the owner tells it of answers.
-  void Want(const std::string& peer, const sockaddr_storage& to, socklen_t length, std::shared_ptr<Session> session,
-            bool probed, path::Kcp* state);
+  // Keeps a line on the path from now on, with `probed` one that measures the loss at once; `session` null while there is none.
+  // Without an address it waits for a knock. The endpoint tells `state` of failed dials and lost lines, and the owner of answers.
+  void Want(const Id& path, const std::optional<UdpName>& to, std::shared_ptr<Session> session, bool probed, path::Kcp* state);
   void Renew(const std::string& peer, std::shared_ptr<Session> session);
-  // Asks a silent peer for a new line once a second, whatever the backoff says.
-  void Hurry(const std::string& peer, bool at_once = false);
+  // Asks a silent path for a new line once a second, whatever the backoff says.
+  void Hurry(const Id& path, bool at_once = false);
   // Opens the way through a NAT for the HELLO of the peer at that address.
-  void Knock(const sockaddr_storage& to, socklen_t length, uint64_t token);
-  void Unwant(const std::string& peer);
+  void Knock(const Id& path, const UdpName& to, uint64_t token);
+  void Unwant(const Id& path);
+  // The owner's routes may have changed.
+  void Reroute();
   // The session was renewed: flows under it go on.
   void Retire(const std::shared_ptr<Session>& session);
   // Ends every line with the peer, whatever session it is under.
   void Remove(const std::string& peer);
 
-  // The line for new flows to the peer; null while there is none.
-  Line* UpTo(const std::string& peer);
-  void Touch(Line* line);
-  // Conversations, those included that only wait for what was sent last to be acknowledged.
+  // The line for new flows on the path; null while there is none.
+  Line* UpTo(const Id& path);
+  std::vector<Line*> LinesOf(const std::function<bool(const Line&)>& which) const;
+  // Its lines may have something to send.
+  void Touch(const Bundle& bundle);
+  // Conversations, those included that only wait for what was sent last to be acknowledged. Each counts once a line.
   size_t streams() const { return streams_; }
 
  private:
   struct Dial {
-    std::string peer;
-    sockaddr_storage to{};
-    socklen_t to_length = 0;
+    Id path;
+    std::optional<UdpName> to;
     std::shared_ptr<Session> session;
+    // The one that its HELLO names; null for a line that has a bundle of its own.
+    std::shared_ptr<Bundle> bundle;
     path::Kcp* state = nullptr;
     uint32_t name = 0;
     Nonce nonce{};
@@ -139,18 +156,26 @@ class Endpoint {
   void AwaitConfirmation(Line* line);
   void Begin(Dial* dial);
   void Forget(Dial* dial);
-  std::vector<Line*> LinesOf(const std::function<bool(const Line&)>& which) const;
   void SayHello(Dial* dial);
   uint32_t FreshName();
-  Settings SettingsFor(Suite suite, const std::string& peer);
-  Line* Add(std::shared_ptr<Session> session, const UdpPath& path, int socket, uint32_t name);
+  std::shared_ptr<Holdings> HoldingsOf(const std::string& peer);
+  std::shared_ptr<Bundle> MakeBundle(bool dialer, const Id& path);
+  std::shared_ptr<Bundle> BundleFor(const Dial& dial);
+  void Abandon(const Bundle* bundle);
+  Settings SettingsFor(Suite suite, const Id& path, std::shared_ptr<Bundle> bundle);
+  Line* Add(std::shared_ptr<Session> session, const Id& path, const UdpPath& from, int socket, uint32_t name,
+            std::unique_ptr<Association> association);
+  void Confirm(Line* line);
+  void Touch(Line* line);
   void Pump(Line* line);
   void End(Line* line, const char* reason);
   void Succeed(Line* line);
   void EndWhenEmpty(Line* line);
   void Leave(Line* line);
   void SendBatch(Line* line);
-  int SocketFor(const sockaddr_storage& to) const;
+  int SocketFor(const UdpName& to) const;
+  void Answer(const Id& path, const UdpPath& from, int socket, const uint8_t* bytes, size_t length);
+  void SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length);
 
   Timers* timers_;
   const int64_t* now_us_;
@@ -162,7 +187,7 @@ class Endpoint {
   std::vector<uint8_t> buffers_;
   Batch batch_;
   std::unordered_map<uint32_t, std::unique_ptr<Line>> lines_;
-  std::unordered_map<std::string, std::unique_ptr<Dial>> dials_;
+  std::map<Id, std::unique_ptr<Dial>> dials_;
   // By peer.
   std::unordered_map<std::string, std::weak_ptr<Holdings>> holdings_;
   size_t streams_ = 0;

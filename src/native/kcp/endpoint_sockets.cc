@@ -70,7 +70,18 @@ int Endpoint::Listen(uint16_t port, int mark, const std::function<void(int)>& wa
   return error;
 }
 
-int Endpoint::SocketFor(const sockaddr_storage& to) const { return sockets_[to.ss_family == AF_INET6 ? 1 : 0]; }
+int Endpoint::SocketFor(const UdpName& to) const { return sockets_[to.any.sa_family == AF_INET6 ? 1 : 0]; }
+
+void Endpoint::Answer(const Id& path, const UdpPath& from, int socket, const uint8_t* bytes, size_t length) {
+  UdpPath way{{}, {}, false, owner_->RouteOf(path).mark};
+  way.Follow(from, socket);
+  SendUdp(socket, &way, bytes, length);
+}
+
+void Endpoint::SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length) {
+  UdpPath way{to.mapped(), {}, false, owner_->RouteOf(path).mark};
+  SendUdp(SocketFor(to), &way, bytes, length);
+}
 
 Endpoint::Taken Endpoint::Read(int socket) {
   mmsghdr messages[kBatch];

@@ -64,7 +64,7 @@ bool StartsLike(const uint8_t* bytes, Type type) {
 }  // namespace
 
 void EncodeHello(const Hello& hello, const Key& carrier_key, bool initiator, uint8_t* to) {
-  Store32(to, static_cast<uint32_t>(Type::kHello) << 24);
+  Store32(to, static_cast<uint32_t>(Type::kHello) << 24 | hello.path);
   Store32(to + 4, hello.association);
   memcpy(to + 8, hello.session.data(), hello.session.size());
   memcpy(to + 8 + hello.session.size(), hello.nonce.data(), hello.nonce.size());
@@ -72,7 +72,8 @@ void EncodeHello(const Hello& hello, const Key& carrier_key, bool initiator, uin
 }
 
 bool PeekHello(const uint8_t* bytes, size_t length, Hello* hello) {
-  if (length != kHelloLength || !StartsLike(bytes, Type::kHello) || bytes[3] != 0) return false;
+  if (length != kHelloLength || !StartsLike(bytes, Type::kHello) || !path::IsValid(bytes[3])) return false;
+  hello->path = bytes[3];
   hello->association = Load32(bytes + 4);
   memcpy(hello->session.data(), bytes + 8, hello->session.size());
   memcpy(hello->nonce.data(), bytes + 8 + hello->session.size(), hello->nonce.size());

@@ -6,6 +6,7 @@
 
 #include "../crypto/replay_window.h"
 #include "../crypto/traffic_key.h"
+#include "../path/number.h"
 #include "datagram.h"
 
 namespace arctic::kcp {
@@ -19,6 +20,8 @@ struct Hello {
   uint32_t association = 0;
   SessionId session{};
   Nonce nonce{};
+  // As the dialer numbers it. Unless it is 0, both nonces begin with the name of their sender's bundle.
+  path::Number path = 0;
 };
 
 // A dialer offers a suite other than AES-256-GCM inside its nonce, where an acceptor that does not know the suite sees random

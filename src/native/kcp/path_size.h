@@ -12,6 +12,9 @@ namespace arctic::kcp {
 
 class PathSize {
  public:
+  // Without `probes` it stays at the smaller size.
+  explicit PathSize(bool probes) : probe_at_(probes ? 0 : INT64_MAX) {}
+
   // Most bytes of a datagram now. It never shrinks: what was cut for it has to go on fitting.
   size_t most() const { return proven_ ? kMostDatagram : kBaseDatagram; }
 
@@ -64,7 +67,7 @@ class PathSize {
   bool proven_ = false;
   // The counter of the one on the way; 0 when there is none.
   uint64_t probe_ = 0;
-  int64_t probe_at_ = 0;
+  int64_t probe_at_;
   int attempts_ = 0;
   // When the newest of the short ones that have arrived left.
   int64_t short_sent_at_ = -1;

@@ -11,8 +11,6 @@ namespace {
 // A group that cannot be recovered costs a round trip; this share of them is borne, and this for the beginning of a flow,
 // where somebody waits for it.
 constexpr double kResidual = 0.02, kUrgentResidual = 0.002;
-// Segments that are the beginning of a flow: 2 MB.
-constexpr uint64_t kBeginning = 1500;
 // Until the line's own loss is known, it is taken to be this.
 constexpr double kNoLoss = 0.0005, kUnknownLoss = 0.02;
 // The end of a burst gets its parity so soon after it.
@@ -20,49 +18,52 @@ constexpr int64_t kTailUs = 2000;
 constexpr int64_t kLongestTimeoutUs = 2'000'000;
 constexpr int64_t kProbeEveryUs = 100'000;
 constexpr int kMostBackoff = 6;
-constexpr size_t kMostTold = 16;
+// Beside other lanes: the longest timeout, and the queue behind which a datagram holds up its reader for too long.
+constexpr int64_t kLaneTimeoutUs = 250'000, kOverdueUs = 300'000;
+constexpr uint64_t kTriedBytes = 1'000'000;
+// A lane whose part depends on the others looks again so soon.
+constexpr int64_t kLookUs = 20'000;
 
 }  // namespace
 
-bool Association::Urgent() const {
-  const Stream::Order& all = turns_.all();
-  return std::any_of(all.begin(), all.end(), [](const auto& turn) { return turn.second->send.begun() < kBeginning; });
-}
-
 size_t Association::ParityOf(size_t data, bool urgent) const {
-  const double loss = allowance_.own_loss.value_or(kUnknownLoss);
-  return loss < kNoLoss ? 0 : std::max<size_t>(1, ParityFor(data, loss, urgent ? kUrgentResidual : kResidual));
+  const double lost = allowance_.own_loss.value_or(kUnknownLoss);
+  return lost < kNoLoss ? 0 : std::max<size_t>(1, ParityFor(data, lost, urgent ? kUrgentResidual : kResidual));
 }
 
 void Association::AskLine(int64_t now_us) {
+  const bool leads = bundle_->lanes.lead() == this;
+  if (!leads && !pacer_.dry()) claims_.Follow(*bundle_->claims(), now_us);
   // A keystroke must not claim a whole share from the TCP links.
-  allowance_ = share_.Ask(now_us, pacer_.dry() ? 0 : share_.Weigh(now_us, turns_.claims()));
+  allowance_ = share_.Ask(now_us, pacer_.dry() ? 0 : share_.Weigh(now_us, leads ? bundle_->claims() : &claims_));
+  rate = allowance_.rate;
+  limited = allowance_.binding;
+  tried = reported_bytes_ >= kTriedBytes;
+  loss = allowance_.own_loss.value_or(0);
   // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
   allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
   pacer_.Advance(now_us, allowance_.rate, allowance_.burst_us);
-  saturated_ = allowance_.binding && now_us - pacer_.backlog_at() > srtt_;
+  saturated_ = allowance_.binding && now_us - pacer_.backlog_at() > srtt;
 }
 
 // After a long rest only the dialer asks, often enough for a NAT that forgets in 30 s. The acceptor asks once that has stopped.
 int64_t Association::PingAt() const {
-  const int64_t last = std::max(confirmed_at_, pinged_at_), every = settings_.ping_every;
+  const int64_t last = std::max(confirmed_at, pinged_at_), every = settings_.ping_every;
   if (last - moved_at_ < 6 * every || in_flight_ > 0) return last + every;
-  return dialer_ ? last + 5 * every : std::max(last, heard_at_) + 12 * every;
+  return dialer_ ? last + 5 * every : std::max(last, heard_at) + 12 * every;
 }
 
-bool Association::HasData() {
-  if (!kills_.empty() || want_ping_) return true;
-  while (!turns_.empty()) {
-    Stream* stream = turns_.first();
-    if (stream->send.sendable() && stream->send.Next(kMostSegment) != nullptr) return true;
-    Rest(stream);
+bool Association::HasData(int64_t now_us) {
+  Lanes& lanes = bundle_->lanes;
+  while (!bundle_->HasData(*this)) {
+    if (!lanes.several() || lanes.lead() != this || !WindowOpen() || !lanes.Relieve(now_us)) return false;
   }
-  return false;
+  return true;
 }
 
 void Association::Tick(int64_t now_us, Batch* out) {
   if (now_us >= loss_at_) FindLost(now_us);
-  if (unanswered_since_ != kNever && now_us - unanswered_since_ > settings_.silence) {
+  if (unanswered_since != kNever && now_us - unanswered_since > settings_.silence) {
     Fail("the peer does not answer");
     return;
   }
@@ -76,7 +77,8 @@ void Association::Tick(int64_t now_us, Batch* out) {
   if (now_us >= timeout_at_ && in_flight_ > 0) {
     // No acknowledgement at all: the oldest go again, past the window, and what comes back tells about the rest.
     backoff_ = std::min(backoff_ + 1, kMostBackoff);
-    timeout_at_ = now_us + std::min(Timeout() << backoff_, kLongestTimeoutUs);
+    const int64_t longest = bundle_->lanes.several() ? std::max(kLaneTimeoutUs, Timeout()) : kLongestTimeoutUs;
+    timeout_at_ = now_us + std::min(Timeout() << backoff_, longest);
     probes_ = 2;
     int found = 0;
     for (uint64_t counter = unresolved_; counter < counter_ && found < 2; counter += 1) {
@@ -88,35 +90,16 @@ void Association::Tick(int64_t now_us, Batch* out) {
     // What is long may be lost for its length.
     want_short_ = true;
   }
-  if (want_ping_ || now_us >= PingAt()) {
+  if (want_ping || now_us >= PingAt()) {
     pinged_at_ = now_us;
-    want_ping_ = true;
+    want_ping = true;
   }
   if (Probes() && now_us - probed_at_ >= kProbeEveryUs) {
     probed_at_ = now_us;
-    want_ping_ = true;
+    want_ping = true;
   }
-  if (!blocked_.empty() && now_us - asked_at_ >= 4 * Timeout()) AskWindows(now_us);
-}
-
-// A window that stays shut may be one whose opening got lost.
-void Association::AskWindows(int64_t now_us) {
-  asked_at_ = now_us;
-  for (auto at = blocked_.begin(); at != blocked_.end();) {
-    const auto found = streams_.find(*at);
-    if (found == streams_.end() || !found->second->send.blocked()) {
-      at = blocked_.erase(at);
-      continue;
-    }
-    asking_.push_back(*at);
-    ++at;
-  }
-}
-
-// Out of the turn: it has nothing that may leave.
-void Association::Rest(Stream* stream) {
-  turns_.Remove(stream);
-  if (stream->send.blocked()) blocked_.insert(stream->conversation);
+  if (now_us >= bundle_->AskAt(4 * Timeout())) bundle_->AskWindows(now_us);
+  if (bundle_->lanes.several() && allowance_.base_rtt_us > 0) HandOverUntil(now_us - allowance_.base_rtt_us - kOverdueUs);
 }
 
 void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batch* out) {
@@ -127,7 +110,7 @@ void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batc
       keyed_at_ = now_us;
       key_from_ = counter_;
     } else {
-      want_ping_ = true;
+      want_ping = true;
     }
   }
   header.association = peer_name_;
@@ -152,7 +135,7 @@ void Association::Leave(int64_t now_us, DatagramHeader header, size_t text, Batc
   in_flight_ += length;
   counter_ += 1;
   if (timeout_at_ == kNever) timeout_at_ = now_us + Timeout();
-  if (unanswered_since_ == kNever) unanswered_since_ = now_us;
+  if (unanswered_since == kNever) unanswered_since = now_us;
 }
 
 void Association::SendControl(int64_t now_us, Batch* out) {
@@ -176,38 +159,10 @@ void Association::SendControl(int64_t now_us, Batch* out) {
     EncodeSegment(segment, at);
     used += kSegmentHeader + segment.length;
   }
-  const auto tell = [&](uint32_t conversation, Command command, Stream* stream) {
-    SegmentHeader segment;
-    segment.conversation = conversation;
-    segment.command = command;
-    if (stream != nullptr) {
-      segment.una = stream->receive.next();
-      segment.window = stream->receive.Window();
-    }
-    EncodeSegment(segment, at + used);
-    used += kSegmentHeader;
-  };
-  size_t told = 0;
-  std::vector<Stream*> again;
-  for (Stream* stream : telling_) {
-    if (told == kMostTold) {
-      again.push_back(stream);
-      continue;
-    }
-    told += 1;
-    tell(stream->conversation, Command::kTellWindow, stream);
-    stream->tell_again -= 1;
-    stream->tell_window = stream->tell_again > 0;
-    if (stream->tell_window) again.push_back(stream);
-  }
-  telling_ = std::move(again);
-  for (; !asking_.empty() && told < 2 * kMostTold; told += 1) {
-    tell(asking_.back(), Command::kAskWindow, nullptr);
-    asking_.pop_back();
-  }
+  used += bundle_->FillControl(*this, at + used, now_us);
   unacknowledged_ = 0;
   acked_at_ = now_us;
-  ack_at_ = telling_.empty() ? kNever : now_us + 5000;
+  ack_at_ = kNever;
   DatagramHeader header;
   header.type = Type::kControl;
   header.counter = kControlBit | control_counter_++;
@@ -216,61 +171,19 @@ void Association::SendControl(int64_t now_us, Batch* out) {
 
 void Association::SendData(int64_t now_us, Batch* out) {
   uint8_t* text = out->next() + kHeader;
-  size_t used = 0;
-  const auto note = [&](uint32_t conversation, uint32_t number, bool kill) {
-    refs_.push_back({conversation, number, kill});
-    pending_refs_ = static_cast<uint16_t>(pending_refs_ + 1);
-  };
-  for (; !kills_.empty() && used + kSegmentHeader <= MostText(); kills_.pop_front()) {
-    SegmentHeader segment;
-    segment.conversation = kills_.front();
-    segment.command = Command::kKill;
-    EncodeSegment(segment, text + used);
-    used += kSegmentHeader;
-    note(kills_.front(), 0, true);
-  }
-  while (!turns_.empty() && used + kSegmentHeader < MostText()) {
-    Stream* stream = turns_.first();
-    Segment* piece = stream->send.Next(MostText() - used - kSegmentHeader);
-    if (piece == nullptr) {
-      // Nothing left, or nothing that fits here.
-      if (stream->send.Next(kMostSegment) != nullptr) break;
-      Rest(stream);
-      continue;
-    }
-    SegmentHeader segment;
-    segment.conversation = stream->conversation;
-    segment.window = stream->receive.Window();
-    segment.time = static_cast<uint32_t>(now_us / 1000);
-    segment.number = piece->number;
-    segment.una = stream->receive.next();
-    segment.length = piece->length;
-    EncodeSegment(segment, text + used);
-    memcpy(text + used + kSegmentHeader, piece->bytes, piece->length);
-    used += kSegmentHeader + piece->length;
-    if (piece->waits_again) {
-      totals_.repeated += 1;
-      totals_.repeated_bytes += piece->length;
-    }
-    stream->send.OnSent(piece, counter_);
-    note(stream->conversation, piece->number, false);
-    TellWritable(stream);
-    moved_at_ = now_us;
-    turns_.Charge(kSegmentHeader + piece->length);
-  }
-  if (used == 0) {
-    SegmentHeader segment;
-    segment.command = Command::kPing;
-    EncodeSegment(segment, text);
-    used = kSegmentHeader;
-  }
-  want_ping_ = false;
+  const size_t refs = refs_.size();
+  const auto [used, repeated, repeated_bytes] = bundle_->Fill(*this, text, MostText(), stamps_ + counter_, now_us, &refs_);
+  pending_refs_ = static_cast<uint16_t>(refs_.size() - refs);
+  totals_.repeated += repeated;
+  totals_.repeated_bytes += repeated_bytes;
+  moved_at_ = now_us;
+  want_ping = false;
   if (!group_open_) {
     group_open_ = true;
     group_base_ = counter_;
     group_count_ = 0;
     group_at_ = now_us;
-    group_urgent_ = !saturated_ && Urgent();
+    group_urgent_ = !saturated_ && bundle_->Urgent();
     // On a full line parity would displace data, and a repetition delays no transfer that goes on behind it.
     encoder_.Begin(saturated_ ? 0 : ParityOf(kGroup, group_urgent_));
   }
@@ -320,59 +233,68 @@ void Association::CloseGroup(int64_t now_us, Batch* out) {
 }
 
 void Association::Send(int64_t now_us, Batch* out) {
-  if (dead() || ended_) return;
+  if (dead() || ended()) return;
+  bundle_->lanes.Review(now_us);
   AskLine(now_us);
   Tick(now_us, out);
   while (!dead() && out->room() > kMostParity + 2) {
-    if (now_us >= ack_at_ || !asking_.empty()) SendControl(now_us, out);
+    if (now_us >= std::min(ack_at_, bundle_->ControlAt(*this))) SendControl(now_us, out);
     if (group_open_ && group_count_ >= kGroup) CloseGroup(now_us, out);
     if (want_short_) {
       want_short_ = false;
       SendPing(now_us, kSegmentHeader, out);
       continue;
     }
-    if (!HasData()) {
+    const bool has_data = HasData(now_us);
+    if (!has_data && !want_ping) {
       pacer_.OnDry();
       break;
     }
     if (probes_ > 0) {
       probes_ -= 1;
-    } else if (!WindowOpen() || !pacer_.MaySend(turns_.sparse())) {
+    } else if (!WindowOpen() || !pacer_.MaySend(bundle_->Sparse(*this))) {
       break;
     }
-    if (!turns_.empty() || !kills_.empty()) {
+    if (has_data) {
       SendData(now_us, out);
       continue;
     }
     // Parity would triple the cost of an idle line.
     SendPing(now_us, kSegmentHeader, out);
-    want_ping_ = false;
+    want_ping = false;
   }
   if (!dead() && group_open_ && out->room() > kMostParity && now_us >= GroupDue()) CloseGroup(now_us, out);
   if (!dead() && out->room() > kMostParity + 1 && path_.ProbeDue(now_us)) {
     path_.OnProbe(SendPing(now_us, kMostText, out));
   }
+  dry = pacer_.dry();
+  // The lane's own repetition has left: after a single loss that is the fastest.
+  if (backoff_ == 0 || dead()) return;
+  doubted = true;
+  bundle_->lanes.Review(now_us);
+  if (!bundle_->lanes.Carries(*this)) HandOverUntil(now_us);
 }
 
 // More to come is waited for longer than for nothing.
 int64_t Association::GroupDue() const {
-  const bool more = !turns_.empty();
+  const bool more = bundle_->waiting() && !pacer_.dry();
   return group_at_ + (more ? std::max<int64_t>(kTailUs, allowance_.base_rtt_us / 4) : kTailUs);
 }
 
 int64_t Association::NextAt(int64_t now_us) const {
-  if (dead() || ended_) return kNever;
-  int64_t next = std::min({ack_at_, loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
+  if (dead() || ended()) return kNever;
+  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
   if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
-  const bool waiting = !turns_.empty() || !kills_.empty() || want_ping_;
-  if (waiting && WindowOpen()) next = std::min({next, std::max(now_us, pacer_.NextAt()), allowance_.until});
-  if (!blocked_.empty()) next = std::min(next, asked_at_ + 4 * Timeout());
+  const bool declines = !want_ping && dry && bundle_->lanes.lead() != this;
+  if ((declines && bundle_->waiting()) || (doubted && bundle_->lanes.several())) next = std::min(next, now_us + kLookUs);
+  if (declines || !(bundle_->waiting() || want_ping) || !WindowOpen()) return next;
+  next = std::min({next, std::max(now_us, pacer_.NextAt()), allowance_.until});
   return next;
 }
 
 void Association::Close(int64_t now_us, Batch* out, const char* why) {
-  if (dead() || ended_) return;
+  if (dead() || ended()) return;
   // More than one: nobody repeats it when it is lost.
   for (int copies = 0; copies < 3 && !dead(); copies += 1) {
     SegmentHeader segment;

@@ -49,15 +49,13 @@ Segment* SendQueue::Find(uint32_t number) {
   return at < segments_.size() ? segments_[at].get() : nullptr;
 }
 
-Segment* SendQueue::Next(size_t room) {
-  while (!again_.empty()) {
+Segment* SendQueue::Next(size_t backlog) {
+  while (!again_.empty() && again_.size() * kBaseSegment >= backlog) {
     Segment* segment = Find(again_.front());
-    if (segment != nullptr && !segment->acked) return segment->length <= room ? segment : nullptr;
+    if (segment != nullptr && !segment->acked) return segment;
     again_.pop_front();
   }
-  if (fresh_ == end() || static_cast<int32_t>(edge_ - fresh_) <= 0) return nullptr;
-  Segment* segment = Find(fresh_);
-  return segment->length <= room ? segment : nullptr;
+  return fresh_ == end() || static_cast<int32_t>(edge_ - fresh_) <= 0 || unsent_ < backlog ? nullptr : Find(fresh_);
 }
 
 void SendQueue::OnSent(Segment* segment, uint64_t counter) {

@@ -17,7 +17,7 @@ namespace arctic::kcp {
 struct Segment {
   uint32_t number = 0;
   uint16_t length = 0;
-  // Sending: in which datagram it went last; 0 before it went.
+  // Sending: the stamp of the datagram in which it went last; 0 before it went.
   uint64_t counter = 0;
   bool acked = false, waits_again = false;
   uint8_t bytes[kMostSegment];
@@ -61,8 +61,8 @@ class SendQueue {
 
   // In segments of at most `most` bytes.
   void Write(const uint8_t* bytes, size_t length, size_t most);
-  // What should leave next and fits into `room` bytes: one to be repeated, or the next new one inside the window.
-  Segment* Next(size_t room);
+  // One to be repeated, or else the next new one inside the window. At least `backlog` bytes of its kind have to wait.
+  Segment* Next(size_t backlog);
   void OnSent(Segment* segment, uint64_t counter);
   void Ack(uint32_t number);
   void AckBefore(uint32_t una);

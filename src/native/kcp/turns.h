@@ -27,10 +27,9 @@ class Turns {
     }
     stream->client = client;
   }
-  // The first conversation has sent these bytes. It gets another turn even if it has no more, so that it is not sparse at once.
-  void Charge(size_t bytes) {
-    auto node = order_.extract(order_.begin());
-    Stream* stream = node.mapped();
+  // The conversation has sent these bytes. It gets another turn even if it has no more, so that it is not sparse at once.
+  void Charge(Stream* stream, size_t bytes) {
+    auto node = order_.extract(*stream->turn);
     served_ = std::max(served_, node.key());
     node.key() = served_ + bytes * claims_.Crowd(stream->client);
     stream->turn = order_.insert(std::move(node));
@@ -38,6 +37,14 @@ class Turns {
 
   bool empty() const { return order_.empty(); }
   Stream* first() const { return order_.begin()->second; }
+  // The first that is wanted, among so many that are not sparse.
+  template <typename Wanted>
+  Stream* FirstBulk(size_t looks, Wanted wanted) const {
+    for (auto at = order_.upper_bound(kSparse); at != order_.end() && looks-- > 0; ++at) {
+      if (wanted(at->second)) return at->second;
+    }
+    return nullptr;
+  }
   bool sparse() const { return !empty() && order_.begin()->first == kSparse; }
   const Stream::Order& all() const { return order_; }
   line::Claims* claims() { return &claims_; }

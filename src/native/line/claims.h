@@ -32,6 +32,10 @@ class Claims {
     return found == clients_.end() ? 1 : found->second.here + found->second.elsewhere;
   }
   size_t clients() const { return clients_.size(); }
+  // Takes over the flows that another sender weighs on its own line. Does nothing while the last weight holds.
+  void Follow(const Claims& other, int64_t now_us) {
+    if (now_us >= weighed_until_) clients_ = other.clients_;
+  }
 
  private:
   friend class Share;

@@ -15,6 +15,12 @@ constexpr bool IsValid(Number number) { return number >> 4 <= kMostUplinks && (n
 // The same path as its other end numbers it. A sender writes its own number, and the receiver turns it.
 constexpr Number Turned(Number number) { return static_cast<Number>(number << 4 | number >> 4); }
 
+struct Id {
+  std::string peer;
+  Number number = 0;
+  bool operator<(const Id& other) const { return peer != other.peer ? peer < other.peer : number < other.number; }
+};
+
 // The key of a path in the atlas of lines and in statistics.
 inline std::string NameOf(const std::string& peer, Number number) {
   if (number == 0) return peer;

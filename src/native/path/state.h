@@ -7,6 +7,7 @@
 #pragma once
 
 #include <algorithm>
+#include <initializer_list>
 #include <mutex>
 #include <utility>
 
@@ -19,6 +20,8 @@ constexpr int64_t kSecond = 1000 * 1000;
 constexpr int64_t kBeatUs = kSecond / 4;
 // With two round trips, the time without any answer that means an outage. TCP gets over a shorter one within 3 s by itself.
 constexpr int64_t kOutageUs = 5 * kBeatUs;
+// The same while another path to the peer is up. The gaps of a satellite or mobile line are shorter.
+constexpr int64_t kRivalledOutageUs = 2 * kBeatUs;
 // The same for one link while others work.
 constexpr int64_t kAloneUs = 2 * kSecond;
 // Dials fail for so long before the path is down. A connection waits as long, so an agent that restarts is not passed by.
@@ -36,17 +39,20 @@ constexpr int64_t kHurriedUs = kSecond * 9 / 10;
 
 enum class Phase : uint8_t { kProbing, kUp, kSuspect, kDown };
 
+// The better of two paths' phases is that of their peer.
+inline Phase Better(Phase one, Phase other) {
+  for (const Phase phase : {Phase::kUp, Phase::kSuspect, Phase::kProbing}) {
+    if (one == phase || other == phase) return phase;
+  }
+  return Phase::kDown;
+}
+
 // The phase of one transport. Tcp and Kcp decide what counts as an answer and as silence.
 class Transport {
  public:
   explicit Transport(int64_t down_us) : down_us_(down_us) {}
 
   Phase phase() const { return phase_; }
-  // For the one thread that reports phases.
-  bool TakeChange() {
-    const Phase current = phase_;
-    return std::exchange(reported_, current) != current;
-  }
 
   void OnAnswer() { phase_ = Phase::kUp; }
   void OnSilence() {
@@ -63,7 +69,6 @@ class Transport {
  private:
   const int64_t down_us_;
   std::atomic<Phase> phase_{Phase::kProbing};
-  Phase reported_ = Phase::kProbing;
 };
 
 // All flows of an entry share one association, so its state is that of the transport.
@@ -112,7 +117,6 @@ class Tcp : private Transport {
   Tcp() : Transport(kDownUs) {}
 
   using Transport::phase;
-  using Transport::TakeChange;
   // Nothing has come since the last outage was found.
   bool cut() const { return cut_at_ > heard_; }
   // When a link was last made, and when its dial began.
@@ -177,7 +181,8 @@ class Tcp : private Transport {
     survived_us_ = silent_us;
     survived_at_ = now;
   }
-  bool Silent(int64_t now) const { return now - heard_ >= kOutageUs; }
+  int64_t OutageUs() const { return rivalled ? kRivalledOutageUs : kOutageUs; }
+  bool Silent(int64_t now) const { return now - heard_ >= OutageUs(); }
 
   // `longest_us` is the limit for any link.
   Verdict Judge(const Silence& link, int64_t now, int64_t longest_us) {
@@ -186,7 +191,7 @@ class Tcp : private Transport {
     // The kernel's next retransmission takes more than twice as long as the last.
     if (Slow(now) && late < 3 * survived_us_) return Verdict::kWait;
     if (now - link.since >= longest_us) return Verdict::kTimeOut;
-    if (link.one_probe || late < kOutageUs) return Verdict::kWait;
+    if (link.one_probe || late < OutageUs()) return Verdict::kWait;
     if (link.load == Load::kOpening) {
       if (late < kAloneUs) return Verdict::kWait;
       // The flow is lost only if a newer link works, and one more retransmission stays unanswered.
@@ -205,7 +210,7 @@ class Tcp : private Transport {
   bool AsksOthers(int64_t now) { return doubted_.Due(now, kWatchedUs); }
 
   // An entry with flows asks a peer that has been silent for so long. Eight warm links need the slower PINGs anyway.
-  int64_t QuietFor(int64_t now) const { return now - moved < kRestUs ? kSecond : kLatelyUs / 2; }
+  int64_t QuietFor(int64_t now) const { return now - moved >= kRestUs ? kLatelyUs / 2 : rivalled ? kBeatUs : kSecond; }
   bool AsksExit(int64_t now, int64_t rtt_us) {
     return !cut() && now - watched <= 2 * kBeatUs && now - heard_ >= QuietFor(now) && pinged_.Due(now, kBeatUs / 2 + rtt_us);
   }
@@ -233,6 +238,8 @@ class Tcp : private Transport {
     return *first > since && alive_ - *first >= kDownUs;
   }
 
+  // Another path to the peer is up, so this one is given up sooner.
+  std::atomic<bool> rivalled{false};
   // When a flow last moved, needed the peer watched, and needed a new link.
   Latest moved, watched, awaited;
   // When the peer, as an entry, was last heard over TCP, and when on a link that it has dialed.

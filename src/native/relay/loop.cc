@@ -13,7 +13,7 @@ Loop::Loop(size_t index, Shared& shared)
     : shared_(shared),
       thread_(index, shared.counters, shared.events),
       lines_(thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
-             [this](const std::string& peer, uint64_t token) { callbacks_.AskForKnock(peer, token); }),
+             [this](const path::Id& path, uint64_t token) { callbacks_.AskForKnock(path, token); }),
       listeners_(thread_, [this](const SharedListener& listener, int fd, const sockaddr_storage& from) {
         if (listener.captured) return entry_.Accept(fd, from, listener.port);
         links_.Accept(fd, from);
@@ -196,7 +196,7 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   if (!link->carrier()) return callbacks_.OnClosed(link);
   exit_.TakeEarly(link);
   resumption_.OnClosed(link);
-  const bool over_kcp = link->line != nullptr, pooled = link->pooled();
+  const bool over_kcp = link->bundle != nullptr, pooled = link->pooled();
   if (pooled) pool_.OnClosed(link, flow != nullptr, reason != nullptr);
   const bool had_tail = link->tail != nullptr;
   flows_.SuspendTail(link);
@@ -204,7 +204,8 @@ void Loop::OnClosed(Link* link, Flow* flow, const char* reason) {
   const bool lost = flow != nullptr && !(pooled && reason != nullptr && entry_.Retry(flow));
   if (reason != nullptr) {
     const char* how = lost || (over_kcp && !had_tail) ? "lost" : link->stage == Link::Stage::kEstablished ? "idle" : "handshake";
-    if (lost || !quit_) thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
+    const bool covered = link->peer != nullptr && link->peer->HasOtherUp(link->path) && !over_kcp;
+    if (lost || !(quit_ || covered)) thread_.Emit(how, {{"peer", link->peer == nullptr ? "" : link->peer->id}, {"reason", reason}});
   }
   if (lost && reason != nullptr && !quit_ && !flow->resume.given_up) flows_.NoteBroken(flow, reason);
   if (lost) flows_.Reset(flow, ECONNRESET);
@@ -215,8 +216,8 @@ void Loop::ReadMail() {
       [this](std::shared_ptr<const Order>& order) { Obey(*order); },
       [this](Captured& captured) { entry_.OnForwarded(std::move(captured)); },
       [this](MovedLink& moved) { Adopt(moved.link); },
-      [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PeerOf(wanted.peer)); },
-      [this](LinksSilent& silent) { liveness_.OnSilent(directory_.PeerOf(silent.peer), silent); },
+      [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PathOf(wanted.path)); },
+      [this](LinksSilent& silent) { liveness_.OnSilent(directory_.PathOf(silent.path), silent); },
       [this](MovedFlow& moved) {
         thread_.ReadClock();
         Adopt(moved.flow, directory_.PeerOf(moved.peer));
@@ -271,19 +272,19 @@ void Loop::Obey(const Order& order) {
 }
 
 void Loop::Apply(const Configuration& config) {
-  const Directory::Changes changes = directory_.Apply(config);
-  for (Peer* peer : changes.moved) {
-    pool_.Retire([peer](const Link* link) { return link->peer == peer; });
-    pool_.Retry(peer);
-    callbacks_.Renew(peer);
-    caller_.Renew(peer);
+  const Directory::Changes changes = directory_.Apply(config, thread_.now());
+  for (Path* path : changes.moved) {
+    pool_.Retire([path](const Link* link) { return link->path == path; });
+    pool_.Retry(path);
+    callbacks_.Renew(path);
+    caller_.Renew(path);
   }
   if (changes.affect_flows) flows_.Review();
   line_reports_.Follow(directory_);
   lines_.Want();
   exit_.ServeEarly();
   for (const auto& [id, peer] : directory_.peers()) {
-    pool_.Review(peer.get());
+    for (auto& [number, path] : peer->paths) pool_.Review(&path);
     entry_.Redirect(peer.get());
   }
 }
@@ -295,8 +296,10 @@ void Loop::Apply(const SetSession& given) {
   links_.OnSession(given.id, directory_.AddSession(given));
   if (!given.current) return;
   lines_.Renew(peer);
-  if (renewed) caller_.Renew(peer);
-  pool_.Retry(peer);
+  for (auto& [number, path] : peer->paths) {
+    if (renewed) caller_.Renew(&path);
+    pool_.Retry(&path);
+  }
 }
 
 void Loop::Apply(const Retire& retire) {
@@ -327,11 +330,11 @@ void Loop::Apply(const Retire& retire) {
 }
 
 void Loop::Apply(const SetPath& given) {
-  Peer* peer = directory_.PeerOf(given.peer);
-  peer->path.kind = given.kind;
+  Path* path = directory_.PathOf(given.path);
+  path->kind = given.kind;
   LinkSet paced;
   for (Link* link : links_.all()) {
-    if (link->peer != peer || link->stream != nullptr || link->stage != Link::Stage::kEstablished) continue;
+    if (link->path != path || link->stream != nullptr || link->stage != Link::Stage::kEstablished) continue;
     if (!link->options.short_path) paced.insert(link);
     congestion_.Choose(link);
   }
@@ -343,6 +346,7 @@ void Loop::Beat() {
   thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
   liveness_.Check();
   resumption_.Review();
+  spreader_.Review();
   callbacks_.Review();
   caller_.Review();
   line_reports_.Send();

@@ -84,11 +84,26 @@ inline void Read(Fields& in, Service& to) {
   in.Require("serviceId", IsServiceId(to.id));
 }
 
+// Empty for no address.
+inline std::optional<Address> ReadAddress(Fields& in) {
+  Bytes bytes;
+  in("address", bytes).Require("address", bytes.length == 0 || bytes.length == 4 || bytes.length == 16);
+  if (!in.ok() || bytes.length == 0) return std::nullopt;
+  Address address;
+  address.width = static_cast<uint8_t>(bytes.length);
+  std::copy_n(bytes.data, bytes.length, address.bytes);
+  return address;
+}
+
+inline void Read(Fields& in, PathSetting& to) {
+  in("number", to.number)("mark", to.mark)("standby", to.standby).Require("number", path::IsValid(to.number));
+  to.address = ReadAddress(in);
+}
+
 inline void Read(Fields& in, PeerAddress& to) {
-  Bytes address;
-  in("peerId", to.id)("address", address)("port", to.port).Require("address", address.length == 4 || address.length == 16);
-  to.address.width = static_cast<uint8_t>(address.length);
-  if (in.ok()) std::copy_n(address.data, address.length, to.address.bytes);
+  const std::optional<Address> address = ReadAddress(in("peerId", to.id));
+  in.Require("address", address.has_value())("port", to.port)("paths", to.paths);
+  to.address = address.value_or(Address{});
 }
 
 inline void Read(Fields& in, RuleClass& to) {
@@ -106,12 +121,12 @@ inline void Read(Fields& in, ServiceRules& to) {
 
 inline void Read(Fields& in, SetSession& to) {
   in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
-  in("resumes", to.resumes)("chacha", to.chacha);
+  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths);
 }
 
 inline void Read(Fields& in, SetPath& to) {
   bool is_short = false;
-  in("peerId", to.peer)("short", is_short);
+  in("peerId", to.path.peer)("number", to.path.number)("short", is_short).Require("number", path::IsValid(to.path.number));
   to.kind = is_short ? PathKind::kShort : PathKind::kLong;
 }
 

@@ -22,7 +22,7 @@ void Check(bool holds, const char* what) {
 // Takes what came for everybody; answers how much.
 uint64_t ReadAll(VirtualPair* pair, int which) {
   static uint8_t into[65536];
-  Association& end = pair->end(which);
+  Solo& end = pair->end(which);
   uint64_t read = 0;
   for (Stream* stream : end.opened) stream->owner = pair;
   end.opened.clear();
@@ -42,7 +42,7 @@ uint64_t ReadAll(VirtualPair* pair, int which) {
 uint64_t Bulk(const LinkSettings& link, int resting, int64_t us) {
   static const uint8_t bytes[16384] = {};
   VirtualPair pair(link, 1);
-  Association& from = pair.end(0);
+  Solo& from = pair.end(0);
   for (int i = 0; i < resting; i += 1) {
     Stream* stream = from.Open();
     stream->owner = &pair;
@@ -78,7 +78,7 @@ void TestWrongRoundTrip() {
 void TestUnread() {
   static const uint8_t bytes[60'000] = {};
   VirtualPair pair(LinkSettings{}, 1);
-  Association &from = pair.end(0), &to = pair.end(1);
+  Solo &from = pair.end(0), &to = pair.end(1);
   Stream* whole = from.Open();
   whole->owner = &pair;
   from.Write(whole, bytes, sizeof bytes);
@@ -94,7 +94,7 @@ void TestUnread() {
   from.Close(pair.now(), &batch);
   std::vector<uint8_t> end(batch.bytes(), batch.bytes() + batch.length(0));
   Check(to.Receive(end.data(), end.size(), pair.now()) && to.ended() && !to.dead(), "END waits for what is to be read");
-  Check(to.Open() == nullptr && to.NextAt(pair.now()) == Association::kNever, "and begins nothing");
+  Check(to.Open() == nullptr && to.NextAt(pair.now()) == kNever, "and begins nothing");
   Check(ReadAll(&pair, 1) == sizeof bytes + 1, "all of it is there");
   Check(to.killed.size() == 2, "then their owners hear that no more comes");
   while (!to.killed.empty()) {
@@ -107,7 +107,7 @@ void TestUnread() {
 
 // A peer that names conversations far apart has each of those between remembered.
 void TestFarApart() {
-  Association victim(false, KeyOf(1), KeyOf(2), 7, 0, 1000, Settings{});
+  Solo victim(false, KeyOf(1), KeyOf(2), 7, 0, 1000, Settings{});
   Sealer sealer(KeyOf(2), Suite::kAes256Gcm);
   uint32_t last = 0;
   int taken = 0;

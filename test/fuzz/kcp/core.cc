@@ -126,7 +126,7 @@ void TestFlows(uint64_t seed, uint64_t* bytes_moved) {
   for (;;) {
     bool done = true;
     for (auto& [key, flow] : flows) {
-      Association& from = pair.end(key.first);
+      Solo& from = pair.end(key.first);
       while (flow.stream != nullptr && flow.sent < flow.wanted && from.Writable(flow.stream)) {
         const uint64_t part = std::min<uint64_t>(flow.wanted - flow.sent, 1 + random() % (random() % 4 == 0 ? 3 : 60'000));
         for (uint64_t i = 0; i < part; i += 1) buffer[i] = ByteAt(key.second * 2 + static_cast<uint32_t>(key.first), flow.sent + i);
@@ -136,7 +136,7 @@ void TestFlows(uint64_t seed, uint64_t* bytes_moved) {
       if (flow.stream != nullptr) flow.stream->told_writable = false;
     }
     for (int which : {0, 1}) {
-      Association& end = pair.end(which);
+      Solo& end = pair.end(which);
       if (end.dead()) fprintf(stderr, "seed %lu, %s\n", seed, end.reason());
       Check(!end.dead(), "no association dies");
       for (Stream* stream : end.opened) {
@@ -183,8 +183,8 @@ void TestSlowReaders() {
   link.bytes_per_us = 1000;
   link.delay_us = 1'000;
   VirtualPair pair(link, 1);
-  Association& from = pair.end(0);
-  Association& to = pair.end(1);
+  Solo& from = pair.end(0);
+  Solo& to = pair.end(1);
   std::vector<uint8_t> bytes(70'000);
   std::map<uint32_t, std::pair<uint64_t, uint64_t>> moved;
   std::vector<Stream*> sending;
@@ -258,8 +258,8 @@ void TestGivenUp() {
   link.loss = 0.02;
   link.reorder = 0.1;
   VirtualPair pair(link, 1);
-  Association& from = pair.end(0);
-  Association& to = pair.end(1);
+  Solo& from = pair.end(0);
+  Solo& to = pair.end(1);
   uint8_t bytes[100] = {};
   uint64_t received = 0, wanted = 0;
   std::vector<Stream*> over;
@@ -304,7 +304,7 @@ void TestGivenUp() {
   Check(received == wanted, "the others arrive");
 }
 
-void Churn(Association& end, std::mt19937_64& random) {
+void Churn(Solo& end, std::mt19937_64& random) {
   for (Stream* stream : end.opened) stream->owner = &end;
   end.opened.clear();
   std::vector<Stream*> lists;
@@ -336,7 +336,7 @@ void TestHostile(uint64_t seed) {
   std::mt19937_64 random(seed);
   Settings settings;
   settings.suite = AnySuite(random);
-  auto victim = std::make_unique<Association>(random() % 2 == 0, KeyOf(1), KeyOf(2), 7, 0, 1000, settings);
+  auto victim = std::make_unique<Solo>(random() % 2 == 0, KeyOf(1), KeyOf(2), 7, 0, 1000, settings);
   Sealer sealer(KeyOf(2), settings.suite);
   Batch batch;
   int64_t now = 0;

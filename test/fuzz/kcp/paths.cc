@@ -42,7 +42,7 @@ class Bulk {
     const int64_t until = pair.now() + us;
     const uint64_t before = received_;
     do {
-      Association &from = pair.end(0), &to = pair.end(1);
+      Solo &from = pair.end(0), &to = pair.end(1);
       if (from.dead() || to.dead()) break;
       while (from.Writable(stream_)) from.Write(stream_, bytes_, sizeof bytes_);
       stream_->told_writable = false;
@@ -92,7 +92,7 @@ void TestPathThatNarrows(uint64_t seed) {
   bulk.Run(5 * kSecond);
   bulk.pair.link().longest = kBaseDatagram + 99;
   bulk.Run(20 * kSecond);
-  const Association& from = bulk.pair.end(0);
+  const Solo& from = bulk.pair.end(0);
   Check(from.dead() && strcmp(from.reason(), kNarrow) == 0, "one that comes to drop them is given up");
   Check(!from.unusable(), "and the next association can use it");
 }
@@ -112,7 +112,7 @@ void TestBlackout(uint64_t seed) {
     bulk.Run(2 * kSecond);
     bulk.pair.link().longest = kMostDatagram;
     bulk.Run(5 * kSecond);
-    const Association& from = bulk.pair.end(0);
+    const Solo& from = bulk.pair.end(0);
     Check(!from.dead() || strcmp(from.reason(), kNarrow) != 0, "blackouts are not taken for it");
   }
 }

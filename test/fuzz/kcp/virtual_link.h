@@ -6,7 +6,7 @@
 #include <random>
 #include <vector>
 
-#include "../../../src/native/kcp/association.h"
+#include "solo.h"
 
 namespace arctic::kcp::test {
 
@@ -33,10 +33,10 @@ class VirtualPair {
   VirtualPair(const LinkSettings& link, uint64_t seed, const Settings& settings = {})
       : link_(link),
         random_(seed),
-        ends_{std::make_unique<Association>(true, KeyOf(1), KeyOf(2), 7, 0, Guess(), settings),
-              std::make_unique<Association>(false, KeyOf(2), KeyOf(1), 9, 0, Guess(), settings)} {}
+        ends_{std::make_unique<Solo>(true, KeyOf(1), KeyOf(2), 7, 0, Guess(), settings),
+              std::make_unique<Solo>(false, KeyOf(2), KeyOf(1), 9, 0, Guess(), settings)} {}
 
-  Association& end(int which) { return *ends_[which]; }
+  Solo& end(int which) { return *ends_[which]; }
   int64_t now() const { return now_; }
   LinkSettings& link() { return link_; }
   uint64_t dropped() const { return dropped_; }
@@ -48,7 +48,7 @@ class VirtualPair {
     for (int which : {0, 1}) {
       const int64_t at = ends_[which]->NextAt(now_);
       // As an event loop does: rounded up to a millisecond.
-      if (at != Association::kNever) next = std::min(next, std::max(now_ + 1, (at + 999) / 1000 * 1000));
+      if (at != kNever) next = std::min(next, std::max(now_ + 1, (at + 999) / 1000 * 1000));
       if (!wire_[which].empty()) next = std::min(next, std::max(now_, wire_[which].begin()->first));
     }
     if (link_.turn_us > 0) next = (next + link_.turn_us - 1) / link_.turn_us * link_.turn_us;
@@ -104,7 +104,7 @@ class VirtualPair {
 
   LinkSettings link_;
   std::mt19937_64 random_;
-  std::unique_ptr<Association> ends_[2];
+  std::unique_ptr<Solo> ends_[2];
   std::multimap<int64_t, std::vector<uint8_t>> wire_[2];
   int64_t departed_[2] = {0, 0};
   int64_t now_ = 0;

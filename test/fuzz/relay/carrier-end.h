@@ -106,12 +106,13 @@ struct End {
     SessionId id;
     Nonce theirs, ours;
     Suite offered;
-    if (!ReadFully(fd, hello, sizeof hello) || !DecodeHello(hello, &id, &theirs, &offered)) return false;
+    path::Number number = 0;
+    if (!ReadFully(fd, hello, sizeof hello) || !DecodeHello(hello, &id, &theirs, &offered, &number)) return false;
     for (uint8_t& byte : ours) byte = static_cast<uint8_t>(rng());
     const Suite suite = rng() % 2 == 0 ? offered : Suite::kAes256Gcm;
     EncodeWelcome(ours, suite, welcome);
     Secrets secrets;
-    DeriveSecrets(kSession, kSessionKey, false, theirs, ours, offered, suite, &secrets);
+    DeriveSecrets(kSession, kSessionKey, false, theirs, ours, offered, suite, &secrets, number);
     seal = std::make_unique<Direction>(secrets.to_dialer, Direction::Use::kSeal, suite);
     open = std::make_unique<Direction>(secrets.to_acceptor, Direction::Use::kOpen, suite);
     send(fd, welcome, sizeof welcome, MSG_NOSIGNAL);

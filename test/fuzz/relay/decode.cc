@@ -102,14 +102,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   SessionId id;
   Nonce nonce;
   Suite suite;
-  if (size >= kHelloLength && DecodeHello(bytes.data(), &id, &nonce, &suite)) {
+  arctic::path::Number number = 0;
+  if (size >= kHelloLength && DecodeHello(bytes.data(), &id, &nonce, &suite, &number)) {
     uint8_t again[kHelloLength];
-    EncodeHello(id, nonce, suite, again);
+    EncodeHello(id, nonce, suite, again, number);
     Require(memcmp(again, bytes.data(), sizeof again) == 0);
   }
   if (size >= kWelcomeLength && DecodeWelcome(bytes.data(), &nonce, &suite)) {
     uint8_t again[kWelcomeLength];
-    EncodeWelcome(nonce, suite, again);
+    EncodeWelcome(nonce, suite, again, number);
     Require(memcmp(again, bytes.data(), sizeof again) == 0);
   }
   if (size >= 4 && size >= 4u + bytes[3]) {

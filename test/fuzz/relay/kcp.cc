@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-#include "../../../src/native/kcp/association.h"
+#include "../kcp/solo.h"
 
 using namespace arctic;
 using namespace arctic::kcp;
@@ -34,7 +34,7 @@ void Decode(const uint8_t* bytes, size_t length) {
   (void)DecodeAck(bytes, length, &ack);
 }
 
-void Own(Association& end, uint8_t how, int64_t now) {
+void Own(Solo& end, uint8_t how, int64_t now) {
   uint8_t bytes[4096] = {};
   for (Stream* stream : end.opened) stream->owner = &end;
   end.opened.clear();
@@ -67,7 +67,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size < 1) return 0;
   Settings settings;
   if ((data[0] & 2) != 0) settings.suite = arctic::FastestSuite(true);
-  Association end((data[0] & 1) != 0, KeyOf(1), KeyOf(2), 7, 0, 1000, settings);
+  Solo end((data[0] & 1) != 0, KeyOf(1), KeyOf(2), 7, 0, 1000, settings);
   Sealer sealer(KeyOf(2), settings.suite);
   Batch batch;
   int64_t now = 0;

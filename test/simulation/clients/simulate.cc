@@ -5,7 +5,7 @@
 
 #include <functional>
 
-#include "../../../src/native/kcp/association.h"
+#include "../../fuzz/kcp/solo.h"
 #include "../../../src/native/tunnel/gauge.h"
 
 using namespace arctic;
@@ -81,7 +81,7 @@ class Kcp {
     settings.ledger = ledger;
     return settings;
   }
-  void Send(kcp::Association* from, Wire* wire, kcp::Association* to) {
+  void Send(kcp::Solo* from, Wire* wire, kcp::Solo* to) {
     batch_.Clear();
     from->Send(now, &batch_);
     const uint8_t* at = batch_.bytes();
@@ -91,7 +91,7 @@ class Kcp {
     }
   }
 
-  kcp::Association near_, far_;
+  kcp::Solo near_, far_;
   kcp::Batch batch_;
   std::map<uint32_t, Flow*> flows_;
 };

@@ -20,14 +20,12 @@ struct Thread {
   int64_t now() const { return now_us; }
   void After(Timer* one, int64_t us, std::function<void()> due) { *(timer = one) = {now_us + us, std::move(due)}; }
 };
-struct Peer {
-  struct {
-    std::shared_ptr<line::Ledger> ledger;
-  } path;
+struct Path {
+  std::shared_ptr<line::Ledger> ledger;
 };
 struct Link {
   simulation::Bbr* fd;
-  Peer* peer;
+  Path* path;
   LinkShare share{};
   LinkCongestion congestion{};
   bool dead = false;
@@ -61,8 +59,8 @@ namespace simulation {
 
 class Links {
  public:
-  Links(std::shared_ptr<arctic::line::Ledger> ledger, std::deque<Bbr>* bbrs) : peer_{{std::move(ledger)}} {
-    for (Bbr& bbr : *bbrs) set_.push_back(&links_.emplace_back(arctic::relay::simulated::Link{&bbr, &peer_}));
+  Links(std::shared_ptr<arctic::line::Ledger> ledger, std::deque<Bbr>* bbrs) : path_{std::move(ledger)} {
+    for (Bbr& bbr : *bbrs) set_.push_back(&links_.emplace_back(arctic::relay::simulated::Link{&bbr, &path_}));
   }
 
   void Step(int64_t now_us) {
@@ -77,7 +75,7 @@ class Links {
 
  private:
   arctic::relay::simulated::Thread thread_;
-  arctic::relay::simulated::Peer peer_;
+  arctic::relay::simulated::Path path_;
   std::list<arctic::relay::simulated::Link> links_;
   arctic::relay::simulated::LinkSet set_;
   arctic::relay::simulated::Pacing pacing_{thread_, set_};

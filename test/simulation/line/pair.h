@@ -3,14 +3,14 @@
 
 #include <utility>
 
-#include "../../../src/native/kcp/association.h"
+#include "../../fuzz/kcp/solo.h"
 #include "wire.h"
 
 namespace simulation {
 
 class Pair {
  public:
-  using Association = arctic::kcp::Association;
+  using Association = arctic::kcp::Solo;
   using Stream = arctic::kcp::Stream;
 
   struct End {

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
+#include "../../path/number.h"
 #include "../wire/link_keys.h"
 #include "limits.h"
 #include "rules.h"
@@ -37,10 +39,20 @@ struct Service {
   }
 };
 
+// An `EnginePath`.
+struct PathSetting {
+  path::Number number = 0;
+  uint32_t mark = 0;
+  std::optional<Address> address;
+  bool standby = false;
+};
+
 struct PeerAddress {
   std::string id;
   Address address;
   uint16_t port = 0;
+  // Empty for path 0 alone.
+  std::vector<PathSetting> paths = {};
 };
 
 struct Configure {
@@ -54,7 +66,7 @@ struct SetSession {
   bool initiator = false;
   // Dial under this one from now on.
   bool current = false;
-  bool resumes = false, chacha = false;
+  bool resumes = false, chacha = false, paths = false;
 };
 struct NoSession {
   SessionId id{};
@@ -100,7 +112,7 @@ struct ResetFlows {
 // Of the path to a peer; unknown: each link goes by the round trip of its handshake.
 enum class PathKind : uint8_t { kUnknown, kShort, kLong };
 struct SetPath {
-  std::string peer;
+  path::Id path;
   PathKind kind = PathKind::kUnknown;
 };
 // Asks for a view of the flows; the event `flows` with this token brings it.

@@ -45,6 +45,21 @@ Json CarrierStats(const PathCounters& of) {
           {"path", path}};
 }
 
+Json PathActivity(const PathCounters& of) {
+  const DatagramCounters& kcp = of.datagrams;
+  return {{"served", NameOf(of.served.phase())},
+          {"carries", of.carries.load()},
+          {"receivedBytes", of.received},
+          {"remoteIp", of.remote},
+          {"dialedKcp", NameOf(of.kcp.phase())},
+          {"kcp",
+           {{"phase", NameOf(kcp.phase)},
+            {"carries", kcp.carries.load()},
+            {"rttMs", kcp.rtt_us == 0 ? nullptr : Millis(kcp.rtt_us)},
+            {"sentBytes", kcp.sent},
+            {"receivedBytes", kcp.received}}}};
+}
+
 Json KcpStats(const LineCounters& of, path::Phase phase) {
   // The relay itself leads flows past a suspect association, so the choice of the transport stays.
   return {{"state", phase == path::Phase::kProbing ? "trying" : phase == path::Phase::kDown ? "unreachable" : "up"},
@@ -129,6 +144,11 @@ void Counters::ForgetLine(const std::string& peer) {
   lines_.erase(peer);
 }
 
+void Counters::SetRemote(PathCounters* path, std::string address) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  path->remote = std::move(address);
+}
+
 void Counters::SetCongestionControl(const std::string& name) {
   const std::lock_guard<std::mutex> lock(mutex_);
   congestion_control_ = name;
@@ -155,7 +175,11 @@ Json Counters::Stats(int64_t now_us) const {
     }
     services.Set(id, {{"entry", entry}, {"exit", exit}});
   }
-  for (const auto& [id, counters] : peers_) carriers.Set(id, CarrierStats(*counters));
+  Json activity = Json::Object();
+  for (const auto& [id, counters] : peers_) {
+    carriers.Set(id, CarrierStats(*counters));
+    if (id.find('/') != std::string::npos) activity.Set(id, PathActivity(*counters));
+  }
   for (const auto& [id, counters] : lines_) kcp.Set(id, KcpStats(*counters, peers_.at(id)->kcp.phase()));
   for (const auto& [id, ledger] : atlas->All()) {
     const line::View out = ledger->Outgoing(now_us), in = ledger->Incoming();
@@ -173,7 +197,7 @@ Json Counters::Stats(int64_t now_us) const {
           {"carriers", carriers},
           {"kcp", kcp},
           {"lines", lines},
-          {"paths", Json::Array()}};
+          {"activity", activity}};
 }
 
 }  // namespace arctic::relay

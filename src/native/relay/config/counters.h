@@ -42,6 +42,23 @@ struct ServiceCounters {
   std::atomic<uint64_t> opened[kOpenBuckets]{};
 };
 
+// The notes of Spreader on a path.
+struct PathLoad {
+  std::atomic<int64_t> busy{0}, placed{0};
+  std::atomic<double> delay_us{0}, rate{0};
+  std::atomic<bool> full{false};
+  // First thread: the path's bytes at the last look.
+  uint64_t sent = 0, received = 0;
+};
+
+// All KCP lines on a path, whichever end has dialed them.
+struct DatagramCounters {
+  std::atomic<uint64_t> sent{0}, received{0}, rtt_us{0};
+  std::atomic<bool> carries{false};
+  // That of the best line; probing without one.
+  std::atomic<path::Phase> phase{path::Phase::kProbing};
+};
+
 // The bytes are those of this side's sending, retransmitted ones counted again; sampled, seconds behind.
 struct PathCounters {
   // Of the peer in an Account.
@@ -54,6 +71,15 @@ struct PathCounters {
   std::atomic<uint64_t> called{0};
   path::Tcp tcp;
   path::Kcp kcp;
+  // At an exit: whether the entry's links arrive, or this host's callbacks do.
+  path::Transport served{path::kDownUs};
+  // These count only beside other paths.
+  std::atomic<uint64_t> received{0};
+  std::atomic<bool> carries{false};
+  // The peer's address as text, from the newest link or line. Counters guards it.
+  std::string remote;
+  PathLoad load;
+  DatagramCounters datagrams;
   // Watchdog: when an idle link last had its turn, and when one was lost.
   Latest polled, lost;
   // When a bulk flow last ended, and when the peer last got a report of the line.
@@ -89,11 +115,13 @@ class Counters {
 
   std::shared_ptr<ServiceCounters> Service(const std::string& id, const char* side);
   void ForgetService(const std::string& id, const char* side);
+  // These three take the name of a path.
   std::shared_ptr<PathCounters> Peer(const std::string& id);
   std::shared_ptr<LineCounters> Line(const std::string& peer);
   void ForgetLine(const std::string& peer);
+  void SetRemote(PathCounters* path, std::string address);
   void SetCongestionControl(const std::string& name);
-  // `TproxyStats`, and the number of `flows`.
+  // `RelayStats` of src/engines/tproxy/path-stats.ts.
   Json Stats(int64_t now_us) const;
   // The payload since the last call, as JSON.
   std::string TakeUsage();

@@ -72,17 +72,86 @@ ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Si
   return next;
 }
 
-Directory::Changes Directory::Apply(const Configuration& config) {
+path::Rank Peer::BestRank(int64_t now_us) const {
+  path::Rank best = path::Rank::kUnused;
+  for (const Path* path : configured_paths) best = std::min(best, path->Rank(now_us));
+  return best;
+}
+
+path::Phase Peer::TcpPhase() const {
+  path::Phase best = configured_paths.empty() ? paths.at(0).tcp->phase() : path::Phase::kDown;
+  for (const Path* path : configured_paths) best = Better(best, path->tcp->phase());
+  return best;
+}
+
+path::Phase Peer::KcpPhase() const {
+  path::Phase best = configured_paths.empty() ? paths.at(0).kcp->phase() : path::Phase::kDown;
+  for (const Path* path : configured_paths) best = Better(best, path->kcp->phase());
+  return best;
+}
+
+bool Peer::GoneSince(int64_t since) const {
+  bool gone = false;
+  for (const auto& [number, path] : paths) {
+    if (path.tcp->GoneSince(since)) {
+      gone = true;
+    } else if (path.configured && path.tcp->phase() == path::Phase::kUp) {
+      return false;
+    }
+  }
+  return gone;
+}
+
+bool Peer::HasOtherUp(const Path* path) const {
+  return std::any_of(configured_paths.begin(), configured_paths.end(),
+                     [path](const Path* one) { return one != path && one->tcp->phase() == path::Phase::kUp; });
+}
+
+void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, std::vector<Path*>* moved) {
+  const std::vector<Path*> before = std::exchange(peer->configured_paths, {});
+  const auto where = [](const Path* path) { return std::pair(path->address ? KeyOf(*path->address, path->port) : "", path->mark); };
+  const PathSetting only{0, 0, given.address, false};
+  for (const PathSetting& setting : given.paths.empty() ? std::vector{only} : given.paths) {
+    Path* path = PathOf(peer, setting.number);
+    const auto was = where(path);
+    const bool known = path->port != 0, kept = std::count(before.begin(), before.end(), path) > 0;
+    path->address = setting.address;
+    path->port = given.port;
+    path->mark = setting.mark;
+    path->standby = setting.standby;
+    path->configured = true;
+    if (!kept) path->configured_at = now_us;
+    if (known && was != where(path)) moved->push_back(path);
+    peer->configured_paths.push_back(path);
+  }
+  for (Path* path : before) {
+    if (!path->configured) moved->push_back(path);
+  }
+  if (given.paths.empty()) return;
+  has_uplinks_ = true;
+  // An exit calls an older entry back on path 0.
+  Path* first = peer->PathOf(0);
+  const auto was = where(first);
+  first->address = given.address;
+  first->port = given.port;
+  if (was != where(first)) moved->push_back(first);
+}
+
+Directory::Changes Directory::Apply(const Configuration& config, int64_t now_us) {
   Changes changes;
   changes.affect_flows = Update(&exits_, config.exits);
   changes.affect_flows |= Update(&entries_, config.entries);
-  for (auto& [id, peer] : peers_) peer->configured = peer->wanted = peer->warm = peer->served = false;
+  for (auto& [id, peer] : peers_) {
+    peer->configured = peer->wanted = peer->warm = peer->served = false;
+    for (auto& [number, path] : peer->paths) path.configured = false;
+  }
   for (const PeerAddress& given : config.peers) {
     Peer* peer = PeerOf(given.id);
-    if (peer->path.port != 0 && KeyOf(peer->path.address, peer->path.port) != KeyOf(given.address, given.port)) changes.moved.push_back(peer);
     peer->configured = true;
-    peer->path.address = given.address;
-    peer->path.port = given.port;
+    Configure(peer, given, now_us, &changes.moved);
+  }
+  for (auto& [id, peer] : peers_) {
+    if (!peer->configured) peer->configured_paths.clear();
   }
   by_mark_.clear();
   const auto warm = [](Peer* peer) {
@@ -115,14 +184,23 @@ Peer* Directory::PeerOf(const std::string& id) {
     peer = std::make_unique<Peer>();
     peer->id = id;
     peer->roster = &rosters_.Of(id);
-    Path& path = peer->path;
-    path.pool = &pools_.Of(id);
-    path.counters = counters_.Peer(id);
-    path.ledger = counters_.atlas->Of(id);
-    path.tcp = &path.counters->tcp;
-    path.kcp = &path.counters->kcp;
+    PathOf(peer.get(), 0);
   }
   return peer.get();
+}
+
+Path* Directory::PathOf(Peer* peer, path::Number number) {
+  Path& path = peer->paths[number];
+  if (path.peer != nullptr) return &path;
+  const std::string name = path::NameOf(peer->id, number);
+  path.peer = peer;
+  path.id = {peer->id, number};
+  path.pool = &pools_.Of(name);
+  path.counters = counters_.Peer(name);
+  path.ledger = counters_.atlas->Of(name);
+  path.tcp = &path.counters->tcp;
+  path.kcp = &path.counters->kcp;
+  return &path;
 }
 
 std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
@@ -135,6 +213,7 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->initiator = given.initiator;
     session->resumes = given.resumes;
     session->chacha = given.chacha;
+    session->paths = given.paths;
     PeerOf(given.peer)->roster->AddSession(given.id);
   }
   if (given.current) PeerOf(given.peer)->current = session;

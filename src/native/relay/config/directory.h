@@ -40,17 +40,33 @@ struct Peer {
   bool wanted = false, warm = false;
   // It is the entry of a service that exits here.
   bool served = false;
-  // First thread: this exit calls it back, and so keeps one idle link of its own (caller.h).
-  bool witnessed = false;
   // Links are dialed under this session.
   std::shared_ptr<Session> current;
   // When its newest session became known.
   int64_t agreed_at = 0;
   // All threads share it.
   Roster* roster = nullptr;
-  Path path;
+  // Made on first use, and kept. Path 0 is always there.
+  std::map<path::Number, Path> paths;
+  // In the order of their numbers.
+  std::vector<Path*> configured_paths;
+  // First thread: the phases that TypeScript knows, and the direction of its busy flows.
+  path::Phase told_tcp = path::Phase::kProbing, told_kcp = path::Phase::kProbing;
+  bool sends_most = false;
 
-  size_t WarmLinks(const Limits& limits) const { return warm ? limits.warm : witnessed ? 1 : 0; }
+  Path* PathOf(path::Number number) { return &paths.at(number); }
+  bool TellsPaths() const { return current != nullptr && current->paths; }
+  size_t WarmLinks(const Path& path, const Limits& limits) const {
+    if (!warm || !path.configured) return path.witnessed ? 1 : 0;
+    return path.standby ? std::min<size_t>(limits.warm, 1) : limits.warm;
+  }
+  path::Rank BestRank(int64_t now_us) const;
+  // Over TCP and KCP: that of its best path.
+  path::Phase TcpPhase() const;
+  path::Phase KcpPhase() const;
+  // One path shows that its agent has ended, and no other is up. A provider may reset and refuse all connections of one uplink.
+  bool GoneSince(int64_t since) const;
+  bool HasOtherUp(const Path* path) const;
 };
 
 class Directory {
@@ -59,13 +75,15 @@ class Directory {
   struct Changes {
     // A service was removed, or has another exit or rate.
     bool affect_flows = false;
-    // Peers with a new address.
-    std::vector<Peer*> moved;
+    // Paths with a new address or mark, and those that have come or gone beside others.
+    std::vector<Path*> moved;
   };
 
   Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools) : counters_(counters), rosters_(rosters), pools_(pools) {}
 
-  Changes Apply(const Configuration& config);
+  Changes Apply(const Configuration& config, int64_t now_us);
+  // Some peer has had another path than 0.
+  bool has_uplinks() const { return has_uplinks_; }
   // Lookups answer null for an unknown name.
   std::shared_ptr<ServiceState> Find(Side side, const std::string& id) const;
   std::shared_ptr<ServiceState> FindByMark(uint32_t mark) const;
@@ -73,6 +91,8 @@ class Directory {
 
   // Made on first use, and kept.
   Peer* PeerOf(const std::string& id);
+  Path* PathOf(const path::Id& id) { return PathOf(PeerOf(id.peer), id.number); }
+  Path* PathOf(Peer* peer, path::Number number);
   const std::map<std::string, std::unique_ptr<Peer>>& peers() const { return peers_; }
 
   std::shared_ptr<Session> AddSession(const SetSession& given);
@@ -80,9 +100,12 @@ class Directory {
   std::shared_ptr<Session> RetireSession(const SessionId& id);
 
  private:
+  void Configure(Peer* peer, const PeerAddress& given, int64_t now_us, std::vector<Path*>* moved);
+
   Counters& counters_;
   ByPeer<Roster>& rosters_;
   ByPeer<PoolLedger>& pools_;
+  bool has_uplinks_ = false;
   Services entries_, exits_;
   std::unordered_map<uint32_t, std::shared_ptr<ServiceState>> by_mark_;
   std::map<std::string, std::unique_ptr<Peer>> peers_;

@@ -7,8 +7,6 @@ namespace arctic::relay {
 
 // For a connection to a destination.
 constexpr int64_t kConnectUs = 10'000'000;
-// Between PINGs on the link that an exit holds to an entry that cannot dial it.
-constexpr int64_t kCallEveryUs = 5'000'000;
 // The wait after a failed dial doubles from the first value to the second.
 constexpr int64_t kLeastBackoffUs = 50'000, kMostBackoffUs = 2'000'000;
 

@@ -1,15 +1,28 @@
-// A path: the way from this host's uplink to one address of a peer, with everything that is known of it. A link belongs to a
-// path. Sessions and flows belong to the peer, so a flow can outlive its link and its address. Each peer has one path.
+// A path: the way from one uplink of this host to one of a peer, with everything that is known of it. A link belongs to a path.
+// Sessions and flows belong to the peer, so a flow can outlive its link and its path. Hosts without uplinks have only path 0.
 #pragma once
 
+#include "../../path/choice.h"
 #include "pool_ledger.h"
 
 namespace arctic::relay {
 
+struct Peer;
+
 struct Path {
   // Each thread has its own copy of these.
-  Address address;
+  Peer* peer = nullptr;
+  path::Id id;
+  // Otherwise it only takes the links that the peer dials.
+  bool configured = false;
+  bool standby = false;
+  // First thread: this exit calls the peer back, and so keeps one idle link of its own (caller.h).
+  bool witnessed = false;
+  // Absent if only the peer can dial.
+  std::optional<Address> address;
   uint16_t port = 0;
+  // 0 for the relay's own.
+  uint32_t mark = 0;
   PathKind kind = PathKind::kUnknown;
   // All threads share the rest: the count of links, the model of the line, and the state of each transport.
   PoolLedger* pool = nullptr;
@@ -17,6 +30,14 @@ struct Path {
   std::shared_ptr<line::Ledger> ledger;
   path::Tcp* tcp = nullptr;
   path::Kcp* kcp = nullptr;
+  int64_t configured_at = 0;
+
+  path::Rank Rank(int64_t now_us) const {
+    return configured ? path::RankOf(tcp->phase(), standby, now_us - configured_at < path::kSecond) : path::Rank::kUnused;
+  }
 };
+
+// Between PINGs on the link that an exit holds to an entry that cannot dial it.
+inline int64_t CallEvery(const Path& path) { return (path.standby ? 25 : 5) * path::kSecond; }
 
 }  // namespace arctic::relay

@@ -73,6 +73,8 @@ class Roster {
 
   // When the peer was last asked for missing flows, and the last lines for the log.
   Latest asked, told_suspended, told_resumed;
+  // When a flow last moved to another path for its share.
+  Latest spread;
 
  private:
   using Places = std::unordered_map<uint64_t, Place>;

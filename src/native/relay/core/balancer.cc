@@ -25,7 +25,7 @@ bool CanMove(const Link& link, int64_t now_us) {
 // Only the first thread can move a flow to KCP.
 bool AwaitsKcp(const Link& link) {
   if (!link.dialer() || link.flow == nullptr || !link.flow->resumable() || !link.flow->service->config->kcp) return false;
-  return link.flow->resume.attempt > 0 || link.path().kcp->phase() == path::Phase::kUp;
+  return link.flow->resume.attempt > 0 || link.peer->KcpPhase() == path::Phase::kUp;
 }
 
 }  // namespace

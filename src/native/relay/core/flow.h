@@ -51,6 +51,9 @@ struct Continuity {
   // Its links that died while the line worked (liveness.cc), and its repeated OPENs.
   uint8_t strikes = 0, reopens = 0;
   path::Placement placement;
+  // Spreader: its bytes at the last review, and the path for its next link.
+  uint64_t reviewed_bytes = 0;
+  std::optional<path::Number> moves_to;
   // When it last began to work on a link. `suspended_at` is 0 while it does.
   int64_t joined_at = 0, suspended_at = 0;
   // While it waits: the first sign of life of the exit that has replaced its own.
@@ -98,8 +101,8 @@ struct Flow : Pollable {
   Destination destination = Destination::kAwaited;
   // Exit of a hub: the port of its connection to the junction, until the outcome has come.
   uint16_t junction = 0;
-  // Entry: it waits for a link to this peer.
-  Peer* waits_for = nullptr;
+  // Entry: it waits for a link on this path.
+  Path* waits_for = nullptr;
   // It has been idle, and lets other flows have the first links.
   bool patient = false;
   // It has lost one link already.

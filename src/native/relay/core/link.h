@@ -105,6 +105,10 @@ struct Link : Pollable {
   bool admitted = false;
   Stage stage = Stage::kHello;
   Peer* peer = nullptr;
+  // Over KCP: the one on which its conversation began.
+  Path* path = nullptr;
+  // The path as HELLO names it; 0 towards a peer that cannot tell paths apart.
+  path::Number named = 0;
   std::shared_ptr<Session> session;
   SessionId wanted_session;
   Nonce dialer_nonce;
@@ -155,19 +159,20 @@ struct Link : Pollable {
   size_t sent = 0;
   // Handshake, then discarding after a refusal.
   Timer timer;
-  // Instead of a connection: a conversation of a KCP association, for one flow, its frames without tags.
+  // Instead of a connection: a conversation of a KCP bundle, for one flow, its frames without tags.
   kcp::Stream* stream = nullptr;
-  kcp::Line* line = nullptr;
+  kcp::Bundle* bundle = nullptr;
   kcp::Endpoint* endpoint = nullptr;
   // Bytes of a DATA frame still to come, and the beginning of another frame.
   uint32_t data_left = 0;
   std::vector<uint8_t> head;
 
-  Path& path() const { return peer->path; }
+  // It can use all paths.
+  bool bundled() const { return bundle != nullptr && bundle->name != 0; }
   bool carrier() const { return role <= Role::kTurned; }
   // It has the dialer's part in the format.
   bool dialer() const { return role != Role::kAccepted && role != Role::kTurned && role != Role::kCallee; }
-  bool pooled() const { return dialer() && carrier() && line == nullptr; }
+  bool pooled() const { return dialer() && carrier() && bundle == nullptr; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool in_use() const { return flow != nullptr || undecided() || refusing; }
   bool resumes() const { return stage == Stage::kEstablished && session->resumes; }

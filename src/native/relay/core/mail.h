@@ -30,13 +30,13 @@ struct Captured {
 struct MovedLink {
   Link* link;
 };
-// A flow of another thread waits for a link to this peer.
+// A flow of another thread waits for a link on this path.
 struct LinkWanted {
-  std::string peer;
+  path::Id path;
 };
 // The verdict on one link concerns the others that have been silent since then.
 struct LinksSilent {
-  std::string peer;
+  path::Id path;
   int64_t since;
   path::Verdict verdict;
 };
@@ -61,7 +61,7 @@ struct FlowNews {
 struct CallNews {
   enum class Kind { kLink, kWanted, kSwitched };
   Kind kind;
-  std::string peer;
+  path::Id path;
 };
 using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksSilent, MovedFlow,
                             FlowNews, CallNews, std::unique_ptr<Inheritance>>;

@@ -45,11 +45,9 @@ void Entry::OnSyns() {
 }
 
 void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
-  uint32_t mark = 0;
-  socklen_t length = sizeof mark;
-  getsockopt(fd, SOL_SOCKET, SO_MARK, &mark, &length);
+  const uint32_t mark = MarkOf(fd);
   sockaddr_storage to;
-  length = sizeof to;
+  socklen_t length = sizeof to;
   getsockname(fd, reinterpret_cast<sockaddr*>(&to), &length);
   Open open;
   FromSockaddr(from, &open.source, &open.source_port);
@@ -81,7 +79,11 @@ bool Entry::NeedsFirstThread(const ServiceState* service, const Open& open) {
   if (service == nullptr) return true;
   const Service& config = *service->config;
   // A flow that waits for a TCP link may get KCP instead.
-  return config.kcp || (config.probed && directory_.PeerOf(config.peer)->path.counters->idle == 0) || destinations_.HasDialFor(open);
+  const auto has_link = [this, &config] {
+    const std::vector<Path*>& paths = directory_.PeerOf(config.peer)->configured_paths;
+    return std::any_of(paths.begin(), paths.end(), [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); });
+  };
+  return config.kcp || (config.probed && !has_link()) || destinations_.HasDialFor(open);
 }
 
 void Entry::Take(Captured captured) {
@@ -130,7 +132,7 @@ void Entry::Lease(Flow* flow) {
   const Service& service = *flow->service->config;
   Peer* peer = flow->suspended() ? flow->resume.peer : directory_.PeerOf(service.peer);
   if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) return flows_.Attach(flow, link);
-  pool_.Lease(peer, flow);
+  pool_.Lease(spreader_.Choose(peer, flow), flow);
 }
 
 void Entry::Reopen(Flow* flow) {
@@ -148,10 +150,15 @@ bool Entry::Retry(Flow* flow) {
 }
 
 void Entry::Redirect(Peer* peer) {
-  for (Flow* flow : pool_.Waiting(peer)) {
-    if (flow->waits_for != peer) continue;
+  for (auto& [number, path] : peer->paths) Redirect(&path);
+}
+
+void Entry::Redirect(Path* path) {
+  Peer* peer = path->peer;
+  for (Flow* flow : pool_.Waiting(path)) {
+    if (flow->waits_for != path) continue;
     const Service& service = *flow->service->config;
-    if (service.peer != peer->id && !flow->suspended()) {
+    if ((service.peer != peer->id && !flow->suspended()) || spreader_.HasBetter(path)) {
       pool_.Withdraw(flow);
       Lease(flow);
     } else if (Link* link = service.kcp ? lines_.Open(peer) : nullptr) {

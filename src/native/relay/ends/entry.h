@@ -4,6 +4,7 @@
 #include "../config/own_host.h"
 #include "../peer/lines.h"
 #include "../peer/pool.h"
+#include "../peer/spreader.h"
 #include "admission.h"
 #include "junction.h"
 
@@ -11,10 +12,10 @@ namespace arctic::relay {
 
 class Entry : public FlowOwner {
  public:
-  Entry(Thread& thread, Directory& directory, Capacity& capacity, Flows& flows, Pool& pool, Lines& lines, Mail& mail,
-        const OwnHost& own_host, Destinations& destinations, Junction& junction)
-      : thread_(thread), directory_(directory), capacity_(capacity), flows_(flows), pool_(pool), lines_(lines), mail_(mail),
-        own_host_(own_host), destinations_(destinations), junction_(junction) {}
+  Entry(Thread& thread, Directory& directory, Capacity& capacity, Flows& flows, Pool& pool, Spreader& spreader, Lines& lines,
+        Mail& mail, const OwnHost& own_host, Destinations& destinations, Junction& junction)
+      : thread_(thread), directory_(directory), capacity_(capacity), flows_(flows), pool_(pool), spreader_(spreader), lines_(lines),
+        mail_(mail), own_host_(own_host), destinations_(destinations), junction_(junction) {}
 
   void Listen(const ListenSyns& listen);
   void OnSyns();
@@ -27,7 +28,7 @@ class Entry : public FlowOwner {
   void Reopen(Flow* flow);
   // Finds another link for a flow without an id that has lost its own. False if the flow has to end.
   bool Retry(Flow* flow);
-  // Flows that wait for a link to this peer follow their service to another exit, or to KCP.
+  // Flows that wait for a link to this peer follow their service to another exit, to KCP, or to a better path.
   void Redirect(Peer* peer);
   void Stop();
 
@@ -37,6 +38,7 @@ class Entry : public FlowOwner {
   void OnSuspended(Flow* flow) override { Lease(flow); }
   void OnEnded(Flow* flow) override;
   void OnReleased(Link* link) override { pool_.OnReleased(link); }
+  void Redirect(Path* path);
   void Take(Captured captured);
   bool NeedsFirstThread(const ServiceState* service, const Open& open);
   void NoteClient(const ServiceState& service, const Address& source);
@@ -47,6 +49,7 @@ class Entry : public FlowOwner {
   Capacity& capacity_;
   Flows& flows_;
   Pool& pool_;
+  Spreader& spreader_;
   Lines& lines_;
   Mail& mail_;
   const OwnHost& own_host_;

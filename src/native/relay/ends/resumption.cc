@@ -156,13 +156,15 @@ void Resumption::Review() {
   }
   for (const auto& [id, peer] : directory_.peers()) {
     pool_.Beat(peer.get());
-    if (peer->path.tcp->Hurried(thread_.now())) {
-      lines_.Hurry(peer.get());
-      entry_.Redirect(peer.get());
-      pool_.Hurry(peer.get());
-    }
-    if (Link* link = peer->roster->has_lost() ? pool_.AnyIdle(peer.get()) : nullptr; link != nullptr && link->resumes()) {
-      for (const uint64_t lost : peer->roster->TakeLost()) SendLost(link, lost);
+    for (auto& [number, path] : peer->paths) {
+      if (path.tcp->Hurried(thread_.now())) {
+        lines_.Hurry(&path);
+        entry_.Redirect(peer.get());
+        pool_.Hurry(&path);
+      }
+      if (Link* link = peer->roster->has_lost() ? pool_.AnyIdle(&path) : nullptr; link != nullptr && link->resumes()) {
+        for (const uint64_t lost : peer->roster->TakeLost()) SendLost(link, lost);
+      }
     }
   }
 }
@@ -170,7 +172,7 @@ void Resumption::Review() {
 void Resumption::ReviewWaiting(Flow* flow) {
   Peer* peer = flow->resume.peer;
   const int64_t waited = thread_.now() - flow->resume.suspended_at;
-  const bool gone = peer->path.tcp->GoneSince(flow->resume.joined_at);
+  const bool gone = peer->GoneSince(flow->resume.joined_at);
   const bool entry = flow->side == Side::kEntry;
   const bool replaced = entry && flow->service->config->peer != peer->id;
   // No byte has left and none has come, so the flow is as good as a new connection.
@@ -182,14 +184,14 @@ void Resumption::ReviewWaiting(Flow* flow) {
   if (fresh && long_enough) return flows_.GiveUp(flow, "no link came in time");
   if (replaced) {
     // When this host's own line is down, a service also changes its exit. The flow's own exit then returns with the other.
-    path::Tcp& rival = *directory_.PeerOf(flow->service->config->peer)->path.tcp;
-    rival.watched.Note(thread_.now());
-    const bool works = rival.WorksSince(flow->resume.suspended_at, &flow->resume.rival_heard_at);
-    if (works && long_enough && peer->path.tcp->phase() != path::Phase::kUp)
-      return flows_.GiveUp(flow, "another exit has taken over");
+    bool works = false;
+    for (auto& [number, rival] : directory_.PeerOf(flow->service->config->peer)->paths) {
+      if (!rival.standby) rival.tcp->watched.Note(thread_.now());
+      works = works || rival.tcp->WorksSince(flow->resume.suspended_at, &flow->resume.rival_heard_at);
+    }
+    if (works && long_enough && peer->TcpPhase() != path::Phase::kUp) return flows_.GiveUp(flow, "another exit has taken over");
   }
   if (!entry || flow->link != nullptr) return;
-  peer->path.tcp->awaited.Note(thread_.now());
   // Its client has something to say now.
   if (flow->waiting() && flow->patient && flow->readable) pool_.Withdraw(flow);
   if (!flow->waiting()) entry_.Lease(flow);
@@ -202,8 +204,11 @@ void Resumption::FollowTransport(Flow* flow) {
   path::Placement::Stay stay;
   stay.on_kcp = link->stream != nullptr;
   // Many flows move to TCP only as fast as the pool refills.
-  stay.may_move = stay.on_kcp != flow->service->config->kcp && flow->connected() && !link->stalled && flows_.CanResume(flow) &&
-                  (stay.on_kcp ? link->path().counters->idle > 0 : lines_.Reaches(link->peer));
+  const std::vector<Path*>& paths = link->peer->configured_paths;
+  const auto has_link = [](const Path* path) { return path->counters->idle > 0; };
+  const bool wants_kcp = flow->service->config->kcp && !lines_.IsMetered(link->peer);
+  stay.may_move = stay.on_kcp != wants_kcp && flow->connected() && !link->stalled && flows_.CanResume(flow) &&
+                  (stay.on_kcp ? std::any_of(paths.begin(), paths.end(), has_link) : lines_.Reaches(link->peer));
   stay.resumed = flow->resume.attempt > 0;
   stay.lasted_us = thread_.now() - flow->resume.joined_at;
   stay.quiet_us = link->writable ? thread_.now() - flow->moved_at : 0;

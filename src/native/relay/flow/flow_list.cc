@@ -7,16 +7,16 @@
 namespace arctic::relay {
 namespace {
 
-// `FlowView['path']`. Over KCP it is that of the association, which other flows share. Its congestion control has no name.
+// `FlowView['path']`. Over KCP it is that of the leading association, which other flows share. Its congestion control has no name.
 Json PathUnder(const Link& link) {
   PathSample path;
   Json loss = nullptr;
   if (link.stream == nullptr) {
     SamplePath(link.fd, &path);
     if (path.bytes_sent > 0) loss = static_cast<double>(path.bytes_retransmitted) / static_cast<double>(path.bytes_sent);
-  } else {
-    const kcp::Association& association = *link.line->association;
-    path.rtt_us = static_cast<uint32_t>(association.smoothed_rtt());
+  } else if (const kcp::Lane* lead = link.bundle->lanes.lead()) {
+    const auto& association = static_cast<const kcp::Association&>(*lead);
+    path.rtt_us = static_cast<uint32_t>(association.srtt);
     path.min_rtt_us = static_cast<uint32_t>(association.allowance().base_rtt_us);
     path.bytes_sent = association.totals().sent_bytes;
     path.bytes_retransmitted = association.totals().repeated_bytes;

@@ -54,7 +54,7 @@ void Flows::Join(Flow* flow, Link* link) {
   link->flow = flow;
   flow->link = link;
   link->share.client = flow->client();
-  if (link->stream != nullptr) link->line->association->SetClient(link->stream, link->share.client);
+  if (link->stream != nullptr) link->bundle->SetClient(link->stream, link->share.client);
   congestion_.RenewEstimate(link);
   if (flow->suspended()) return;
   flow->reused = link->number > 1;
@@ -140,7 +140,7 @@ void Flows::OnEvents(Flow* flow, uint32_t events) {
   // The socket was closed earlier in this round.
   if (flow->fd < 0) return;
   // The idle link of another thread is about to arrive, and the destination then gets the data that came before a reset.
-  if (flow->waiting() && !flow->suspended() && flow->waits_for->path.counters->idle > 0) return;
+  if (flow->waiting() && !flow->suspended() && flow->waits_for->counters->idle > 0) return;
   if ((events & (EPOLLERR | EPOLLHUP)) != 0 && (flow->waiting() || flow->suspended() || flow->sent != Ended::kNo)) {
     // Nobody reads here (any more), so recv will not tell of a reset.
     const int error = PendingError(flow->fd);
@@ -251,7 +251,7 @@ void Flows::Read(Flow* flow) {
 
 void Flows::NoteUsage(const Flow* flow, Usage::Bytes bytes) {
   if (flow->open.IsLineTest()) return;
-  const Account account{flow->service->counters->number, flow->link->peer->path.counters->number, flow->side == Side::kExit};
+  const Account account{flow->service->counters->number, flow->link->peer->paths.begin()->second.counters->number, flow->side == Side::kExit};
   thread_.usage().Note(account, flow->open.source.bytes, flow->open.source.width, bytes);
 }
 

@@ -57,7 +57,7 @@ void Watchdog::Check() {
   const int64_t every = std::min({ping_every / 3, silence / 4, idle_flow / 2, unanswered / 6, keepalive / 8});
   thread_.After(&timer_, std::max<int64_t>(100000, every), [this] { Check(); });
   CheckFlows();
-  std::unordered_map<Peer*, std::vector<Link*>> idle;
+  std::unordered_map<Path*, std::vector<Link*>> idle;
   size_t checks = 0;
   for (Link* link : links_.Snapshot()) {
     if (link->dead) continue;
@@ -90,28 +90,28 @@ void Watchdog::Check() {
       if (link->out.empty()) links_.Close(link, nullptr);
       continue;
     }
-    const bool beyond = link->path().counters->idle > link->peer->WarmLinks(limits);
+    const bool beyond = link->path->counters->idle > link->peer->WarmLinks(*link->path, limits);
     const bool silent = link->pinged_at > link->heard_at && thread_.now() - link->pinged_at >= ping_every;
     if (silent) {
       links_.Close(link, "the peer does not answer on an idle link");
     } else if (beyond && thread_.now() - link->idle_since >= Micros(limits.idle_timeout)) {
       links_.Close(link, nullptr);
     } else {
-      idle[link->peer].push_back(link);
+      idle[link->path].push_back(link);
     }
   }
-  for (const auto& [peer, links] : idle) PingIdle(peer, links);
+  for (const auto& [path, links] : idle) PingIdle(path, links);
 }
 
-// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost.
-void Watchdog::PingIdle(Peer* peer, const std::vector<Link*>& links) {
+// One link in each period shows that the peer is there. The others only have to stay open, until a link is lost. So does a standby's.
+void Watchdog::PingIdle(Path* path, const std::vector<Link*>& links) {
   const int64_t now = thread_.now(), period = Micros(thread_.limits().ping_every);
   // The acceptor's own frames do not count: it does not learn that they arrive.
   const auto used_at = [](const Link* link) { return std::max(link->pinged_at, link->idle_since); };
   const Link* oldest = *std::min_element(links.begin(), links.end(), [&](Link* a, Link* b) { return used_at(a) < used_at(b); });
-  const bool polls = now - used_at(oldest) >= period && peer->path.counters->polled.Due(now, period);
+  const bool polls = !path->standby && now - used_at(oldest) >= period && path->counters->polled.Due(now, period);
   // The acceptor closes a silent link. A third of its patience is left for the next check and for retransmissions.
-  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, peer->path.counters->lost);
+  const int64_t due_before = std::max<int64_t>(now - Micros(thread_.limits().silence_timeout) / 3 * 2, path->counters->lost);
   for (Link* link : links) {
     if (link->dead || link->pinged_at > link->heard_at) continue;
     if (used_at(link) >= due_before && !(polls && link == oldest)) continue;

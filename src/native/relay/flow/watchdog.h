@@ -14,7 +14,7 @@ class Watchdog {
 
  private:
   void CheckFlows();
-  void PingIdle(Peer* peer, const std::vector<Link*>& links);
+  void PingIdle(Path* path, const std::vector<Link*>& links);
   int64_t MovedAt(Flow* flow);
 
   Thread& thread_;

@@ -41,8 +41,8 @@ void Congestion::OnEstablished(Link* link) {
 
 // The link's peer is known now.
 void Congestion::Choose(Link* link) {
-  bool short_path = link->path().kind == PathKind::kShort;
-  if (link->path().kind == PathKind::kUnknown) {
+  bool short_path = link->path->kind == PathKind::kShort;
+  if (link->path->kind == PathKind::kUnknown) {
     PathSample path;
     short_path = SamplePath(link->fd, &path) && path.min_rtt_us > 0 && path.min_rtt_us < kShortPathUs;
   }
@@ -74,7 +74,7 @@ void Congestion::Follow(Link* link) {
   if (link->congestion.sent_at > 0) link->record = WholeSegments(path.mss);
   if (path.min_rtt_us == link->congestion.least_rtt_us) return;
   const uint32_t before = std::exchange(link->congestion.least_rtt_us, path.min_rtt_us);
-  link->path().counters->least_rtt_us = path.min_rtt_us;
+  link->path->counters->least_rtt_us = path.min_rtt_us;
   if (before == 0 || path.min_rtt_us < std::max(kLongerPath * before, kLongPathUs)) return;
   // BBR has sized its window by the old round trip.
   if (path.bbr) RestartBbr(link->fd);
@@ -87,7 +87,7 @@ bool Congestion::Count(Link* link, PathSample* sample) {
   PathSample& path = sample == nullptr ? own : *sample;
   if (link->peer == nullptr || !SamplePath(link->fd, &path)) return false;
   link->watch.sending = path.UnderWay();
-  PathCounters& counters = *link->path().counters;
+  PathCounters& counters = *link->path->counters;
   counters.sent += path.bytes_sent - link->congestion.counted_sent;
   counters.retransmitted += path.bytes_retransmitted - link->congestion.counted_retransmitted;
   counters.rtt_us = path.rtt_us;
@@ -110,7 +110,7 @@ void Congestion::RenewEstimate(Link* link) {
   const uint64_t window = path.BandwidthDelay();
   const uint64_t longest = std::max(link->congestion.longest, link->congestion.in_flow);
   const bool proven = !path.startup && longest >= kProvingWindows * window;
-  const uint64_t best_bandwidth = link->path().ledger->Outgoing(thread_.now()).bytes_per_second;
+  const uint64_t best_bandwidth = link->path->ledger->Outgoing(thread_.now()).bytes_per_second;
   link->congestion.taught = 0;
   if (path.startup || (proven && path.bandwidth >= best_bandwidth / 4 * 3)) return;
   // A window that is large already would leave in one burst.

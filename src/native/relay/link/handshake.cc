@@ -24,21 +24,27 @@ FrameType ConfirmationOf(Link::Role role) {
 
 }  // namespace
 
-Link* Links::Dial(Peer* peer, Link::Role role) {
+Link* Links::Dial(Path* path, Link::Role role) {
+  if (!path->address) {
+    errno = EDESTADDRREQ;
+    return nullptr;
+  }
   if (!capacity_.HasRoomForSocket()) {
     errno = EMFILE;
     return nullptr;
   }
-  Descriptor dialed(socket(peer->path.address.width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  Descriptor dialed(socket(path->address->width == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (dialed.fd() < 0) return nullptr;
   Tune(dialed.fd());
+  if (path->mark != 0) SetInt(dialed.fd(), SOL_SOCKET, SO_MARK, static_cast<int>(path->mark));
   sockaddr_storage to;
-  const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
+  const socklen_t length = ToSockaddr(*path->address, path->port, &to);
   if (connect(dialed.fd(), reinterpret_cast<sockaddr*>(&to), length) < 0 && errno != EINPROGRESS) return nullptr;
   Link* link = Begin(dialed.Release());
   link->stage = Link::Stage::kConnect;
-  link->peer = peer;
-  link->session = peer->current;
+  link->peer = path->peer;
+  link->path = path;
+  link->session = path->peer->current;
   link->role = role;
   return link;
 }
@@ -103,7 +109,8 @@ void Links::StartHello(Link* link) {
   RAND_bytes(link->dialer_nonce.data(), static_cast<int>(link->dialer_nonce.size()));
   uint8_t hello[kHelloLength];
   link->offered = link->session->Offer(thread_.limits().suite);
-  EncodeHello(link->session->id, link->dialer_nonce, link->offered, hello);
+  link->named = link->session->paths ? link->path->id.number : 0;
+  EncodeHello(link->session->id, link->dialer_nonce, link->offered, hello, link->named);
   link->stage = Link::Stage::kWelcome;
   AppendRaw(link, hello, sizeof hello);
 }
@@ -122,6 +129,7 @@ void Links::OnSession(const SessionId& id, const std::shared_ptr<Session>& sessi
 void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
   link->session = std::move(session);
   link->peer = directory_.PeerOf(link->session->peer);
+  link->path = link->peer->PathOf(0);
   // Told now, the dialer keeps its flow waiting; an established link may have a flow on it already, which would be lost.
   if (const char* refusal = capacity_.AdmitLink(link->peer->id)) {
     Close(link, refusal);
@@ -145,7 +153,7 @@ void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
 void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, Suite suite) {
   Secrets secrets;
   DeriveSecrets(link->session->id, link->session->key, dialer_is_initiator, link->dialer_nonce, acceptor, link->offered,
-                suite, &secrets);
+                suite, &secrets, link->named);
   const Key& ours = link->dialer() ? secrets.to_acceptor : secrets.to_dialer;
   const Key& theirs = link->dialer() ? secrets.to_dialer : secrets.to_acceptor;
   link->seal = std::make_unique<Direction>(ours, Direction::Use::kSeal, suite);
@@ -158,10 +166,19 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
   if (type != FrameType::kConfirm && (link->dialer() || !link->session->resumes)) return false;
   link->timer.Cancel();
+  // Only now is the number in HELLO known to be the peer's.
+  if (!link->dialer()) link->path = directory_.PathOf(link->peer, path::Turned(link->named));
+  // The callbacks of an exit that cannot tell paths apart serve the first.
+  const std::vector<Path*>& configured = link->peer->configured_paths;
+  if (type != FrameType::kConfirm && !link->session->paths && !configured.empty()) link->path = configured[0];
+  sockaddr_storage remote;
+  if (socklen_t length = sizeof remote; link->path->id.number != 0 && getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
+    thread_.counters().SetRemote(link->path->counters.get(), RemoteText(remote));
+  }
   congestion_.OnEstablished(link);
   memory_.Resize(link, 0);
-  link->path().tcp->OnConnected(thread_.now(), link->begun_at);
-  link->path().tcp->OnHeard(thread_.now());
+  link->path->tcp->OnConnected(thread_.now(), link->begun_at);
+  link->path->tcp->OnHeard(thread_.now());
   if (link->dialer()) {
     type = ConfirmationOf(link->role);
     Append(link, type, link->transcript.data(), link->transcript.size());
@@ -169,11 +186,11 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     if (link->dead) return true;
   } else {
     capacity_.EndHandshake(std::exchange(link->source, {}));
-    if (type == FrameType::kConfirm) link->path().tcp->dialed_in.Note(thread_.now());
+    if (type == FrameType::kConfirm) link->path->tcp->dialed_in.Note(thread_.now());
   }
   link->stage = Link::Stage::kEstablished;
   if (type == FrameType::kCalls && !link->dialer()) link->role = Link::Role::kCallee;
-  if (link->dialer() == (type != FrameType::kConfirm)) link->path().tcp->opener_heard.Note(thread_.now());
+  if (link->dialer() == (type != FrameType::kConfirm)) link->path->tcp->opener_heard.Note(thread_.now());
   if (type == FrameType::kTurn) {
     link->role = link->dialer() ? Link::Role::kTurned : Link::Role::kCalledFor;
     if (link->dialer() && std::exchange(link->admitted, false)) capacity_.EndLink(link->peer->id);
@@ -184,7 +201,7 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
     handler_.OnDialed(link);
     return true;
   }
-  if (link->carrier()) link->path().counters->accepted += 1;
+  if (link->carrier()) link->path->counters->accepted += 1;
   handler_.OnAccepted(link);
   // Retired between HELLO and CONFIRM.
   if (!link->dead && link->session->retired) Close(link, "the session of the carrier has been retired");

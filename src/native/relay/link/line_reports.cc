@@ -20,26 +20,33 @@ void LineReports::Send() {
     Link *moving = nullptr, *idle = nullptr;
   };
   const int64_t now = thread_.now();
-  std::unordered_map<Peer*, Way> ways;
+  std::unordered_map<Path*, Way> ways;
   for (Link* link : links_.all()) {
     if (link->dead || !link->resumes() || link->retiring || !link->carrier()) continue;
     if (link->flow == nullptr) {
-      if (link->stream == nullptr && link->training == 0 && !link->watch.suspect) ways[link->peer].idle = link;
+      if (link->stream == nullptr && link->training == 0 && !link->watch.suspect) ways[link->path].idle = link;
     } else if (now - link->flow->moved_at < kEveryUs || !link->writable) {
-      ways[link->peer].moving = link;
+      ways[link->path].moving = link;
+      if (!link->bundled()) continue;
+      for (const kcp::Lane* lane : link->bundle->lanes.all()) {
+        const auto* line = static_cast<const kcp::Line*>(lane->owner);
+        if (link->bundle->lanes.Carries(*lane)) ways[&link->peer->paths.at(line->number)].moving = link;
+      }
     }
   }
   const bool cpu_bound = IsCpuBound();
-  for (const auto& [peer, way] : ways) {
+  for (const auto& [path, way] : ways) {
     if (way.moving == nullptr) continue;
-    if (cpu_bound) peer->path.ledger->NoteCpuBound(now);
+    if (cpu_bound) path->ledger->NoteCpuBound(now);
     // Behind a flow's data the report would be seconds late.
     Link* link = way.idle != nullptr ? way.idle : way.moving;
-    line::View view = peer->path.ledger->Outgoing(now);
+    // The peer takes a report for one of its link's path, which a bundle does not have.
+    if (link->bundled() || (path->standby && !path->counters->carries && !path->counters->datagrams.carries)) continue;
+    line::View view = path->ledger->Outgoing(now);
     // A host that only receives over TCP has no model, but its CPU may be the limit.
     if (view.at == 0) view.base_rtt_us = link->congestion.least_rtt_us;
     if ((view.at == 0 && view.base_rtt_us < kLongPathUs) || link->dead || links_.IsBackedUp(link)) continue;
-    if (!peer->path.counters->reported.Due(now, kEveryUs * 9 / 10)) continue;
+    if (!path->counters->reported.Due(now, kEveryUs * 9 / 10)) continue;
     uint8_t payload[kLineLength];
     EncodeLine(view, payload);
     links_.Append(link, FrameType::kLine, payload, sizeof payload);
@@ -53,13 +60,15 @@ void LineReports::Follow(const Directory& directory) {
   for (const auto& [id, service] : directory.entries()) {
     if (service->config->avoids_udp) apart.insert(service->config->peer);
   }
-  for (const auto& [id, peer] : directory.peers()) peer->path.ledger->SetApart(apart.count(id) > 0);
+  for (const auto& [id, peer] : directory.peers()) {
+    for (const auto& [number, path] : peer->paths) path.ledger->SetApart(apart.count(id) > 0);
+  }
 }
 
 void LineReports::OnFrame(Link* link, const uint8_t* payload) {
   line::View view = DecodeLine(payload);
   view.at = thread_.now();
-  link->path().ledger->SetIncoming(view);
+  link->path->ledger->SetIncoming(view);
 }
 
 }  // namespace arctic::relay

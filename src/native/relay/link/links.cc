@@ -21,14 +21,14 @@ void Links::OnEvents(Link* link) {
     const int error = PendingError(link->fd);
     if (error != 0) {
       if (link->pooled()) {
-        if (error == ECONNREFUSED) link->path().tcp->OnRefused(thread_.now());
-        thread_.Emit("dial", {{"peer", link->peer->id}, {"error", error}});
+        if (error == ECONNREFUSED) link->path->tcp->OnRefused(thread_.now());
+        if (!link->peer->HasOtherUp(link->path)) thread_.Emit("dial", {{"peer", link->peer->id}, {"error", error}});
       }
       Close(link, nullptr);
       return;
     }
     // A private address may lead to another host.
-    if (link->pooled()) link->path().tcp->OnConnected(thread_.now(), link->begun_at);
+    if (link->pooled()) link->path->tcp->OnConnected(thread_.now(), link->begun_at);
     if (link->session != nullptr) {
       StartHello(link);
     } else {
@@ -81,10 +81,11 @@ void Links::Read(Link* link) {
       link->watch.unanswered_at = 0;
       link->watch.suspect = false;
       if (link->stage == Link::Stage::kEstablished && !link->hangup) {
-        link->path().tcp->OnHeard(thread_.now());
+        link->path->tcp->OnHeard(thread_.now());
+        if (link->path->id.number != 0) link->path->counters->received += static_cast<uint64_t>(got);
         // An exit dials its call link.
-        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer())) link->path().tcp->opener_heard.Note(thread_.now());
-        if (link->role == Link::Role::kAccepted) link->path().tcp->dialed_in.Note(thread_.now());
+        if (link->role == Link::Role::kCaller || (link->carrier() && !link->dialer())) link->path->tcp->opener_heard.Note(thread_.now());
+        if (link->role == Link::Role::kAccepted) link->path->tcp->dialed_in.Note(thread_.now());
       }
       balancer_.Note(link, static_cast<size_t>(got));
       memory_.OnRead(link, static_cast<size_t>(got));
@@ -107,11 +108,11 @@ void Links::Read(Link* link) {
 // The peer's side has ended the connection.
 void Links::NoteEnd(Link* link, bool orderly) {
   if (link->dialer() && !link->pooled()) return;
-  if (link->dialer()) return link->path().tcp->OnEnded(thread_.now());
+  if (link->dialer()) return link->path->tcp->OnEnded(thread_.now());
   // After an error that a send has taken, recv reports an end, too.
   PathSample path;
   if (orderly && link->resumes() && link->flow == nullptr && SamplePath(link->fd, &path) && path.finished) {
-    link->path().tcp->OnClosedWithoutBye(thread_.now());
+    link->path->tcp->OnClosedWithoutBye(thread_.now());
   }
 }
 
@@ -148,7 +149,7 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
       return true;
     case Link::Stage::kHello: {
       if (have < kHelloLength) return true;
-      if (!DecodeHello(at, &link->wanted_session, &link->dialer_nonce, &link->offered)) {
+      if (!DecodeHello(at, &link->wanted_session, &link->dialer_nonce, &link->offered, &link->named)) {
         Close(link, "this is not a carrier");
         return false;
       }
@@ -437,7 +438,8 @@ void Links::Detach(Link* link) {
 }
 
 void Links::Adopt(Link* link) {
-  link->peer = directory_.PeerOf(link->session->peer);
+  link->path = directory_.PathOf({link->session->peer, link->path->id.number});
+  link->peer = link->path->peer;
   buffers_.Adopt(&link->in);
   links_.insert(link);
   if (link->work > 0) balancer_.Add(link);

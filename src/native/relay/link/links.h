@@ -32,7 +32,7 @@ class Links {
   std::vector<Link*> Snapshot() const { return {links_.begin(), links_.end()}; }
 
   // Null with errno set if the dial fails at once.
-  Link* Dial(Peer* peer, Link::Role role = Link::Role::kDialed);
+  Link* Dial(Path* path, Link::Role role = Link::Role::kDialed);
   void Accept(int fd, const sockaddr_storage& from);
   // Continues the handshakes that wait for this session; null if TypeScript does not know it.
   void OnSession(const SessionId& id, const std::shared_ptr<Session>& session);

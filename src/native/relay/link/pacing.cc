@@ -23,10 +23,10 @@ void Pacing::Wake() {
 
 void Pacing::Tick() {
   for (Link* link : links_) {
-    if (link->share.bulk && !link->dead) Sample(link, &groups_.try_emplace(link->peer, *link->peer).first->second);
+    if (link->share.bulk && !link->dead) Sample(link, &groups_.try_emplace(link->path, *link->path).first->second);
   }
   int64_t senders = 0;
-  for (const auto& [peer, group] : groups_) senders += static_cast<int64_t>(group.senders.size());
+  for (const auto& [path, group] : groups_) senders += static_cast<int64_t>(group.senders.size());
   const int64_t period = std::max(kEveryUs, senders * kPerSenderUs + static_cast<int64_t>(links_.size()) * kPerLinkUs);
   int64_t next = thread_.now() + period;
   for (auto at = groups_.begin(); at != groups_.end();) {

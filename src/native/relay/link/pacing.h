@@ -1,4 +1,4 @@
-// Makes the TCP links of one thread a sender of their peer's line: reports what the kernel has measured, and divides the allowed
+// Makes the TCP links of one thread a sender of their path's line: reports what the kernel has measured, and divides the allowed
 // rate among them by their weights. The kernel's BBR stays in charge below that cap. It grows by only a quarter in eight round
 // trips, so a link that lags behind its share searches again, which the cap makes harmless.
 #pragma once
@@ -22,7 +22,7 @@ class Pacing {
     bool backlogged;
   };
   struct Group {
-    explicit Group(const Peer& peer) : share(peer.path.ledger, true) {}
+    explicit Group(const Path& path) : share(path.ledger, true) {}
     line::Share share;
     std::vector<Sender> senders;
     line::Feedback feedback;
@@ -41,7 +41,7 @@ class Pacing {
 
   Thread& thread_;
   const LinkSet& links_;
-  std::unordered_map<Peer*, Group> groups_;
+  std::unordered_map<Path*, Group> groups_;
   Timer timer_;
 };
 

@@ -5,7 +5,7 @@
 namespace arctic::relay {
 namespace {
 
-kcp::Association& Of(const Link* link) { return *link->line->association; }
+kcp::Bundle& Of(const Link* link) { return *link->bundle; }
 
 }  // namespace
 
@@ -16,7 +16,8 @@ Link* Links::OpenStream(kcp::Endpoint* endpoint, kcp::Line* line, kcp::Stream* s
   link->session = line->session;
   link->peer = directory_.PeerOf(line->session->peer);
   link->endpoint = endpoint;
-  link->line = line;
+  link->path = directory_.PathOf(link->peer, line->number);
+  link->bundle = &line->association->bundle();
   link->stream = stream;
   link->writable = true;
   stream->owner = link;
@@ -26,10 +27,10 @@ Link* Links::OpenStream(kcp::Endpoint* endpoint, kcp::Line* line, kcp::Stream* s
 
 void Links::WriteStream(Link* link, const uint8_t* bytes, size_t length) {
   Of(link).Write(link->stream, bytes, length);
-  // Only the association makes it writable again, because only that wakes the flow.
+  // Only the bundle makes it writable again, because only that wakes the flow.
   link->writable = link->writable && Of(link).Writable(link->stream);
   link->stream->told_writable = link->writable;
-  link->endpoint->Touch(link->line);
+  link->endpoint->Touch(Of(link));
 }
 
 void Links::ReadStream(Link* link) {
@@ -45,7 +46,7 @@ void Links::ReadStream(Link* link) {
     const size_t used = ParseStream(link, stream_scratch_.get(), got);
     if (link->dead) return;
     Of(link).Consume(link->stream, used, thread_.now());
-    link->endpoint->Touch(link->line);
+    link->endpoint->Touch(Of(link));
     balancer_.Note(link, used);
     budget -= std::min(budget, used);
   }
@@ -102,7 +103,7 @@ void Links::CloseStream(Link* link, bool orderly) {
   } else {
     Of(link).Kill(stream);
   }
-  link->endpoint->Touch(link->line);
+  link->endpoint->Touch(Of(link));
 }
 
 }  // namespace arctic::relay

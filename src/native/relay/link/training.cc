@@ -19,8 +19,8 @@ constexpr int64_t kNeededUs = int64_t{3600} * 1000 * 1000;
 
 void Training::Start(Link* link) {
   PathSample path;
-  if (!SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
-  PathCounters& counters = *link->path().counters;
+  if (link->path->standby || !SamplePath(link->fd, &path) || path.min_rtt_us < kLongPathUs) return;
+  PathCounters& counters = *link->path->counters;
   const bool needed = counters.bulk_ended != 0 && thread_.now() - counters.bulk_ended < kNeededUs;
   // Without that need, only the path's first links are trained.
   if (counters.trainable++ >= kTrainedLinks && !needed) return;
@@ -33,7 +33,7 @@ void Training::Start(Link* link) {
 
 // Only a bulk flow raises a link's worth above that of a trained one.
 void Training::OnReleased(const Link* link) {
-  if (link->congestion.worth > 1) link->path().counters->bulk_ended.Note(thread_.now());
+  if (link->congestion.worth > 1) link->path->counters->bulk_ended.Note(thread_.now());
 }
 
 void Training::SendRound(Link* link) {

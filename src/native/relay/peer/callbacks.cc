@@ -12,30 +12,30 @@ constexpr int64_t kMissedPings = 4;
 
 }  // namespace
 
-void Callbacks::Announce(CallNews::Kind kind, const Peer* peer) {
-  for (size_t to = 0; to < thread_.count(); to += 1) mail_.Send(to, CallNews{kind, peer->id});
+void Callbacks::Announce(CallNews::Kind kind, const Path* path) {
+  for (size_t to = 0; to < thread_.count(); to += 1) mail_.Send(to, CallNews{kind, path->id});
 }
 
 void Callbacks::OnCallLink(Link* link) {
-  State& state = states_[link->peer];
+  State& state = states_[link->path];
   if (state.link != nullptr) links_.Close(state.link, nullptr);
   state.link = link;
-  state.number = link->path().pool->calls.Hold(thread_.index(), link->congestion.least_rtt_us);
-  Announce(CallNews::Kind::kLink, link->peer);
+  state.number = link->path->pool->calls.Hold(thread_.index(), link->congestion.least_rtt_us);
+  Announce(CallNews::Kind::kLink, link->path);
 }
 
 void Callbacks::OnClosed(Link* link) {
-  State& state = states_[link->peer];
+  State& state = states_[link->path];
   if (state.probe == link) state.probe = nullptr;
   if (state.link != link) return;
   state.link = nullptr;
-  if (link->path().pool->calls.Drop(state.number)) Announce(CallNews::Kind::kLink, link->peer);
+  if (link->path->pool->calls.Drop(state.number)) Announce(CallNews::Kind::kLink, link->path);
 }
 
 void Callbacks::OnNews(const CallNews& news) {
-  Peer* peer = directory_.PeerOf(news.peer);
-  State& state = states_[peer];
-  Calls& calls = peer->path.pool->calls;
+  Path* path = directory_.PathOf(news.path);
+  State& state = states_[path];
+  Calls& calls = path->pool->calls;
   switch (news.kind) {
     case CallNews::Kind::kWanted:
       if (state.link == nullptr) return;
@@ -46,67 +46,65 @@ void Callbacks::OnNews(const CallNews& news) {
       if (!thread_.first()) return;
       state.probe_at = 0;
       state.fresh = true;
-      return Decide(peer, state);
+      return Decide(path, state);
     case CallNews::Kind::kSwitched:
-      pool_.OnSwitched(peer);
-      lines_.Hurry(peer, true);
+      pool_.OnSwitched(path);
+      lines_.Hurry(path, true);
   }
 }
 
 void Callbacks::Review() {
   const int64_t now = thread_.now();
-  for (const auto& [id, peer] : directory_.peers()) {
-    const auto found = states_.find(peer.get());
-    if (found == states_.end()) continue;
-    State& state = found->second;
-    const int64_t patience = kMissedPings * std::max(kCallEveryUs, Micros(thread_.limits().handshake_timeout));
+  for (auto& [path, state] : states_) {
+    const int64_t patience = kMissedPings * std::max(CallEvery(*path), Micros(thread_.limits().handshake_timeout));
     if (state.link != nullptr && now - state.link->heard_at >= patience) links_.Close(state.link, nullptr);
     if (!thread_.first()) continue;
-    pool_.FailCalls(peer.get(), now - Micros(thread_.limits().handshake_timeout), SIZE_MAX, false);
-    Decide(peer.get(), state);
+    pool_.FailCalls(path, now - Micros(thread_.limits().handshake_timeout), SIZE_MAX, false);
+    Decide(path, state);
   }
 }
 
-void Callbacks::Decide(Peer* peer, State& state) {
+void Callbacks::Decide(Path* path, State& state) {
   const int64_t now = thread_.now();
-  const Calls::Holder holder = peer->path.pool->calls.holder();
-  const bool called = peer->path.counters->called != 0, held = holder.number != 0;
-  if (!peer->warm) {
-    if (called) Switch(peer, false);
+  const Calls::Holder holder = path->pool->calls.holder();
+  const bool called = path->counters->called != 0, held = holder.number != 0;
+  const Peer* peer = path->peer;
+  if (!peer->warm || !path->configured) {
+    if (called) Switch(path, false);
     return;
   }
   if ((held || called) && state.probe == nullptr && now >= state.probe_at && peer->current != nullptr) {
     state.probe_at = now + (held ? kProbeEveryUs : kMostBackoffUs);
-    state.probe = links_.Dial(peer, Link::Role::kProbe);
+    state.probe = links_.Dial(path, Link::Role::kProbe);
   }
   const bool probing = state.probe != nullptr && now - state.probe->begun_at < kLeadUs + 3 * int64_t{holder.rtt_us};
-  if (held && state.fresh && (called || !probing)) Switch(peer, true);
+  if (held && state.fresh && (called || !probing)) Switch(path, true);
 }
 
 void Callbacks::OnProbed(Link* link) {
-  State& state = states_[link->peer];
+  State& state = states_[link->path];
   state.probe = nullptr;
   state.fresh = false;
   // The exit hangs up once it has this link.
-  if (link->path().counters->called != 0) Switch(link->peer, false);
+  if (link->path->counters->called != 0) Switch(link->path, false);
   link->role = Link::Role::kDialed;
   pool_.OnUnasked(link);
 }
 
 // Calls over an earlier link are lost, so the pool makes them again.
-void Callbacks::Switch(Peer* peer, bool called) {
-  states_[peer].fresh = !called && !peer->warm;
-  if (peer->path.counters->called.exchange(called) != called)
-    thread_.Emit("called", {{"peer", peer->id}, {"called", called != 0}});
-  PoolLedger& ledger = *peer->path.pool;
+void Callbacks::Switch(Path* path, bool called) {
+  states_[path].fresh = !called && (!path->peer->warm || !path->configured);
+  if (path->counters->called.exchange(called) != called)
+    thread_.Emit("called", {{"peer", path->id.peer}, {"called", called != 0}});
+  PoolLedger& ledger = *path->pool;
   for (size_t count = ledger.calls.Remove(INT64_MAX, SIZE_MAX); count > 0; count -= 1) ledger.RemoveLink(true);
-  Announce(CallNews::Kind::kSwitched, peer);
+  Announce(CallNews::Kind::kSwitched, path);
 }
 
-void Callbacks::AskForKnock(const std::string& peer, uint64_t token) {
-  const Path& path = directory_.PeerOf(peer)->path;
+void Callbacks::AskForKnock(const path::Id& id, uint64_t token) {
+  const Path& path = *directory_.PathOf(id);
   if (path.counters->called == 0) return;
-  if (const std::optional<size_t> to = path.pool->calls.AddKnock(token)) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer});
+  if (const std::optional<size_t> to = path.pool->calls.AddKnock(token)) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, id});
 }
 
 }  // namespace arctic::relay

@@ -19,11 +19,11 @@ class Callbacks {
   void OnProbed(Link* link);
   void OnClosed(Link* link);
   // The exit has no room for so many of the links.
-  void OnCall(Link* link, const Call& call) { pool_.FailCalls(link->peer, INT64_MAX, call.links, true); }
+  void OnCall(Link* link, const Call& call) { pool_.FailCalls(link->path, INT64_MAX, call.links, true); }
   void OnNews(const CallNews& news);
   // The peer has a new address.
-  void Renew(const Peer* peer) { states_[peer].probe_at = 0; }
-  void AskForKnock(const std::string& peer, uint64_t token);
+  void Renew(Path* path) { states_[path].probe_at = 0; }
+  void AskForKnock(const path::Id& id, uint64_t token);
 
  private:
   struct State {
@@ -36,9 +36,9 @@ class Callbacks {
     bool fresh = false;
   };
 
-  void Decide(Peer* peer, State& state);
-  void Switch(Peer* peer, bool called);
-  void Announce(CallNews::Kind kind, const Peer* peer);
+  void Decide(Path* path, State& state);
+  void Switch(Path* path, bool called);
+  void Announce(CallNews::Kind kind, const Path* path);
 
   Thread& thread_;
   Directory& directory_;
@@ -46,7 +46,7 @@ class Callbacks {
   Pool& pool_;
   Lines& lines_;
   Mail& mail_;
-  std::unordered_map<const Peer*, State> states_;
+  std::map<Path*, State> states_;
 };
 
 }  // namespace arctic::relay

@@ -18,7 +18,7 @@ class Caller {
   // Call with each beat.
   void Review();
   // The peer has a new session or address. Its links have to arrive anew.
-  void Renew(Peer* peer);
+  void Renew(Path* path);
   void OnDialed(Link* link);
   void OnClosed(Link* link);
   void OnCall(Link* link, const Call& call);
@@ -37,15 +37,18 @@ class Caller {
     bool answered = false;
     // The call link leads to an old address, or has an old session.
     bool stale = false;
+    // Towards an older entry: the uplink for the next dial, and whether the call link is on a standby.
+    size_t turn = 0;
+    bool borrows_standby = false;
   };
 
-  void Review(Peer* peer, State& state);
-  bool IsOverdue(const Peer* peer) const;
-  bool IsUrgent(const Peer* peer, const State& state) const;
-  bool Works(Peer* peer, Link* link);
-  void Dial(Peer* peer, State& state);
-  void SetWitness(Peer* peer, bool wanted);
-  void HangUp(Peer* peer, State& state);
+  void Review(Path* path, State& state);
+  bool IsOverdue(const Path* path) const;
+  bool IsUrgent(const Path* path, const State& state) const;
+  bool Works(Path* path, Link* link);
+  void Dial(Path* path, State& state, bool only_active);
+  void SetWitness(Path* path, bool wanted);
+  void HangUp(Path* path, State& state);
 
   Thread& thread_;
   Directory& directory_;
@@ -53,7 +56,7 @@ class Caller {
   Links& links_;
   Lines& lines_;
   Pool& pool_;
-  std::unordered_map<const Peer*, State> states_;
+  std::unordered_map<const Path*, State> states_;
   bool stopped_ = false;
 };
 

@@ -10,6 +10,15 @@ constexpr int64_t kReviewEveryUs = 200'000;
 // An accepted conversation that brings no OPEN.
 constexpr int64_t kOpenWithinUs = 10'000'000;
 
+std::optional<UdpName> AddressOf(const Path& path) {
+  if (!path.address) return std::nullopt;
+  sockaddr_storage storage;
+  ToSockaddr(*path.address, path.port, &storage);
+  UdpName name;
+  memcpy(&name, &storage, sizeof name);
+  return name;
+}
+
 }  // namespace
 
 void Lines::Listen(const ListenDatagrams& listen) {
@@ -75,16 +84,19 @@ void Lines::Want() {
       wanted = wanted || service.kcp || service.probed;
       probed = probed || service.probed;
     }
-    if (!wanted) {
-      endpoint_->Unwant(id);
-      thread_.counters().ForgetLine(id);
-      continue;
+    for (const auto& [number, path] : peer->paths) {
+      if (!wanted || !path.configured) continue;
+      // To measure the loss of a standby would cost metered bytes.
+      endpoint_->Want(path.id, AddressOf(path), peer->current, probed && !path.standby, path.kcp);
+      thread_.counters().Line(path::NameOf(id, number));
     }
-    sockaddr_storage to;
-    const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
-    endpoint_->Want(id, to, length, peer->current, probed, peer->path.kcp);
-    thread_.counters().Line(id);
+    for (const auto& [number, path] : peer->paths) {
+      if (wanted && path.configured) continue;
+      endpoint_->Unwant(path.id);
+      thread_.counters().ForgetLine(path::NameOf(id, number));
+    }
   }
+  endpoint_->Reroute();
   if (!reviewing_.armed()) Review();
 }
 
@@ -97,26 +109,47 @@ void Lines::Retire(const relay::Retire& retire, const std::shared_ptr<Session>& 
   if (endpoint_ != nullptr && retire.removed) endpoint_->Remove(retire.peer);
 }
 
+kcp::Route Lines::RouteOf(const path::Id& id) {
+  const Path* path = directory_.PathOf(id);
+  return {path->mark, path->standby, path->ledger};
+}
+
+// Active paths come first. Any line of a bundle leads to all its paths.
 kcp::Line* Lines::LineTo(const Peer* peer) {
-  kcp::Line* line = endpoint_ == nullptr ? nullptr : endpoint_->UpTo(peer->id);
-  if (line != nullptr) peer->path.kcp->OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
-  return peer->path.kcp->phase() == path::Phase::kUp ? line : nullptr;
+  for (const Path* path : peer->configured_paths) {
+    kcp::Line* line = endpoint_ == nullptr ? nullptr : endpoint_->UpTo(path->id);
+    if (line != nullptr) path->kcp->OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
+  }
+  for (const bool standby : {false, true}) {
+    for (const Path* path : peer->configured_paths) {
+      if (endpoint_ == nullptr || path->standby != standby || path->kcp->phase() != path::Phase::kUp) continue;
+      if (kcp::Line* line = endpoint_->UpTo(path->id)) return standby && IsMetered(peer) ? nullptr : line;
+    }
+  }
+  return nullptr;
 }
 
-void Lines::Hurry(const Peer* peer, bool at_once) {
-  if (endpoint_ != nullptr) endpoint_->Hurry(peer->id, at_once);
+bool Lines::IsMetered(const Peer* peer) const {
+  bool has_standby = false;
+  for (const Path* path : peer->configured_paths) {
+    if (!path->standby && path->kcp->phase() != path::Phase::kDown) return false;
+    has_standby = has_standby || path->standby;
+  }
+  return has_standby && peer->BestRank(thread_.now()) == path::Rank::kWorks;
 }
 
-void Lines::Knock(const Peer* peer, uint64_t token) {
-  sockaddr_storage to;
-  const socklen_t length = ToSockaddr(peer->path.address, peer->path.port, &to);
-  if (endpoint_ != nullptr) endpoint_->Knock(to, length, token);
+void Lines::Hurry(const Path* path, bool at_once) {
+  if (endpoint_ != nullptr) endpoint_->Hurry(path->id, at_once);
+}
+
+void Lines::Knock(const Path* path, uint64_t token) {
+  if (endpoint_ != nullptr && path->address) endpoint_->Knock(path->id, *AddressOf(*path), token);
 }
 
 Link* Lines::Open(const Peer* peer) {
   kcp::Line* line = LineTo(peer);
   if (line == nullptr) return nullptr;
-  kcp::Stream* stream = line->association->Open();
+  kcp::Stream* stream = line->association->bundle().Open();
   return stream == nullptr ? nullptr : links_.OpenStream(endpoint_.get(), line, stream, true);
 }
 
@@ -138,36 +171,38 @@ void Lines::OnLineUp(const std::string& peer) {
 }
 
 void Lines::OnStreams(kcp::Line* line) {
-  kcp::Association& association = *line->association;
+  kcp::Bundle& bundle = line->association->bundle();
   const auto take = [line](std::vector<kcp::Stream*>* list) -> kcp::Stream* {
     if (line->gone || list->empty()) return nullptr;
     kcp::Stream* stream = list->back();
     list->pop_back();
     return stream;
   };
-  while (kcp::Stream* stream = take(&association.opened)) {
+  while (kcp::Stream* stream = take(&bundle.opened)) {
     Link* link = links_.OpenStream(endpoint_.get(), line, stream, false);
     thread_.After(&link->timer, kOpenWithinUs, [this, link] { links_.Close(link, "a conversation without OPEN"); });
   }
-  while (kcp::Stream* stream = take(&association.readable)) {
+  while (kcp::Stream* stream = take(&bundle.readable)) {
     stream->told_readable = false;
     if (stream->owner != nullptr) links_.Read(static_cast<Link*>(stream->owner));
   }
-  while (kcp::Stream* stream = take(&association.writable)) {
+  while (kcp::Stream* stream = take(&bundle.writable)) {
     if (stream->owner == nullptr) continue;
     auto* link = static_cast<Link*>(stream->owner);
     link->writable = true;
     if (link->flow != nullptr) flows_.Read(link->flow);
   }
-  while (kcp::Stream* stream = take(&association.killed)) {
+  while (kcp::Stream* stream = take(&bundle.killed)) {
     if (stream->owner != nullptr) links_.Close(static_cast<Link*>(stream->owner), "the peer has given up the flow");
   }
 }
 
 void Lines::OnLineDown(kcp::Line* line, const char* reason) {
+  const kcp::Bundle& bundle = line->association->bundle();
+  if (bundle.lanes.lead() != nullptr) return;
   size_t lost = 0;
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->line != line) continue;
+    if (link->dead || link->bundle != &bundle) continue;
     if (link->tail == nullptr && (link->flow == nullptr || !link->flow->resumable())) lost += 1;
     links_.Close(link, nullptr);
   }
@@ -177,27 +212,67 @@ void Lines::OnLineDown(kcp::Line* line, const char* reason) {
 void Lines::Review() {
   thread_.After(&reviewing_, kReviewEveryUs, [this] { Review(); });
   for (const auto& [id, peer] : directory_.peers()) {
-    path::Kcp& state = *peer->path.kcp;
-    if (const kcp::Line* line = endpoint_->UpTo(id)) {
-      Count(peer.get(), *line->association);
-      state.OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
+    for (const Path* path : peer->configured_paths) {
+      if (const kcp::Line* line = endpoint_->UpTo(path->id)) {
+        Count(path, *line->association);
+        path->kcp->OnUnansweredFor(line->association->UnansweredFor(thread_.now()));
+      }
+      // TCP has probably failed there too, and its own PINGs at rest would find out late.
+      if (path->kcp->phase() == path::Phase::kSuspect && path->tcp->rivalled) path->tcp->watched.Note(thread_.now());
     }
-    if (state.TakeChange()) thread_.Emit("kcp", {{"peer", id}, {"state", NameOf(state.phase())}});
+    const path::Phase phase = peer->KcpPhase();
+    if (std::exchange(peer->told_kcp, phase) != phase) thread_.Emit("kcp", {{"peer", id}, {"state", NameOf(phase)}});
+  }
+  if (directory_.has_uplinks()) CountPaths();
+}
+
+void Lines::CountPaths() {
+  struct Seen {
+    path::Phase phase = path::Phase::kProbing;
+    bool carries = false;
+  };
+  std::map<const Path*, Seen> paths;
+  for (kcp::Line* line : endpoint_->LinesOf([](const kcp::Line& one) { return one.confirmed && one.number != 0; })) {
+    const kcp::Association& association = *line->association;
+    const Path* path = directory_.PathOf({line->session->peer, line->number});
+    DatagramCounters& counters = path->counters->datagrams;
+    counters.sent += association.totals().sent_bytes - std::exchange(line->counted_sent, association.totals().sent_bytes);
+    counters.received += association.totals().received_bytes - std::exchange(line->counted_received, association.totals().received_bytes);
+    counters.rtt_us = static_cast<uint64_t>(association.srtt);
+    if (thread_.now() - association.heard_at < kReviewEveryUs) {
+      const UdpName name = UdpName::Of(line->path.remote);
+      sockaddr_storage remote{};
+      memcpy(&remote, &name, sizeof name);
+      thread_.counters().SetRemote(path->counters.get(), RemoteText(remote));
+    }
+    Seen& seen = paths[path];
+    const bool answers = !path::Kcp::Doubts(association.UnansweredFor(thread_.now()));
+    const kcp::Bundle& bundle = association.bundle();
+    seen.phase = Better(seen.phase, answers ? path::Phase::kUp : path::Phase::kSuspect);
+    // A standby alone in its bundle may have none of the flows.
+    const bool needed = !path->standby || bundle.lanes.several() || bundle.streams() > 0;
+    seen.carries = seen.carries || (answers && needed && bundle.lanes.Carries(association));
+  }
+  for (const auto& [id, peer] : directory_.peers()) {
+    for (const auto& [number, path] : peer->paths) {
+      path.counters->datagrams.phase = paths[&path].phase;
+      path.counters->datagrams.carries = paths[&path].carries;
+    }
   }
 }
 
-void Lines::Count(const Peer* peer, const kcp::Association& association) {
+void Lines::Count(const Path* path, const kcp::Association& association) {
   const std::optional<double> loss_there = association.allowance().own_loss;
   const kcp::Totals& totals = association.totals();
-  LineCounters& counters = *thread_.counters().Line(peer->id);
-  counters.rtt_us = static_cast<uint64_t>(association.smoothed_rtt());
+  LineCounters& counters = *thread_.counters().Line(path::NameOf(path->id.peer, path->id.number));
+  counters.rtt_us = static_cast<uint64_t>(association.srtt);
   // Loss on the way here includes congestion, unless the peer has told the two apart.
-  const line::View here = peer->path.ledger->Incoming();
+  const line::View here = path->ledger->Incoming();
   const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
   counters.loss_ppm = static_cast<uint64_t>(std::max(loss_there.value_or(0), loss_here) * 1e6);
   counters.samples = loss_there ? std::max(totals.sent, line::kLossSamples) : 0;
-  counters.streams = association.streams();
-  counters.bandwidth = peer->path.ledger->Outgoing(thread_.now()).bytes_per_second * 8;
+  counters.streams = association.bundle().streams();
+  counters.bandwidth = path->ledger->Outgoing(thread_.now()).bytes_per_second * 8;
   counters.parity = association.parity();
   counters.sent = totals.sent;
   counters.sent_bytes = totals.sent_bytes;

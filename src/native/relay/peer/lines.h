@@ -1,4 +1,4 @@
-// KCP: the UDP sockets, and the lines (associations) to peers. All flows to a peer share one line with one congestion control, so
+// KCP: the UDP sockets, and the lines (associations) to peers. All flows to a peer share one line for each path, so
 // only the first thread listens. On the other threads every call does nothing.
 #pragma once
 
@@ -19,7 +19,7 @@ struct DatagramSocket : Pollable {
 
 class Lines : private kcp::Owner {
  public:
-  using KnockAsker = std::function<void(const std::string& peer, uint64_t token)>;
+  using KnockAsker = std::function<void(const path::Id& path, uint64_t token)>;
 
   Lines(Thread& thread, Directory& directory, Links& links, Flows& flows, std::function<void(Peer*)> on_up, KnockAsker ask)
       : thread_(thread), directory_(directory), links_(links), flows_(flows), on_up_(std::move(on_up)), ask_(std::move(ask)) {}
@@ -33,9 +33,11 @@ class Lines : private kcp::Owner {
   // `session` may be null.
   void Retire(const relay::Retire& retire, const std::shared_ptr<Session>& session);
   bool Reaches(const Peer* peer) { return LineTo(peer) != nullptr; }
-  // Suspended flows wait for this peer. `at_once`: there is another way to it, too.
-  void Hurry(const Peer* peer, bool at_once = false);
-  void Knock(const Peer* peer, uint64_t token);
+  // KCP reaches the peer only over a standby, while TCP has an active path.
+  bool IsMetered(const Peer* peer) const;
+  // Suspended flows wait for this path. `at_once`: there is another way to open it, too.
+  void Hurry(const Path* path, bool at_once = false);
+  void Knock(const Path* path, uint64_t token);
   // A link for one flow, or null if KCP does not reach the peer now.
   Link* Open(const Peer* peer);
   void OnDatagrams(DatagramSocket* socket);
@@ -44,16 +46,17 @@ class Lines : private kcp::Owner {
 
  private:
   std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) override;
-  std::shared_ptr<line::Ledger> LedgerOf(const std::string& peer) override { return directory_.PeerOf(peer)->path.ledger; }
+  kcp::Route RouteOf(const path::Id& id) override;
   void ReadClock() override { thread_.ReadClock(); }
   void OnLineUp(const std::string& peer) override;
-  void AskForKnock(const std::string& peer, uint64_t token) override { ask_(peer, token); }
+  void AskForKnock(const path::Id& path, uint64_t token) override { ask_(path, token); }
   void OnStreams(kcp::Line* line) override;
   void OnLineDown(kcp::Line* line, const char* reason) override;
   kcp::Line* LineTo(const Peer* peer);
   void Pause(DatagramSocket* socket, int64_t us);
   void Review();
-  void Count(const Peer* peer, const kcp::Association& association);
+  void Count(const Path* path, const kcp::Association& association);
+  void CountPaths();
 
   Thread& thread_;
   Directory& directory_;

@@ -17,21 +17,30 @@ bool CanAsk(const Link* link) {
   return link->dialer() && link->watch.unanswered_at == 0 && link->writable && !link->stalled && link->training == 0;
 }
 
-int64_t RoundTrip(const Peer* peer) { return static_cast<int64_t>(peer->path.counters->rtt_us); }
+int64_t RoundTrip(const Path* path) { return static_cast<int64_t>(path->counters->rtt_us); }
+
+// A bundle concerns all active paths.
+template <typename Visit>
+void ForPathsOf(const Link* link, Visit visit) {
+  if (!link->bundled()) return visit(*link->path->tcp);
+  for (const Path* path : link->peer->configured_paths) {
+    if (!path->standby || path->counters->datagrams.carries) visit(*path->tcp);
+  }
+}
 
 }  // namespace
 
 void Liveness::Check() {
   const int64_t now = thread_.now();
-  std::unordered_map<Peer*, Link*> to_ask;
+  std::unordered_map<Path*, Link*> to_ask;
   for (Link* link : links_.Snapshot()) {
     if (link->dead || link->stage != Link::Stage::kEstablished) continue;
     if (link->stream == nullptr) CheckLink(link);
     if (link->dead || !link->resumes() || !link->carrier()) continue;
-    path::Tcp& state = *link->path().tcp;
+    path::Tcp& state = *link->path->tcp;
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= path::kProvenUs) flow->resume.strikes = 0;
-      state.moved.Note(flow->moved_at);
+      ForPathsOf(link, [flow](path::Tcp& one) { one.moved.Note(flow->moved_at); });
       if (!link->dialer() && link->stream == nullptr) state.served.Note(now);
       flows_.ReportFragility(flow);
     }
@@ -44,7 +53,7 @@ void Liveness::Check() {
     // The flow has ended, but its end has yet to be acknowledged.
     if (link->tail != nullptr) state.moved.Note(now);
     if (!link->dialer()) {
-      if (!link->in_use() && !link->retiring && state.AsksEntry(now, RoundTrip(link->peer))) links_.Ping(link, kToken);
+      if (!link->in_use() && !link->retiring && state.AsksEntry(now, RoundTrip(link->path))) links_.Ping(link, kToken);
       continue;
     }
     if (link->flow == nullptr && now - link->idle_since >= kBeatUs) links_.SetGentle(link, true);
@@ -57,15 +66,15 @@ void Liveness::Check() {
       links_.Close(link, kSilent);
     }
     const bool unanswered = link->flow != nullptr && (link->flow->suspended() || !link->flow->connected());
-    if (unanswered && CanAsk(link) && state.AsksAgain(now, link->asked_at, link->pinged_at, RoundTrip(link->peer))) Ping(link);
+    if (unanswered && CanAsk(link) && state.AsksAgain(now, link->asked_at, link->pinged_at, RoundTrip(link->path))) Ping(link);
     // A PING on a flow's link would hide from the exit that its data does not arrive.
-    if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->path().counters->idle > 0)) continue;
+    if (link->dead || !CanAsk(link) || (link->flow != nullptr && link->path->counters->idle > 0)) continue;
     // The links take turns, so that each is tried in time.
-    Link*& next = to_ask[link->peer];
+    Link*& next = to_ask[link->path];
     if (next == nullptr || link->pinged_at < next->pinged_at) next = link;
   }
-  for (const auto& [peer, link] : to_ask) {
-    if (!link->dead && peer->path.tcp->AsksExit(now, RoundTrip(peer))) Ping(link);
+  for (const auto& [path, link] : to_ask) {
+    if (!link->dead && path->tcp->AsksExit(now, RoundTrip(path))) Ping(link);
   }
 }
 
@@ -78,20 +87,20 @@ bool Liveness::IsReplaceable(const Link* link) const { return link->flow == null
 
 void Liveness::CheckStream(Link* link) {
   const int64_t now = thread_.now();
-  kcp::Association& association = *link->line->association;
-  path::Tcp& state = *link->path().tcp;
-  state.OnDatagram(association.confirmed_at());
+  kcp::Lanes& lanes = link->bundle->lanes;
+  if (lanes.lead() == nullptr) return;
+  const int64_t confirmed_at = lanes.confirmed_at(), unanswered = lanes.UnansweredFor(now), rtt_us = lanes.lead()->srtt;
+  ForPathsOf(link, [confirmed_at](path::Tcp& state) { state.OnDatagram(confirmed_at); });
   if (!IsReplaceable(link)) return;
-  const int64_t unanswered = association.UnansweredFor(now);
-  const bool gone = state.GoneSince(association.confirmed_at());
-  if ((link->dialer() || gone) && unanswered == 0 &&
-      now - association.confirmed_at() >= (gone ? path::kSecond : state.QuietFor(now))) {
-    association.Ping();
-    link->endpoint->Touch(link->line);
-  }
-  // The flow may soon need a TCP link that works.
-  if (link->dialer() && unanswered > kBeatUs + association.smoothed_rtt()) state.watched.Note(now);
-  if (!link->dialer() && state.Overdue(now, association.heard_at(), association.smoothed_rtt())) state.served.Note(now);
+  const bool gone = link->peer->GoneSince(confirmed_at);
+  int64_t quiet_us = gone ? path::kSecond : path::kRestUs;
+  ForPathsOf(link, [&](path::Tcp& state) { quiet_us = std::min(quiet_us, std::max(path::kSecond, state.QuietFor(now))); });
+  if ((link->dialer() || gone) && lanes.AskQuiet(now, quiet_us)) link->endpoint->Touch(*link->bundle);
+  ForPathsOf(link, [&](path::Tcp& state) {
+    // The flow may soon need a TCP link that works.
+    if (link->dialer() && unanswered > kBeatUs + rtt_us) state.watched.Note(now);
+    if (!link->dialer() && state.Overdue(now, lanes.heard_at(), rtt_us)) state.served.Note(now);
+  });
   if (path::Kcp::Doubts(unanswered)) links_.Close(link, "the peer does not answer over KCP");
 }
 
@@ -100,19 +109,19 @@ void Liveness::CheckLink(Link* link) {
   const int64_t now = thread_.now(), overdue = std::exchange(link->watch.overdue_us, 0);
   int64_t since = std::max(link->watch.unanswered_at, link->heard_at);
   PathSample sample;
-  if ((link->watch.sending || link->watch.unanswered_at != 0) && now - since >= path::kOutageUs &&
+  if ((link->watch.sending || link->watch.unanswered_at != 0) && now - since >= link->path->tcp->OutageUs() &&
       congestion_.Count(link, &sample)) {
     since = sample.Owed() ? std::max(since, now - int64_t{sample.heard_ms} * 1000) : now;
     link->watch.unanswered_at = sample.UnderWay() ? since : 0;
   }
-  if (now - since < overdue) link->path().tcp->OnRecovered(now, overdue);
+  if (now - since < overdue) link->path->tcp->OnRecovered(now, overdue);
   if (sample.Owed()) Judge(link, sample);
 }
 
 void Liveness::Judge(Link* link, const PathSample& sample) {
   using Load = path::Silence::Load;
   const int64_t now = thread_.now();
-  path::Tcp& state = *link->path().tcp;
+  path::Tcp& state = *link->path->tcp;
   Flow* flow = link->flow;
   path::Silence silence;
   if (!IsReplaceable(link)) {
@@ -155,20 +164,21 @@ void Liveness::Judge(Link* link, const PathSample& sample) {
 
 // This thread acts at once, so that no flow of it resumes on a link that is about to be closed.
 void Liveness::Report(const Link* link, Verdict verdict) {
-  const LinksSilent silent{link->peer->id,
-                           verdict == Verdict::kOutage ? thread_.now() - path::kOutageUs : link->watch.unanswered_at, verdict};
+  const int64_t since = verdict == Verdict::kOutage ? thread_.now() - link->path->tcp->OutageUs() : link->watch.unanswered_at;
+  const LinksSilent silent{link->path->id, since, verdict};
   for (size_t to = 0; to < thread_.count(); to += 1) {
     if (to != thread_.index()) mail_.Send(to, silent);
   }
-  OnSilent(link->peer, silent);
+  OnSilent(link->path, silent);
 }
 
-void Liveness::OnSilent(Peer* peer, const LinksSilent& silent) {
-  const path::Crowd crowd{peer->roster->size()};
+void Liveness::OnSilent(Path* path, const LinksSilent& silent) {
+  // Beside a path that works, no flow has to wait for the end of the outage.
+  const path::Crowd crowd{path->tcp->rivalled ? 0 : path->peer->roster->size()};
   std::vector<Link*> links = links_.Snapshot();
   std::partition(links.begin(), links.end(), [](const Link* link) { return link->flow == nullptr && link->tail == nullptr; });
   for (Link* link : links) {
-    if (link->dead || link->peer != peer || !link->pooled() || link->stage != Link::Stage::kEstablished) continue;
+    if (link->dead || link->path != path || !link->pooled() || link->stage != Link::Stage::kEstablished) continue;
     if (link->heard_at > silent.since || !IsReplaceable(link)) continue;
     if (silent.verdict == Verdict::kDoubt) {
       if (link->flow == nullptr) links_.Close(link, nullptr);

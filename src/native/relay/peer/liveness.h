@@ -14,7 +14,7 @@ class Liveness {
 
   // Call with each beat. Also sends the acknowledgements that are owed.
   void Check();
-  void OnSilent(Peer* peer, const LinksSilent& silent);
+  void OnSilent(Path* path, const LinksSilent& silent);
 
  private:
   void CheckStream(Link* link);

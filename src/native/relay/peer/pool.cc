@@ -17,6 +17,9 @@ std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
 
+// An exit's witness for an older entry is on path 0, whatever uplinks the exit has.
+bool Keeps(const Path& path) { return path.configured || (path.witnessed && path.peer->configured); }
+
 // Ends a dial that is no longer needed, which is no failure.
 void Abandon(Links& links, Link* link) {
   link->retiring = true;
@@ -25,25 +28,25 @@ void Abandon(Links& links, Link* link) {
 
 }  // namespace
 
-Pool::Stock& Pool::StockOf(Peer* peer) {
-  Stock& stock = stocks_[peer];
-  if (stock.peer == nullptr) {
-    stock.peer = peer;
-    stock.ledger = peer->path.pool;
+Pool::Stock& Pool::StockOf(Path* path) {
+  Stock& stock = stocks_[path];
+  if (stock.path == nullptr) {
+    stock.path = path;
+    stock.ledger = path->pool;
   }
   return stock;
 }
 
 void Pool::Publish(Stock& stock) {
   const int64_t since = stock.waiting.empty() ? 0 : stock.waiting.front()->begun_at;
-  stock.ledger->Publish(thread_.index(), stock.idle.size(), stock.waiting.size(), since, stock.peer->path.counters.get());
+  stock.ledger->Publish(thread_.index(), stock.idle.size(), stock.waiting.size(), since, stock.path->counters.get());
   if (thread_.count() > 1 && !std::exchange(stock.changed, true)) changed_.push_back(&stock);
 }
 
-void Pool::Lease(Peer* peer, Flow* flow) {
-  Stock& stock = StockOf(peer);
+void Pool::Lease(Path* path, Flow* flow) {
+  Stock& stock = StockOf(path);
   if (stock.idle.empty() || !stock.waiting.empty()) {
-    flow->waits_for = peer;
+    flow->waits_for = path;
     // Resuming counts as a move, but a flow that has only resumed must not overtake those that still wait.
     const bool rests = flow->resume.suspended_at - flow->moved_at >= path::kRestUs || (flow->patient && flow->moved_at == flow->resume.joined_at);
     flow->patient = flow->suspended() && !flow->readable && rests;
@@ -61,8 +64,8 @@ void Pool::Lease(Peer* peer, Flow* flow) {
 void Pool::Await(Flow* flow, int64_t since) {
   const int64_t left = since + Micros(thread_.limits().wait_timeout) - thread_.now();
   thread_.After(&flow->timer, std::max<int64_t>(left, 0), [this, flow, since] {
-    if (const int64_t made_at = flow->waits_for->path.tcp->made_at(); made_at > since) return Await(flow, made_at);
-    thread_.Emit("unreachable", {{"peer", flow->waits_for->id}, {"service", flow->service->config->id}});
+    if (const int64_t made_at = flow->waits_for->tcp->made_at(); made_at > since) return Await(flow, made_at);
+    thread_.Emit("unreachable", {{"peer", flow->waits_for->id.peer}, {"service", flow->service->config->id}});
     flows_.NoteBroken(flow, "no link came in time");
     flows_.Reset(flow, ECONNRESET);
   });
@@ -81,8 +84,8 @@ void Pool::Serve(Stock& stock, Flow* flow) {
   Link* link = *place;
   stock.idle.erase(place);
   link->training = 0;
-  stock.peer->path.counters->leased += 1;
-  if (link->number > 0) stock.peer->path.counters->reused += 1;
+  stock.path->counters->leased += 1;
+  if (link->number > 0) stock.path->counters->reused += 1;
   stock.ledger->ResetBackoff();
   if (flow->waiting()) {
     Withdraw(flow);
@@ -110,23 +113,23 @@ void Pool::Offer(Stock& stock, Link* link) {
 }
 
 void Pool::OnDialed(Link* link) {
-  Stock& stock = StockOf(link->peer);
-  stock.peer->path.counters->dialed += 1;
-  stock.peer->path.tcp->OnMade(thread_.now(), link->begun_at);
+  Stock& stock = StockOf(link->path);
+  stock.path->counters->dialed += 1;
+  stock.path->tcp->OnMade(thread_.now(), link->begun_at);
   // The peer has lost its address or its use meanwhile. A thread that learns this late replaces the links that the others close.
-  if (!stock.peer->configured || (!stock.peer->wanted && !stock.peer->witnessed)) link->retiring = true;
+  if (!Keeps(*stock.path) || (!stock.path->peer->wanted && !stock.path->witnessed)) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
   Offer(stock, link);
   stock.ledger->EndDial();
-  if (!link->dead && !link->retiring && link->flow == nullptr && stock.peer->warm && !stock.ledger->Neediest()) training_.Start(link);
+  if (!link->dead && !link->retiring && link->flow == nullptr && stock.path->peer->warm && !stock.ledger->Neediest()) training_.Start(link);
   Refill(stock);
 }
 
 void Pool::OnUnasked(Link* link) {
-  PoolLedger& ledger = *StockOf(link->peer).ledger;
+  PoolLedger& ledger = *StockOf(link->path).ledger;
   const bool called_for = link->role == Link::Role::kCalledFor && ledger.calls.Remove(INT64_MAX, 1) > 0;
   if (called_for || (link->peer->warm && ledger.BeginUnasked(thread_.limits().most_links))) {
-    if (link->role == Link::Role::kCalledFor && link->path().counters->called == 0) link->retiring = true;
+    if (link->role == Link::Role::kCalledFor && link->path->counters->called == 0) link->retiring = true;
     return OnDialed(link);
   }
   // The ledger has not counted it.
@@ -134,8 +137,8 @@ void Pool::OnUnasked(Link* link) {
   links_.Close(link, nullptr);
 }
 
-void Pool::FailCalls(Peer* peer, int64_t before, size_t most, bool full) {
-  Stock& stock = StockOf(peer);
+void Pool::FailCalls(Path* path, int64_t before, size_t most, bool full) {
+  Stock& stock = StockOf(path);
   const size_t count = stock.ledger->calls.Remove(before, most);
   if (count == 0) return;
   BackOff(stock);
@@ -145,45 +148,56 @@ void Pool::FailCalls(Peer* peer, int64_t before, size_t most, bool full) {
 }
 
 void Pool::NoteFailed(Stock& stock, size_t count, bool full) {
-  stock.peer->path.counters->failed += count;
-  if (!full) return stock.peer->path.tcp->OnFailed(thread_.now());
-  stock.peer->path.counters->turned_away += count;
-  stock.peer->path.tcp->OnReached();
+  stock.path->counters->failed += count;
+  if (!full) return stock.path->tcp->OnFailed(thread_.now());
+  stock.path->counters->turned_away += count;
+  stock.path->tcp->OnReached();
 }
 
 void Pool::Beat(Peer* peer) {
-  // A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
-  if (!StockOf(peer).waiting.empty()) peer->path.tcp->awaited.Note(thread_.now());
+  const int64_t now = thread_.now();
+  for (auto& [number, path] : peer->paths) {
+    // A dial or call may be lost without a word, and takes as long to time out as a new flow waits.
+    if (!StockOf(&path).waiting.empty()) Await(&path);
+    if (!thread_.first() || !peer->wanted || (!path.configured && peer->configured)) continue;
+    if (!peer->configured || peer->current == nullptr) path.tcp->OnFailed(now);
+    if (path.counters->idle > 0) path.tcp->OnIdleLinks(now);
+    path.tcp->rivalled = peer->HasOtherUp(&path);
+  }
   if (!thread_.first() || !peer->wanted) return;
-  path::Tcp& state = *peer->path.tcp;
-  if (!peer->configured || peer->current == nullptr) state.OnFailed(thread_.now());
-  if (peer->path.counters->idle > 0) state.OnIdleLinks(thread_.now());
-  if (state.TakeChange()) thread_.Emit("phase", {{"peer", peer->id}, {"state", NameOf(state.phase())}});
+  const path::Phase phase = peer->TcpPhase();
+  if (std::exchange(peer->told_tcp, phase) != phase) thread_.Emit("phase", {{"peer", peer->id}, {"state", NameOf(phase)}});
 }
 
-void Pool::OnSwitched(Peer* peer) {
-  if (peer->path.counters->called == 0) {
-    Retire([peer](const Link* link) { return link->peer == peer && link->role == Link::Role::kCalledFor; });
+void Pool::Await(Path* path) {
+  path->tcp->awaited.Note(thread_.now());
+  if (path->peer->TcpPhase() == path::Phase::kUp) return;
+  for (Path* other : path->peer->configured_paths) other->tcp->awaited.Note(thread_.now());
+}
+
+void Pool::OnSwitched(Path* path) {
+  if (path->counters->called == 0) {
+    Retire([path](const Link* link) { return link->path == path && link->role == Link::Role::kCalledFor; });
   } else {
     for (Link* link : links_.Snapshot()) {
-      if (!link->dead && link->peer == peer && link->pooled() && link->stage != Link::Stage::kEstablished) Abandon(links_, link);
+      if (!link->dead && link->path == path && link->pooled() && link->stage != Link::Stage::kEstablished) Abandon(links_, link);
     }
     // The exit dials a call link when its earlier connections have died.
-    CloseSilent(peer, thread_.now() - kYoungUs);
+    CloseSilent(path, thread_.now() - kYoungUs);
   }
-  Retry(peer);
+  Retry(path);
 }
 
 void Pool::OnReleased(Link* link) {
-  Stock& stock = StockOf(link->peer);
-  stock.peer->path.counters->leased -= 1;
+  Stock& stock = StockOf(link->path);
+  stock.path->counters->leased -= 1;
   training_.OnReleased(link);
   Offer(stock, link);
 }
 
 void Pool::OnClosed(Link* link, bool leased, bool lost) {
-  Stock& stock = StockOf(link->peer);
-  PathCounters& counters = *stock.peer->path.counters;
+  Stock& stock = StockOf(link->path);
+  PathCounters& counters = *stock.path->counters;
   const bool established = link->stage == Link::Stage::kEstablished;
   if (!established) {
     if (!link->retiring) BackOff(stock);
@@ -192,7 +206,7 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
   } else if (const Place place = std::find(stock.idle.begin(), stock.idle.end(), link); place != stock.idle.end()) {
     // A peer that accepts links and closes them at once is no better than one that refuses them.
     if (lost && thread_.now() - link->idle_since < kYoungUs) BackOff(stock);
-    if (lost) stock.peer->path.counters->lost.Note(thread_.now());
+    if (lost) stock.path->counters->lost.Note(thread_.now());
     stock.idle.erase(place);
     Publish(stock);
   }
@@ -204,37 +218,38 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
   Refill(stock);
 }
 
-void Pool::Review(Peer* peer) {
-  if (!peer->configured) CloseSilent(peer, INT64_MAX);
-  Refill(StockOf(peer));
+void Pool::Review(Path* path) {
+  if (!Keeps(*path)) CloseSilent(path, INT64_MAX);
+  Refill(StockOf(path));
 }
 
-void Pool::Retry(Peer* peer) {
-  Stock& stock = StockOf(peer);
+void Pool::Retry(Path* path) {
+  Stock& stock = StockOf(path);
   if (stock.backoff.armed()) stock.ledger->EndBackoff();
   stock.backoff.Cancel();
   stock.ledger->ResetBackoff();
   Refill(stock);
 }
 
-void Pool::Hurry(Peer* peer) {
-  Stock& stock = StockOf(peer);
-  if (!dialing_ || !peer->configured) return;
-  const int64_t proven_at = peer->path.tcp->dialed_at();
-  if (stock.backoff.armed() && peer->path.tcp->made_at() > stock.backoff_at) Retry(peer);
+void Pool::Hurry(Path* path) {
+  Stock& stock = StockOf(path);
+  const Peer* peer = path->peer;
+  if (!dialing_ || !path->configured) return;
+  const int64_t proven_at = path->tcp->dialed_at();
+  if (stock.backoff.armed() && path->tcp->made_at() > stock.backoff_at) Retry(path);
   // A dial that began in the outage would repeat its SYN only seconds later.
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->peer != peer || !link->pooled()) continue;
+    if (link->dead || link->path != path || !link->pooled()) continue;
     const bool stale = link->stage == Link::Stage::kConnect && proven_at - link->begun_at >= kYoungUs / 2;
     if (stale || (link->session == nullptr && peer->current != nullptr)) Abandon(links_, link);
   }
-  if (!peer->path.tcp->DialDue(thread_.now()) || !stock.ledger->BeginUnasked(thread_.limits().most_links)) return;
+  if (!path->tcp->DialDue(thread_.now()) || !stock.ledger->BeginUnasked(thread_.limits().most_links)) return;
   // Even without a session, the peer's port tells an agent that restarts from one that has ended.
-  if (peer->current != nullptr || peer->path.counters->called != 0 || links_.Dial(peer) == nullptr) Dial(stock);
+  if (peer->current != nullptr || path->counters->called != 0 || links_.Dial(path) == nullptr) Dial(stock);
 }
 
-Link* Pool::AnyIdle(Peer* peer) {
-  const std::deque<Link*>& idle = StockOf(peer).idle;
+Link* Pool::AnyIdle(Path* path) {
+  const std::deque<Link*>& idle = StockOf(path).idle;
   const auto found = std::find_if(idle.begin(), idle.end(), [](const Link* link) { return link->watch.unanswered_at == 0; });
   return found == idle.end() ? nullptr : *found;
 }
@@ -248,30 +263,33 @@ void Pool::Retire(const std::function<bool(Link*)>& which) {
   }
 }
 
-void Pool::CloseSilent(Peer* peer, int64_t since) {
-  for (Link* link : std::deque(StockOf(peer).idle)) {
+void Pool::CloseSilent(Path* path, int64_t since) {
+  for (Link* link : std::deque(StockOf(path).idle)) {
     if (link->heard_at < since) links_.Close(link, nullptr);
   }
 }
 
 void Pool::Refill(Stock& stock) {
-  if (!dialing_ || !stock.peer->configured) return;
-  while (stock.ledger->BeginDial(stock.peer->WarmLinks(thread_.limits()), thread_.limits().most_links)) Dial(stock);
+  if (!dialing_ || !Keeps(*stock.path)) return;
+  while (stock.ledger->BeginDial(stock.path->peer->WarmLinks(*stock.path, thread_.limits()), thread_.limits().most_links)) Dial(stock);
 }
 
 void Pool::Dial(Stock& stock) {
-  Peer* peer = stock.peer;
+  Path* path = stock.path;
+  const Peer* peer = path->peer;
   if (peer->current == nullptr) {
     // TypeScript answers with the newest session, if there is one.
     thread_.Emit("want", {{"peer", peer->id}});
-  } else if (peer->path.counters->called != 0) {
-    if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now())) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, peer->id});
+  } else if (path->counters->called != 0) {
+    if (const std::optional<size_t> to = stock.ledger->calls.Add(thread_.now())) mail_.Send(*to, CallNews{CallNews::Kind::kWanted, path->id});
     return;
+  } else if (!path->address) {
+    path->tcp->OnFailed(thread_.now());
   } else {
-    if (links_.Dial(peer) != nullptr) return;
+    if (links_.Dial(path) != nullptr) return;
     const int error = errno;
     NoteFailed(stock, 1, error == EMFILE || error == ENFILE);
-    thread_.Emit("dial", {{"peer", peer->id}, {"error", error}});
+    if (!peer->HasOtherUp(path)) thread_.Emit("dial", {{"peer", peer->id}, {"error", error}});
   }
   BackOff(stock);
   stock.ledger->RemoveLink(true);
@@ -310,7 +328,7 @@ bool Pool::Exchange(Stock& stock) {
       if (!Send(stock, stock.idle.end() - 1, kFirstThread)) return false;
     }
   }
-  if (const std::optional<size_t> lender = stock.ledger->Lender()) mail_.Send(*lender, LinkWanted{stock.peer->id});
+  if (const std::optional<size_t> lender = stock.ledger->Lender()) mail_.Send(*lender, LinkWanted{stock.path->id});
   // A moving link counts twice for a moment, which may have kept another thread from dialing.
   Refill(stock);
   return true;
@@ -325,14 +343,14 @@ bool Pool::Send(Stock& stock, Place place, size_t to) {
   });
 }
 
-void Pool::OnWanted(Peer* peer) {
-  Stock& stock = StockOf(peer);
+void Pool::OnWanted(Path* path) {
+  Stock& stock = StockOf(path);
   stock.ledger->Answered(thread_.index());
   Publish(stock);
 }
 
 void Pool::OnArrived(Link* link) {
-  Stock& stock = StockOf(link->peer);
+  Stock& stock = StockOf(link->path);
   stock.idle.push_back(link);
   if (stock.waiting.empty()) {
     Publish(stock);

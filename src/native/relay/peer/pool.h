@@ -15,46 +15,48 @@ class Pool {
       : thread_(thread), links_(links), flows_(flows), training_(training), mail_(mail) {}
 
   // Attaches the flow to a link, now or later. Resets a new flow once no link has come for `wait_timeout`.
-  void Lease(Peer* peer, Flow* flow);
+  void Lease(Path* path, Flow* flow);
   // The flow stops waiting.
   void Withdraw(Flow* flow);
-  std::deque<Flow*> Waiting(Peer* peer) { return StockOf(peer).waiting; }
-  bool WasFullSince(Peer* peer, int64_t since) { return StockOf(peer).ledger->full_at >= since; }
+  std::deque<Flow*> Waiting(Path* path) { return StockOf(path).waiting; }
+  bool WasFullSince(Path* path, int64_t since) { return StockOf(path).ledger->full_at >= since; }
 
   void OnDialed(Link* link);
   // A link that the pool has not dialed: the answer to a call, or a probe.
   void OnUnasked(Link* link);
   // Gives up calls that were made before that time. `full`: the exit has no room for them.
-  void FailCalls(Peer* peer, int64_t before, size_t most, bool full);
+  void FailCalls(Path* path, int64_t before, size_t most, bool full);
   // Links are called for from now on, or over another call link, or dialed again.
-  void OnSwitched(Peer* peer);
+  void OnSwitched(Path* path);
   void OnReleased(Link* link);
   // `lost`: this side did not want the end.
   void OnClosed(Link* link, bool leased, bool lost);
-  // The peer's configuration may have changed.
-  void Review(Peer* peer);
+  // The path's configuration may have changed.
+  void Review(Path* path);
   // The peer has a new session or address: ends the backoff.
-  void Retry(Peer* peer);
+  void Retry(Path* path);
   // These links carry no further flow.
   void Retire(const std::function<bool(Link*)>& which);
-  // Flows need a link to this peer: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
-  void Hurry(Peer* peer);
+  // Flows need a link on this path: dials once a second in spite of the backoff, and ends that when a dial has succeeded.
+  void Hurry(Path* path);
   // Null if this thread has none that is known to work.
-  Link* AnyIdle(Peer* peer);
+  Link* AnyIdle(Path* path);
   // Call with each beat.
   void Beat(Peer* peer);
+  // A flow needs a link on this path, or on any while none is up.
+  void Await(Path* path);
   void StopDialing() { dialing_ = false; }
 
   // Call at the end of each round: sends idle links to other threads, or asks for theirs.
   void Exchange();
-  void OnWanted(Peer* peer);
+  void OnWanted(Path* path);
   void OnArrived(Link* link);
   // Closes the idle links that have been silent since then.
-  void CloseSilent(Peer* peer, int64_t since);
+  void CloseSilent(Path* path, int64_t since);
 
  private:
   struct Stock {
-    Peer* peer = nullptr;
+    Path* path = nullptr;
     PoolLedger* ledger = nullptr;
     // The link that was used last is at the end.
     std::deque<Link*> idle;
@@ -65,7 +67,7 @@ class Pool {
   };
   using Place = std::deque<Link*>::iterator;
 
-  Stock& StockOf(Peer* peer);
+  Stock& StockOf(Path* path);
   void Publish(Stock& stock);
   void Await(Flow* flow, int64_t since);
   void Offer(Stock& stock, Link* link);
@@ -83,7 +85,7 @@ class Pool {
   Flows& flows_;
   Training& training_;
   Mail& mail_;
-  std::unordered_map<const Peer*, Stock> stocks_;
+  std::unordered_map<const Path*, Stock> stocks_;
   std::vector<Stock*> changed_;
   bool dialing_ = true;
 };

@@ -12,6 +12,8 @@ namespace {
 // Then one digit: the suite.
 constexpr char kMagic[3] = {'A', 'R', 'C'};
 constexpr size_t kMagicLength = sizeof kMagic + 1;
+// In HELLO, a path other than 0 takes the place of the C, with this bit.
+constexpr uint8_t kPathBit = 0x80;
 
 void EncodeMagic(Suite suite, uint8_t* bytes) {
   memcpy(bytes, kMagic, sizeof kMagic);
@@ -27,14 +29,17 @@ bool DecodeMagic(const uint8_t* bytes, Suite* suite) {
 
 }  // namespace
 
-void EncodeHello(const SessionId& id, const Nonce& nonce, Suite best, uint8_t* bytes) {
+void EncodeHello(const SessionId& id, const Nonce& nonce, Suite best, uint8_t* bytes, path::Number path) {
   EncodeMagic(best, bytes);
+  if (path != 0) bytes[2] = kPathBit | path;
   memcpy(bytes + kMagicLength, id.data(), id.size());
   memcpy(bytes + kMagicLength + id.size(), nonce.data(), nonce.size());
 }
 
-bool DecodeHello(const uint8_t* bytes, SessionId* id, Nonce* nonce, Suite* best) {
-  if (!DecodeMagic(bytes, best)) return false;
+bool DecodeHello(const uint8_t* bytes, SessionId* id, Nonce* nonce, Suite* best, path::Number* path) {
+  *path = bytes[2] > kPathBit ? bytes[2] - kPathBit : 0;
+  const uint8_t magic[] = {bytes[0], bytes[1], *path == 0 ? bytes[2] : uint8_t{'C'}, bytes[3]};
+  if (!path::IsValid(*path) || !DecodeMagic(magic, best)) return false;
   memcpy(id->data(), bytes + kMagicLength, id->size());
   memcpy(nonce->data(), bytes + kMagicLength + id->size(), nonce->size());
   return true;
@@ -57,7 +62,7 @@ Secrets::~Secrets() {
 }
 
 void DeriveSecrets(const SessionId& id, const Key& key, bool dialer_is_initiator, const Nonce& dialer, const Nonce& acceptor,
-                   Suite offered, Suite chosen, Secrets* secrets) {
+                   Suite offered, Suite chosen, Secrets* secrets, path::Number path) {
   constexpr std::string_view kLabel = "arctic v1 carrier link";
   uint8_t info[kLabel.size() + 1 + kSessionIdLength];
   memcpy(info, kLabel.data(), kLabel.size());
@@ -71,7 +76,7 @@ void DeriveSecrets(const SessionId& id, const Key& key, bool dialer_is_initiator
   memcpy(secrets->to_dialer.data(), out + 32, 32);
   OPENSSL_cleanse(out, sizeof out);
   uint8_t first[kHelloLength + kWelcomeLength];
-  EncodeHello(id, dialer, offered, first);
+  EncodeHello(id, dialer, offered, first, path);
   EncodeWelcome(acceptor, chosen, first + kHelloLength);
   SHA256(first, sizeof first, secrets->transcript.data());
 }

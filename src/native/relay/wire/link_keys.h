@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "../../crypto/traffic_key.h"
+#include "../../path/number.h"
 #include "frames.h"
 
 namespace arctic::relay {
@@ -12,9 +13,9 @@ namespace arctic::relay {
 constexpr size_t kHelloLength = 4 + kSessionIdLength + kNonceLength;
 constexpr size_t kWelcomeLength = 4 + kNonceLength;
 
-// `best` is what the dialer can and is ready for.
-void EncodeHello(const SessionId& id, const Nonce& nonce, Suite best, uint8_t* bytes);
-bool DecodeHello(const uint8_t* bytes, SessionId* id, Nonce* nonce, Suite* best);
+// `best` is what the dialer can and is ready for, and `path` is its number for the path.
+void EncodeHello(const SessionId& id, const Nonce& nonce, Suite best, uint8_t* bytes, path::Number path = 0);
+bool DecodeHello(const uint8_t* bytes, SessionId* id, Nonce* nonce, Suite* best, path::Number* path);
 void EncodeWelcome(const Nonce& nonce, Suite suite, uint8_t* bytes);
 bool DecodeWelcome(const uint8_t* bytes, Nonce* nonce, Suite* suite);
 
@@ -25,7 +26,7 @@ struct Secrets {
 
 // The transcript is of HELLO and WELCOME as they were sent, so neither offer nor choice can be changed on the way.
 void DeriveSecrets(const SessionId& id, const Key& key, bool dialer_is_initiator, const Nonce& dialer, const Nonce& acceptor,
-                   Suite offered, Suite chosen, Secrets* secrets);
+                   Suite offered, Suite chosen, Secrets* secrets, path::Number path = 0);
 
 // One direction of a link: key, IV and counter. A nonce is used once because the counter only moves on, and a key ends
 // with its counter (kHardLimit).

@@ -48,6 +48,13 @@ int PendingError(int fd) {
   return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length) < 0 ? errno : error;
 }
 
+uint32_t MarkOf(int fd) {
+  uint32_t mark = 0;
+  socklen_t length = sizeof mark;
+  getsockopt(fd, SOL_SOCKET, SO_MARK, &mark, &length);
+  return mark;
+}
+
 socklen_t ToSockaddr(const Address& address, uint16_t port, sockaddr_storage* out) {
   memset(out, 0, sizeof *out);
   if (address.width == 4) {
@@ -76,6 +83,13 @@ void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port
   address->width = 16;
   memcpy(address->bytes, &six.sin6_addr, 16);
   *port = ntohs(six.sin6_port);
+}
+
+std::string RemoteText(const sockaddr_storage& from) {
+  Address address;
+  uint16_t port = 0;
+  FromSockaddr(from, &address, &port);
+  return AddressText(address);
 }
 
 std::string KeyOf(const Address& address, uint16_t port) {

@@ -51,8 +51,10 @@ void ResetAndClose(int fd);
 // Two connected local sockets, which have no address.
 bool OpenPair(int ends[2]);
 int PendingError(int fd);
+uint32_t MarkOf(int fd);
 socklen_t ToSockaddr(const Address& address, uint16_t port, sockaddr_storage* out);
 void FromSockaddr(const sockaddr_storage& from, Address* address, uint16_t* port);
+std::string RemoteText(const sockaddr_storage& from);
 // Bytes for the key of a map.
 std::string KeyOf(const Address& address, uint16_t port = 0);
 

@@ -1,0 +1,138 @@
+/** The relay counts by path. These functions give the figures of each peer, and a report on each of its paths. Pure. */
+import { groupBy } from '../../../events/group-by.ts';
+import { type PathReport, type Phase, pathKey } from '../contract.ts';
+import type { KcpStats } from '../kcp/stats.ts';
+import type { Line } from '../line/contract.ts';
+import type { TproxyConfig, TproxyStats } from './contract.ts';
+
+type Carrier = TproxyStats['carriers'][string];
+
+interface Activity {
+  /** TCP as an exit sees it. */
+  readonly served: Phase;
+  readonly carries: boolean;
+  readonly receivedBytes: number;
+  readonly remoteIp: string;
+  /** All associations on the path, whichever end has dialed them. `probing` without one. */
+  readonly kcp: Omit<PathReport, 'peerId' | 'number' | 'transport'>;
+  readonly dialedKcp: Phase;
+}
+
+/** `carriers`, `kcp`, `lines` and `activity` have the keys of `pathKey`. Path 0 has no activity. */
+export interface RelayStats extends Omit<TproxyStats, 'paths'> {
+  readonly activity?: Readonly<Record<string, Activity>>;
+}
+
+export function endsOfKey(key: string): { readonly peerId: string; readonly number: number } {
+  const [peerId = key, number = '0'] = key.split('/');
+  return { peerId, number: Number.parseInt(number, 16) };
+}
+
+const BEST_FIRST: readonly Phase[] = ['up', 'suspect', 'probing', 'down'];
+const best = (phases: readonly (Phase | undefined)[]): Phase =>
+  BEST_FIRST.find((phase) => phases.includes(phase)) ?? 'probing';
+
+function sumsOf<Key extends string>(all: readonly Record<Key, number>[], keys: readonly Key[]) {
+  const sum = (key: Key): number => all.reduce((total, one) => total + one[key], 0);
+  return Object.fromEntries(keys.map((key) => [key, sum(key)])) as Record<Key, number>;
+}
+
+const LINK_COUNTS = ['idle', 'leased', 'dialed', 'accepted', 'reused', 'failed', 'turnedAway'] as const;
+const KCP_COUNTS = [
+  'sentDatagrams',
+  'sentBytes',
+  'receivedDatagrams',
+  'receivedBytes',
+  'missing',
+  'recovered',
+  'repeated',
+  'repeatedBytes',
+] as const;
+
+const freshBits = (line: Line | undefined, way: keyof Line): number =>
+  line?.[way]?.fresh ? line[way].rateBits : 0;
+
+export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: TproxyConfig): TproxyStats {
+  if (Object.keys(activity).length === 0) return { ...relay, paths: [] };
+  const [carriers, kcp, lines] = [{}, {}, {}] as [
+    Record<string, Carrier>,
+    Record<string, KcpStats>,
+    Record<string, Line>,
+  ];
+  const paths = config.peers.flatMap(({ peerId, paths = [] }) =>
+    paths.flatMap(({ number }) => reportsOn(peerId, number, { ...relay, activity }, config)),
+  );
+  const keys = new Set([...Object.keys(relay.carriers), ...Object.keys(relay.lines)]);
+  for (const [peerId, known] of groupBy([...keys], (key) => endsOfKey(key).peerId)) {
+    const reports = paths.filter((one) => one.peerId === peerId);
+    const current = reports.length === 0 ? [peerId] : reports.map((one) => pathKey(peerId, one.number));
+    const works = (key: string): boolean =>
+      reports.some((one) => one.carries && one.phase === 'up' && pathKey(peerId, one.number) === key);
+    const bits = (key: string): number =>
+      freshBits(relay.lines[key], 'in') + freshBits(relay.lines[key], 'out');
+    // The path that carries most comes first. An older entry's links arrive on path 0.
+    const ranked = [...new Set([...current, peerId])].sort(
+      (a, b) => bits(b) - bits(a) || Number(works(b)) - Number(works(a)),
+    );
+    const line = ranked.map((key) => relay.lines[key]).find((one) => one !== undefined);
+    if (line) lines[peerId] = line;
+    const links = known.flatMap((key) => relay.carriers[key] ?? []);
+    if (links.length > 0) {
+      const measured = ranked.map((key) => relay.carriers[key]?.path).find((one) => one?.rttMs);
+      const bytes = sumsOf(
+        links.flatMap(({ path }) => path ?? []),
+        ['bytesSent', 'bytesRetransmitted'],
+      );
+      const up = current.map((key) => relay.carriers[key]).filter((one) => one?.phase === 'up');
+      carriers[peerId] = {
+        ...sumsOf(links, LINK_COUNTS),
+        calledBack: up.length > 0 ? up.every((one) => one?.calledBack) : links.some((one) => one.calledBack),
+        phase: best(current.map((key) => relay.carriers[key]?.phase)),
+        path: { rttMs: 0, leastRttMs: 0, ...measured, ...bytes },
+      };
+    }
+    const dialed = ranked.flatMap((key) => relay.kcp[key] ?? []);
+    const first =
+      dialed.find(({ state }) => state === 'up') ??
+      dialed.find(({ state }) => state === 'trying') ??
+      dialed[0];
+    if (first) kcp[peerId] = { ...first, ...sumsOf(dialed, KCP_COUNTS) };
+  }
+  return { ...relay, carriers, kcp, lines, paths };
+}
+
+function reportsOn(peerId: string, number: number, relay: Required<RelayStats>, config: TproxyConfig) {
+  const key = pathKey(peerId, number);
+  const [activity, links] = [relay.activity[key], relay.carriers[key]];
+  if (activity === undefined || links === undefined) return [];
+  const { remoteIp, kcp } = activity;
+  const path = { peerId, number, line: relay.lines[key] ?? {}, ...(remoteIp && { remoteIp }) };
+  const enters = config.entries.some((one) => one.peerId === peerId || one.standbyPeerIds?.includes(peerId));
+  const phase = enters ? (links.phase ?? 'probing') : activity.served;
+  const reports: TproxyStats['paths'][number][] = [
+    {
+      ...path,
+      transport: 'tcp',
+      phase,
+      carries: activity.carries && phase === 'up',
+      rttMs: links.path?.rttMs || null,
+      sentBytes: links.path?.bytesSent ?? 0,
+      receivedBytes: activity.receivedBytes,
+    },
+  ];
+  // An exit without an association cannot tell whether the entry wants one.
+  if (key in relay.kcp) reports.push({ ...path, ...kcp, transport: 'kcp', phase: activity.dialedKcp });
+  else if (kcp.phase !== 'probing') reports.push({ ...path, ...kcp, transport: 'kcp' });
+  return reports;
+}
+
+/** The peer's line with the rates of all paths that carry, and the number of those that KCP can use. */
+export function jointLine({ lines, paths }: TproxyStats, peerId: string): { line: Line; lanes: number } {
+  const lanes = paths.filter((one) => one.peerId === peerId && one.transport === 'kcp' && one.carries);
+  const line = { ...lines[peerId] };
+  for (const way of ['in', 'out'] as const) {
+    const sum = lanes.reduce((total, one) => total + freshBits(one.line, way), 0);
+    if (line[way] && sum > line[way].rateBits) line[way] = { ...line[way], rateBits: sum };
+  }
+  return { line, lanes: lanes.length };
+}
