@@ -38,7 +38,8 @@ export function createNat(lab: Lab, agents: readonly string[]): Nat {
   const sites = [...agents, ...agents.flatMap((agent) => furtherLines(lab, agent))];
   const lines = new Map<string, Line>();
   const lineOf = (site: string): Line => lines.get(site) ?? 'public';
-  const insideOf = (site: string): string => findLine(lab, site).own.ipv4;
+  const insideOf = (site: string): string =>
+    (agents.includes(site) ? lab.host(site).address : findLine(lab, site).own).ipv4;
   const deviceOf = (site: string): string => findLine(lab, site).provider.name;
 
   function addressOf(site: string): string {
