@@ -68,7 +68,14 @@ export interface NativeAddon {
   /** Names a peer in the atlas, before the first snapshot that has it. */
   tunnelName(slot: number, peer: number, peerId: string): number;
   /** Sends a peer a datagram without records, which it answers (native/tunnel/table.h, Signal). */
-  tunnelProbe(slot: number, peer: number, size: number, ticket: number, toConfigured: 0 | 1): number;
+  tunnelProbe(
+    slot: number,
+    peer: number,
+    path: number,
+    size: number,
+    ticket: number,
+    toConfigured: 0 | 1,
+  ): number;
   /** Writes the counters that have changed since it last did (engines/iptun/totals.ts) if they fit; answers the bytes they need. */
   tunnelRead(slot: number, totals: Uint8Array): number;
   /** The payload since the last call, as `UsageRow[]` of src/engines/contract.ts, with numbers for services and peers. */

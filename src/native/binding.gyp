@@ -26,10 +26,14 @@
         "tunnel/gauge.cc",
         "tunnel/ingress.cc",
         "tunnel/loop.cc",
+        "tunnel/pacer.cc",
         "tunnel/packet.cc",
         "tunnel/policy.cc",
+        "tunnel/sender.cc",
         "tunnel/shaper.cc",
-        "tunnel/table.cc"
+        "tunnel/spread.cc",
+        "tunnel/table.cc",
+        "tunnel/table_slot.cc"
       ]
     },
     {

@@ -45,8 +45,8 @@ export interface TunnelKeys {
 
 /** Keys of pairs, from the handshake. */
 export interface TunnelKeySource {
-  /** The session to send under; undefined before a handshake. */
-  current(peerId: string): { readonly sessionId: string } | undefined;
+  /** The session to send under; undefined before a handshake. `paths`: the peer's agent tells paths apart. */
+  current(peerId: string): { readonly sessionId: string; readonly paths?: boolean } | undefined;
   /** Keys of the current session for an epoch, 0 to 2^32 - 1. */
   tunnelKeys(peerId: string, epoch: number): TunnelKeys | undefined;
   /** Called when a session ends: its keys must die within a second. */
@@ -69,7 +69,10 @@ export interface TunnelPeerStats {
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
   readonly phase: Phase;
-  /** For a peer that is configured with `paths`. The other fields sum them, or show the one that carries most. */
+  /**
+   * For a peer that is configured with `paths`, and path 0 as well while it has to carry. The other fields sum them, and
+   * `endpoint` is that of the calls.
+   */
   readonly paths?: readonly PathReport[];
   readonly mtu: number;
   readonly sent: {

@@ -1,4 +1,3 @@
-import { isIP } from 'node:net';
 import { inSlices } from '../../../events/slices.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, systemCall } from '../../native/addon.ts';
@@ -13,12 +12,12 @@ import type {
 } from './contract.ts';
 import { closeDevice, type HeldDevice, openDevice } from './device.ts';
 import { type Carried, defaultAead, Keyring } from './keyring.ts';
-import { Liveness, type ProbeTarget } from './liveness.ts';
-import { PathSize } from './path-size.ts';
+import { Liveness } from './liveness.ts';
+import { PeerPaths } from './peer-paths.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
 import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { type Fit, fitOf, openTunnelSocket, pathMtu, UNKNOWN_FIT } from './socket.ts';
-import { decodeTotals, type PeerTotals } from './totals.ts';
+import { decodeTotals, type PeerTotals, sumOf } from './totals.ts';
 
 export interface TunnelOptions {
   /** UDP, both families. */
@@ -50,8 +49,6 @@ export interface TunnelDeps {
 
 /** How often keys, endpoints and counters are looked at, ms. After a restart each end waits for a look of the other. */
 const TICK_MS = 100;
-/** How often the path MTU is asked, ms. */
-const PATH_CHECK_MS = 5_000;
 /** A peer unheard for so long, while unknown keys come in, may have moved on to epochs we have not made. */
 const SILENT_MS = 3_000;
 
@@ -70,12 +67,10 @@ interface PeerState {
   device: HeldDevice | undefined;
   policy: TunnelPolicy | undefined;
   fit: Fit;
-  endpoint: { readonly address: string; readonly port: number; readonly token: number } | undefined;
-  checkedAt: number;
+  readonly paths: PeerPaths;
   readonly liveness: Liveness;
   /** As of the last tick. */
   phase: Phase;
-  readonly size: PathSize;
   totals: PeerTotals | undefined;
 }
 
@@ -136,11 +131,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       device: undefined,
       policy: undefined,
       fit: UNKNOWN_FIT,
-      endpoint: undefined,
-      checkedAt: Number.NEGATIVE_INFINITY,
+      paths: new PeerPaths((to, mark) => pathMtu(addon, to, mark ?? options.ownMark)),
       liveness: new Liveness(),
       phase: 'probing',
-      size: new PathSize(),
       totals: undefined,
     };
     states.set(peerId, made);
@@ -164,7 +157,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         tun: state.config === undefined ? undefined : state.device,
         policy: state.number,
         largestDatagram: state.fit.largestDatagram,
-        endpoint: state.endpoint,
+        paths: state.paths.snapshot(),
         send: state.keyring.send,
         receive: state.keyring.receive,
         limits: (state.config?.limits ?? []).map(({ serviceId, bitsPerSecond }) => ({
@@ -207,7 +200,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     since: state.keyring.since,
     epoch: state.keyring.epoch,
     aead: aegis && totals?.opensAegis === true ? AEGIS_128L : keyringOptions.aead,
-    endpoint: state.endpoint,
+    endpoint: state.paths.endpoint(totals),
+    paths: state.paths.reports(state.peerId),
     heardAt: state.liveness.heardAt,
     phase: state.liveness.phase,
     mtu: state.fit.mtu,
@@ -218,17 +212,17 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const before = state.totals;
     const after = counted.get(state.number);
     state.totals = after;
-    if (after?.endpoint?.address !== before?.endpoint?.address) state.checkedAt = Number.NEGATIVE_INFINITY;
-    if (after && after.sentPackets !== (before?.sentPackets ?? 0)) {
-      state.liveness.sent(now);
-      state.size.sent();
+    if (after !== before) {
+      if (sumOf(after, 'sentPackets') !== sumOf(before, 'sentPackets')) state.liveness.sent(now);
+      if (sumOf(after, 'receivedDatagrams') !== sumOf(before, 'receivedDatagrams')) state.liveness.heard(now);
+      if (after) state.paths.count(after.paths);
     }
-    if (after && after.receivedDatagrams !== (before?.receivedDatagrams ?? 0)) state.liveness.heard(now);
     const silent = now - (state.liveness.heardAt ?? Number.NEGATIVE_INFINITY) > SILENT_MS;
     if (unknownCame && silent) state.keyring.widen();
     const { changed, switched } = state.keyring.update(now, after ?? NOTHING_CARRIED);
     // The peer learns that we have the session, and from where we speak.
     if (switched || state.keyring.unheard(now)) state.liveness.greet();
+    if (switched) state.paths.greet();
     return changed;
   }
 
@@ -244,7 +238,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         counted.delete(state.number);
         dirty = true;
       }
-      if (state.config !== undefined && checkPath(state, now)) dirty = true;
+      if (state.config === undefined) continue;
+      if (state.paths.several && steer(state, now)) dirty = true;
+      if (fitDevice(state, now)) dirty = true;
     }
     if (dirty || behind) publishOrSay();
     for (const state of states.values()) {
@@ -252,17 +248,17 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(state.peerId);
       state.phase = phase;
       if (state.keyring.send === undefined) continue;
-      for (const target of state.liveness.due(now, (state.totals?.answers ?? 0) > 0)) probe(state, target);
-      for (const { size, ticket } of state.size.due(now, state.totals?.answered ?? 0))
-        addon.tunnelProbe(slot, state.number, size, ticket, 0);
+      const targets = state.liveness.due(now, (state.totals?.answers ?? 0) > 0);
+      for (const { path, size, ticket, toConfigured } of state.paths.due(now, targets))
+        addon.tunnelProbe(slot, state.number, path, size, ticket, toConfigured ? 1 : 0);
     }
   }
 
-  function probe(state: PeerState, target: ProbeTarget): void {
-    // A probe without an address would count as a dropped packet.
-    if (state.endpoint === undefined && (target === 'configured' || state.liveness.heardAt === undefined))
-      return;
-    addon.tunnelProbe(slot, state.number, 0, 0, target === 'configured' ? 1 : 0);
+  /** True when packets take other paths from now on. */
+  function steer(state: PeerState, now: number): boolean {
+    if (state.keyring.send === undefined) return false;
+    const numbered = keys.current(state.peerId)?.paths === true;
+    return state.paths.steer(now, { numbered, answers: (state.totals?.answers ?? 0) > 0 });
   }
 
   function publishOrSay(): void {
@@ -280,26 +276,11 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     });
   }
 
-  /** Takes effect with the next `publish`. */
-  function setEndpoint(state: PeerState, wanted: TunnelPeer['endpoint']): void {
-    if (wanted === undefined || isIP(wanted.host) === 0) return;
-    if (state.endpoint?.address === wanted.host && state.endpoint.port === wanted.port) return;
-    tokens += 1;
-    state.endpoint = { address: wanted.host, port: wanted.port, token: tokens };
-    state.checkedAt = Number.NEGATIVE_INFINITY;
-    state.liveness.greet();
-  }
-
-  /** Follows the path MTU; true when the largest datagram has changed. */
-  function checkPath(state: PeerState, now: number): boolean {
-    const to = state.totals?.endpoint ?? state.endpoint;
-    if (to !== undefined && now - state.checkedAt >= PATH_CHECK_MS) {
-      state.checkedAt = now;
-      const path = pathMtu(addon, to, options.ownMark);
-      if (path !== undefined) state.size.routed(to.address, path);
-    }
-    if (state.size.largest === state.fit.largestDatagram) return false;
-    const fit = fitOf(state.size.largest);
+  /** Follows the paths' MTU; true when the largest datagram has changed. */
+  function fitDevice(state: PeerState, now: number): boolean {
+    const largest = state.paths.largest(now);
+    if (largest === state.fit.largestDatagram) return false;
+    const fit = fitOf(largest);
     logger.info({ peer_id: state.peerId, largest_datagram: fit.largestDatagram, mtu: fit.mtu }, 'path MTU');
     state.fit = fit;
     const { device } = state;
@@ -365,7 +346,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     );
     for (const state of leaving) {
       state.config = undefined;
-      state.endpoint = undefined;
+      state.paths.clear();
       setPolicy(state);
     }
     // Nothing reaches a device that is about to go.
@@ -384,7 +365,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       if (present !== undefined) await hold(state, peer, present);
       state.config = peer;
       behind = true;
-      setEndpoint(state, peer.endpoint);
+      if (state.paths.configure(peer)) state.liveness.greet();
       look(state, now, false);
     }
     publish();
@@ -436,7 +417,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       for (const { peerId, number, config, liveness } of states.values()) {
         const [probed, totals] = [config && exits.get(peerId), counted.get(number)];
         if (probed === undefined) liveness.stopReviews();
-        else liveness.review((probed ? totals?.answers : totals?.receivedDatagrams) ?? 0, probed);
+        else liveness.review(probed ? (totals?.answers ?? 0) : sumOf(totals, 'receivedDatagrams'), probed);
       }
     },
 

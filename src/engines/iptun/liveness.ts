@@ -1,5 +1,6 @@
 /**
- * The state of the tunnel on the path to a peer: its phase, when the peer gets an empty probe, and where to. Pure.
+ * The state of the tunnel to a peer: its phase, when the peer gets an empty probe, and where to. Pure. With several paths, a sign
+ * of life on any of them counts, and the probes take the path of the calls.
  *
  * The tunnel sends to the address that the peer was last heard from. That address can vanish, as a backup line's does. So a silent
  * peer is also probed at its configured address, and the tunnel moves to whichever address answers.

@@ -1,7 +1,7 @@
 /** Counters of the threads and facts of the engine, as the rest of Arctic reads them. */
 import type { TunnelAead, TunnelPeerStats } from './contract.ts';
 import { AEGIS_128L, AES_256_GCM, CHACHA20_POLY1305 } from './snapshot.ts';
-import type { PeerTotals } from './totals.ts';
+import { type PeerTotals, sumOf } from './totals.ts';
 
 const AEADS: Readonly<Record<number, TunnelAead>> = {
   [AES_256_GCM]: 'AES-256-GCM',
@@ -21,12 +21,12 @@ export interface PeerFacts {
   readonly endpoint: { readonly address: string; readonly port: number } | undefined;
   readonly heardAt: number | undefined;
   readonly phase: TunnelPeerStats['phase'];
+  readonly paths?: TunnelPeerStats['paths'];
   readonly mtu: number;
 }
 
 export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: number): TunnelPeerStats {
-  const { since, epoch, aead, heardAt } = facts;
-  const endpoint = totals?.endpoint ?? facts.endpoint;
+  const { since, epoch, aead, heardAt, endpoint, paths } = facts;
   return {
     peerId: facts.peerId,
     device: facts.device,
@@ -39,18 +39,19 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
         : `${endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address}:${endpoint.port}`,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
     phase: facts.phase,
+    ...(paths && { paths }),
     mtu: facts.mtu,
     sent: {
-      packets: totals?.sentPackets ?? 0,
+      packets: sumOf(totals, 'sentPackets'),
       bytes: totals?.sentBytes ?? 0,
-      datagrams: totals?.sentDatagrams ?? 0,
-      wireBytes: totals?.sentWireBytes ?? 0,
+      datagrams: sumOf(totals, 'sentDatagrams'),
+      wireBytes: sumOf(totals, 'sentWireBytes'),
     },
     received: {
       packets: totals?.receivedPackets ?? 0,
       bytes: totals?.receivedBytes ?? 0,
-      datagrams: totals?.receivedDatagrams ?? 0,
-      wireBytes: totals?.receivedWireBytes ?? 0,
+      datagrams: sumOf(totals, 'receivedDatagrams'),
+      wireBytes: sumOf(totals, 'receivedWireBytes'),
     },
     lost: Math.max(0, totals?.lost ?? 0),
     dropped: {

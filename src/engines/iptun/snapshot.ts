@@ -28,13 +28,33 @@ export interface SnapshotReceiveKey {
   readonly aegis: Uint8Array;
 }
 
+/** A new token makes the threads forget where they last heard the peer. Without an address they wait for it. */
+export interface SnapshotEndpoint {
+  readonly to: { readonly address: string; readonly port: number } | undefined;
+  readonly token: number;
+}
+
+export interface SnapshotPaths {
+  /** Of path 0. */
+  readonly endpoint: SnapshotEndpoint;
+  readonly numbered: boolean;
+  readonly calls: number;
+  readonly further: readonly {
+    readonly number: number;
+    readonly takesBulk: boolean;
+    readonly mark: number;
+    readonly bytesPerSecond: number;
+    readonly endpoint: SnapshotEndpoint;
+  }[];
+}
+
 export interface SnapshotPeer {
   readonly id: number;
   readonly tun: Pick<HeldDevice, 'fd' | 'queues' | 'token' | 'udpFrames'> | undefined;
   readonly policy: number;
   /** Bytes of UDP payload. */
   readonly largestDatagram: number;
-  readonly endpoint: { readonly address: string; readonly port: number; readonly token: number } | undefined;
+  readonly paths: SnapshotPaths;
   readonly send: SnapshotSendKey | undefined;
   readonly receive: readonly SnapshotReceiveKey[];
   readonly limits: readonly { readonly service: number; readonly bitsPerSecond: number }[];
@@ -92,6 +112,28 @@ function mappedAddress(address: string): Buffer {
   return bytes.length === 16 ? bytes : Buffer.concat([Buffer.alloc(10), Buffer.from([0xff, 0xff]), bytes]);
 }
 
+function encodePaths(out: Writer, { endpoint, numbered, calls, further }: SnapshotPaths): void {
+  const encodeEndpoint = ({ to, token }: SnapshotEndpoint): void => {
+    out.u16(to?.port ?? 0);
+    out.bytes(to === undefined ? Buffer.alloc(16) : mappedAddress(to.address));
+    out.u32(0);
+    out.u32(token);
+  };
+  out.u8(endpoint.to === undefined ? 0 : 1);
+  out.u8(further.length);
+  encodeEndpoint(endpoint);
+  if (further.length === 0) return;
+  out.u8(numbered ? 1 : 0);
+  out.u8(calls);
+  for (const path of further) {
+    out.u8(path.number);
+    out.u8(path.takesBulk ? 1 : 0);
+    out.u32(path.mark);
+    out.u32(path.bytesPerSecond);
+    encodeEndpoint(path.endpoint);
+  }
+}
+
 /** The result holds keys: the caller wipes it. */
 export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
   const out = new Writer();
@@ -104,12 +146,7 @@ export function encodeSnapshot(peers: readonly SnapshotPeer[]): Buffer {
     out.u16(peer.largestDatagram);
     out.u16(peer.tun?.udpFrames === true ? 1 : 0);
     for (const queue of peer.tun?.queues ?? []) out.u32(queue);
-    out.u8(peer.endpoint === undefined ? 0 : 1);
-    out.u8(0);
-    out.u16(peer.endpoint?.port ?? 0);
-    out.bytes(peer.endpoint === undefined ? Buffer.alloc(16) : mappedAddress(peer.endpoint.address));
-    out.u32(0);
-    out.u32(peer.endpoint?.token ?? 0);
+    encodePaths(out, peer.paths);
     out.u8(peer.send === undefined ? 0 : 1);
     if (peer.send !== undefined) {
       out.u32(peer.send.id);

@@ -1,20 +1,64 @@
 /** Decodes the counters of the native threads (native/tunnel/loop.cc, Loop::Read). All integers are u64, little-endian. */
 import { addressText } from '../../native/sockaddr.ts';
 
-export interface PeerTotals {
-  readonly id: number;
+/** Added to a probe's ticket, these name its kind (`Answers` of native/tunnel/path.h). A probe without either tests a size. */
+export const ECHO = 2 ** 48;
+export const TRAIN = 2 ** 49;
+
+export interface PathTotals {
+  readonly number: number;
   readonly sentPackets: number;
-  readonly sentBytes: number;
   readonly sentDatagrams: number;
   readonly sentWireBytes: number;
+  readonly receivedDatagrams: number;
+  readonly receivedWireBytes: number;
+  /** Datagrams with packets. */
+  readonly receivedLoads: number;
+  /** The highest ticket of a probe for the size that the peer has answered. */
+  readonly sized: number;
+  /** The count of answered echoes, and the ticket and the round trip of the last one. */
+  readonly echoes: number;
+  readonly echoed: number;
+  readonly rttUs: number;
+  /** The last train: its ticket, the count of its answers, and the time from the first of them to the last. */
+  readonly train: number;
+  readonly cars: number;
+  readonly trainUs: number;
+  readonly endpoint: { readonly address: string; readonly port: number } | undefined;
+}
+
+export const NO_TOTALS: PathTotals = {
+  number: 0,
+  sentPackets: 0,
+  sentDatagrams: 0,
+  sentWireBytes: 0,
+  receivedDatagrams: 0,
+  receivedWireBytes: 0,
+  receivedLoads: 0,
+  sized: 0,
+  echoes: 0,
+  echoed: 0,
+  rttUs: 0,
+  train: 0,
+  cars: 0,
+  trainUs: 0,
+  endpoint: undefined,
+};
+
+/** The sum over all paths that a peer has had. */
+export function sumOf(totals: PeerTotals | undefined, count: Exclude<keyof PathTotals, 'endpoint'>): number {
+  return totals?.paths.reduce((sum, path) => sum + path[count], 0) ?? 0;
+}
+
+export interface PeerTotals {
+  readonly id: number;
+  readonly sentBytes: number;
   readonly droppedUnready: number;
   readonly droppedSocket: number;
   readonly droppedLimit: number;
   readonly droppedLine: number;
   readonly receivedPackets: number;
   readonly receivedBytes: number;
-  readonly receivedDatagrams: number;
-  readonly receivedWireBytes: number;
   readonly lost: number;
   readonly replayed: number;
   readonly forged: number;
@@ -27,9 +71,7 @@ export interface PeerTotals {
   /** The peer says it opens AEGIS-128L. */
   readonly opensAegis: boolean;
   readonly answers: number;
-  /** The highest ticket of a probe that the peer has answered. */
-  readonly answered: number;
-  readonly endpoint: { readonly address: string; readonly port: number } | undefined;
+  readonly paths: readonly PathTotals[];
   /** Datagrams by id of the key. */
   readonly sent: ReadonlyMap<number, number>;
   readonly received: ReadonlyMap<number, number>;
@@ -55,7 +97,7 @@ export function decodeTotals(bytes: Buffer): Totals {
     for (let left = next(); left > 0; left -= 1) found.set(next(), next());
     return found;
   };
-  const endpoint = (): PeerTotals['endpoint'] => {
+  const endpoint = (): PathTotals['endpoint'] => {
     const port = next();
     const raw = bytes.subarray(at, at + 16);
     at += 16;
@@ -63,6 +105,23 @@ export function decodeTotals(bytes: Buffer): Totals {
     const mapped = raw.subarray(0, 12).equals(MAPPED);
     return { address: addressText(mapped ? raw.subarray(12) : raw), port };
   };
+  const path = (): PathTotals => ({
+    number: next(),
+    sentPackets: next(),
+    sentDatagrams: next(),
+    sentWireBytes: next(),
+    receivedDatagrams: next(),
+    receivedWireBytes: next(),
+    receivedLoads: next(),
+    sized: next(),
+    echoes: next(),
+    echoed: next(),
+    rttUs: next(),
+    train: next(),
+    cars: next(),
+    trainUs: next(),
+    endpoint: endpoint(),
+  });
   const foreign = next();
   const unknown = next();
   const forged = next();
@@ -70,18 +129,13 @@ export function decodeTotals(bytes: Buffer): Totals {
   for (let left = next(); left > 0; left -= 1) {
     peers.push({
       id: next(),
-      sentPackets: next(),
       sentBytes: next(),
-      sentDatagrams: next(),
-      sentWireBytes: next(),
       droppedUnready: next(),
       droppedSocket: next(),
       droppedLimit: next(),
       droppedLine: next(),
       receivedPackets: next(),
       receivedBytes: next(),
-      receivedDatagrams: next(),
-      receivedWireBytes: next(),
       lost: next(),
       replayed: next(),
       forged: next(),
@@ -93,8 +147,7 @@ export function decodeTotals(bytes: Buffer): Totals {
       tunFaults: next(),
       opensAegis: next() === 1,
       answers: next(),
-      answered: next(),
-      endpoint: endpoint(),
+      paths: Array.from({ length: next() }, path),
       sent: keys(),
       received: keys(),
     });

@@ -51,10 +51,10 @@ int64_t Name(int slot, uint32_t peer, const std::string& name) {
   return loop ? 0 : -ENOENT;
 }
 
-// tunnelProbe(slot, peer, size, ticket, toConfigured): 0 or -errno.
-int64_t Probe(int slot, uint32_t peer, uint16_t size, uint64_t ticket, bool to_configured) {
+// tunnelProbe(slot, peer, path, size, ticket, toConfigured): 0 or -errno.
+int64_t Probe(int slot, uint32_t peer, uint8_t path, uint16_t size, uint64_t ticket, bool to_configured) {
   const auto loop = Loops::Find(slot);
-  return loop && loop->Probe(peer, size, ticket, to_configured) ? 0 : -ENOENT;
+  return loop && loop->Probe(peer, path, size, ticket, to_configured) ? 0 : -ENOENT;
 }
 
 // tunnelRead(slot, bytes): the length of the totals, which `bytes` holds only when it is that long.

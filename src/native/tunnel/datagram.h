@@ -1,7 +1,7 @@
 // The tunnel's datagrams.
 //
 //    0      1      2        4                 8                          16
-//    | type | ver |flags|zero| receiver index | counter u64 LE           |   16 bytes, all additional data
+//    | type | ver |flags|path| receiver index | counter u64 LE           |   16 bytes, all additional data
 //    | AEAD ciphertext: records ...                                      |
 //    | tag 16                                                            |
 //    record: | length u16 LE | flags u8 | zero u8 | IP packet (length bytes) |
@@ -12,12 +12,17 @@
 // A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can take a
 // better choice away. A datagram without records keeps an endpoint alive.
 //
+// The path is the sender's number of it (path/number.h). Each path has its own counter and replay window, so a fast path cannot
+// outrun a slow one. The nonce is the counter with the path in its highest byte. A receiver before 1.7 drops every path but 0, so
+// it gets all datagrams with that number. A path that the receiver does not list counts for its path 0 (strays.h).
+//
 // A probe and its answer have no records. Their text is empty, or a ticket (u64 BE) that the answer repeats; zeros pad a probe to the
-// size that it tests. Only a peer that has set bit 2 gets a probe with text.
+// size that it tests. Only a peer that has set bit 2 gets a probe with text. A ticket's highest byte is the prober's number of the
+// path, because the answer may return on another one.
 //
 // Only a peer that has set bit 5 is asked for a receipt. Its integers are big-endian:
 //    | ticket u64 | datagrams received u64 | their bytes u64 | clock at the probe's arrival u32 | time since then u32 |
-// The counts are totals of all keys, and the times are microseconds.
+// The counts are the path's totals under all keys, and the times are microseconds.
 #pragma once
 
 #include <sys/uio.h>
@@ -27,6 +32,7 @@
 #include <vector>
 
 #include "../crypto/aead.h"
+#include "../path/number.h"
 #include "packet.h"
 
 namespace arctic::tunnel {
@@ -49,6 +55,14 @@ constexpr uint8_t kReceipt = 64;
 constexpr size_t kTicketLength = 8;
 constexpr size_t kReceiptLength = 32;
 
+using PathNumber = path::Number;
+constexpr size_t kMostPaths = (path::kMostUplinks + 1) * (path::kMostUplinks + 1);
+// Below kMostPaths for a valid number.
+constexpr size_t IndexOf(PathNumber number) { return (number >> 4) * size_t{path::kMostUplinks + 1} + (number & 15); }
+// A counter or a ticket with a path in its highest byte.
+constexpr int kPathShift = 56;
+constexpr uint64_t OnPath(PathNumber number, uint64_t value) { return uint64_t{number} << kPathShift ^ value; }
+
 // Datagrams, and their bytes without IP and UDP.
 struct Count {
   uint64_t datagrams = 0, bytes = 0;
@@ -69,6 +83,9 @@ struct DatagramHeader {
   uint8_t flags;
   uint32_t index;
   uint64_t counter;
+  PathNumber path = 0;
+
+  CipherNonce nonce() const { return NonceOf(aead, OnPath(path, counter)); }
 };
 
 void WriteHeader(const DatagramHeader& header, uint8_t* to);

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "../line/claims.h"
 #include "packet.h"
 #include "policy.h"
 
@@ -31,9 +32,12 @@ struct Label {
   uint32_t flow = 0;
   // The flow sends more than a call does, so the line may hold it back.
   bool bulk = false;
-  Use use{};
   // It has become bulk with this frame.
   bool turned = false;
+  // The egress thread adds these: the index in its peer's paths, the service, and the host that has opened the flow.
+  uint8_t path = 0;
+  Use use{};
+  line::Client client = 0;
 };
 
 // One egress thread's notes on the flows that it reads.
@@ -50,7 +54,7 @@ class Flows {
     bucket.bytes += length;
     if (bucket.bytes > kMostInWindow) bucket.large_until_ns = now_ns + kLargeNs;
     const bool was_bulk = bucket.owner.bulk, bulk = IsBulk(&bucket, flow, length, now_ns);
-    return {flow, bulk, {}, bulk && !was_bulk};
+    return {flow, bulk, bulk && !was_bulk};
   }
 
   // Tells flows that send little from those that fill queues, as fq_codel's list of new flows does (RFC 8290, 4.2). A packet of
@@ -59,13 +63,17 @@ class Flows {
   bool MayOvertake(Label label, uint64_t now_ns) const { return now_ns >= buckets_[label.flow % kBuckets].large_until_ns; }
 
  private:
+  struct Owner {
+    uint32_t flow = 0;
+    bool bulk = false;
+  };
   struct Bucket {
     uint64_t since_ns = 0;
     uint64_t large_until_ns = 0;
     size_t bytes = 0;
     // A leaky bucket of one flow, as the time at which it is empty.
     uint64_t empty_at_ns = 0;
-    Label owner;
+    Owner owner;
   };
 
   static constexpr size_t kBuckets = 1024;
@@ -80,7 +88,7 @@ class Flows {
 
   // Another flow in an owner's bucket is not bulk: a call must not be held back for a neighbour's bytes.
   static bool IsBulk(Bucket* bucket, uint32_t flow, size_t length, uint64_t now_ns) {
-    Label& owner = bucket->owner;
+    Owner& owner = bucket->owner;
     if (now_ns >= bucket->empty_at_ns) {
       owner = {flow, false};
       bucket->empty_at_ns = now_ns;

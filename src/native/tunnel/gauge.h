@@ -1,4 +1,4 @@
-// The tunnel as a sender on the line to one peer (line/ledger.h): when to probe, what the receipts say, and the pace that
+// The tunnel as a sender on the line of one path (line/ledger.h): when to probe, what the receipts say, and the pace that
 // follows. It has no socket and no clock. Times are microseconds.
 //
 // The flows in the tunnel have their own congestion control, or a fixed rate. They are held back only while that keeps the line's
@@ -32,6 +32,8 @@ class Gauge {
   // of a datagram. `weight`: of the flows with a backlog.
   std::optional<Pace> Allow(int64_t now, Count sent, size_t headers, double weight);
   double Weigh(int64_t now, line::Claims* claims) { return share_.Weigh(now, claims); }
+  // Any thread may call this one at any time.
+  line::View Show(int64_t now) const { return share_.Show(now); }
   bool ProbeIsDue(int64_t now) const { return now >= ProbeAt(now); }
   // The ticket of a probe that leaves now. `slack`: the flows were held back and have not used their pace; none if they were
   // not held back.

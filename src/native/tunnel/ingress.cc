@@ -125,7 +125,7 @@ bool Ingress::MayOpen(const uint8_t* bytes, size_t length) {
   if (!Known(bytes, length, &header)) return false;
   const auto [begin, end] = table_->receiving.equal_range(header.index);
   for (auto it = begin; it != end; ++it)
-    if (it->second.key->window.MayAccept(header.counter)) return true;
+    if (it->second.key->MayAccept(header)) return true;
   for (auto it = begin; it != end; ++it) Add(table_->peers[it->second.entry].peer->totals.replayed, 1);
   return false;
 }
@@ -142,12 +142,12 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
     const PeerEntry& entry = table_->peers[it->second.entry];
     ReceiveKey& key = *it->second.key;
     Totals& totals = entry.peer->totals;
-    if (!key.window.MayAccept(header.counter)) {
+    if (!key.MayAccept(header)) {
       Add(totals.replayed, 1);
       continue;
     }
     Cipher* cipher = key.Of(header.aead);
-    if (cipher == nullptr || !cipher->Open(NonceOf(header.aead, header.counter), bytes, kHeaderLength, bytes + kHeaderLength, text)) {
+    if (cipher == nullptr || !cipher->Open(header.nonce(), bytes, kHeaderLength, bytes + kHeaderLength, text)) {
       if (std::next(it) == end) {
         Add(totals.forged, 1);
         Add(totals_->forged, 1);
@@ -156,20 +156,27 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
       }
       continue;
     }
-    const bool newest = header.counter > key.window.highest();
-    totals.lost.fetch_add(key.window.Accept(header.counter), std::memory_order_relaxed);
-    Add(key.received, 1);
-    Add(totals.received_datagrams, 1);
-    Add(totals.received_wire_bytes, length);
-    // The peer is where its newest datagram came from, and can what that says.
+    ReplayWindow& window = key.WindowOf(header);
+    const bool newest = header.counter > window.highest();
+    totals.lost.fetch_add(window.Accept(header.counter), std::memory_order_relaxed);
+    AddAlone(key.received, 1);
+    Path* listed = header.path == 0 ? nullptr : entry.Find(path::Turned(header.path));
+    Path& path = listed != nullptr ? *listed : *entry.paths[0].path;
+    const bool follows =
+        listed != nullptr || entry.peer->strays.Note(header.path, length, [] { return Microseconds(MonotonicNanoseconds()); });
+    AddAlone(path.received_datagrams, 1);
+    AddAlone(path.received_bytes, length);
+    // The peer is where its newest datagram of the path came from, and can what that says.
     if (newest) {
       entry.peer->opens_aegis.store((header.flags & kCanAegis) != 0, std::memory_order_relaxed);
       entry.peer->answers_probes.store((header.flags & kCanAnswer) != 0, std::memory_order_relaxed);
       entry.peer->gives_receipts.store((header.flags & kGivesReceipts) != 0, std::memory_order_relaxed);
-      entry.peer->Follow(arrival.path, socket_);
+      if (follows) path.Follow(arrival.path, socket_);
     }
-    if ((header.flags & (kProbe | kAnswer)) != 0) return OnSignal(*entry.peer, header.flags, bytes + kHeaderLength, text);
+    if ((header.flags & kProbe) != 0) return OnProbe(entry, header, arrival.path, bytes + kHeaderLength, text);
+    if ((header.flags & kAnswer) != 0) return OnAnswer(entry, header.flags, bytes + kHeaderLength, text);
     if (!entry.tun || text == 0) return;
+    AddAlone(path.received_loads, 1);
     if (entry_ != &entry) unpacker_.Flush();
     entry_ = &entry;
     const Unpacker::Result result = unpacker_.Feed(bytes + kHeaderLength, text, arrival.tos);
@@ -180,31 +187,38 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival)
   }
 }
 
-void Ingress::OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length) {
-  if ((flags & kReceipt) != 0) return OnLineSignal(peer, flags, text, length);
-  const uint64_t ticket = length < kTicketLength ? 0 : Load64(text);
-  if ((flags & kProbe) != 0) {
-    peer.Queue({kAnswer, kOverhead + kTicketLength, ticket});
-    egress_->Wake();
-    return;
+void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, const UdpPath& from, const uint8_t* text, size_t length) {
+  Signal answer{0, kAnswer, kOverhead + kTicketLength, length < kTicketLength ? 0 : Load64(text)};
+  const Path* listed = header.path == 0 ? nullptr : entry.Find(path::Turned(header.path));
+  if (listed != nullptr) answer.path = listed->number;
+  else if (header.path != 0) answer.to = from;
+  // A peer that cannot tell paths apart follows every datagram, so its answer takes the path in use.
+  else if (!entry.numbered) answer.path = entry.paths[entry.calls].path->number;
+  if ((header.flags & kReceipt) != 0) {
+    if (length < kTicketLength) return Add(entry.peer->totals.malformed, 1);
+    answer.flag |= kReceipt;
+    answer.size = kOverhead + kReceiptLength;
+    answer.received = listed != nullptr ? listed->received() : entry.peer->strays.CountOf(header.path);
+    answer.arrived_at = Microseconds(MonotonicNanoseconds());
   }
-  Add(peer.answers, 1);
-  if (ticket > peer.answered.load(std::memory_order_relaxed)) peer.answered.store(ticket, std::memory_order_relaxed);
+  entry.peer->Queue(answer, entry.paths.size());
+  egress_->Wake();
 }
 
-void Ingress::OnLineSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length) {
+void Ingress::OnAnswer(const PeerEntry& entry, uint8_t flags, const uint8_t* text, size_t length) {
+  const uint64_t ticket = length < kTicketLength ? 0 : Load64(text);
+  const auto number = static_cast<PathNumber>(ticket >> kPathShift);
+  Path* path = entry.Find(number);
   Receipt receipt;
-  if ((flags & kProbe) != 0 && length >= kTicketLength) {
-    const Count received{peer.totals.received_datagrams.load(std::memory_order_relaxed),
-                         peer.totals.received_wire_bytes.load(std::memory_order_relaxed)};
-    const int64_t now = Microseconds(MonotonicNanoseconds());
-    peer.Queue({kAnswer | kReceipt, kOverhead + kReceiptLength, Load64(text), false, received, now});
-    egress_->Wake();
-  } else if (ReadReceipt(text, length, &receipt)) {
-    std::lock_guard<std::mutex> guard(peer.line.mutex);
-    peer.line.gauge.OnReceipt(Microseconds(MonotonicNanoseconds()), receipt);
-  } else {
-    Add(peer.totals.malformed, 1);
+  if ((flags & kReceipt) == 0) {
+    Add(entry.peer->answers, 1);
+    if (path != nullptr) path->answers.OnAnswer(OnPath(number, ticket), Microseconds(MonotonicNanoseconds()));
+  } else if (!ReadReceipt(text, length, &receipt)) {
+    Add(entry.peer->totals.malformed, 1);
+  } else if (path != nullptr) {
+    receipt.ticket = OnPath(number, ticket);
+    std::lock_guard<std::mutex> guard(path->line.mutex);
+    path->line.gauge.OnReceipt(Microseconds(MonotonicNanoseconds()), receipt);
   }
 }
 

@@ -1,5 +1,6 @@
 #include "loop.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/if_tun.h>
@@ -7,7 +8,6 @@
 #include <netinet/in.h>
 #include <netinet/udp.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -34,10 +34,6 @@ class Writer {
     }
     used_ += 8;
   }
-  void Bytes(const void* bytes, size_t length) {
-    if (used_ + length <= room_) memcpy(to_ + used_, bytes, length);
-    used_ += length;
-  }
   size_t used() const { return used_; }
 
  private:
@@ -52,11 +48,11 @@ uint64_t Get(const std::atomic<T>& counter) {
 
 // Calls `each` with every number of a peer's counters, in the order in which they are written.
 template <typename F>
-void EachCounter(const Peer& peer, const F& each) {
+void EachCounter(const TableBuilder::Known& known, const F& each) {
+  const Peer& peer = *known.peer;
   const Totals& t = peer.totals;
-  for (const auto* counter :
-       {&t.sent_packets, &t.sent_bytes, &t.sent_datagrams, &t.sent_wire_bytes, &t.dropped_unready, &t.dropped_socket,
-        &t.dropped_limit, &t.dropped_line, &t.received_packets, &t.received_bytes, &t.received_datagrams, &t.received_wire_bytes})
+  for (const auto* counter : {&t.sent_bytes, &t.dropped_unready, &t.dropped_socket, &t.dropped_limit, &t.dropped_line,
+                              &t.received_packets, &t.received_bytes})
     each(Get(*counter));
   each(Get(t.lost));
   for (const auto* counter : {&t.replayed, &t.forged, &t.malformed, &t.refused, &t.congested, &t.undelivered, &t.too_big,
@@ -64,7 +60,20 @@ void EachCounter(const Peer& peer, const F& each) {
     each(Get(*counter));
   each(peer.opens_aegis.load(std::memory_order_relaxed) ? 1 : 0);
   each(Get(peer.answers));
-  each(Get(peer.answered));
+  each(known.paths.size());
+  for (const PathEntry& one : known.paths) {
+    const Path& p = *one.path;
+    const Answers& a = p.answers;
+    each(p.number);
+    for (const auto* counter : {&p.sent_packets, &p.sent_datagrams, &p.sent_bytes, &p.received_datagrams, &p.received_bytes,
+                                &p.received_loads, &a.sized, &a.echoes, &a.echoed, &a.rtt_us, &a.train, &a.cars, &a.train_us})
+      each(counter->load());
+    const sockaddr_in6 endpoint = p.ends().remote;
+    each(ntohs(endpoint.sin6_port));
+    uint64_t halves[2];
+    memcpy(halves, &endpoint.sin6_addr, sizeof halves);
+    for (const uint64_t half : halves) each(le64toh(half));
+  }
 }
 
 // Of all that is written of a peer, so that nothing new is missed. Never zero.
@@ -72,27 +81,19 @@ uint64_t Digest(const TableBuilder::Known& known) {
   // FNV-1a's numbers, over words instead of bytes.
   uint64_t digest = 0xcbf29ce484222325;
   const auto mix = [&digest](uint64_t value) { digest = (digest ^ value) * 0x100000001b3; };
-  EachCounter(*known.peer, mix);
-  const sockaddr_in6 endpoint = known.peer->path().remote;
-  mix(endpoint.sin6_port);
-  uint64_t halves[2];
-  memcpy(halves, &endpoint.sin6_addr, sizeof halves);
-  for (const uint64_t half : halves) mix(half);
-  for (const auto& [id, key] : known.sending) mix(key->counter.last());
+  EachCounter(known, mix);
+  for (const auto& [id, key] : known.sending) mix(key->sent());
   for (const auto& [id, key] : known.receiving) mix(Get(key->received));
   return digest | 1;
 }
 
 void Write(const TableBuilder::Known& known, Writer* out) {
   out->U64(known.peer->id);
-  EachCounter(*known.peer, [out](uint64_t value) { out->U64(value); });
-  const sockaddr_in6 endpoint = known.peer->path().remote;
-  out->U64(ntohs(endpoint.sin6_port));
-  out->Bytes(&endpoint.sin6_addr, 16);
+  EachCounter(known, [out](uint64_t value) { out->U64(value); });
   out->U64(known.sending.size());
   for (const auto& [key_id, key] : known.sending) {
     out->U64(key_id);
-    out->U64(key->counter.last());
+    out->U64(key->sent());
   }
   out->U64(known.receiving.size());
   for (const auto& [key_id, key] : known.receiving) {
@@ -139,43 +140,6 @@ std::thread Spawn(const char* name, size_t number, Worker* worker) {
 }
 
 }  // namespace
-
-TableSlot::TableSlot() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
-TableSlot::~TableSlot() { close(fd_); }
-
-void TableSlot::Put(std::shared_ptr<const Table> table) {
-  {
-    std::lock_guard<std::mutex> guard(mutex_);
-    table_ = std::move(table);
-    version_.fetch_add(1, std::memory_order_release);
-  }
-  Wake();
-}
-
-void TableSlot::Stop() {
-  stopped_.store(true, std::memory_order_release);
-  Wake();
-}
-
-void TableSlot::Wake() {
-  const uint64_t one = 1;
-  if (write(fd_, &one, sizeof one) < 0) return;
-}
-
-void TableSlot::Drain() {
-  uint64_t count;
-  if (read(fd_, &count, sizeof count) < 0) return;
-}
-
-bool TableSlot::Take(std::shared_ptr<const Table>* held) {
-  if (version_.load(std::memory_order_acquire) == taken_) return false;
-  std::shared_ptr<const Table> old;
-  std::lock_guard<std::mutex> guard(mutex_);
-  taken_ = version_.load(std::memory_order_relaxed);
-  old = std::move(*held);
-  *held = table_;
-  return true;
-}
 
 // The length of the device's queue is what a burst of small packets may be long without loss.
 constexpr int kQueueLength = 2000;
@@ -272,17 +236,22 @@ int Loop::Apply(const uint8_t* bytes, size_t length) {
   return 0;
 }
 
-bool Loop::Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configured) {
+bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, bool to_configured) {
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;
-  found->second.peer->Queue({kProbe, size, ticket, to_configured});
+  const std::vector<PathEntry>& paths = found->second.paths;
+  const auto one = std::find_if(paths.begin(), paths.end(), [path](const PathEntry& entry) { return entry.path->number == path; });
+  if (one == paths.end()) return false;
+  Signal probe{path, kProbe, size, ticket};
+  if (to_configured) probe.to = one->path->ends(true);
+  found->second.peer->Queue(probe, paths.size());
   egress_slots_[0].Wake();
   return true;
 }
 
 std::string Loop::TakeUsage() {
   Usage::Taken taken;
-  for (Egress& egress : egress_) egress.usage.Take(&taken);
+  for (Egress& egress : egress_) egress.usage().Take(&taken);
   if (ingress_) ingress_->usage.Take(&taken);
   return UsageJson(taken, [](uint32_t number) { return std::to_string(number); });
 }

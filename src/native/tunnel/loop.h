@@ -1,7 +1,7 @@
 // The tunnel's threads. They never enter V8.
 //
 // Each egress thread reads its own queue of every TUN device, seals and sends. One ingress thread receives and opens: a peer's
-// datagrams are one UDP flow under one replay window, and their inner flows are unknown until they are open. With several egress
+// datagrams are one UDP flow on each path, under one replay window, and their inner flows are unknown until they are open. With several egress
 // threads, as many delivery threads write to the TUN devices for it. A flow keeps its thread in both directions.
 #pragma once
 
@@ -20,7 +20,9 @@
 #include "datagram.h"
 #include "delivery.h"
 #include "flows.h"
-#include "table.h"
+#include "pacer.h"
+#include "sender.h"
+#include "table_slot.h"
 
 namespace arctic::tunnel {
 
@@ -29,41 +31,13 @@ struct SocketTotals {
   std::atomic<uint64_t> foreign{0}, unknown{0}, forged{0};
 };
 
-// Hands the newest table to a thread that looks for it between batches.
-class TableSlot {
- public:
-  TableSlot();
-  ~TableSlot();
-  TableSlot(const TableSlot&) = delete;
-  TableSlot& operator=(const TableSlot&) = delete;
-
-  void Put(std::shared_ptr<const Table> table);
-  void Stop();
-  // Wakes the thread without a new table.
-  void Wake();
-  // True when there is another table than `held`, which then is it. The caller's old one may die with this call.
-  bool Take(std::shared_ptr<const Table>* held);
-  // Readable when something is to be taken.
-  int fd() const { return fd_; }
-  void Drain();
-  bool stopped() const { return stopped_.load(std::memory_order_acquire); }
-
- private:
-  int fd_;
-  std::atomic<bool> stopped_{false};
-  std::atomic<uint64_t> version_{0};
-  uint64_t taken_ = 0;
-  std::mutex mutex_;
-  std::shared_ptr<const Table> table_;
-};
-
 class Egress {
  public:
   // `slots`: of all egress threads, by number.
   Egress(int socket, bool aegis, size_t number, std::deque<TableSlot>* slots);
   ~Egress();
   void Run();
-  Usage usage;
+  Usage& usage() { return sender_.usage; }
 
  private:
   // What is sent between two looks at the device, little enough that small flows hardly wait. A frame of 64 KiB is slightly more
@@ -81,47 +55,25 @@ class Egress {
   void Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label label, uint8_t flags);
   // Stops reading a device that is gone.
   void Abandon(const PeerEntry& entry);
-  // Room for a packet in the next datagrams; null, and counted as dropped, when it fits none.
-  uint8_t* Append(const PeerEntry& entry, size_t length, bool needs_csum, uint8_t tos, uint8_t flags);
-  void Append(const PeerEntry& entry, const Shaper::Queued& packet, uint8_t flags);
-  // A packet counts when it leaves, so one that a shaper drops does not.
-  void NoteUsage(const PeerEntry& entry, Use use, const uint8_t* packet, size_t length);
+  // The index of the path for a frame of a bulk flow.
+  uint8_t Place(const PeerEntry& entry, uint32_t flow, size_t length);
   void Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments, Label label);
-  // Gives a packet to the line's shaper while that holds, and to the next datagrams otherwise.
-  void Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t flags);
   // Sends the packets that this thread's limits and lines allow now. Answers the milliseconds until the next one, or -1.
   int Shape();
-  // Flushes, and tends the line if the packets since the last call matter to it.
-  void EndBatch(const PeerEntry& entry, uint8_t flags = 0);
-  // Follows the line's allowance, and sends the packets and the probe that are due.
-  void Tend(const PeerEntry& entry, Traffic traffic);
-  void FindKeptLines();
-  void SendSignal(const PeerEntry& entry, const Signal& signal);
-  void Flush(const PeerEntry& entry, uint8_t flags = 0, bool to_configured = false);
-  void SendRuns(Peer& peer, const UdpPath& path);
-  void SendSingly(Peer& peer, UdpPath path, size_t first, size_t count);
 
-  int socket_;
-  bool aegis_;
   size_t number_;
   std::deque<TableSlot>& slots_;
   int epoll_ = -1;
   std::shared_ptr<const Table> table_;
   // The limits that this thread sends for.
   std::vector<std::pair<const PeerEntry*, Limit*>> limited_;
-  // The peers whose lines this thread wakes for.
-  std::vector<const PeerEntry*> kept_;
   FrameQueue waiting_;
   ShortSleeps sleeps_;
   Flows flows_;
   // When frames were last read.
   uint64_t filled_ns_ = 0;
-  Packer packer_;
-  // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
-  size_t packets_ = 0, bytes_ = 0;
-  // Since the last EndBatch: the heaviest traffic, and whether the line's shaper has taken a packet.
-  Traffic traffic_ = Traffic::kNone;
-  bool held_ = false;
+  Sender sender_;
+  Pacer pacer_;
 };
 
 class Ingress : private Receiver {
@@ -151,8 +103,8 @@ class Ingress : private Receiver {
   // Delivers the datagrams of one kind; answers how many are of the other.
   size_t Datagrams(size_t slot, bool overtaking);
   void Datagram(uint8_t* bytes, size_t length, const UdpArrival& arrival);
-  void OnSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length);
-  void OnLineSignal(Peer& peer, uint8_t flags, const uint8_t* text, size_t length);
+  void OnProbe(const PeerEntry& entry, const DatagramHeader& header, const UdpPath& from, const uint8_t* text, size_t length);
+  void OnAnswer(const PeerEntry& entry, uint8_t flags, const uint8_t* text, size_t length);
   // Whether it is a datagram of ours under a receiver index we gave; counted when not.
   bool Known(const uint8_t* bytes, size_t length, DatagramHeader* header);
   // Whether it is worth a look at its tag: known, and no replay. Counted when not.
@@ -190,8 +142,8 @@ class Loop {
   bool SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) { return builder_.SetPolicy(id, bytes, length); }
   void DropPolicy(uint32_t id) { builder_.DropPolicy(id); }
   void Name(uint32_t peer, std::string name) { builder_.Name(peer, std::move(name)); }
-  // Sends a probe (see Signal). False when the peer is not known.
-  bool Probe(uint32_t peer, uint16_t size, uint64_t ticket, bool to_configured);
+  // Sends a probe (see Signal), perhaps to the configured endpoint. False when the peer or the path is not known.
+  bool Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, bool to_configured);
   // Counters of the socket, and of the peers whose counters are others than at the last call or that came with a snapshot since, in the layout
   // of src/engines/iptun/totals.ts; answers the bytes needed. When there is less room the next call answers for the same peers.
   size_t Read(uint8_t* to, size_t room);

@@ -37,7 +37,7 @@ void Shaper::Push(Queued&& packet, uint64_t now_ns) {
   // A queue that a lower rate has made too long is left to drain.
   const size_t room = std::max(Room(), waiting_bytes_);
   Backlog& backlog = backlogs_[flow];
-  if (backlog.packets++ == 0) claims_.Add(backlog.client = packet.client);
+  if (backlog.packets++ == 0) claims_.Add(backlog.client = packet.label.client);
   const uint64_t price = packet.bytes.size() * claims_.Crowd(backlog.client), paid = std::min(price, backlog.credit);
   backlog.credit -= paid;
   backlog.last_turn = std::max(backlog.last_turn, served_turn_) + price - paid;

@@ -37,7 +37,6 @@ class Shaper {
     bool needs_csum = false;
     uint8_t tos = 0;
     Label label;
-    line::Client client = 0;
   };
   // The flows that have to wait. Packets of the others leave at once, and are charged to the rate.
   enum class Holds { kAll, kBulk };

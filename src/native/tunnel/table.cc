@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "datagram.h"
-#include "../base/reader.h"
 
 namespace arctic::tunnel {
 
@@ -26,6 +25,7 @@ int TunDevice::Hold(const std::vector<int>& fds) {
 
 SendKey::SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength], size_t threads)
     : aead(aead), index(index) {
+  counters[0] = std::make_unique<SendCounter>();
   for (size_t i = 0; i < threads; ++i) {
     ciphers.emplace_back(aead, key, true);
     aegis.emplace_back(Aead::kAegis128L, aegis_key, true);
@@ -34,6 +34,12 @@ SendKey::SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const
 
 bool SendKey::ok() const {
   return std::all_of(ciphers.begin(), ciphers.end(), [](const Cipher& cipher) { return cipher.ok(); });
+}
+
+uint64_t SendKey::sent() const {
+  uint64_t sum = 0;
+  for (const auto& counter : counters) sum += counter ? counter->last() : 0;
+  return sum;
 }
 
 ReceiveKey::ReceiveKey(uint32_t index, const uint8_t keys[kAeads][kKeyLength]) : index(index) {
@@ -56,9 +62,51 @@ bool TableBuilder::SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) {
   return true;
 }
 
-std::shared_ptr<Peer> TableBuilder::MakePeer(uint32_t id) const {
-  const auto name = names_.find(id);
-  return std::make_shared<Peer>(id, name == names_.end() ? std::make_shared<line::Ledger>() : atlas_->Of(name->second), threads_);
+size_t TableBuilder::List(PathNumber number, Known* known) const {
+  size_t at = 0;
+  while (at < known->paths.size() && known->paths[at].path->number != number) at += 1;
+  if (at == known->paths.size()) {
+    auto ledger = known->name.empty() ? std::make_shared<line::Ledger>() : atlas_->Of(path::NameOf(known->name, number));
+    known->paths.push_back({std::make_shared<Path>(number, std::move(ledger), known->peer->id % threads_)});
+  }
+  known->paths[at].listed = true;
+  return at;
+}
+
+bool TableBuilder::ReadPaths(Reader& in, Known* known, PeerEntry* entry, std::vector<Endpoint>* endpoints) const {
+  const auto read_endpoint = [&](size_t at, bool set, uint32_t mark) {
+    sockaddr_in6 address{};
+    address.sin6_family = AF_INET6;
+    address.sin6_port = htons(in.U16());
+    in.Copy(&address.sin6_addr, 16);
+    address.sin6_scope_id = in.U32();
+    const uint32_t token = in.U32();
+    if (std::exchange(known->endpoint_tokens[at], token) != token && set) endpoints->push_back({known->paths[at].path, address, mark});
+  };
+  for (PathEntry& one : known->paths) one = {one.path};
+  const bool has_endpoint = in.Flag();
+  const uint8_t further = in.U8();
+  read_endpoint(List(0, known), has_endpoint, 0);
+  PathNumber calls = 0;
+  if (further > 0) {
+    entry->numbered = in.Flag();
+    calls = in.U8();
+    if (!known->spread) known->spread = std::make_shared<SharedSpread>();
+    entry->spread = known->spread;
+  }
+  for (uint8_t i = 0; i < further; ++i) {
+    const PathNumber number = in.U8();
+    if (number == 0 || !path::IsValid(number)) return false;
+    const size_t at = List(number, known);
+    known->paths[at].takes_bulk = in.Flag();
+    const uint32_t mark = in.U32();
+    known->paths[at].scouted = in.U32() / 1e6;
+    read_endpoint(at, true, mark);
+    if (number == calls) entry->calls = static_cast<uint8_t>(at);
+  }
+  known->paths[entry->calls].takes_bulk = true;
+  entry->paths = known->paths;
+  return in.ok() && entry->paths[entry->calls].path->number == calls;
 }
 
 int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<const Table>* table) {
@@ -67,7 +115,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
   std::unordered_map<uint32_t, Known> known;
   // Rates and endpoints are set once all is well.
   std::vector<std::pair<std::shared_ptr<Limit>, uint64_t>> rates;
-  std::vector<std::pair<std::shared_ptr<Peer>, sockaddr_in6>> endpoints;
+  std::vector<Endpoint> endpoints;
   const uint32_t count = in.U32();
   for (uint32_t i = 0; i < count; ++i) {
     PeerEntry entry;
@@ -86,7 +134,15 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     Known now;
     const auto found = known_.find(id);
     const Known* before = found == known_.end() ? nullptr : &found->second;
-    now.peer = before ? before->peer : MakePeer(id);
+    now.peer = before ? before->peer : std::make_shared<Peer>(id);
+    if (before) {
+      now.name = before->name;
+      now.paths = before->paths;
+      now.endpoint_tokens = before->endpoint_tokens;
+      now.spread = before->spread;
+    } else if (names_.count(id) != 0) {
+      now.name = names_.at(id);
+    }
     if (fd >= 0) {
       if (before && before->tun && before->tun_token == tun_token) {
         now.tun = before->tun;
@@ -99,17 +155,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     const auto rules = policies_.find(policy);
     if (rules != policies_.end()) entry.policy = rules->second;
     if (fd >= 0 && !entry.policy) return -EINVAL;
-
-    const uint8_t has_endpoint = in.U8();
-    in.U8();
-    sockaddr_in6 endpoint{};
-    endpoint.sin6_family = AF_INET6;
-    endpoint.sin6_port = htons(in.U16());
-    in.Copy(&endpoint.sin6_addr, 16);
-    endpoint.sin6_scope_id = in.U32();
-    now.endpoint_token = in.U32();
-    if (has_endpoint != 0 && (before == nullptr || before->endpoint_token != now.endpoint_token))
-      endpoints.emplace_back(now.peer, endpoint);
+    if (!ReadPaths(in, &now, &entry, &endpoints)) return -EINVAL;
 
     uint8_t keys[kAeads][kKeyLength];
     bool sound = true;
@@ -126,6 +172,10 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
       if (!entry.send) entry.send = std::make_shared<SendKey>(static_cast<Aead>(aead), index, keys[0], keys[1], threads_);
       sound = entry.send->index == index && entry.send->aead == static_cast<Aead>(aead) && entry.send->ok();
       now.sending[key_id] = entry.send;
+      for (const PathEntry& one : entry.paths) {
+        auto& counter = entry.send->counters[IndexOf(one.path->number)];
+        if (!counter) counter = std::make_unique<SendCounter>();
+      }
     }
     const uint32_t receiving = in.U32();
     for (uint32_t k = 0; k < receiving && in.ok(); ++k) {
@@ -160,7 +210,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     known.emplace(id, std::move(now));
   }
   if (!in.ok() || in.left() != 0) return -EINVAL;
-  for (const auto& [peer, endpoint] : endpoints) peer->Configure(endpoint);
+  for (const auto& [path, address, mark] : endpoints) path->Configure(address, mark);
   for (const auto& [limit, rate] : rates) limit->bits_per_second.store(rate, std::memory_order_relaxed);
   known_ = std::move(known);
   for (const PeerEntry& entry : made->peers) names_.erase(entry.peer->id);

@@ -4,25 +4,29 @@
 
 #include <netinet/in.h>
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <ctime>
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
-#include "../base/udp_path.h"
+#include "../base/reader.h"
 #include "../crypto/aead.h"
 #include "../crypto/replay_window.h"
 #include "askers.h"
-#include "gauge.h"
+#include "path.h"
 #include "policy.h"
 #include "send_counter.h"
 #include "shaper.h"
+#include "spread.h"
+#include "strays.h"
 #include "swarms.h"
 
 namespace arctic::tunnel {
@@ -44,17 +48,20 @@ class TunDevice {
   std::vector<int> fds_;
 };
 
-// The key of one direction. Each AEAD has its own key derived from it, and all share one counter.
+// The key of one direction. Each AEAD has its own key derived from it, and all share the counters.
 struct SendKey {
   SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength], size_t threads);
   bool ok() const;
+  // Datagrams on all paths.
+  uint64_t sent() const;
 
   // Every peer opens this AEAD; AEGIS is for a peer that announces it.
   const Aead aead;
   const uint32_t index;
   // One for each egress thread.
   std::deque<Cipher> ciphers, aegis;
-  SendCounter counter;
+  // By IndexOf. The builder makes a path's counter before the first table that sends with its number.
+  std::array<std::unique_ptr<SendCounter>, kMostPaths> counters;
 };
 
 // Only the ingress thread opens.
@@ -69,27 +76,35 @@ class ReceiveKey {
   // The sender chooses the AEAD; its context is made at first use. Null when this host cannot.
   Cipher* Of(Aead aead);
 
+  bool MayAccept(const DatagramHeader& header) const {
+    const auto& window = windows_[IndexOf(header.path)];
+    return window ? window->MayAccept(header.counter) : header.counter != 0;
+  }
+  // For an authenticated datagram, since the first one of a path takes memory.
+  ReplayWindow& WindowOf(const DatagramHeader& header) {
+    auto& window = windows_[IndexOf(header.path)];
+    if (!window) window = std::make_unique<ReplayWindow>();
+    return *window;
+  }
+
   const uint32_t index;
-  ReplayWindow window;
   std::atomic<uint64_t> received{0};
 
  private:
   uint8_t keys_[kAeads][kKeyLength];
   std::unique_ptr<Cipher> ciphers_[kAeads];
+  std::unique_ptr<ReplayWindow> windows_[kMostPaths];
 };
 
-inline void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
-
+// Of all paths together. Each path counts its own datagrams.
 struct Totals {
-  std::atomic<uint64_t> sent_packets{0}, sent_bytes{0}, sent_datagrams{0}, sent_wire_bytes{0};
+  std::atomic<uint64_t> sent_bytes{0};
   // Read from the TUN device and not sent: no key or endpoint, the socket refused, the queue of a limit or of the line was too long.
   std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0}, dropped_line{0};
   // Egress, delivery and ingress threads each write their own cache line.
   alignas(64) std::atomic<uint64_t> received_packets{0};
   std::atomic<uint64_t> received_bytes{0};
-  alignas(64) std::atomic<uint64_t> received_datagrams{0};
-  std::atomic<uint64_t> received_wire_bytes{0};
-  std::atomic<int64_t> lost{0};
+  alignas(64) std::atomic<int64_t> lost{0};
   std::atomic<uint64_t> replayed{0}, forged{0}, malformed{0}, refused{0}, congested{0}, undelivered{0};
   // Sends that were larger than the path allows, and TUN devices that failed.
   std::atomic<uint64_t> too_big{0}, tun_faults{0};
@@ -97,84 +112,63 @@ struct Totals {
 
 // A datagram without records that waits for the first egress thread.
 struct Signal {
+  PathNumber path = 0;
   // kProbe or kAnswer, alone or with kReceipt.
   uint8_t flag = 0;
   // Of the whole datagram. One that is too short for the ticket is sent empty.
   uint16_t size = 0;
   uint64_t ticket = 0;
-  // To the configured endpoint instead of the one that the peer was last heard from.
-  bool to_configured = false;
+  // Instead of the endpoint that the path follows.
+  std::optional<UdpPath> to{};
   // For a receipt: the counts and the time at the probe's arrival.
   Count received{};
   int64_t arrived_at = 0;
 };
 
-// The tunnel's part of the line to a peer. Any egress thread fills the shaper and sends from it. A thread sends under the lock,
-// which keeps the order. Times are microseconds.
-struct Line {
-  Line(std::shared_ptr<line::Ledger> ledger, size_t keeper) : keeper(keeper), gauge(std::move(ledger)) {}
-  bool holds() const { return held_until.load(std::memory_order_acquire) == Gauge::kNever; }
-
-  // The thread that wakes at `due_at`.
-  const size_t keeper;
-  // These are written under the lock. They spare the lock to traffic that is not held back.
-  std::atomic<int64_t> due_at{Gauge::kNever}, heeds_sparse_at{0}, heeds_bulk_at{0};
-  // kNever while all packets pass the shaper. Afterwards no packet may overtake until the last of those has surely arrived.
-  std::atomic<int64_t> held_until{0};
-  std::mutex mutex;
-  Gauge gauge;
-  Shaper shaper{Shaper::Holds::kBulk};
-};
-
 class Peer {
  public:
-  Peer(uint32_t id, std::shared_ptr<line::Ledger> ledger, size_t threads) : id(id), line(std::move(ledger), id % threads) {}
+  explicit Peer(uint32_t id) : id(id) {}
   const uint32_t id;
-  Line line;
   Totals totals;
   Askers askers;
   Swarms swarms;
+  Strays strays;
   // As its newest datagram says.
   std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false};
-  // How many probes it has answered, and their highest ticket.
-  std::atomic<uint64_t> answers{0}, answered{0};
+  // How many probes it has answered.
+  std::atomic<uint64_t> answers{0};
 
-  // The remote port is 0 while no endpoint is known.
-  UdpPath path(bool configured = false) const {
+  // `paths`: how many the peer has.
+  void Queue(const Signal& signal, size_t paths) {
     std::lock_guard<std::mutex> guard(mutex_);
-    return configured ? configured_ : path_;
-  }
-  void Configure(const sockaddr_in6& endpoint) {
-    std::lock_guard<std::mutex> guard(mutex_);
-    path_ = configured_ = {endpoint};
-  }
-  void Follow(const UdpPath& seen, int socket) {
-    std::lock_guard<std::mutex> guard(mutex_);
-    path_.Follow(seen, socket);
-  }
-  void Unpin() {
-    std::lock_guard<std::mutex> guard(mutex_);
-    path_ = {path_.remote};
-  }
-
-  void Queue(const Signal& signal) {
-    std::lock_guard<std::mutex> guard(mutex_);
-    if (signals_.size() < kMostSignals) signals_.push_back(signal);
+    if (signals_.size() < kMostSignals * paths) signals_.push_back(signal);
   }
   std::vector<Signal> TakeSignals() {
     std::lock_guard<std::mutex> guard(mutex_);
     return std::exchange(signals_, {});
   }
 
-  std::atomic<uint64_t> unsegmented_until_ns{0};
-
  private:
-  // Two rounds of probes and their answers. A peer that floods us with probes gets no more memory than this.
+  // For each path, two rounds of probes and their answers. A peer that floods us with probes gets no more memory than this.
   static constexpr size_t kMostSignals = 64;
 
-  mutable std::mutex mutex_;
-  UdpPath path_, configured_;
+  std::mutex mutex_;
   std::vector<Signal> signals_;
+};
+
+// The egress threads place the bulk flows of a peer with several paths together.
+struct SharedSpread {
+  std::mutex mutex;
+  Spread spread;
+};
+
+struct PathEntry {
+  std::shared_ptr<Path> path;
+  // A path that the snapshot no longer lists keeps its counts and its index.
+  bool listed = false;
+  bool takes_bulk = false;
+  // Bytes a microsecond, by a train of probes; 0 if unknown.
+  double scouted = 0;
 };
 
 // A service's bandwidth limit. Every egress thread fills the shaper; one of them sends from it, which keeps the order.
@@ -198,6 +192,21 @@ struct PeerEntry {
   size_t most_text = 0;
   bool udp_frames = false;
   Limits limits;
+  // Path 0 is the first.
+  std::vector<PathEntry> paths;
+  // The index of the path for all flows that are not bulk.
+  uint8_t calls = 0;
+  // The peer tells paths apart.
+  bool numbered = false;
+  // Null while the peer has only path 0.
+  std::shared_ptr<SharedSpread> spread;
+
+  // Null unless the path is listed.
+  Path* Find(PathNumber number) const {
+    for (const PathEntry& one : paths)
+      if (one.path->number == number && one.listed) return one.path.get();
+    return nullptr;
+  }
 
   // The service for which a packet counts, given the one that the policy has found.
   Use Counted(Use use, bool outbound, const Packet& packet, const uint8_t* bytes, size_t length) const {
@@ -222,10 +231,13 @@ struct Table {
 // Snapshot (integers little-endian): u32 peers; each
 //   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 the device takes UDP frames (0, 1)
 //   with a device and several threads: an i32 descriptor of a queue for each thread
-//   endpoint: u8 set (0, 1), u8 zero, u16 port, 16 bytes address (IPv4 mapped), u32 scope, u32 token of the endpoint
+//   u8 path 0 has an endpoint (0, 1), u8 further paths, endpoint of path 0
+//   with further paths: u8 the peer tells them apart (0, 1), u8 number of the path for calls; each
+//     u8 number, u8 takes bulk flows (0, 1), u32 mark, u32 scouted bytes a second, endpoint (port 0 for none)
 //   u8 has a sending key; then u32 key id, u32 index, u8 AEAD, 32 bytes, 32 bytes AEGIS
 //   u32 receiving keys; each u32 key id, u32 index, 32 bytes AES, 32 bytes ChaCha, 32 bytes AEGIS
 //   u32 limits; each u32 service, u64 bits per second
+// An endpoint is u16 port, 16 bytes address (IPv4 mapped), u32 scope, u32 token. It and the mark take effect with a new token.
 class TableBuilder {
  public:
   explicit TableBuilder(size_t threads = 1, std::shared_ptr<line::Atlas> atlas = std::make_shared<line::Atlas>())
@@ -243,7 +255,11 @@ class TableBuilder {
     std::shared_ptr<Peer> peer;
     std::shared_ptr<TunDevice> tun;
     uint32_t tun_token = 0;
-    uint32_t endpoint_token = 0;
+    std::string name;
+    std::vector<PathEntry> paths;
+    // By the index in `paths`.
+    std::array<std::optional<uint32_t>, kMostPaths> endpoint_tokens;
+    std::shared_ptr<SharedSpread> spread;
     std::unordered_map<uint32_t, std::shared_ptr<SendKey>> sending;
     std::unordered_map<uint32_t, std::shared_ptr<ReceiveKey>> receiving;
     Limits limits;
@@ -253,7 +269,16 @@ class TableBuilder {
   std::unordered_map<uint32_t, Known>& known() { return known_; }
 
  private:
-  std::shared_ptr<Peer> MakePeer(uint32_t id) const;
+  struct Endpoint {
+    std::shared_ptr<Path> path;
+    sockaddr_in6 address;
+    uint32_t mark;
+  };
+
+  // Lists a path, which it makes if it is new, and answers its index.
+  size_t List(PathNumber number, Known* known) const;
+  // False when the bytes are wrong. `endpoints`: those that have changed.
+  bool ReadPaths(Reader& in, Known* known, PeerEntry* entry, std::vector<Endpoint>* endpoints) const;
 
   size_t threads_;
   std::shared_ptr<line::Atlas> atlas_;

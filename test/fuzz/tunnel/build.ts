@@ -17,10 +17,10 @@ const LIBRARIES = ['-l:libcrypto.so.3', '-lpthread'];
 
 /** All but the threads and their sockets. */
 export const CORE = [
-  ...['datagram', 'gauge', 'packet', 'policy', 'shaper', 'table'],
+  ...['datagram', 'gauge', 'packet', 'policy', 'shaper', 'spread', 'table'],
   ...['../crypto/aead', '../crypto/aegis128l', '../line/ledger', '../line/model'],
 ];
-export const WHOLE = [...CORE, 'loop', 'egress', 'ingress', 'delivery'];
+export const WHOLE = [...CORE, 'loop', 'table_slot', 'egress', 'pacer', 'sender', 'ingress', 'delivery'];
 
 export const CORPUS = join(HERE, 'corpus');
 /** Inputs that are kept: each names a case of a format, or reaches code that no other does (`found-`). */

@@ -397,8 +397,8 @@ void FuzzSnapshot() {
   std::shared_ptr<const Table> table;
   Require(builder.Build(bytes.data(), bytes.size(), &table) == 0, "a sound snapshot is taken");
   SendKey* before = table->peers[0].send.get();
-  before->counter.Release(before->counter.Reserve(99));
-  Require(builder.Build(bytes.data(), bytes.size(), &table) == 0 && table->peers[0].send->counter.last() == 99,
+  before->counters[0]->Release(before->counters[0]->Reserve(99));
+  Require(builder.Build(bytes.data(), bytes.size(), &table) == 0 && table->peers[0].send->sent() == 99,
           "a key keeps its counter from table to table");
   Mutate(&bytes);
   // A device is only ever -1 here: descriptors are not the fuzzer's to take.
@@ -446,9 +446,11 @@ void Contesting() {
     bool holds = false;
     for (const int64_t end = now + us; now < end; now += 1'000, rtt += growth) {
       for (; !coming.empty() && coming.front().first <= now; coming.pop_front()) gauge.OnReceipt(now, coming.front().second);
-      sent = {sent.datagrams + 2, sent.bytes + 2'400};
       gauge.Notice(now, Traffic::kBulk);
-      holds = gauge.Allow(now, sent, 28, 1).has_value();
+      const std::optional<Pace> pace = gauge.Allow(now, sent, 28, 1);
+      holds = pace.has_value();
+      // Flows that exceed their pace would explain the queue themselves.
+      sent = {sent.datagrams + 2, sent.bytes + (holds ? std::min<uint64_t>(2'400, static_cast<uint64_t>(pace->rate / 1'000)) : 2'400)};
       if (!gauge.ProbeIsDue(now)) continue;
       const auto arrived = static_cast<uint32_t>(now + rtt - 15'000);
       coming.emplace_back(now + rtt, Receipt{gauge.Probe(now, sent, 28, false), sent, arrived, 0});

@@ -1,4 +1,4 @@
-// All threads of two tunnels under traffic while their tables change, for ThreadSanitizer. Sockets stand in for the TUN devices.
+// All threads of two tunnels under traffic while their tables and paths change, for ThreadSanitizer. Sockets stand in for the TUN devices.
 // One direction is delayed, so that the path is not local and bulk flows are held back.
 //   threads <seconds> <threads for each direction>
 #include <arpa/inet.h>
@@ -47,12 +47,29 @@ std::vector<uint8_t> Snapshot(const std::vector<int>& tun, uint16_t port, uint32
   Put(&b, 1472, 2);
   Put(&b, 0, 2);
   for (size_t i = 1; i < tun.size(); ++i) Put(&b, static_cast<uint32_t>(tun[i]), 4);
-  Put(&b, 1, 2);
-  Put(&b, port, 2);
-  const uint8_t loopback[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127, 0, 0, 1};
-  b.insert(b.end(), loopback, loopback + 16);
-  Put(&b, 0, 4);
-  Put(&b, 1, 4);
+  const auto endpoint = [&] {
+    const uint8_t loopback[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127, 0, 0, 1};
+    Put(&b, port, 2);
+    b.insert(b.end(), loopback, loopback + 16);
+    Put(&b, 0, 4);
+    Put(&b, 1, 4);
+  };
+  // The two ends list no, one or two further paths, each at its own times.
+  const uint32_t further = epoch / (10 + direction) % 3;
+  Put(&b, 1, 1);
+  Put(&b, further, 1);
+  endpoint();
+  if (further > 0) {
+    Put(&b, epoch % 13 != 0, 1);
+    Put(&b, 0x11 * (1 + epoch / 4 % further), 1);
+  }
+  for (uint32_t i = 1; i <= further; ++i) {
+    Put(&b, 0x11 * i, 1);
+    Put(&b, epoch % 9 != 0, 1);
+    Put(&b, 0, 4);
+    Put(&b, 100000 * i * i, 4);
+    endpoint();
+  }
   Put(&b, 1, 1);
   Put(&b, 1000 + epoch, 4);
   Put(&b, direction * 100000 + epoch, 4);
@@ -206,7 +223,8 @@ int main(int argc, char** argv) {
       const auto snapshot =
           Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], between, static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
-      loops[i].Probe(1, static_cast<uint16_t>(epoch * epoch * 13), epoch, epoch % 3 == 0);
+      for (const uint64_t kind : {uint64_t{0}, Answers::kEcho, Answers::kTrain})
+        loops[i].Probe(1, static_cast<PathNumber>(epoch % 3 * 0x11), static_cast<uint16_t>(epoch * epoch * 13), kind + epoch, epoch % 4 == 0);
       Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
       if (loops[i].TakeUsage() != "[]") has_usage = true;
     }

@@ -26,6 +26,8 @@ export interface HostOptions {
   readonly rekeyAfterMs?: number | undefined;
   readonly aegis?: boolean | undefined;
   readonly threads?: number | undefined;
+  /** Its peer counts as a release before 1.7. */
+  readonly older?: boolean | undefined;
 }
 
 export async function startHost(netns: Netns, options: HostOptions = {}): Promise<EngineHost> {

@@ -102,10 +102,11 @@ class Tunnel {
   Tunnel(const std::shared_ptr<line::Ledger>& ledger, std::vector<Flow>* flows) : gauge_(ledger), flows_(*flows) {}
 
   void Offer(Flow* flow) {
-    const tunnel::Label label{static_cast<uint32_t>(flow - flows_.data()), true};
+    tunnel::Label label{static_cast<uint32_t>(flow - flows_.data()), true};
+    label.client = flow->client;
     gauge_.Notice(now, tunnel::Traffic::kBulk);
     for (flow->due += there.rate * kStepUs; flow->due >= kPayload; flow->due -= kPayload) {
-      shaper_.Push({std::vector<uint8_t>(kPayload), false, 0, label, flow->client}, now * 1000);
+      shaper_.Push({std::vector<uint8_t>(kPayload), false, 0, label}, now * 1000);
     }
   }
   void Step() {

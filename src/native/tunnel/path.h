@@ -1,0 +1,127 @@
+// One way to a peer, with all that the threads keep for it. Every peer has path 0. The engine judges the paths by their counts
+// (src/engines/iptun/steering.ts), and names in each table those that carry packets.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "../base/udp_path.h"
+#include "datagram.h"
+#include "gauge.h"
+#include "shaper.h"
+
+namespace arctic::tunnel {
+
+inline void Add(std::atomic<uint64_t>& counter, uint64_t value) { counter.fetch_add(value, std::memory_order_relaxed); }
+// For a counter that only one thread writes.
+inline void AddAlone(std::atomic<uint64_t>& counter, uint64_t value) {
+  counter.store(counter.load(std::memory_order_relaxed) + value, std::memory_order_relaxed);
+}
+
+// The tunnel's part of a path's line. Any egress thread fills the shaper and sends from it. A thread sends under the lock,
+// which keeps the order. Times are microseconds.
+struct Line {
+  Line(std::shared_ptr<line::Ledger> ledger, size_t keeper) : keeper(keeper), gauge(std::move(ledger)) {}
+  bool holds() const { return held_until.load(std::memory_order_acquire) == Gauge::kNever; }
+
+  // The thread that wakes at `due_at`.
+  const size_t keeper;
+  // These are written under the lock. They spare the lock to traffic that is not held back.
+  std::atomic<int64_t> due_at{Gauge::kNever}, heeds_sparse_at{0}, heeds_bulk_at{0};
+  // kNever while all packets pass the shaper. Afterwards no packet may overtake until the last of those has surely arrived.
+  std::atomic<int64_t> held_until{0};
+  std::mutex mutex;
+  Gauge gauge;
+  Shaper shaper{Shaper::Holds::kBulk};
+};
+
+// What the answers to a path's probes have shown. The engine's tickets name the kind of a probe (src/engines/iptun/totals.ts).
+// The first egress thread calls OnProbe, and the ingress thread OnAnswer. Times are microseconds.
+class Answers {
+ public:
+  static constexpr uint64_t kEcho = uint64_t{1} << 48, kTrain = uint64_t{1} << 49;
+
+  void OnProbe(uint64_t ticket, int64_t now) {
+    if ((ticket & kEcho) != 0) SlotOf(ticket).store(ticket << 32 | static_cast<uint32_t>(now), std::memory_order_relaxed);
+  }
+  void OnAnswer(uint64_t ticket, int64_t now) {
+    if ((ticket & kEcho) != 0) {
+      const uint64_t sent = SlotOf(ticket).load(std::memory_order_relaxed);
+      if (sent == 0 || sent >> 32 != static_cast<uint32_t>(ticket)) return;
+      SlotOf(ticket).store(0, std::memory_order_relaxed);
+      rtt_us = static_cast<uint32_t>(now) - static_cast<uint32_t>(sent);
+      echoed = ticket;
+      echoes += 1;
+    } else if ((ticket & kTrain) != 0) {
+      if (ticket != train) {
+        train_began_ = now;
+        cars = 0;
+        train = ticket;
+      }
+      train_us = static_cast<uint64_t>(now - train_began_);
+      cars += 1;
+    } else if (ticket > sized) {
+      sized = ticket;
+    }
+  }
+
+  // The highest ticket of a probe for the size.
+  std::atomic<uint64_t> sized{0};
+  // The count of echoes, and the ticket and the round trip of the last one.
+  std::atomic<uint64_t> echoes{0}, echoed{0}, rtt_us{0};
+  // A train is a burst of probes with one ticket: that ticket, the count of answers, and the time from the first to the last.
+  std::atomic<uint64_t> train{0}, cars{0}, train_us{0};
+
+ private:
+  std::atomic<uint64_t>& SlotOf(uint64_t ticket) { return sent_[ticket % sent_.size()]; }
+
+  // The low halves of an echo's ticket and of its time.
+  std::array<std::atomic<uint64_t>, 64> sent_{};
+  int64_t train_began_ = 0;
+};
+
+class Path {
+ public:
+  Path(PathNumber number, std::shared_ptr<line::Ledger> ledger, size_t keeper) : number(number), line(std::move(ledger), keeper) {}
+
+  Count sent() const { return {sent_datagrams.load(std::memory_order_relaxed), sent_bytes.load(std::memory_order_relaxed)}; }
+  Count received() const {
+    return {received_datagrams.load(std::memory_order_relaxed), received_bytes.load(std::memory_order_relaxed)};
+  }
+
+  // The remote port is 0 while no endpoint is known.
+  UdpPath ends(bool configured = false) const {
+    std::lock_guard<std::mutex> guard(mutex_);
+    return configured ? configured_ : ends_;
+  }
+  // `mark`: 0 for that of the socket.
+  void Configure(const sockaddr_in6& endpoint, uint32_t mark) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    ends_ = configured_ = {endpoint, {}, false, mark};
+  }
+  void Follow(const UdpPath& seen, int socket) {
+    std::lock_guard<std::mutex> guard(mutex_);
+    ends_.Follow(seen, socket);
+  }
+  void Unpin() {
+    std::lock_guard<std::mutex> guard(mutex_);
+    ends_ = ends_.Unpinned();
+  }
+
+  const PathNumber number;
+  Line line;
+  Answers answers;
+  std::atomic<uint64_t> sent_packets{0}, sent_datagrams{0}, sent_bytes{0}, unsegmented_until_ns{0};
+  // The ingress thread's cache line. A load is a datagram with records.
+  alignas(64) std::atomic<uint64_t> received_datagrams{0};
+  std::atomic<uint64_t> received_bytes{0}, received_loads{0};
+
+ private:
+  alignas(64) mutable std::mutex mutex_;
+  UdpPath ends_, configured_;
+};
+
+}  // namespace arctic::tunnel

@@ -1,0 +1,186 @@
+#include "sender.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "../base/byte_order.h"
+#include "clock.h"
+
+namespace arctic::tunnel {
+namespace {
+
+// The kernel's UDP_MAX_SEGMENTS, and less than a UDP datagram may have.
+constexpr size_t kMostSegments = 64;
+constexpr size_t kMostRun = 65000;
+constexpr size_t kMostRuns = 64;
+
+}  // namespace
+
+void Sender::Append(const Segmenter& segments, const uint8_t* whole, Use use) {
+  for (size_t i = 0; i < segments.count(); ++i) {
+    const Segment segment = segments.At(i);
+    uint8_t* to = Room(segment.length, segment.needs_csum, segments.packet().tos);
+    if (to == nullptr) continue;
+    segments.Write(i, to);
+    NoteUsage(use, whole, segment.length);
+  }
+}
+
+void Sender::Append(const Shaper::Queued& packet) {
+  uint8_t* to = Room(packet.bytes.size(), packet.needs_csum, packet.tos);
+  if (to == nullptr) return;
+  memcpy(to, packet.bytes.data(), packet.bytes.size());
+  NoteUsage(packet.label.use, packet.bytes.data(), packet.bytes.size());
+}
+
+uint8_t* Sender::Room(size_t length, bool needs_csum, uint8_t tos) {
+  uint8_t* to = packer_.Append(length, needs_csum, tos);
+  if (to == nullptr) {
+    Flush();
+    to = packer_.Append(length, needs_csum, tos);
+  }
+  if (to == nullptr) {
+    Add(entry_->peer->totals.dropped_unready, 1);
+    return nullptr;
+  }
+  packets_ += 1;
+  bytes_ += length;
+  return to;
+}
+
+void Sender::NoteUsage(Use use, const uint8_t* packet, size_t length) {
+  if (use.service == kNoService) return;
+  const size_t width = packet[0] >> 4 == 6 ? 16 : 4;
+  const uint8_t* source = packet + (width == 16 ? 8 : 12);
+  usage.Note({use.service, entry_->peer->id, use.answer}, use.answer ? source + width : source, width, {length, 0});
+}
+
+void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
+  const bool is_receipt = signal.flag == (kAnswer | kReceipt), is_probe = (signal.flag & kProbe) != 0;
+  const bool is_echo = is_probe && (signal.ticket & Answers::kEcho) != 0;
+  const auto& says = (signal.flag & kReceipt) != 0 ? entry.peer->gives_receipts : entry.peer->answers_probes;
+  const bool understands = entry.numbered || says.load(std::memory_order_relaxed);
+  // An echo also greets a peer that has not been heard yet.
+  const bool ticketed = signal.size >= kOverhead + kTicketLength && (understands || !is_echo);
+  if (!entry.send || (ticketed && !understands)) return;
+  // The peer's backlog of our packets is no part of a receipt's round trip.
+  Aim(entry, path, is_receipt ? signal.flag | kOvertakes : signal.flag);
+  uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);
+  if (is_receipt) {
+    const int64_t held = Microseconds(MonotonicNanoseconds()) - signal.arrived_at;
+    WriteReceipt({signal.ticket, signal.received, static_cast<uint32_t>(signal.arrived_at), static_cast<uint32_t>(held)}, text);
+  } else if (ticketed) {
+    Store64(text, OnPath(is_probe ? path.number : 0, signal.ticket));
+  }
+  if (is_echo) path.answers.OnProbe(signal.ticket, Microseconds(MonotonicNanoseconds()));
+  Flush(signal.to ? &*signal.to : nullptr);
+}
+
+void Sender::Flush(const UdpPath* to) {
+  const auto& datagrams = packer_.datagrams();
+  if (datagrams.empty()) return;
+  usage.Commit();
+  const PeerEntry& entry = *entry_;
+  Totals& totals = entry.peer->totals;
+  // Probes go on while an uplink is gone, and are no lost traffic.
+  const bool counts = packets_ > 0 || path_->number == 0;
+  Add(path_->sent_packets, std::exchange(packets_, 0));
+  Add(totals.sent_bytes, std::exchange(bytes_, 0));
+  const UdpPath ends = to != nullptr ? *to : path_->ends();
+  const PathNumber number = entry.numbered ? path_->number : 0;
+  SendKey* key = entry.send.get();
+  SendCounter* counter = key == nullptr || ends.remote.sin6_port == 0 ? nullptr : key->counters[IndexOf(number)].get();
+  const uint64_t first = counter == nullptr ? 0 : counter->Reserve(datagrams.size());
+  if (first == 0) {
+    if (counts) Add(totals.dropped_unready, datagrams.size());
+    packer_.Start(entry.most_text);
+    return;
+  }
+  size_t bytes = 0;
+  const bool aegis = aegis_ && key->aegis[thread_].ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
+  Cipher& cipher = aegis ? key->aegis[thread_] : key->ciphers[thread_];
+  const auto flags = static_cast<uint8_t>(flags_ | kCanAnswer | kGivesReceipts | (aegis_ ? kCanAegis : 0));
+  DatagramHeader header{aegis ? Aead::kAegis128L : key->aead, flags, key->index, first, number};
+  bool sealed = true;
+  for (const Packer::Datagram& datagram : datagrams) {
+    uint8_t* at = packer_.at(datagram.offset);
+    WriteHeader(header, at);
+    sealed = cipher.Seal(header.nonce(), at, kHeaderLength, at + kHeaderLength, datagram.text) && sealed;
+    bytes += datagram.text + kOverhead;
+    header.counter += 1;
+  }
+  if (sealed) {
+    const size_t refused = SendRuns(ends);
+    if (refused > 0 && counts) Add(totals.dropped_socket, refused);
+    Add(path_->sent_datagrams, datagrams.size());
+    Add(path_->sent_bytes, bytes);
+  } else {
+    // Text that may not be encrypted stays here.
+    Add(totals.dropped_unready, datagrams.size());
+  }
+  counter->Release(first);
+  packer_.Start(entry.most_text);
+}
+
+size_t Sender::SendRuns(const UdpPath& ends) {
+  const auto& datagrams = packer_.datagrams();
+  const bool segments = path_->unsegmented_until_ns == 0 || MonotonicNanoseconds() >= path_->unsegmented_until_ns;
+  mmsghdr messages[kMostRuns];
+  UdpEnvelope envelopes[kMostRuns];
+  struct Run {
+    size_t first, count;
+  } runs[kMostRuns];
+  size_t at = 0, refused = 0;
+  while (at < datagrams.size()) {
+    size_t made = 0;
+    while (at < datagrams.size() && made < kMostRuns) {
+      const size_t length = datagrams[at].text + kOverhead;
+      size_t count = 1, total = length;
+      // Equal lengths; the last may be shorter.
+      while (segments && at + count < datagrams.size() && count < kMostSegments && total + length <= kMostRun &&
+             datagrams[at + count].tos == datagrams[at].tos && datagrams[at + count].text + kOverhead <= length) {
+        const size_t next = datagrams[at + count].text + kOverhead;
+        total += next;
+        count += 1;
+        if (next < length) break;
+      }
+      runs[made] = {at, count};
+      const uint8_t* bytes = packer_.at(datagrams[at].offset);
+      messages[made] = {envelopes[made].ToSend(ends, bytes, total, count > 1 ? length : 0, datagrams[at].tos), 0};
+      at += count;
+      made += 1;
+    }
+    size_t sent = 0;
+    while (sent < made) {
+      const int done = sendmmsg(socket_, messages + sent, static_cast<unsigned>(made - sent), MSG_NOSIGNAL);
+      if (done > 0) {
+        sent += static_cast<size_t>(done);
+        continue;
+      }
+      const int error = done < 0 ? errno : EIO;
+      if (error == EINTR) continue;
+      const Run& run = runs[sent];
+      if (error == EIO) path_->unsegmented_until_ns = MonotonicNanoseconds() + kUnsegmentedUs * 1000;
+      const bool too_big = error == EMSGSIZE || (error == EINVAL && run.count > 1);
+      if (too_big) Add(entry_->peer->totals.too_big, 1);
+      // A run that does not fit the path, or a route that cannot segment: each by itself, cut by the kernel where it must.
+      if (ends.LostLocal(error) || (run.count > 1 && (too_big || error == EIO))) refused += SendSingly(ends, run.first, run.count);
+      else refused += run.count;
+      sent += 1;
+    }
+  }
+  return refused;
+}
+
+size_t Sender::SendSingly(UdpPath ends, size_t first, size_t count) {
+  const bool pinned = ends.pinned;
+  size_t refused = 0;
+  for (size_t i = first; i < first + count; ++i) {
+    const Packer::Datagram& datagram = packer_.datagrams()[i];
+    if (SendUdp(socket_, &ends, packer_.at(datagram.offset), datagram.text + kOverhead, 0, datagram.tos) != 0) refused += 1;
+  }
+  if (pinned && !ends.pinned) path_->Unpin();
+  return refused;
+}
+
+}  // namespace arctic::tunnel

@@ -1,0 +1,53 @@
+// One egress thread's way out: packs packets into datagrams, seals them and sends them on a path.
+#pragma once
+
+#include "../base/usage.h"
+#include "datagram.h"
+#include "table.h"
+
+namespace arctic::tunnel {
+
+class Sender {
+ public:
+  Sender(int socket, bool aegis, size_t thread) : socket_(socket), aegis_(aegis), thread_(thread) {}
+
+  // Sets the path and the flags of the next packets. Waiting packets with others leave first. Flush before the table changes.
+  void Aim(const PeerEntry& entry, Path& path, uint8_t flags) {
+    if (!packer_.datagrams().empty()) {
+      if (path_ == &path && flags_ == flags) return;
+      Flush();
+    }
+    entry_ = &entry;
+    path_ = &path;
+    flags_ = flags;
+    packer_.Start(entry.most_text);
+  }
+  // A packet counts for its service here, so one that a shaper drops does not.
+  void Append(const Segmenter& segments, const uint8_t* whole, Use use);
+  void Append(const Shaper::Queued& packet);
+  // `to`: instead of the endpoint that the path follows.
+  void Flush(const UdpPath* to = nullptr);
+  void Send(const PeerEntry& entry, Path& path, const Signal& signal);
+
+  Usage usage;
+
+ private:
+  // Room for a packet in the next datagrams; null, and counted as dropped, when it fits none.
+  uint8_t* Room(size_t length, bool needs_csum, uint8_t tos);
+  void NoteUsage(Use use, const uint8_t* packet, size_t length);
+  // These answer how many datagrams the socket has refused.
+  size_t SendRuns(const UdpPath& ends);
+  size_t SendSingly(UdpPath ends, size_t first, size_t count);
+
+  const int socket_;
+  const bool aegis_;
+  const size_t thread_;
+  const PeerEntry* entry_ = nullptr;
+  Path* path_ = nullptr;
+  uint8_t flags_ = 0;
+  Packer packer_;
+  // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
+  size_t packets_ = 0, bytes_ = 0;
+};
+
+}  // namespace arctic::tunnel

@@ -1,0 +1,164 @@
+/** The tunnel's choice among several paths, on seeded pairs of lines. PATH_SEEDS=first,count draws others. */
+import t from 'tap';
+import { createSite, type Line, type SiteOptions } from './tunnel/site.ts';
+import { seededRandom } from './virtual-clock.ts';
+
+const [FIRST = 1, COUNT = 3] = process.env['PATH_SEEDS']?.split(',').map(Number) ?? [];
+t.setTimeout(120_000 * COUNT);
+const BOTH = ['site', 'exit'] as const;
+const FOREVER = Number.POSITIVE_INFINITY;
+const DAY_MS = 86_400_000;
+
+function draws(seed: number) {
+  const { fraction } = seededRandom(seed);
+  const between = (least: number, most: number) => least + (most - least) * fraction();
+  return {
+    between,
+    /** Under 100 ms, with its jitter. */
+    line: (given: Partial<Line> = {}): Line => ({
+      rttMs: between(10, 80),
+      jitterMs: between(0, 8),
+      loss: fraction() < 0.5 ? 0 : between(0, 0.005),
+      mbit: between(5, 100),
+      busy: { site: 0, exit: 0 },
+      ...given,
+    }),
+    talkers: () => ([BOTH, ['site'], ['exit']] as const)[seed % 3] ?? BOTH,
+    site: (options: SiteOptions) => createSite(options, fraction),
+  };
+}
+
+function onEveryPair(name: string, holds: (draw: ReturnType<typeof draws>) => Record<string, boolean>): void {
+  t.test(name, async (t) => {
+    const broken = Array.from({ length: COUNT }, (_, n) => FIRST + n).flatMap((seed) =>
+      Object.entries(holds(draws(seed))).flatMap(([promise, kept]) =>
+        kept ? [] : `seed ${seed}: ${promise}`,
+      ),
+    );
+    t.same(broken, []);
+  });
+}
+
+for (const shape of [
+  'two lines',
+  'a standby',
+  'one bottleneck',
+  'two lines at each end',
+  'an older exit',
+] as const)
+  onEveryPair(`a silent death pauses a call for under a second: ${shape}`, (draw) => {
+    const first = draw.line();
+    const second = draw.line({
+      standby: shape === 'a standby',
+      ...(shape === 'one bottleneck' && { busy: first.busy }),
+    });
+    const near = () => draw.line({ rttMs: draw.between(1, 10), jitterMs: 0, loss: 0 });
+    const exitLines = shape === 'two lines at each end' ? [near(), near()] : [];
+    const site = draw.site({ lines: [first, second], exitLines, older: shape === 'an older exit' });
+    const talkers = draw.talkers();
+    site.run(draw.between(3_000, 90_000));
+    site.run(draw.between(1_000, 20_000), talkers);
+    const used = site.lineOf(talkers[0]) as Line;
+    used.deadUntil = FOREVER;
+    const { pause } = site.run(15_000, talkers);
+    const down = site.reportsOn(used).every(({ phase, carries }) => phase === 'down' && !carries);
+    site.run(draw.between(0, 100_000));
+    used.deadUntil = 0;
+    site.run(45_000);
+    return {
+      [`the pause is ${pause} ms`]: pause < 1_000,
+      'the line is down': down,
+      'it is up again': site.reportsOn(used).every(({ phase }) => phase === 'up'),
+      'the standby is left': shape !== 'a standby' || site.reportsOn(second).every(({ carries }) => !carries),
+    };
+  });
+
+for (const older of [false, true])
+  onEveryPair(`a call begins on any one line${older ? ', also to an older exit' : ''}`, (draw) => {
+    const standby = draw.between(0, 1) < 0.5;
+    const lines = [draw.line({ deadUntil: FOREVER }), draw.line({ standby, rttMs: draw.between(10, 600) })];
+    const site = draw.site({ lines, older });
+    site.run(standby ? 5_000 : 3_000, BOTH);
+    return { 'both ends hear it': site.run(5_000, BOTH).pause < 400 };
+  });
+
+onEveryPair('gaps of 100 to 300 ms cause no flapping', (draw) => {
+  const lines = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.3 })];
+  const site = draw.site({ lines });
+  site.run(20_000, BOTH);
+  let sound = true;
+  const { moves } = site.run(180_000, BOTH, () => {
+    for (const line of lines) {
+      sound &&= site.reportsOn(line).every(({ phase }) => phase === 'up');
+      const rested = site.now() > (line.deadUntil ?? 0) + 2_000;
+      if (rested && draw.between(0, 100) < 1) line.deadUntil = site.now() + draw.between(100, 300);
+    }
+  });
+  return { 'every path stays up': sound, [`${moves} moves`]: moves <= 2 };
+});
+
+onEveryPair('a line of 600 ms, or one whose queue jumps to 2 s, is not taken for dead', (draw) => {
+  const slow = draw.line({ rttMs: draw.between(0, 1) < 0.5 ? 600 : 90 });
+  const spare = draw.line({ standby: true });
+  const site = draw.site({ lines: [slow, spare] });
+  const talkers = draw.talkers();
+  const start = site.run(10_000, talkers);
+  let sound = true;
+  const queued = site.run(60_000, talkers, () => {
+    sound &&= site.reportsOn(slow).every(({ phase }) => phase === 'up');
+    if (site.now() % 20_000 === 0) slow.busy.site = site.now() + 2_000;
+    // Other users fill the way down twice as fast as it empties.
+    if (site.now() % 20_000 > 10_000)
+      slow.busy.exit = Math.min(Math.max(slow.busy.exit, site.now()) + 200, site.now() + 2_000);
+  });
+  return {
+    'it stays up': sound,
+    'the standby carries nothing': start.packetsOn(spare) + queued.packetsOn(spare) === 0,
+  };
+});
+
+for (const [name, worse, size] of [
+  ['more delay', { rttMs: 200 }, 200],
+  ['more loss', { loss: 0.08 }, 200],
+  ['too low a rate for video', { mbit: 0.5, rttMs: 10 }, 1_000],
+] as const)
+  onEveryPair(`a call leaves a line with ${name}, and stays away`, (draw) => {
+    const lines = [draw.line(), draw.line()];
+    const site = draw.site({ lines });
+    site.run(5_000);
+    const used = site.lineOf('site') as Line;
+    Object.assign(used, worse);
+    site.run(40_000, BOTH, undefined, size);
+    return { 'no packet takes it': site.run(60_000, BOTH, undefined, size).packetsOn(used) === 0 };
+  });
+
+onEveryPair('a standby costs under 1 MB a day, and its death is noticed at rest', (draw) => {
+  const standby = draw.line({ standby: true, loss: draw.between(0, 0.02) });
+  const site = draw.site({
+    lines: [draw.line(), standby],
+    exitLines: [draw.line({ rttMs: 5 }), draw.line({ rttMs: 5 })],
+  });
+  site.run(10_000);
+  let sound = true;
+  const watch = () => {
+    sound &&= site.now() % 1_000 > 0 || site.reportsOn(standby).every(({ phase }) => phase === 'up');
+  };
+  const bytes =
+    site.run(600_000, [], watch).bytesOn(standby) + site.run(200_000, BOTH, watch).bytesOn(standby);
+  const daily = (bytes * DAY_MS) / 800_000;
+  standby.deadUntil = FOREVER;
+  site.run(125_000);
+  return {
+    [`${daily} bytes a day`]: daily <= 1e6,
+    'it stays up behind a NAT that forgets it': sound,
+    'it is down': site.reportsOn(standby).every(({ phase }) => phase === 'down'),
+  };
+});
+
+onEveryPair("probes hardly move an older exit's return path", (draw) => {
+  const lines = [draw.line(), draw.line()] as const;
+  const site = draw.site({ lines, older: true });
+  site.run(10_000);
+  const { packetsOn } = site.run(120_000, ['exit']);
+  return { 'under 1 % takes the second line': packetsOn(lines[1]) < packetsOn(lines[0]) / 100 };
+});

@@ -1,0 +1,191 @@
+/** A site with several lines and its exit, under a virtual clock. The paths' logic is real; the threads are a model of their counts. */
+import { endsOfPath, pathNumber } from '../../../events/net/uplinks.ts';
+import { PeerPaths } from '../../../src/engines/iptun/peer-paths.ts';
+import { ECHO, NO_TOTALS, type PathTotals, TRAIN } from '../../../src/engines/iptun/totals.ts';
+
+export interface Line {
+  rttMs: number;
+  jitterMs: number;
+  loss: number;
+  mbit: number;
+  standby?: boolean;
+  /** It drops all that is sent before this time. */
+  deadUntil?: number;
+  /** By sender: until when its queue is busy. Lines that share a bottleneck share this object. */
+  busy: { site: number; exit: number };
+}
+
+type Side = 'site' | 'exit';
+type Counts = { -readonly [Key in keyof PathTotals]: PathTotals[Key] } & { trainAt: number };
+interface Datagram {
+  readonly kind: 'packet' | 'probe' | 'answer';
+  readonly size: number;
+  readonly ticket?: number;
+  /** The prober's path, and the probe's time. */
+  readonly probe?: { readonly path: number; readonly at: number };
+}
+
+const STEP_MS = 10;
+const NAT_MS = 30_000;
+/** Ethernet, IPv6 and UDP. */
+const HEADERS = 62;
+const HEARD_AT = { address: '192.0.2.1', port: 1 };
+
+export interface SiteOptions {
+  readonly lines: readonly Line[];
+  /** The exit's lines, if it has declared any. */
+  readonly exitLines?: readonly Line[];
+  /** The exit is a release before 1.7: it sends to wherever its newest datagram came from. */
+  readonly older?: boolean;
+}
+
+/** The site is behind NAT, so only it has addresses for its paths. */
+export function createSite({ lines, exitLines = [], older = false }: SiteOptions, fraction: () => number) {
+  const far = exitLines.length > 0 ? exitLines.map((_, at) => at + 1) : [0];
+  const numbers = lines.flatMap((_, at) => far.map((theirs) => pathNumber(at + 1, theirs)));
+  const linesOf = (number: number): Line[] => {
+    const { own, theirs } = endsOfPath(number);
+    return [lines[own - 1], exitLines[theirs - 1]].filter((line) => line !== undefined);
+  };
+  let now = 1_000;
+  const arrivals = new Map<number, (() => void)[]>();
+  const natOpenUntil = new Map<number, number>();
+  const lastArrival = new Map<string, number>();
+  /** Bytes of both directions, by line. */
+  const wire = new Map<Line, number>();
+  const returnPath = { number: 0, counter: 0 };
+  let counter = 0;
+
+  // Both ends use the site's numbers here.
+  const makeEnd = (side: Side) => {
+    const paths = new PeerPaths(() => 1_500);
+    paths.configure({
+      endpoint: { host: '', port: 1 },
+      paths: numbers.map((number) => ({
+        number,
+        mark: number,
+        standby: linesOf(number).some(({ standby }) => standby),
+        ...(side === 'site' && { ip: HEARD_AT.address }),
+      })),
+    });
+    const counts = new Map(
+      [0, ...numbers].map((number): [number, Counts] => [number, { ...NO_TOTALS, number, trainAt: 0 }]),
+    );
+    const tickAt = STEP_MS * Math.floor(10 * fraction());
+    return {
+      paths,
+      counts,
+      tickAt,
+      calls: 0,
+      moves: 0,
+      answers: false,
+      counted: false,
+      heardAt: now,
+      pause: 0,
+    };
+  };
+  const ends = { site: makeEnd('site'), exit: makeEnd('exit') };
+  const countsOf = (side: Side, number: number) => ends[side].counts.get(number) as Counts;
+
+  function send(from: Side, number: number, datagram: Datagram, begun = now): void {
+    const counts = countsOf(from, number);
+    if (datagram.kind === 'packet') counts.sentPackets += 1;
+    ends[from].counted = true;
+    counts.sentWireBytes += datagram.size;
+    if (number === 0) return;
+    if (from === 'site') natOpenUntil.set(number, now + NAT_MS);
+    let at = begun;
+    for (const line of linesOf(number)) {
+      wire.set(line, (wire.get(line) ?? 0) + datagram.size + HEADERS);
+      if (now < (line.deadUntil ?? 0) || fraction() < line.loss) return;
+      line.busy[from] = Math.max(line.busy[from], begun) + (datagram.size * 8) / line.mbit / 1_000;
+      at += line.busy[from] - begun + line.rttMs / 2 + line.jitterMs * fraction();
+    }
+    if (from === 'exit' && now > (natOpenUntil.get(number) ?? 0)) return;
+    at = Math.max(at, lastArrival.get(from + number) ?? 0);
+    lastArrival.set(from + number, at);
+    counter += 1;
+    const [step, sent] = [Math.max(Math.ceil(at / STEP_MS) * STEP_MS, now + STEP_MS), counter];
+    const arrive = () => receive(from === 'site' ? 'exit' : 'site', number, datagram, at, sent);
+    arrivals.set(step, [...(arrivals.get(step) ?? []), arrive]);
+  }
+
+  function receive(side: Side, number: number, datagram: Datagram, at: number, sent: number): void {
+    const end = ends[side];
+    const counts = countsOf(side, older ? 0 : number);
+    end.counted = true;
+    counts.receivedDatagrams += 1;
+    if (side === 'exit') counts.endpoint = HEARD_AT;
+    if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
+    const { kind, ticket = 0, probe } = datagram;
+    if (kind === 'probe')
+      send(side, older ? returnPath.number : number, { ...datagram, kind: 'answer', size: 40 }, at);
+    if (kind === 'packet') {
+      counts.receivedLoads += 1;
+      end.pause = Math.max(end.pause, at - end.heardAt);
+      end.heardAt = at;
+    }
+    if (kind !== 'answer' || probe === undefined) return;
+    end.answers = true;
+    const asked = countsOf(side, probe.path);
+    if (ticket >= TRAIN) {
+      if (asked.train !== ticket) [asked.train, asked.cars, asked.trainAt] = [ticket, 0, at];
+      asked.cars += 1;
+      asked.trainUs = (at - asked.trainAt) * 1_000;
+    } else if (ticket < ECHO) {
+      asked.sized = Math.max(asked.sized, ticket);
+    } else if (ticket !== asked.echoed) {
+      Object.assign(asked, { echoes: asked.echoes + 1, echoed: ticket, rttUs: (at - probe.at) * 1_000 });
+    }
+  }
+
+  function tick(side: Side): void {
+    const end = ends[side];
+    if (end.counted) end.paths.count([...end.counts.values()].map((counts) => ({ ...counts })));
+    end.counted = false;
+    end.paths.steer(now, { numbered: !older, answers: end.answers });
+    const { calls } = end.paths.snapshot();
+    if (calls !== end.calls) end.moves += 1;
+    end.calls = calls;
+    for (const { path, size, ticket } of end.paths.due(now, []))
+      send(side, path, { kind: 'probe', size, ticket, probe: { path, at: now } });
+  }
+
+  const callsOf = (side: Side): number => (side === 'exit' && older ? returnPath.number : ends[side].calls);
+  const reportsOf = (side: Side) => ends[side].paths.reports('peer') ?? [];
+  const sides = older ? (['site'] as const) : (['site', 'exit'] as const);
+
+  return {
+    now: () => now,
+    /** The site's line that carries the calls of that end. */
+    lineOf: (side: Side): Line | undefined => linesOf(callsOf(side))[0],
+    /** Of all paths on this line, at both ends. */
+    reportsOn: (line: Line) =>
+      sides.flatMap(reportsOf).filter(({ number }) => linesOf(number).includes(line)),
+
+    /** `talkers` send a packet of `size` bytes every 20 ms. `each` is called every 100 ms. */
+    run(ms: number, talkers: readonly Side[] = [], each = () => {}, size = 200) {
+      wire.clear();
+      for (const end of Object.values(ends)) Object.assign(end, { moves: 0, pause: 0, heardAt: now });
+      const packets = new Map<Line | undefined, number>();
+      for (const until = now + ms; now < until; now += STEP_MS) {
+        for (const arrive of arrivals.get(now) ?? []) arrive();
+        arrivals.delete(now);
+        for (const side of sides) if (now % 100 === ends[side].tickAt) tick(side);
+        if (now % 100 === 0) each();
+        for (const side of now % 20 === 0 ? talkers : []) {
+          const [line] = linesOf(callsOf(side));
+          packets.set(line, (packets.get(line) ?? 0) + 1);
+          send(side, callsOf(side), { kind: 'packet', size });
+        }
+      }
+      const listeners = talkers.map((side) => ends[side === 'site' ? 'exit' : 'site']);
+      return {
+        pause: Math.max(0, ...listeners.map(({ pause, heardAt }) => Math.max(pause, now - heardAt))),
+        moves: Math.max(ends.site.moves, ends.exit.moves),
+        packetsOn: (line: Line) => packets.get(line) ?? 0,
+        bytesOn: (line: Line) => wire.get(line) ?? 0,
+      };
+    },
+  };
+}
