@@ -85,7 +85,8 @@ class Answers {
 
 class Path {
  public:
-  Path(PathNumber number, std::shared_ptr<line::Ledger> ledger, size_t keeper) : number(number), line(std::move(ledger), keeper) {}
+  Path(PathNumber number, std::shared_ptr<line::Ledger> ledger, size_t keeper)
+      : number(number), line(std::move(ledger), keeper) {}
 
   Count sent() const { return {sent_datagrams.load(std::memory_order_relaxed), sent_bytes.load(std::memory_order_relaxed)}; }
   Count received() const {

@@ -164,8 +164,10 @@ size_t Sender::SendRuns(const UdpPath& ends) {
       const bool too_big = error == EMSGSIZE || (error == EINVAL && run.count > 1);
       if (too_big) Add(entry_->peer->totals.too_big, 1);
       // A run that does not fit the path, or a route that cannot segment: each by itself, cut by the kernel where it must.
-      if (ends.LostLocal(error) || (run.count > 1 && (too_big || error == EIO))) refused += SendSingly(ends, run.first, run.count);
-      else refused += run.count;
+      if (ends.LostLocal(error) || (run.count > 1 && (too_big || error == EIO)))
+        refused += SendSingly(ends, run.first, run.count);
+      else
+        refused += run.count;
       sent += 1;
     }
   }

@@ -43,8 +43,10 @@ void Spread::Review(int64_t now, const std::vector<Way>& ways) {
   for (Flow& flow : flows_) {
     if (!flow.live) continue;
     count += 1;
-    if (!lanes_[flow.way].open) Rescue(&flow, now);
-    else if (flow.before > 0) Judge(&flow, now);
+    if (!lanes_[flow.way].open)
+      Rescue(&flow, now);
+    else if (flow.before > 0)
+      Judge(&flow, now);
   }
   for (size_t moves = 0; moves <= count / 8 && MoveOne(now);) moves += 1;
 }
