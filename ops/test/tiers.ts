@@ -28,6 +28,7 @@ const SLOW = [
   'kernel/iptun/paths',
   'kernel/iptun/queues',
   'kernel/iptun/reconciler',
+  'kernel/iptun/uplinks',
   'kernel/kcp/narrow-path',
   'kernel/kcp/native-relay',
   'kernel/reconcilers/drift',

@@ -1,6 +1,6 @@
 /**
- * Estimates a path's rate before traffic depends on it. Pure. A train is a burst of full-size probes, whose answers come as far
- * apart as the line has spaced them. A longer train follows only while the queue that it causes stays short.
+ * Estimates a path's rate before traffic depends on it. Pure. A train is a burst of full-size probes, which arrive as far
+ * apart as the line's rate has spaced them. A longer train follows only while the queue that it causes stays short.
  */
 import { type PathTotals, TRAIN } from './totals.ts';
 

@@ -1,7 +1,7 @@
 /** Decodes the counters of the native threads (native/tunnel/loop.cc, Loop::Read). All integers are u64, little-endian. */
 import { addressText } from '../../native/sockaddr.ts';
 
-/** Added to a probe's ticket, these name its kind (`Answers` of native/tunnel/path.h). A probe without either tests a size. */
+/** Added to a probe's ticket, these name its kind (native/tunnel/path.h). A probe without either tests a size. */
 export const ECHO = 2 ** 48;
 export const TRAIN = 2 ** 49;
 
@@ -20,7 +20,7 @@ export interface PathTotals {
   readonly echoes: number;
   readonly echoed: number;
   readonly rttUs: number;
-  /** The last train: its ticket, the count of its answers, and the time from the first of them to the last. */
+  /** The last train: its ticket, the count of its answers, and the time from the first arrival at the peer to the last. */
   readonly train: number;
   readonly cars: number;
   readonly trainUs: number;

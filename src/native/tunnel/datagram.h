@@ -22,7 +22,8 @@
 //
 // Only a peer that has set bit 5 is asked for a receipt. Its integers are big-endian:
 //    | ticket u64 | datagrams received u64 | their bytes u64 | clock at the probe's arrival u32 | time since then u32 |
-// The counts are the path's totals under all keys, and the times are microseconds.
+// The counts are the path's totals under all keys, and the times are microseconds. From 1.7, the plain answer to a ticket
+// with bit 49 has this text too, so that a train of probes shows the line's rate in one direction.
 #pragma once
 
 #include <sys/uio.h>
@@ -53,6 +54,7 @@ constexpr uint8_t kAnswer = 16;
 constexpr uint8_t kGivesReceipts = 32;
 constexpr uint8_t kReceipt = 64;
 constexpr size_t kTicketLength = 8;
+constexpr uint64_t kTrain = uint64_t{1} << 49;
 constexpr size_t kReceiptLength = 32;
 
 using PathNumber = path::Number;

@@ -194,9 +194,9 @@ void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, cons
   else if (header.path != 0) answer.to = from;
   // A peer that cannot tell paths apart follows every datagram, so its answer takes the path in use.
   else if (!entry.numbered) answer.path = entry.paths[entry.calls].path->number;
-  if ((header.flags & kReceipt) != 0) {
+  answer.flag |= header.flags & kReceipt;
+  if ((header.flags & kReceipt) != 0 || (answer.ticket & kTrain) != 0) {
     if (length < kTicketLength) return Add(entry.peer->totals.malformed, 1);
-    answer.flag |= kReceipt;
     answer.size = kOverhead + kReceiptLength;
     answer.received = listed != nullptr ? listed->received() : entry.peer->strays.CountOf(header.path);
     answer.arrived_at = Microseconds(MonotonicNanoseconds());
@@ -210,10 +210,11 @@ void Ingress::OnAnswer(const PeerEntry& entry, uint8_t flags, const uint8_t* tex
   const auto number = static_cast<PathNumber>(ticket >> kPathShift);
   Path* path = entry.Find(number);
   Receipt receipt;
+  const bool whole = ReadReceipt(text, length, &receipt);
   if ((flags & kReceipt) == 0) {
     Add(entry.peer->answers, 1);
-    if (path != nullptr) path->answers.OnAnswer(OnPath(number, ticket), Microseconds(MonotonicNanoseconds()));
-  } else if (!ReadReceipt(text, length, &receipt)) {
+    if (path != nullptr) path->answers.OnAnswer(OnPath(number, ticket), Microseconds(MonotonicNanoseconds()), receipt.arrived_us);
+  } else if (!whole) {
     Add(entry.peer->totals.malformed, 1);
   } else if (path != nullptr) {
     receipt.ticket = OnPath(number, ticket);

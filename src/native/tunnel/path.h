@@ -42,12 +42,13 @@ struct Line {
 // The first egress thread calls OnProbe, and the ingress thread OnAnswer. Times are microseconds.
 class Answers {
  public:
-  static constexpr uint64_t kEcho = uint64_t{1} << 48, kTrain = uint64_t{1} << 49;
+  static constexpr uint64_t kEcho = uint64_t{1} << 48;
 
   void OnProbe(uint64_t ticket, int64_t now) {
     if ((ticket & kEcho) != 0) SlotOf(ticket).store(ticket << 32 | static_cast<uint32_t>(now), std::memory_order_relaxed);
   }
-  void OnAnswer(uint64_t ticket, int64_t now) {
+  // `arrived`: the peer's clock at the probe's arrival, for a train.
+  void OnAnswer(uint64_t ticket, int64_t now, uint32_t arrived) {
     if ((ticket & kEcho) != 0) {
       const uint64_t sent = SlotOf(ticket).load(std::memory_order_relaxed);
       if (sent == 0 || sent >> 32 != static_cast<uint32_t>(ticket)) return;
@@ -57,11 +58,11 @@ class Answers {
       echoes += 1;
     } else if ((ticket & kTrain) != 0) {
       if (ticket != train) {
-        train_began_ = now;
+        train_began_ = arrived;
         cars = 0;
         train = ticket;
       }
-      train_us = static_cast<uint64_t>(now - train_began_);
+      train_us = arrived - train_began_;
       cars += 1;
     } else if (ticket > sized) {
       sized = ticket;
@@ -72,7 +73,8 @@ class Answers {
   std::atomic<uint64_t> sized{0};
   // The count of echoes, and the ticket and the round trip of the last one.
   std::atomic<uint64_t> echoes{0}, echoed{0}, rtt_us{0};
-  // A train is a burst of probes with one ticket: that ticket, the count of answers, and the time from the first to the last.
+  // A train is a burst of probes with one ticket: that ticket, the count of answers, and the time from the first arrival to the
+  // last.
   std::atomic<uint64_t> train{0}, cars{0}, train_us{0};
 
  private:
@@ -80,7 +82,7 @@ class Answers {
 
   // The low halves of an echo's ticket and of its time.
   std::array<std::atomic<uint64_t>, 64> sent_{};
-  int64_t train_began_ = 0;
+  uint32_t train_began_ = 0;
 };
 
 class Path {

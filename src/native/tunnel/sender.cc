@@ -66,7 +66,7 @@ void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
   // The peer's backlog of our packets is no part of a receipt's round trip.
   Aim(entry, path, is_receipt ? signal.flag | kOvertakes : signal.flag);
   uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);
-  if (is_receipt) {
+  if (!is_probe && signal.size == kOverhead + kReceiptLength) {
     const int64_t held = Microseconds(MonotonicNanoseconds()) - signal.arrived_at;
     WriteReceipt({signal.ticket, signal.received, static_cast<uint32_t>(signal.arrived_at), static_cast<uint32_t>(held)}, text);
   } else if (ticketed) {

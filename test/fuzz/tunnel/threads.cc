@@ -223,7 +223,7 @@ int main(int argc, char** argv) {
       const auto snapshot =
           Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], between, static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
-      for (const uint64_t kind : {uint64_t{0}, Answers::kEcho, Answers::kTrain})
+      for (const uint64_t kind : {uint64_t{0}, Answers::kEcho, kTrain})
         loops[i].Probe(1, static_cast<PathNumber>(epoch % 3 * 0x11), static_cast<uint16_t>(epoch * epoch * 13), kind + epoch, epoch % 4 == 0);
       Require(loops[i].Read(totals.data(), totals.size()) <= totals.size(), "totals");
       if (loops[i].TakeUsage() != "[]") has_usage = true;

@@ -21,6 +21,7 @@ interface Datagram {
   readonly kind: 'packet' | 'probe' | 'answer';
   readonly size: number;
   readonly ticket?: number;
+  readonly arrivedAt?: number;
   /** The prober's path, and the probe's time. */
   readonly probe?: { readonly path: number; readonly at: number };
 }
@@ -117,9 +118,9 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     counts.receivedDatagrams += 1;
     if (side === 'exit') counts.endpoint = HEARD_AT;
     if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
-    const { kind, ticket = 0, probe } = datagram;
+    const { kind, ticket = 0, probe, arrivedAt = 0 } = datagram;
     if (kind === 'probe')
-      send(side, older ? returnPath.number : number, { ...datagram, kind: 'answer', size: 40 }, at);
+      send(side, older ? returnPath.number : number, { ...datagram, kind: 'answer', size: 40, arrivedAt: at }, at);
     if (kind === 'packet') {
       counts.receivedLoads += 1;
       end.pause = Math.max(end.pause, at - end.heardAt);
@@ -129,9 +130,9 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     end.answers = true;
     const asked = countsOf(side, probe.path);
     if (ticket >= TRAIN) {
-      if (asked.train !== ticket) [asked.train, asked.cars, asked.trainAt] = [ticket, 0, at];
+      if (asked.train !== ticket) [asked.train, asked.cars, asked.trainAt] = [ticket, 0, arrivedAt];
       asked.cars += 1;
-      asked.trainUs = (at - asked.trainAt) * 1_000;
+      asked.trainUs = (arrivedAt - asked.trainAt) * 1_000;
     } else if (ticket < ECHO) {
       asked.sized = Math.max(asked.sized, ticket);
     } else if (ticket !== asked.echoed) {
