@@ -30,6 +30,7 @@ import {
   statusOf,
   until,
 } from './scene.ts';
+import { secondLine } from './second-line.ts';
 
 const withoutArctic: Step = {
   title: 'A client and a server, far apart',
@@ -372,6 +373,7 @@ export const STEPS: readonly Step[] = [
   routeChange,
   repair,
   outage,
+  secondLine,
   replay,
   history,
 ];
