@@ -65,6 +65,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
   const pathsOf = (peer: PeerId) => {
+    if (deps.uplinks.state().length === 0 && views.peers.get(peer)?.uplinks === undefined) return undefined;
     const host = endpointFor('tproxy_port')(peer)?.host ?? '';
     return deps.uplinks.pathsTo(peer, isIP(host) === 0 ? undefined : host);
   };
