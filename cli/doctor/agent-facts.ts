@@ -64,7 +64,12 @@ export async function askAgent(
     (row) => !row.is_local && !['left', 'removed', 'set_aside'].includes(show(row, 'membership')),
   );
   // The agent has found that these cannot be dialed, and another host may have their private address.
-  const dialed = remote.filter(({ reached_by }) => reached_by !== 'held' && reached_by !== 'member');
+  const isDialed = ({ reached_by }: (typeof remote)[number]) =>
+    reached_by !== 'held' && reached_by !== 'member';
+  // A try takes the host's own routing to one address. That may be a dead line, of which the agent warns.
+  const hasDeadPath = ({ state, paths = [] }: (typeof remote)[number]) =>
+    state === 'active' && paths.some((path) => path.state === 'down' && !path.standby);
+  const dialed = remote.filter((row) => isDialed(row) && !hasDeadPath(row));
   const outcomes = await tryPeers(
     context,
     dialed.map((row) => {

@@ -7,8 +7,11 @@ import type { Path, Report, State, UplinkHealth } from './contract.ts';
 
 /** A new state counts once it has lasted so long. The gaps of a satellite or mobile line end sooner. */
 const CONFIRM_MS = 2_000;
-/** A path that has not answered for so long is down. An end that only waits for a dial would never find that out. */
-const OPENING_MS = 30_000;
+/**
+ * A path that has not answered for so long is down. An end that only waits for a dial would never find that out. The other end
+ * probes every 25 s at rest, and a standby every 100 s.
+ */
+const OPENING_MS = { active: 60_000, standby: 150_000 };
 
 const SILENT = 'the peer does not answer';
 
@@ -73,9 +76,11 @@ export function track(
     const [uplink, peer_uplink] = [near?.name ?? null, far?.name ?? null];
     const last = before.find((one) => one.uplink === uplink && one.peer_uplink === peer_uplink);
 
+    const standby = Boolean(near?.standby || far?.standby);
     const reported = near?.fault ? 'down' : stateOf(ofPath);
     const openingSince = reported === 'unknown' ? (last?.openingSince ?? time.monotonic) : undefined;
-    const isOverdue = time.monotonic - (openingSince ?? time.monotonic) >= OPENING_MS;
+    const isOverdue =
+      time.monotonic - (openingSince ?? time.monotonic) >= OPENING_MS[standby ? 'standby' : 'active'];
     const kept = last?.state ?? 'unknown';
     const seen = reported !== 'unknown' ? reported : !isOverdue ? kept : triesAll ? 'down' : 'unknown';
     const differsSince = seen === kept ? undefined : (last?.differsSince ?? time.monotonic);
@@ -85,7 +90,7 @@ export function track(
       peerId,
       uplink,
       peer_uplink,
-      standby: Boolean(near?.standby || far?.standby),
+      standby,
       state,
       reason: state !== 'down' ? null : seen === 'down' ? (near?.fault ?? SILENT) : (last?.reason ?? SILENT),
       since: changes
@@ -144,7 +149,7 @@ export function switchesBetween(before: readonly Tracked[], after: readonly Trac
 }
 
 /**
- * An uplink by the paths through it. A peer that no path reaches blames no uplink.
+ * An uplink by the paths through it. A peer that no uplink reaches blames no uplink.
  * @param peers the paths to each peer that the uplink may lead to
  */
 export function healthOf(
@@ -154,7 +159,9 @@ export function healthOf(
 ): UplinkHealth {
   if (fault) return { name, standby, state: 'down', reason: fault };
   const states = peers.flatMap((paths) =>
-    paths.some(works) ? paths.filter((path) => path[side] === name).map(({ state }) => state) : [],
+    paths.some((path) => works(path) && path[side] !== null)
+      ? paths.filter((path) => path[side] === name).map(({ state }) => state)
+      : [],
   );
   const state =
     (['carrying', 'ready', 'unknown', 'down'] as const).find((one) => states.includes(one)) ?? 'unknown';

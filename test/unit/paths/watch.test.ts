@@ -93,6 +93,8 @@ t.test('an uplink is blamed only while another path reaches the peer', async (t)
     'path to peer hub over wan1 failed: the peer does not answer; no path is left',
   ]);
   t.strictSame(states(), ['unknown', 'unknown'], 'the peer may be gone');
+  await during(5_000, report(0, 'up'), report(1, 'down'), report(2, 'down'));
+  t.strictSame(states(), ['unknown', 'unknown'], 'it does not know the uplinks yet');
   await during(5_000, ...WELL);
   world.fault = 'wan1 has no carrier';
   t.match(await during(5_000, ...WELL), [/over wan1 failed: wan1 has no carrier/]);
@@ -104,7 +106,7 @@ t.test('a path that never opens is down, unless an older peer leaves it untried'
     ['1.6.0', 'unknown'],
   ] as const) {
     const { during, states } = scene(version);
-    t.strictSame(await during(40_000, report(1, 'up'), report(2, 'probing')), []);
+    t.strictSame(await during(160_000, report(1, 'up'), report(2, 'probing')), []);
     t.strictSame(states(), ['carrying', state], version);
   }
 });
