@@ -37,6 +37,7 @@ t.test('the core keeps to its memory and its promises', { timeout: 900_000 }, as
     join(HERE, 'kcp', 'core.cc'),
     join(HERE, 'kcp', 'paths.cc'),
     join(HERE, 'kcp', 'association.cc'),
+    join(HERE, 'kcp', 'bundles.cc'),
     ...core.map((name) => join(NATIVE, 'kcp', name)),
     join(NATIVE, 'line', 'ledger.cc'),
     join(NATIVE, 'line', 'model.cc'),

@@ -74,3 +74,14 @@ kcpScene('a NAT forgets the association, or the peer moves', 'moves', {
 kcpScene('UDP has a gap every few seconds', 'flaps', {
   'the flow moves ever less often': ({ left, faults }) => left <= 20 && faults > 200,
 });
+
+type Spread = Record<'flows' | 'moves' | 'detourMs' | 'ofBest' | 'ofSum' | 'slowest', number>;
+const spreadScene = scenesOf<Spread>('choice', 150, {
+  'a first flow has at most 20 ms more than the least delay': ({ detourMs }) => detourMs <= 20,
+  'the moves end': ({ moves, flows }) => moves <= 2 * flows + 6,
+  'the flows have most of the best line': ({ ofBest }) => ofBest >= 0.75,
+  'sixteen have 0.9 of the sum': ({ ofSum, flows }) => flows < 16 || ofSum >= 0.9,
+  'no flow has under 0.45 of its share of the best line alone': ({ slowest }) => slowest >= 0.45,
+});
+spreadScene('busy flows spread over lines of known rates', 'known', {});
+spreadScene('they find the rates out', 'unknown', {});

@@ -419,6 +419,7 @@ void TestStranger(std::mt19937_64& random) {
 // The handshake proves the key, and only the key.
 void TestHandshake(std::mt19937_64& random) {
   Hello hello;
+  hello.path = static_cast<uint8_t>(random() % 5 << 4 | random() % 5);
   hello.association = static_cast<uint32_t>(random());
   hello.session.fill(static_cast<uint8_t>(random()));
   hello.nonce.fill(static_cast<uint8_t>(random()));
@@ -469,6 +470,7 @@ int main(int argc, char** argv) {
     TestStranger(random);
     for (uint64_t i = 0; i < 5; i += 1) TestHostile(first * 1000 + rounds * 5 + i);
     TestFlows(first + rounds, &bytes);
+    TestBundles(first + rounds);
     rounds += 1;
   } while (clock() < end);
   printf("rounds %lu, %lu bytes carried\n", rounds, bytes);

@@ -10,6 +10,7 @@ import {
   type TproxyStats,
 } from '../../../../src/engines/tproxy/contract.ts';
 import { createFlowViews } from '../../../../src/engines/tproxy/native-flows.ts';
+import { statsByPeer } from '../../../../src/engines/tproxy/path-stats.ts';
 import { systemCall } from '../../../../src/native/addon.ts';
 import { loadRelayAddon } from '../../../../src/native/relay/addon.ts';
 import { createBuilder } from '../../../fuzz/relay/build.ts';
@@ -42,7 +43,7 @@ t.test('each counter arrives under its name, in its unit', { timeout: 300_000 },
     ownLoss: 0.01,
     congestionLoss: 0.002,
   };
-  t.strictSame(now, {
+  t.strictSame(statsByPeer(now, { entries: [], exits: [], peers: [] }), {
     ...NO_STATS,
     flows: 0,
     threads: [{ busyMs: 0, flows: 0 }],
