@@ -97,11 +97,15 @@ export function createHttpTransport(
     const pool = agent;
     const dead = new Set<string>();
     let first: PostOutcome | undefined;
+    let isLate = false;
+    let { body } = options;
     for (const endpoint of options.endpoints) {
       if (dead.has(authorityOf(endpoint))) continue;
-      const outcome = await postOnce(endpoint, options);
+      if (isLate) body = options.renew?.() ?? body;
+      const outcome = await postOnce(endpoint, { ...options, body });
       if (outcome.kind === 'answer' || pool.destroyed) return outcome;
       if (BELOW_HTTP.has(outcome.fault)) dead.add(authorityOf(endpoint));
+      isLate = outcome.fault === 'timeout';
       first ??= outcome;
     }
     return first ?? { kind: 'fault', fault: 'no_route' };

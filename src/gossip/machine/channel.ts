@@ -44,11 +44,16 @@ export function createChannel(
         if (!(error instanceof RangeError)) throw error;
         return done({ ok: false, fault: 'too_large', session });
       }
-      const { counter, body } = sealed;
-      const sentAt = deps.clock.now();
-      const startedAt = deps.clock.monotonic();
+      let [sentAt, startedAt] = [deps.clock.now(), deps.clock.monotonic()];
+      const renew = (): Uint8Array => {
+        // The keys of a session that has ended are erased.
+        if (sessions.find(session.id) === undefined) return sealed.body;
+        sealed = sealNext(session, 'request', 'POST', path, 0, request);
+        [sentAt, startedAt] = [deps.clock.now(), deps.clock.monotonic()];
+        return sealed.body;
+      };
       deps.transport.post(
-        { endpoints, path, contentType: 'application/octet-stream', body, timeoutMs },
+        { endpoints, path, contentType: 'application/octet-stream', body: sealed.body, renew, timeoutMs },
         (outcome) => {
           if (outcome.kind === 'fault') return done({ ok: false, fault: outcome.fault, session });
           if (outcome.status === 401) return done({ ok: false, fault: 'no_session', session });
@@ -58,7 +63,7 @@ export function createChannel(
           const opened = open(
             session.keys.gossip[other(session)],
             header,
-            { role: 'answer', method: 'POST', path, inReplyTo: counter },
+            { role: 'answer', method: 'POST', path, inReplyTo: sealed.counter },
             outcome.body,
           );
           const reply = opened === undefined ? undefined : readReply(opened.value);

@@ -146,6 +146,8 @@ export interface PostOptions {
   readonly path: string;
   readonly contentType: string;
   readonly body: Uint8Array;
+  /** Gives the body for the endpoint after one that timed out. The peer would refuse a repeated one, or take its age for skew. */
+  readonly renew?: () => Uint8Array;
   /** Limit of each endpoint's try, ms. */
   readonly timeoutMs: number;
 }
