@@ -111,7 +111,7 @@ async function untilApplied(cluster: TestCluster, id: string): Promise<void> {
       const answer = await member.agent.request('GET', `/v1/services/${id}`, { token: member.token });
       if (answer.status !== 200) return false;
       const { status } = answer.json<{ status: Record<string, { state: string }> }>();
-      return status['tproxy']?.state === 'applied';
+      return ['tproxy', 'firewall'].every((name) => status[name]?.state === 'applied');
     });
   }
 }

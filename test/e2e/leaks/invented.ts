@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { cutLines } from '../../../ops/lab/uplinks.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { eventually } from '../scenes/cluster.ts';
 import type { Topology } from '../topologies/table.ts';
@@ -59,6 +60,8 @@ export async function findLeaks(t: Test, seed: number, release?: Release, topolo
     const exit = topology?.changes?.[at % topology.changes.length];
     if (exit !== undefined) await site.nat.setLines({ exit });
     else if (topology && at % 3 === 0) for (const host of GATEWAYS) await site.nat.flush(host);
+    // It stays dead until the next round, so traffic has to recover without it.
+    if (topology?.uplinks) await cutLines(site.lab, `${GATEWAYS[at % 2]}/wan${(at >> 1) % 2}`);
     const undos = [];
     for (const [name, host] of round) {
       undos.unshift(await DISTURBANCES[name](site, host));
@@ -68,6 +71,7 @@ export async function findLeaks(t: Test, seed: number, release?: Release, topolo
   }
   if (shape.hub) await recover('through the hub', [await throughHub(site)]);
 
+  if (topology?.uplinks) await cutLines(site.lab);
   await site.call(0, 'DELETE', site.service);
   await eventually(
     'the capture sees the traffic once the service is gone',

@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { CLIENT_NETWORK, type LabProcess, ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { createUplinkCluster, TWO_WIRES } from '../scenes/uplinks.ts';
 import { clusterOn, type Topology } from '../topologies/table.ts';
 
 const FAMILIES = ['ipv4', 'ipv6'] as const;
@@ -43,6 +44,18 @@ export interface Shape {
 const GATEWAY =
   'table inet gateway { chain out { type nat hook postrouting priority 100; oifname ppp0 masquerade; }; }';
 
+const withUplinks =
+  ({ lines }: Topology) =>
+  (options: ClusterOptions) =>
+    createUplinkCluster({
+      ...options,
+      uplinks: { entry: TWO_WIRES, exit: TWO_WIRES },
+      lines: {
+        ...lines,
+        ...Object.fromEntries(Object.entries(lines).map(([site, line]) => [`${site}/wan1`, line])),
+      },
+    });
+
 export type Site = Awaited<ReturnType<typeof createSite>>;
 
 export async function createSite(
@@ -52,7 +65,7 @@ export async function createSite(
   topology?: Topology,
 ) {
   const env = { FIREWALL_OWNER: shape.owner ? '1' : '0', ...(topology && { ADVERTISE_ADDRESS: '' }) };
-  const { lab, nat, member, members } = await createCluster({
+  const { lab, nat, member, members } = await (topology?.uplinks ? withUplinks(topology) : createCluster)({
     agents: ['entry', 'exit', ...(shape.hub ? ['hub'] : [])],
     ...(topology && clusterOn(topology)),
     env,
@@ -114,7 +127,7 @@ export async function createSite(
     lab.spawn(host, ['python3', '-S', join(ROOT, 'test/e2e/leaks/traffic.py'), ...argv]);
   const capture =
     members.length > 2 || topology
-      ? spawn('core', 'capture', ...members.map((_, at) => `wan${at}`))
+      ? spawn('core', 'capture', ...lab.host('core').interfaces.map(({ name }) => name))
       : spawn('entry', 'capture', 'wan0');
   let read = await eventually(
     'the capture runs',

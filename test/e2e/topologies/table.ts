@@ -10,6 +10,8 @@ export interface Topology {
   readonly settings?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** The exit's lines, one after the other. */
   readonly changes?: readonly Line[];
+  /** Each site has two lines of its kind. Only the search for plaintext knows it. */
+  readonly uplinks?: true;
 }
 
 export const TOPOLOGIES = {
