@@ -25,6 +25,7 @@ export type HostCall =
       readonly peerId: string;
       readonly initiator: boolean;
       readonly resumes?: boolean;
+      readonly paths?: boolean;
     }
   | { readonly verb: 'retire'; readonly sessionId: string; readonly reason: 'renewed' | 'removed' }
   | { readonly verb: 'stats' }

@@ -10,7 +10,9 @@ import { readdirSync } from 'node:fs';
 import { createServer, isIPv6, type Server, Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { pathNumber } from '../../../events/net/uplinks.ts';
 import { programArguments } from '../../../ops/lab/program.ts';
+import { uplinkMark } from '../../../projections/desired/marks.ts';
 import type { TproxyConfig, TproxyStats } from '../../../src/engines/tproxy/contract.ts';
 import type { RelayOptions } from '../../../src/engines/tproxy/relay-options.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
@@ -28,6 +30,8 @@ export const EXIT = { v4: '10.71.3.1', v6: 'fd71:3::1' } as const;
 export const SERVER = { v4: '10.71.3.2', v6: 'fd71:3::2' } as const;
 export const ENTRY_LINK = '10.71.2.1';
 export const EXIT_LINK = '10.71.2.2';
+/** The ends of a second line, `x1` and `n1`. Both lines are the entry's uplinks. */
+const SECOND_LINE = { entry: '10.71.4.1', exit: '10.71.4.2' };
 const CARRIER_PORT = 61_000;
 const LISTEN_PORT = 61_001;
 
@@ -184,7 +188,18 @@ async function deliverLocally(netns: Netns): Promise<void> {
 
 export type Transport = TproxyConfig['entries'][number]['transport'];
 
-function configs(transport: Transport): { readonly entry: TproxyConfig; readonly exit: TproxyConfig } {
+function peersAt(peerId: 'entry' | 'exit', host: string, twoLines: boolean): TproxyConfig['peers'] {
+  const paths = [host, SECOND_LINE[peerId]].map((ip, at) => {
+    const [own, theirs] = peerId === 'exit' ? [at + 1, 0] : [0, at + 1];
+    return { number: pathNumber(own, theirs), mark: uplinkMark(own), ip, standby: false };
+  });
+  return [{ peerId, host, port: CARRIER_PORT, ...(twoLines && { paths }) }];
+}
+
+function configs(
+  transport: Transport,
+  twoLines: boolean,
+): { readonly entry: TproxyConfig; readonly exit: TproxyConfig } {
   const services = Object.entries(SERVICES).map(([name, { id, mark }]) => ({
     serviceId: id,
     name,
@@ -199,7 +214,7 @@ function configs(transport: Transport): { readonly entry: TproxyConfig; readonly
     entry: {
       entries: services.map((service) => ({ ...service, peerId: 'exit' })),
       exits: [],
-      peers: [{ peerId: 'exit', host: EXIT_LINK, port: CARRIER_PORT }],
+      peers: peersAt('exit', EXIT_LINK, twoLines),
     },
     exit: {
       entries: [],
@@ -208,19 +223,24 @@ function configs(transport: Transport): { readonly entry: TproxyConfig; readonly
         peerId: 'entry',
         allowed: routesOf(service.serviceId, service.name === 'narrow' ? little : everything),
       })),
-      peers: [{ peerId: 'entry', host: ENTRY_LINK, port: CARRIER_PORT }],
+      peers: peersAt('entry', ENTRY_LINK, twoLines),
     },
   };
 }
 
 /** As behind carrier-grade NAT: the exit's packets get random ports, and only answers reach it. */
 export const ONLY_OUT = `table inet only_out {
-  chain in { type filter hook prerouting priority -50; iifname n0 ct direction reply accept; iifname n0 drop; }
-  chain out { type nat hook postrouting priority 100; oifname n0 masquerade fully-random; }
+  chain in { type filter hook prerouting priority -50; iifname { n0, n1 } ct direction reply accept; iifname { n0, n1 } drop; }
+  chain out { type nat hook postrouting priority 100; oifname { n0, n1 } masquerade fully-random; }
 }`;
 
 /** Builds the namespaces, starts both engines and waits until links are warm. */
-export async function startLab(transport: Transport = 'tcp', resumes = true, dialsOut = false): Promise<Lab> {
+export async function startLab(
+  transport: Transport = 'tcp',
+  resumes = true,
+  dialsOut = false,
+  twoLines = false,
+): Promise<Lab> {
   const [client, entry, exit, server] = await Promise.all(
     ['client', 'entry', 'exit', 'server'].map((label) => makeNetns(label)),
   );
@@ -251,8 +271,24 @@ export async function startLab(transport: Transport = 'tcp', resumes = true, dia
     const key = randomBytes(32).toString('hex');
     sessionId = randomBytes(16).toString('hex');
     const [left, right] = hosts;
-    await left?.call({ verb: 'session', sessionId, key, peerId: 'exit', initiator: true, resumes });
-    await right?.call({ verb: 'session', sessionId, key, peerId: 'entry', initiator: false, resumes });
+    await left?.call({
+      verb: 'session',
+      sessionId,
+      key,
+      peerId: 'exit',
+      initiator: true,
+      resumes,
+      paths: twoLines,
+    });
+    await right?.call({
+      verb: 'session',
+      sessionId,
+      key,
+      peerId: 'entry',
+      initiator: false,
+      resumes,
+      paths: twoLines,
+    });
     return sessionId;
   }
 
@@ -269,6 +305,11 @@ export async function startLab(transport: Transport = 'tcp', resumes = true, dia
       { netns: exit, name: 's0', addresses: [`${EXIT.v4}/24`, `${EXIT.v6}/64`] },
       { netns: server, name: 'e0', addresses: [`${SERVER.v4}/24`, `${SERVER.v6}/64`] },
     );
+    if (twoLines)
+      await joinByVeth(
+        { netns: entry, name: 'x1', addresses: [`${SECOND_LINE.entry}/24`] },
+        { netns: exit, name: 'n1', addresses: [`${SECOND_LINE.exit}/24`] },
+      );
     await ip(client, 'route add default via 10.71.1.1');
     await ip(client, '-6 route add default via fd71:1::1');
     await ip(server, 'route add default via 10.71.3.1');
@@ -285,7 +326,7 @@ export async function startLab(transport: Transport = 'tcp', resumes = true, dia
     const [left, right] = hosts;
     if (left === undefined || right === undefined) throw new Error('the engines did not start');
     await agree();
-    let { entry: entryConfig, exit: exitConfig } = configs(transport);
+    let { entry: entryConfig, exit: exitConfig } = configs(transport, twoLines);
     const start = async (host: EngineHost, options: Partial<RelayOptions> = {}): Promise<void> => {
       const config = host === left ? entryConfig : exitConfig;
       await host.call({
@@ -352,14 +393,14 @@ export async function startLab(transport: Transport = 'tcp', resumes = true, dia
         await agree();
       },
       async moveExit(host) {
-        entryConfig = { ...entryConfig, peers: [{ peerId: 'exit', host, port: CARRIER_PORT }] };
+        entryConfig = { ...entryConfig, peers: peersAt('exit', host, twoLines) };
         await left.call({ verb: 'configure', config: entryConfig });
       },
       async retire(side, id, reason) {
         await (side === 'entry' ? left : right).call({ verb: 'retire', sessionId: id, reason });
       },
       async moveEntry(host) {
-        exitConfig = { ...exitConfig, peers: [{ peerId: 'entry', host, port: CARRIER_PORT }] };
+        exitConfig = { ...exitConfig, peers: peersAt('entry', host, twoLines) };
         await right.call({ verb: 'configure', config: exitConfig });
       },
       sessionId: () => sessionId,

@@ -15,12 +15,12 @@ export function lineOf(lab: Lab) {
   const addresses = { entry: ENTRY_LINK, exit: EXIT_LINK };
   let moves = 0;
 
-  /** Applies a rule to the packets that arrive at either end; answers its removal. */
-  async function fault(name: string, rule: string): Promise<() => Promise<void>> {
+  /** Applies a rule to the packets that arrive at either end; answers its removal. `line` is 0 or 1 in a lab with two. */
+  async function fault(name: string, rule: string, line = '*'): Promise<() => Promise<void>> {
     for (const [space, device] of ends) {
       await space.exec(
         'nft',
-        `table inet ${name} { chain line { type filter hook prerouting priority -500; iifname "${device}" ${rule}; }; }`,
+        `table inet ${name} { chain line { type filter hook prerouting priority -500; iifname "${device[0]}${line}" ${rule}; }; }`,
       );
     }
     return async () => {
@@ -32,6 +32,7 @@ export function lineOf(lab: Lab) {
     fault,
     entry: () => addresses.entry,
     down: () => fault('down', 'drop'),
+    kill: (line: 0 | 1) => fault('dead', 'drop', String(line)),
     blockUdp: () => fault('no_udp', 'meta l4proto udp drop'),
     /** Resets the link of one packet in so many, wherever in a frame that is. */
     cut: (every: number) =>

@@ -61,6 +61,9 @@ for (const threads of ['1', '4']) {
     await t.test(`${transport}, ${threads} threads, an exit behind NAT`, { timeout: 600_000 }, (t) =>
       runStorm(t, transport, seed, 2, true),
     );
+    await t.test(`${transport}, ${threads} threads, two uplinks`, { timeout: 600_000 }, (t) =>
+      runStorm(t, transport, seed, 1, false, true),
+    );
     t.strictSame(reports(), [], 'no report');
   }
 }

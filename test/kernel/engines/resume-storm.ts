@@ -61,12 +61,13 @@ async function converse(socket: Socket, storm: Storm, index: number, me: string,
   return { sent, received };
 }
 
+async function during(fault: Promise<() => Promise<void>>, ms: number): Promise<void> {
+  const mend = await fault;
+  await sleep(ms);
+  await mend();
+}
+
 function faultsOf(lab: Lab, line: Line, random: Random): Record<string, () => Promise<unknown>> {
-  const during = async (fault: Promise<() => Promise<void>>, ms: number): Promise<void> => {
-    const mend = await fault;
-    await sleep(ms);
-    await mend();
-  };
   return {
     cuts: () => during(line.cut(10 + random(40)), 1_000),
     outage: () => during(line.down(), 2_500 + random(1_000)),
@@ -86,8 +87,9 @@ export async function runStorm(
   seed: number,
   rounds = 1,
   dialsOut = false,
+  twoLines = false,
 ): Promise<void> {
-  const lab = await startLab(transport, true, dialsOut);
+  const lab = await startLab(transport, true, dialsOut, twoLines);
   t.teardown(() => lab.stop());
   await whenWarm(lab);
   if (transport === 'kcp')
@@ -136,6 +138,16 @@ export async function runStorm(
   // conntrack fails when it finds no entry, as right after a move.
   const forget = () => `conntrack -D -d ${line.entry()} 2>&1 | grep 'have been deleted'`;
   if (dialsOut) faults['the NAT forgets'] = () => lab.spaces.exit.exec('sh', '-c', forget());
+  for (const dying of twoLines ? ([0, 1] as const) : []) {
+    faults[`line ${dying} has a gap`] = () => during(line.kill(dying), 100 + random(900));
+    faults[`line ${dying} dies`] = () => during(line.kill(dying), 2_000 + random(5_000));
+    faults[`line ${dying} is dead through a restart`] = async () => {
+      const mend = await line.kill(dying);
+      await lab.handOver(random(2) === 0 ? 'entry' : 'exit', () => sleep(random(500)));
+      await sleep(2_000);
+      await mend();
+    };
+  }
   const left = Array.from({ length: rounds }, () => Object.keys(faults)).flat();
   while (left.length > 0) {
     const [name = ''] = left.splice(random(left.length), 1);
