@@ -73,6 +73,15 @@ for (const shape of [
     };
   });
 
+onEveryPair('the exit stays reachable when the line in use dies at rest', (draw) => {
+  const site = draw.site({ lines: [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })] });
+  site.run(draw.between(3_000, 60_000));
+  (site.lineOf('site') as Line).deadUntil = FOREVER;
+  const phases = new Set<string>();
+  site.run(30_000, [], () => phases.add(site.phase()));
+  return { 'it is never down': !phases.has('down'), 'it is up': site.phase() === 'up' };
+});
+
 for (const older of [false, true])
   onEveryPair(`a call begins on any one line${older ? ', also to an older exit' : ''}`, (draw) => {
     const standby = draw.between(0, 1) < 0.5;

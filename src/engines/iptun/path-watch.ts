@@ -140,7 +140,7 @@ export class PathWatch {
     this.#diedAt = now;
   }
 
-  /** Makes an echo due: the peer may have forgotten this path. */
+  /** Makes an echo due. */
   greet(): void {
     this.#probedAt = NEVER;
   }

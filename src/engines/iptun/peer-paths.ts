@@ -112,9 +112,10 @@ export class PeerPaths {
     this.#zero.endpoint = { ...this.#zero.endpoint, to: undefined };
   }
 
-  greet(): void {
+  /** Makes an echo due on that path, or on all. */
+  greet(number?: number): void {
     this.#restsUntil = Number.NEGATIVE_INFINITY;
-    this.#steering?.greet();
+    this.#steering?.greet(number);
   }
 
   count(paths: readonly PathTotals[]): void {
@@ -185,8 +186,13 @@ export class PeerPaths {
     const calls = this.#calls;
     const probes = this.#probes;
     this.#probes = [];
-    for (const target of targets)
-      probes.push({ path: calls.number, size: 0, ticket: 0, toConfigured: target === 'configured' });
+    if (calls === this.#zero) {
+      for (const target of targets)
+        probes.push({ path: 0, size: 0, ticket: 0, toConfigured: target === 'configured' });
+    } else if (targets.length > 0) {
+      // As an echo it also judges its path, so that one dead line cannot take the peer down.
+      this.greet(calls.number);
+    }
     for (const path of this.#numbered && calls !== this.#zero ? this.#further : [calls])
       for (const probe of path.size.due(now, path.totals.sized))
         probes.push({ ...probe, path: path.number, toConfigured: false });

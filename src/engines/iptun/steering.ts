@@ -26,6 +26,8 @@ const FRAME_BYTES = 10_000;
 const MARGIN_MS = 15;
 const MARGIN = 0.2;
 const BETTER_MS = 3_000;
+/** Instead of that time, if the other path costs less than half. Then the shortest stay is enough, too. */
+const HURRIED_MS = 1_000;
 /** Each such move doubles the time before the next, up to the second figure. After that long it starts anew. */
 const STAY_MS = 5_000;
 const MOST_STAY_MS = 160_000;
@@ -102,9 +104,9 @@ export class Steering {
     return this.#ways.every(({ watch, carriedAt }) => !watch.awaits && now - carriedAt > CARRYING_MS);
   }
 
-  /** The peer may have forgotten all paths. */
-  greet(): void {
-    for (const { watch } of this.#ways) watch.greet();
+  /** Makes an echo due on that path, or on all. */
+  greet(number?: number): void {
+    for (const { path, watch } of this.#ways) if (path.number === (number ?? path.number)) watch.greet();
   }
 
   /** Call it ten times a second, with path 0 last. `size`: the largest datagram. Answers the probes to send, in their order. */
@@ -178,9 +180,9 @@ export class Steering {
     if (gain < Math.max(MARGIN_MS, MARGIN * cost)) this.#better = undefined;
     else if (this.#better?.way !== to) this.#better = { way: to, since: now };
     const stayed = now - this.#movedAt;
-    // A much worse path is left after the shortest stay.
-    const stay = gain > cost / 2 + MARGIN_MS ? STAY_MS : this.#stay;
-    if (this.#better === undefined || now - this.#better.since < BETTER_MS || stayed < stay) return false;
+    const hurries = gain > cost / 2 + MARGIN_MS;
+    const [wait, stay] = hurries ? [HURRIED_MS, STAY_MS] : [BETTER_MS, this.#stay];
+    if (this.#better === undefined || now - this.#better.since < wait || stayed < stay) return false;
     this.#stay = stayed > 2 * MOST_STAY_MS ? STAY_MS : Math.min(2 * this.#stay, MOST_STAY_MS);
     this.#movedAt = now;
     this.#better = undefined;

@@ -181,7 +181,8 @@ uint8_t Egress::Place(const PeerEntry& entry, uint32_t flow, size_t length) {
     for (const PathEntry& one : entry.paths) {
       const line::View view = one.path->line.gauge.Show(now);
       const bool full = (view.flags & line::View::kFull) != 0 && (view.flags & line::View::kLimitFound) != 0;
-      ways.push_back({one.takes_bulk, one.scouted, static_cast<double>(view.bytes_per_second) / 1e6, full, view.base_rtt_us});
+      const auto rtt = static_cast<int64_t>(view.base_rtt_us > 0 ? view.base_rtt_us : one.path->answers.rtt_us.load());
+      ways.push_back({one.takes_bulk, one.scouted, static_cast<double>(view.bytes_per_second) / 1e6, full, rtt});
     }
     spread.Review(now, ways);
   }

@@ -7,7 +7,7 @@ namespace {
 
 // A flow has ended after this silence. Its rate is an average over the second time, and a line's over the third.
 constexpr int64_t kIdleUs = 2'000'000, kFlowUs = 500'000, kLineUs = 2'000'000;
-// A full line's rate outweighs a train for this long. A train counts with this part of its rate.
+// A full line's rate outweighs a train for this long. Afterwards a train counts with this part of its rate.
 constexpr int64_t kFoundUs = 20'000'000;
 constexpr double kTrainTrust = 0.75;
 // A line without a model, such as a local one, is full at this part of its rate.
@@ -19,8 +19,9 @@ constexpr double kSumGain = 1.15, kShareGain = 1.3, kFlightGain = 3;
 // A flow may give up a little for the sum. It has fared worse under this part of its former rate.
 constexpr double kWorse = 0.7;
 // A trial lasts this long and eight round trips. Each move doubles a flow's next stay, and each failed trial the way's rest.
-constexpr int64_t kTrialUs = 1'500'000, kStayUs = 1'000'000, kShunUs = 8'000'000;
-constexpr uint8_t kMostMoves = 4, kMostStrikes = 7;
+constexpr int64_t kTrialUs = 1'500'000, kStayUs = 1'000'000, kShunUs = 30'000'000;
+constexpr int64_t kFarUs = 100'000;
+constexpr uint8_t kMostMoves = 4, kMostStrikes = 5;
 
 double Part(int64_t passed, int64_t whole) { return std::min(static_cast<double>(passed) / static_cast<double>(whole), 1.0); }
 
@@ -65,7 +66,8 @@ void Spread::Measure(int64_t now, const std::vector<Way>& ways) {
     } else {
       lane.found = std::max(lane.found, lane.measured);
     }
-    lane.rate = now < lane.found_until ? lane.found : std::max(lane.found, kTrainTrust * lane.scouted);
+    const double scouted = lane.found_until == 0 ? lane.scouted : kTrainTrust * lane.scouted;
+    lane.rate = now < lane.found_until ? lane.found : std::max(lane.found, scouted);
     lane.load = 0;
     lane.flows = 0;
   }
@@ -128,6 +130,9 @@ double Spread::Gain(const Flow& flow, const Lane& to, int64_t now) const {
   // The last flow of a way takes that way's rate out of the sum.
   const bool evens = hungry && fair > (from.flows == 1 ? kFlightGain : kShareGain) * share;
   const double gain = OfferOf(to) / share;
+  // A flow that keeps to its line's rate has a congestion control, which would take long to fill a far line.
+  const bool far = to.rtt > 2 * from.rtt + kFarUs && flow.rate < kShareGain * from.rate;
+  if (far && from.flows == 1 && gain <= kFlightGain) return 0;
   const int64_t stay = gain > kFlightGain || flow.moves == 0 ? kFlowUs : kStayUs << flow.moves;
   return (adds || evens) && now - flow.placed_at >= stay ? gain : 0;
 }

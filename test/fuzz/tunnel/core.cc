@@ -16,6 +16,7 @@
 #include "../../../src/native/tunnel/policy.h"
 #include "../../../src/native/tunnel/table.h"
 #include "pacing.h"
+#include "paths.h"
 
 using namespace arctic;
 using namespace arctic::tunnel;
@@ -377,10 +378,15 @@ void FuzzSnapshot() {
   Put32(&bytes, 0xffffffff);
   Put32(&bytes, 0);
   Put32(&bytes, 1);
-  bytes.insert(bytes.end(), {0xdc, 5, 0, 0, 1, 0, 0x80, 0xca});
+  bytes.insert(bytes.end(), {0xdc, 5, 0, 0, 1, 2, 0x80, 0xca});
   for (int i = 0; i < 16; ++i) bytes.push_back(static_cast<uint8_t>(i));
   Put32(&bytes, 0);
   Put32(&bytes, 1);
+  bytes.insert(bytes.end(), {1, 0x21});
+  for (const uint8_t number : {0x11, 0x21}) {
+    bytes.insert(bytes.end(), {number, 1});
+    bytes.insert(bytes.end(), 34, number);
+  }
   bytes.push_back(1);
   Put32(&bytes, 1);
   Put32(&bytes, 77);
@@ -407,6 +413,13 @@ void FuzzSnapshot() {
   memcpy(exact, bytes.data(), bytes.size());
   builder.Build(exact, bytes.size(), &table);
   free(exact);
+}
+
+void FuzzPaths() {
+  std::vector<uint8_t> bytes(randomness() % 2000);
+  for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(randomness());
+  Spreading(bytes.data(), bytes.size());
+  Numbering(bytes.data(), bytes.size());
 }
 
 // A flow that sends little goes first; one that fills queues does not, until all it had under way has arrived.
@@ -491,6 +504,7 @@ int main(int argc, char** argv) {
       FuzzPolicy();
       FuzzSharedBlocks();
       FuzzSnapshot();
+      FuzzPaths();
     }
   } while (time(nullptr) < end);
   printf("rounds %llu\n", static_cast<unsigned long long>(rounds));

@@ -20,6 +20,7 @@
 #include "../../../src/native/tunnel/policy.h"
 #include "../../../src/native/tunnel/table.h"
 #include "pacing.h"
+#include "paths.h"
 #include "states.h"
 
 using namespace arctic::tunnel;
@@ -149,6 +150,15 @@ void Snapshot(const uint8_t* bytes, size_t length) {
   for (size_t i = 0; i < table->peers.size(); ++i)
     Require(table->peers[i].peer == again->peers[i].peer && table->peers[i].send == again->peers[i].send,
             "a peer and its sending key stay");
+  for (size_t i = 0; i < table->peers.size(); ++i) {
+    const PeerEntry &entry = table->peers[i], &next = again->peers[i];
+    Require(entry.paths.size() <= kMostPaths && entry.paths[0].path->number == 0, "path 0 is the first of at most 25");
+    Require(entry.paths.at(entry.calls).listed, "the calls have a path");
+    for (size_t at = 0; at < entry.paths.size(); ++at) {
+      Require(entry.paths[at].path == next.paths.at(at).path, "a path stays, and keeps its index");
+      Require(!entry.send || entry.send->counters.at(IndexOf(entry.paths[at].path->number)), "each path has a counter");
+    }
+  }
   const auto keys = [](const Table& of) {
     std::unordered_set<const ReceiveKey*> found;
     for (const auto& [index, one] : of.receiving) found.insert(one.key.get());
@@ -304,6 +314,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 9: Gauging(bytes, length); break;
     case 10: Labelling(bytes, length); break;
     case 11: Counting(bytes, length); break;
+    case 12: Spreading(bytes, length); break;
+    case 13: Numbering(bytes, length); break;
     default: break;
   }
   free(bytes);

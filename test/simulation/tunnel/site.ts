@@ -1,5 +1,6 @@
 /** A site with several lines and its exit, under a virtual clock. The paths' logic is real; the threads are a model of their counts. */
 import { endsOfPath, pathNumber } from '../../../events/net/uplinks.ts';
+import { Liveness } from '../../../src/engines/iptun/liveness.ts';
 import { PeerPaths } from '../../../src/engines/iptun/peer-paths.ts';
 import { ECHO, NO_TOTALS, type PathTotals, TRAIN } from '../../../src/engines/iptun/totals.ts';
 
@@ -77,9 +78,10 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
       paths,
       counts,
       tickAt,
+      liveness: new Liveness(),
       calls: 0,
       moves: 0,
-      answers: false,
+      answers: 0,
       counted: false,
       heardAt: now,
       pause: 0,
@@ -115,19 +117,25 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     const end = ends[side];
     const counts = countsOf(side, older ? 0 : number);
     end.counted = true;
+    end.liveness.heard(now);
     counts.receivedDatagrams += 1;
     if (side === 'exit') counts.endpoint = HEARD_AT;
     if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
     const { kind, ticket = 0, probe, arrivedAt = 0 } = datagram;
     if (kind === 'probe')
-      send(side, older ? returnPath.number : number, { ...datagram, kind: 'answer', size: 40, arrivedAt: at }, at);
+      send(
+        side,
+        older ? returnPath.number : number,
+        { ...datagram, kind: 'answer', size: 40, arrivedAt: at },
+        at,
+      );
     if (kind === 'packet') {
       counts.receivedLoads += 1;
       end.pause = Math.max(end.pause, at - end.heardAt);
       end.heardAt = at;
     }
     if (kind !== 'answer' || probe === undefined) return;
-    end.answers = true;
+    end.answers += 1;
     const asked = countsOf(side, probe.path);
     if (ticket >= TRAIN) {
       if (asked.train !== ticket) [asked.train, asked.cars, asked.trainAt] = [ticket, 0, arrivedAt];
@@ -144,11 +152,12 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
     const end = ends[side];
     if (end.counted) end.paths.count([...end.counts.values()].map((counts) => ({ ...counts })));
     end.counted = false;
-    end.paths.steer(now, { numbered: !older, answers: end.answers });
+    end.paths.steer(now, { numbered: !older, answers: end.answers > 0 });
     const { calls } = end.paths.snapshot();
     if (calls !== end.calls) end.moves += 1;
     end.calls = calls;
-    for (const { path, size, ticket } of end.paths.due(now, []))
+    if (side === 'site' && now % 1_000 < 100) end.liveness.review(end.answers, true);
+    for (const { path, size, ticket } of end.paths.due(now, end.liveness.due(now, end.answers > 0)))
       send(side, path, { kind: 'probe', size, ticket, probe: { path, at: now } });
   }
 
@@ -158,6 +167,8 @@ export function createSite({ lines, exitLines = [], older = false }: SiteOptions
 
   return {
     now: () => now,
+    /** Of the exit as a whole, at the site. */
+    phase: () => ends.site.liveness.phase,
     /** The site's line that carries the calls of that end. */
     lineOf: (side: Side): Line | undefined => linesOf(callsOf(side))[0],
     /** Of all paths on this line, at both ends. */
