@@ -13,6 +13,9 @@ const CONFIRM_MS = 2_000;
  */
 const OPENING_MS = { active: 60_000, standby: 150_000 };
 
+/** An idle transport notices within this time that its path has died. */
+const DOUBT_MS = 30_000;
+
 const SILENT = 'the peer does not answer';
 
 export type End = Pick<Uplink, 'number' | 'name' | 'standby'> & {
@@ -37,6 +40,8 @@ export interface Tracked extends Path {
   /** Monotonic: since when the reports have shown another state than `state`, and since when they have shown none. */
   readonly differsSince: number | undefined;
   readonly openingSince: number | undefined;
+  /** Since when a transport has been failing with nothing received on any. */
+  readonly silentSince: number | undefined;
 }
 
 const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
@@ -60,6 +65,20 @@ function figuresOf(reports: readonly Report[]) {
   };
 }
 
+/** A busy transport finds a dead line long before an idle one, whose `up` then counts only with bytes that prove it. */
+function silentSince(
+  last: Tracked | undefined,
+  reports: readonly Report[],
+  receivedBytes: number,
+  now: number,
+) {
+  const failing = reports.filter(({ phase }) => isFailing(phase));
+  if (last === undefined || failing.length === 0) return undefined;
+  if (last.state === 'carrying' && failing.some(({ transport }) => last.transports[transport] === 'up'))
+    return now;
+  return receivedBytes === last.receivedBytes ? last.silentSince : undefined;
+}
+
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */
 export function track(
   before: readonly Tracked[],
@@ -77,7 +96,10 @@ export function track(
     const last = before.find((one) => one.uplink === uplink && one.peer_uplink === peer_uplink);
 
     const standby = Boolean(near?.standby || far?.standby);
-    const reported = near?.fault ? 'down' : stateOf(ofPath);
+    const figures = figuresOf(ofPath);
+    const silence = silentSince(last, ofPath, figures.receivedBytes, time.monotonic);
+    const isSilent = silence !== undefined && time.monotonic - silence < DOUBT_MS;
+    const reported = near?.fault || isSilent ? 'down' : stateOf(ofPath);
     const openingSince = reported === 'unknown' ? (last?.openingSince ?? time.monotonic) : undefined;
     const isOverdue =
       time.monotonic - (openingSince ?? time.monotonic) >= OPENING_MS[standby ? 'standby' : 'active'];
@@ -96,7 +118,9 @@ export function track(
       since: changes
         ? time.now - Math.round(time.monotonic - (differsSince ?? 0))
         : (last?.since ?? time.now),
-      ...figuresOf(ofPath),
+      ...figures,
+      ...(state === 'down' && { rttMs: null, line: undefined }),
+      silentSince: silence,
       reported,
       hasWorked: works({ state }) || last?.hasWorked === true,
       differsSince: changes ? undefined : differsSince,

@@ -100,6 +100,19 @@ t.test('an uplink is blamed only while another path reaches the peer', async (t)
   t.match(await during(5_000, ...WELL), [/over wan1 failed: wan1 has no carrier/]);
 });
 
+t.test('an idle transport vouches for a path only with bytes', async (t) => {
+  const kcp = (phase: Phase) => report(1, phase, true, { transport: 'kcp' });
+  const dead = scene();
+  await dead.during(5_000, kcp('up'), report(1, 'up'));
+  t.match(await dead.during(3_000, kcp('suspect'), report(1, 'up')), [/over wan1 failed/]);
+
+  const blocked = scene();
+  await blocked.during(5_000, kcp('up'), report(1, 'up'));
+  const told = await blocked.during(1_000, kcp('suspect'), report(1, 'up'));
+  told.push(...(await blocked.during(9_000, kcp('down'), report(1, 'up', true, { receivedBytes: 1 }))));
+  t.strictSame(told, [], 'only UDP is blocked');
+});
+
 t.test('a path that never opens is down, unless an older peer leaves it untried', async (t) => {
   for (const [version, state] of [
     ['1.7.0', 'down'],
