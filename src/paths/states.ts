@@ -40,7 +40,7 @@ export interface Tracked extends Path {
   /** Monotonic: since when the reports have shown another state than `state`, and since when they have shown none. */
   readonly differsSince: number | undefined;
   readonly openingSince: number | undefined;
-  /** Since when a transport has been failing with nothing received on any. */
+  /** When a transport began to fail, if none has heard the peer since. */
   readonly silentSince: number | undefined;
 }
 
@@ -72,11 +72,12 @@ function silentSince(
   receivedBytes: number,
   now: number,
 ) {
-  const failing = reports.filter(({ phase }) => isFailing(phase));
-  if (last === undefined || failing.length === 0) return undefined;
-  if (last.state === 'carrying' && failing.some(({ transport }) => last.transports[transport] === 'up'))
-    return now;
-  return receivedBytes === last.receivedBytes ? last.silentSince : undefined;
+  if (last === undefined) return undefined;
+  const wasUp = ({ transport }: Report): boolean => last.transports[transport] === 'up';
+  if (last.state === 'carrying' && reports.some((one) => wasUp(one) && isFailing(one.phase))) return now;
+  const isHeard =
+    receivedBytes > last.receivedBytes || reports.some((one) => !wasUp(one) && one.phase === 'up');
+  return isHeard ? undefined : last.silentSince;
 }
 
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */

@@ -105,6 +105,7 @@ t.test('an idle transport vouches for a path only with bytes', async (t) => {
   const dead = scene();
   await dead.during(5_000, kcp('up'), report(1, 'up'));
   t.match(await dead.during(3_000, kcp('suspect'), report(1, 'up')), [/over wan1 failed/]);
+  t.strictSame(await dead.during(15_000, report(1, 'up')), [], 'the busy one has given up');
 
   const blocked = scene();
   await blocked.during(5_000, kcp('up'), report(1, 'up'));
