@@ -43,6 +43,7 @@ const SLOW = [
   'simulation/line',
   'simulation/roles',
   'simulation/spread',
+  'simulation/uplinks',
   'unit/agent/damper',
   'unit/api/bootstrap',
   'unit/api/events',

@@ -173,8 +173,9 @@ void Liveness::Report(const Link* link, Verdict verdict) {
 }
 
 void Liveness::OnSilent(Path* path, const LinksSilent& silent) {
-  // Beside a path that works, no flow has to wait for the end of the outage.
-  const path::Crowd crowd{path->tcp->rivalled ? 0 : path->peer->roster->size()};
+  // Beside an active path that works, no flow has to wait for the end of the outage.
+  const bool rivalled = path->tcp->rivalled && path->peer->BestRank(thread_.now()) == path::Rank::kWorks;
+  const path::Crowd crowd{rivalled ? 0 : path->peer->roster->size()};
   std::vector<Link*> links = links_.Snapshot();
   std::partition(links.begin(), links.end(), [](const Link* link) { return link->flow == nullptr && link->tail == nullptr; });
   for (Link* link : links) {
