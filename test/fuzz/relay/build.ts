@@ -102,7 +102,10 @@ export function createBuilder(): Builder {
     overAddon(name, files, replaced) {
       const program = join(directory, `${name}-over-addon`);
       const sources = [
-        ...files.map((file) => compile('g++', [...FLAGS, ...(replaced ? ['-w'] : [])], resolve(HERE, file))),
+        // The add-on has no type information either.
+        ...files.map((file) =>
+          compile('g++', [...FLAGS, '-fno-rtti', ...(replaced ? ['-w'] : [])], resolve(HERE, file)),
+        ),
         ...addonObjects().filter((object) => object !== join(ADDON_OBJECTS, replaced ?? '')),
       ];
       run('g++', [...FLAGS, ...sources, '-l:libcrypto.so.3', '-pthread', '-o', program]);

@@ -110,7 +110,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (size >= kWelcomeLength && DecodeWelcome(bytes.data(), &nonce, &suite)) {
     uint8_t again[kWelcomeLength];
-    EncodeWelcome(nonce, suite, again, number);
+    EncodeWelcome(nonce, suite, again);
     Require(memcmp(again, bytes.data(), sizeof again) == 0);
   }
   if (size >= 4 && size >= 4u + bytes[3]) {

@@ -72,6 +72,7 @@ t.test('handshake, PING and PONG', async (t) => {
       current: true,
       resumes: false,
       chacha: false,
+      paths: false,
     },
     { kind: 'listen', fd, captured: false, port },
   ] satisfies RelayCommand[]) {
