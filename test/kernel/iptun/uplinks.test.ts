@@ -33,7 +33,7 @@ async function startCall(t: Test, options?: UplinkLabOptions) {
             Promise.all((['a', 'b'] as Side[]).map((side) => lab.bytesOn(side, on)));
           const other = uplink === 1 ? 2 : 1;
           const [before, goal] = [await bytes(other), answers + 10];
-          await eventually('answers', () => answers >= goal, LIMIT_MS);
+          await eventually('answers', async () => answers >= goal, LIMIT_MS);
           return (await bytes(other)).every((after, at) => after - (before[at] ?? 0) < 1_300);
         },
         LIMIT_MS,
