@@ -1,0 +1,47 @@
+/** The operator changes the declaration under traffic, and peers that meet over IPv6. */
+import t from 'tap';
+import { operator } from '../scenes/operator.ts';
+import { TWO_WIRES } from '../scenes/uplinks.ts';
+import { createSite } from './site.ts';
+
+t.jobs = 2;
+t.setTimeout(1_200_000);
+const LIMIT = { timeout: 600_000 };
+
+t.test(
+  'connections outlive each declaration, and a cleanup after a kill leaves no rule',
+  LIMIT,
+  async (t) => {
+    const site = await createSite(t, { uplinks: { entry: TWO_WIRES } });
+    const { agent, identity } = site.member(0);
+    const flows = await site.carry('auto');
+    for (const uplinks of [[], ['wna0'], ['wan1@10.91.40.254', 'wan0']]) {
+      await site.call(0, 'PUT', `/v1/peers/${identity.peer_id}`, { uplinks });
+      await site.gossips();
+      await flows(`with the uplinks [${uplinks}]`);
+    }
+    await site.cut('entry/wan0');
+    await flows('through the named gateway');
+    t.same(await site.recorded('drift.found'), []);
+
+    agent.kill();
+    await agent.process.ended;
+    t.match(await operator(site, 0)('agent', '--cleanup'), { code: 0 });
+    const left = await site.lab.exec('entry', ['sh', '-c', 'ip rule; ip -6 rule; ip route show table all']);
+    t.notMatch(left.stdout, /proto 200/);
+  },
+);
+
+t.test('over IPv6', LIMIT, async (t) => {
+  const site = await createSite(t, { uplinks: { entry: TWO_WIRES, exit: TWO_WIRES } });
+  for (const { agent, identity } of site.members)
+    await site.call(0, 'PUT', `/v1/peers/${identity.peer_id}`, {
+      address: `[${agent.host.address.ipv6}]:8080`,
+    });
+  await site.gossips();
+  await site.lab.exec('core', ['sysctl', '-qw', 'net.ipv4.ip_forward=0']);
+  const flows = await site.carry('auto');
+  await site.cut('entry/wan0', 'exit/wan0');
+  await flows('over the second lines');
+  await site.gossips();
+});
