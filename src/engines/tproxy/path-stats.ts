@@ -1,5 +1,4 @@
 /** The relay counts by path. These functions give the figures of each peer, and a report on each of its paths. Pure. */
-import { groupBy } from '../../../events/group-by.ts';
 import { type PathReport, type Phase, pathKey } from '../contract.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
@@ -62,8 +61,12 @@ export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: Tpr
   const paths = config.peers.flatMap(({ peerId, paths = [] }) =>
     paths.flatMap(({ number }) => reportsOn(peerId, number, { ...relay, activity }, config)),
   );
-  const keys = new Set([...Object.keys(relay.carriers), ...Object.keys(relay.lines)]);
-  for (const [peerId, known] of groupBy([...keys], (key) => endsOfKey(key).peerId)) {
+  const keysOf = new Map<string, string[]>();
+  for (const key of Object.keys({ ...relay.carriers, ...relay.lines })) {
+    const { peerId } = endsOfKey(key);
+    keysOf.set(peerId, [...(keysOf.get(peerId) ?? []), key]);
+  }
+  for (const [peerId, known] of keysOf) {
     const reports = paths.filter((one) => one.peerId === peerId);
     const current = reports.length === 0 ? [peerId] : reports.map((one) => pathKey(peerId, one.number));
     const works = (key: string): boolean =>

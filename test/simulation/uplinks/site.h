@@ -33,7 +33,8 @@ class Site {
         // A host without uplinks has a bundle for each association.
         if (uplinks_.size() > 1) settings.bundle = bundles_[end];
         const auto rtt = end == 0 ? static_cast<int64_t>(2 * uplink.down.delay) : 200'000;
-        Lane& lane = lanes_[end].emplace_back(Lane{{end == 0 ? uplink.up : uplink.down, seed++}});
+        lanes_[end].push_back(Lane{{end == 0 ? uplink.up : uplink.down, seed++}});
+        Lane& lane = lanes_[end].back();
         lane.association =
             std::make_unique<arctic::kcp::Association>(end == 0, keys[end], keys[1 - end], 7, Clock(end), rtt, settings);
         lane.association->standby = uplink.standby;
