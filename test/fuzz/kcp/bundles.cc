@@ -93,7 +93,8 @@ void TestBundles(uint64_t seed) {
         size_t& offset = read[end][stream->conversation];
         uint8_t bytes[8192];
         while (const size_t got = bundle.Peek(stream, bytes, sizeof bytes)) {
-          for (size_t at = 0; at < got; at += 1) Check(bytes[at] == ByteOf(stream->conversation, offset++), "the same bytes", seed);
+          for (size_t at = 0; at < got; at += 1)
+            Check(bytes[at] == ByteOf(stream->conversation, offset++), "the same bytes", seed);
           bundle.Consume(stream, got, now);
         }
         Check(offset <= LengthOf(stream->conversation, seed), "no byte twice", seed);

@@ -19,7 +19,8 @@ int main(int count, char** words) {
     offer.rate = std::string(words[1]) == "unknown" ? 0 : rates.back();
     offer.delay_us = static_cast<double>(10'000 + random() % (random() % 2 == 0 ? 30'000 : 600'000));
   }
-  const auto least = std::min_element(offers.begin(), offers.end(), [](auto& one, auto& other) { return one.delay_us < other.delay_us; });
+  const auto least =
+      std::min_element(offers.begin(), offers.end(), [](auto& one, auto& other) { return one.delay_us < other.delay_us; });
   const double detour = offers[ForNewFlow(offers)].delay_us - least->delay_us;
   const int flows = 1 << random() % 6;
   for (int flow = 0; flow < flows; flow += 1) offers[ForNewFlow(offers)].flows += 1;
@@ -45,6 +46,6 @@ int main(int count, char** words) {
     carried += rates[at];
     slowest = std::min(slowest, rates[at] / offers[at].flows);
   }
-  printf(R"({"flows":%d,"moves":%d,"detourMs":%.0f,"ofBest":%.2f,"ofSum":%.2f,"slowest":%.2f})", flows, moves, detour / 1000, carried / best,
-         carried / sum, slowest / (best / flows));
+  printf(R"({"flows":%d,"moves":%d,"detourMs":%.0f,"ofBest":%.2f,"ofSum":%.2f,"slowest":%.2f})", flows, moves, detour / 1000,
+         carried / best, carried / sum, slowest / (best / flows));
 }

@@ -10,8 +10,10 @@ constexpr int64_t kEveryUs = kSecond / 2;
 constexpr uint64_t kBusyBytes = 4096;
 // A line's limit is believed for so long after it was measured, and that it is full for so long.
 constexpr int64_t kRateHoldsUs = 300 * kSecond, kFullHoldsUs = 2 * kSecond;
-// A flow stays so long before it moves for a better share, and so long before a trial or its return from a standby.
-constexpr int64_t kLeastStayUs = kSecond, kLongStayUs = 10 * kSecond;
+// A flow stays so long before it moves for a better share, before its return from a standby, and before a trial. A trial that
+// fails costs seconds, but on a line as thin as a throttled SIM it can lose little.
+constexpr int64_t kLeastStayUs = kSecond, kStandbyStayUs = 10 * kSecond, kTrialStayUs = 60 * kSecond;
+constexpr double kThinRate = 2e6 / 8;
 
 path::Offer OfferOf(const Path* path, bool with_new) {
   const PathLoad& load = path->counters->load;
@@ -79,7 +81,7 @@ void Spreader::Review() {
     Path* path = link->path;
     // Many flows move only as fast as the pool refills. A bundle chooses its paths itself, and is left only for another bundle.
     const bool leaves = !path->configured || (path->standby && HasBetter(path) && !link->bundled());
-    if (leaves && MayMove(flow, path->configured ? kLongStayUs : 0) && !path->peer->configured_paths.empty()) {
+    if (leaves && MayMove(flow, path->configured ? kStandbyStayUs : 0) && !path->peer->configured_paths.empty()) {
       const std::vector<Path*> best = BestOf(path->peer);
       if (!best.empty() && best[0]->counters->idle > 0) links_.Close(link, nullptr);
       continue;
@@ -109,7 +111,7 @@ void Spreader::Relieve(Path* path, Flow* flow) {
   if (from == paths.size()) return;
   std::vector<path::Offer> offers;
   for (const Path* one : paths) offers.push_back(OfferOf(one, false));
-  const std::optional<size_t> to = path::ForBusyFlow(offers, from, MayMove(flow, kLongStayUs));
+  const std::optional<size_t> to = path::ForBusyFlow(offers, from, offers[from].rate < kThinRate || MayMove(flow, kTrialStayUs));
   // The counts of all threads show a move only after two reviews.
   if (!to || paths[*to]->counters->idle == 0 || !path->peer->roster->spread.Due(thread_.now(), 2 * kEveryUs)) return;
   flow->resume.moves_to = paths[*to]->id.number;
