@@ -8,6 +8,8 @@ t.setTimeout(120_000 * COUNT);
 const BOTH = ['site', 'exit'] as const;
 const FOREVER = Number.POSITIVE_INFINITY;
 const DAY_MS = 86_400_000;
+/** With this seed, the site hears the exit's echo before any answer to its own. */
+const FIRST_ANSWER_LOST = [114];
 
 function draws(seed: number) {
   const { fraction } = seededRandom(seed);
@@ -28,13 +30,19 @@ function draws(seed: number) {
   };
 }
 
-function onEveryPair(name: string, holds: (draw: ReturnType<typeof draws>) => Record<string, boolean>): void {
+function onEveryPair(
+  name: string,
+  holds: (draw: ReturnType<typeof draws>) => Record<string, boolean>,
+  kept: readonly number[] = [],
+): void {
   t.test(name, async (t) => {
-    const broken = Array.from({ length: COUNT }, (_, n) => FIRST + n).flatMap((seed) =>
-      Object.entries(holds(draws(seed))).flatMap(([promise, kept]) =>
-        kept ? [] : `seed ${seed}: ${promise}`,
-      ),
-    );
+    const broken = Array.from({ length: COUNT }, (_, n) => FIRST + n)
+      .concat(kept)
+      .flatMap((seed) =>
+        Object.entries(holds(draws(seed))).flatMap(([promise, held]) =>
+          held ? [] : `seed ${seed}: ${promise}`,
+        ),
+      );
     t.same(broken, []);
   });
 }
@@ -141,28 +149,32 @@ for (const [name, worse, size] of [
     return { 'no packet takes it': site.run(60_000, BOTH, undefined, size).packetsOn(used) === 0 };
   });
 
-onEveryPair('a standby costs under 1 MB a day, and its death is noticed at rest', (draw) => {
-  const standby = draw.line({ standby: true, loss: draw.between(0, 0.02) });
-  const site = draw.site({
-    lines: [draw.line(), standby],
-    exitLines: [draw.line({ rttMs: 5 }), draw.line({ rttMs: 5 })],
-  });
-  site.run(10_000);
-  let sound = true;
-  const watch = () => {
-    sound &&= site.now() % 1_000 > 0 || site.reportsOn(standby).every(({ phase }) => phase === 'up');
-  };
-  const bytes =
-    site.run(600_000, [], watch).bytesOn(standby) + site.run(200_000, BOTH, watch).bytesOn(standby);
-  const daily = (bytes * DAY_MS) / 800_000;
-  standby.deadUntil = FOREVER;
-  site.run(125_000);
-  return {
-    [`${daily} bytes a day`]: daily <= 1e6,
-    'it stays up behind a NAT that forgets it': sound,
-    'it is down': site.reportsOn(standby).every(({ phase }) => phase === 'down'),
-  };
-});
+onEveryPair(
+  'a standby costs under 1 MB a day, and its death is noticed at rest',
+  (draw) => {
+    const standby = draw.line({ standby: true, loss: draw.between(0, 0.02) });
+    const site = draw.site({
+      lines: [draw.line(), standby],
+      exitLines: [draw.line({ rttMs: 5 }), draw.line({ rttMs: 5 })],
+    });
+    site.run(10_000);
+    let sound = true;
+    const watch = () => {
+      sound &&= site.now() % 1_000 > 0 || site.reportsOn(standby).every(({ phase }) => phase === 'up');
+    };
+    const bytes =
+      site.run(600_000, [], watch).bytesOn(standby) + site.run(200_000, BOTH, watch).bytesOn(standby);
+    const daily = (bytes * DAY_MS) / 800_000;
+    standby.deadUntil = FOREVER;
+    site.run(125_000);
+    return {
+      [`${daily} bytes a day`]: daily <= 1e6,
+      'it stays up behind a NAT that forgets it': sound,
+      'it is down': site.reportsOn(standby).every(({ phase }) => phase === 'down'),
+    };
+  },
+  FIRST_ANSWER_LOST,
+);
 
 onEveryPair("probes hardly move an older exit's return path", (draw) => {
   const lines = [draw.line(), draw.line()] as const;

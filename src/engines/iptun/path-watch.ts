@@ -146,12 +146,13 @@ export class PathWatch {
   }
 
   /**
-   * The ticket of an echo, if one is due. `period`: between echoes while all is well. `saves`: the path is metered.
+   * The ticket of an echo, if one is due. `period`: between echoes while all is well. `saves`: the path is metered. `waits`: only the peer
+   * can open it.
    *
    * A NAT forgets a quiet path, so only the end behind it may be able to begin. An end that hears the other's echo therefore sends
    * its own at once, and then waits a little longer than the other.
    */
-  due(now: number, period: number, saves: boolean): number | undefined {
+  due(now: number, period: number, saves: boolean, waits: boolean): number | undefined {
     const since = now - this.#probedAt;
     const called =
       this.heardAt === now && since >= (this.works ? Math.max(period / 2, FOLLOWS_FROM_MS) : 200);
@@ -161,7 +162,7 @@ export class PathWatch {
     else if (this.#unknownSince !== undefined && !saves)
       wait = Math.min(wait, 1_000 + (now - this.#unknownSince) / 4);
     if (!called && since < wait) return undefined;
-    this.#follows = called;
+    this.#follows = waits || (called && this.works);
     this.#probedAt = now;
     this.#ticket += 1;
     if (this.#waiting.push({ ticket: this.#ticket, at: now }) > MOST_WAITING) this.#waiting.shift();

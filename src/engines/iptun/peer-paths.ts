@@ -143,7 +143,8 @@ export class PeerPaths {
     const paths = [...this.#further, this.#zero].map((path) => {
       const totals = path.credit.receivedDatagrams > 0 ? credited(path) : path.totals;
       const standby = path.config?.standby === true;
-      return { number: path.number, standby, hasEndpoint: addressOf(path) !== undefined, totals };
+      const waits = path.config !== undefined && path.config.ip === undefined;
+      return { number: path.number, standby, waits, hasEndpoint: addressOf(path) !== undefined, totals };
     });
     this.#probes = steering.update(now, paths, peer, this.largest(now));
     // A hop that is too narrow would drop every train.

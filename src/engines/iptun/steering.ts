@@ -43,6 +43,8 @@ export interface SteeredPath {
   readonly number: number;
   readonly standby: boolean;
   readonly hasEndpoint: boolean;
+  /** This host has no address of the peer for it, and only knows where the peer was heard. */
+  readonly waits: boolean;
   readonly totals: PathTotals;
 }
 
@@ -205,7 +207,7 @@ export class Steering {
       const { path, watch } = way;
       if (!path.hasEndpoint || (path.number === 0 && this.#rank < RANK.spare)) continue;
       const recalls = !numbered && way === calls && probes.length > 0 && !watch.stalled;
-      const ticket = watch.due(now, recalls ? 0 : periodOf(way), path.standby);
+      const ticket = watch.due(now, recalls ? 0 : periodOf(way), path.standby, path.waits);
       if (ticket === undefined) continue;
       // The address that the peer was last heard from can vanish.
       for (const toConfigured of watch.dead ? [true, false] : [false])
