@@ -4,8 +4,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { clusterSchema } from '../../cli/compose/schema.ts';
 import { cliSchema } from './cli-schema.ts';
+import { clusterSchema } from './cluster.ts';
 
 const fileOf = (name: string): string => fileURLToPath(new URL(`./${name}`, import.meta.url));
 export const SCHEMA_FILE = fileOf('cluster.schema.json');

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
-import { ClusterFile } from '../../../cli/compose/schema.ts';
 import { ClusterIdField } from '../../../events/catalogue/fields.ts';
 import { PROTOCOLS } from '../../../events/net/route-choice.ts';
+import { ClusterFile } from '../cluster.ts';
 import { Count, Nullable, oneOf, strict, Texts } from './strict.ts';
 
 const File = Type.String({ description: 'As it was named; - is stdin.' });

@@ -8,10 +8,10 @@ import { createSource, renderFault } from '../../../cli/compose/diagnostic.ts';
 import { fileData, formatText, renderFile } from '../../../cli/compose/export.ts';
 import { interpolate, literal, parseEnvFile } from '../../../cli/compose/interpolation.ts';
 import { InvalidFile, readSpec } from '../../../cli/compose/load.ts';
-import { ClusterFile, clusterSchema } from '../../../cli/compose/schema.ts';
 import { template } from '../../../cli/compose/template.ts';
 import { Failure } from '../../../cli/failure.ts';
 import { EXIT } from '../../../events/errors.ts';
+import { ClusterFile, clusterSchema } from '../../../ops/schema/cluster.ts';
 import { SCHEMA_FILE } from '../../../ops/schema/generate.ts';
 import { anySpec } from './arbitrary.ts';
 

@@ -1,11 +1,11 @@
 import { type TSchema, Type } from 'typebox';
+import { MOST_PRIORITY } from '../../cli/compose/document.ts';
+import { nestFields, SERVICE_FIELDS } from '../../cli/compose/spec.ts';
 import { AddressField, NameField, PortField } from '../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../events/catalogue/route.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
 import { PROTOCOLS } from '../../events/net/route-choice.ts';
 import type { Setting } from '../../events/service-settings.ts';
-import { MOST_PRIORITY } from './document.ts';
-import { nestFields, SERVICE_FIELDS } from './spec.ts';
 
 const strict = { additionalProperties: false } as const;
 /** A `${NAME}` may stand where a number or a boolean is wanted. */
