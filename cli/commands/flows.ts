@@ -78,7 +78,7 @@ export const flows: Run = async (context, input) => {
         : reply.error === null
           ? `These are the connections at its entry ${entry.name}`
           : `Its entry ${entry.name} gave no answer: ${reply.error}`;
-    context.terminal.note(printable(`Note: the asked host does not carry this service. ${outcome}.`));
+    context.terminal.note(printable(`Note: the queried host does not carry this service. ${outcome}.`));
     if (reply?.answer == null && context.output.format === 'table') return EXIT.success;
   }
   await context.output.table(byClient(rows), FLOWS, 'No connections.');

@@ -179,7 +179,7 @@ export const update: Run = async (context, input) => {
   if (role === 'limited')
     context.terminal.note(
       printable(
-        `Note: credentials created on ${row.name} now work only there. Revoke any other that was stored or used on it, and run 'arctic peers list' wherever a credential of the cluster is configured.`,
+        `Note: credentials created on ${row.name} now work only there. Revoke all other credentials that were stored or used on that host. Run 'arctic peers list' on each operator's machine, so that it learns the new role.`,
       ),
     );
   await context.output.fields(row, fieldsOf(row));

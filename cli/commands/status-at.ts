@@ -18,7 +18,7 @@ async function problemsOf(client: Client, at: string): Promise<Problems> {
   if (status === 404)
     throw new Failure(
       EXIT.general,
-      "this agent is older than 1.7 and records no problems. 'arctic history SERVICE' has its outages.",
+      "this agent is older than 1.7 and records no problems. 'arctic history SERVICE' lists the outages.",
     );
   return body;
 }

@@ -122,7 +122,7 @@ async function askPublicAddress(world: World, asker: Asker, plan: Plan): Promise
 async function askReach(asker: Asker, proposed: readonly string[]): Promise<readonly string[] | null> {
   const role = await asker.choose({
     message: 'Role of the next host',
-    help: 'Root on a full member can change the whole cluster. Choose limited for a host that others can get at.',
+    help: 'Root on a full member can change the whole cluster. Choose limited if strangers have access to the host.',
     choices: [
       { name: 'limited: it may change only its own services', value: 'limited' },
       { name: 'full: it may change everything', value: 'full' },

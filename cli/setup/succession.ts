@@ -60,7 +60,7 @@ export async function replacePredecessors(
     const question = {
       message: printable(`Replace the old ${one.old.name}?`),
       help: printable(
-        `${successionText(one)} Replacing moves its services, and removes it from the cluster.`,
+        `${successionText(one)} A replacement moves the old peer's services here, and removes that peer.`,
       ),
       fallback: one.isLikely,
     };

@@ -34,7 +34,8 @@ export const AGENT: Group = {
         {
           name: 'lift-guard',
           type: 'boolean',
-          summary: 'Remove that guard until the agent starts again. Stop the agent first.',
+          summary:
+            'Remove the guard of on_failure reject until the agent starts again. Stop the agent first.',
         },
         {
           name: 'observe-only',
@@ -104,7 +105,7 @@ export const AGENT: Group = {
           name: 'check-version',
           type: 'text',
           value: 'VERSION',
-          summary: 'Only check that this version supports all routes of this host.',
+          summary: "Only check that this version supports the cluster's roles and this host's routes.",
         },
       ],
       examples: [

@@ -8,7 +8,8 @@ const ROLE: Flag = {
   type: 'text',
   value: 'ROLE',
   choices: ['full', 'limited'],
-  summary: 'A full member may change everything; a limited one only its own addresses and services.',
+  summary:
+    'A full member may change everything. A limited member may change only its own addresses and services.',
 };
 const REACH: Flag = {
   name: 'reach',

@@ -93,7 +93,7 @@ export const HISTORY: Group = {
         'Lists the changes of one object, even a deleted one. For a network it first lists the clients that ' +
         'could reach it, and who allowed that. For a service or network it also queries the entry and exit ' +
         `hosts. They report when traffic was unencrypted, failed, refused or not observed. With a time in --at ` +
-        `or --since, a service's history begins with its speed then, its limit and its largest clients. ${TIMES}`,
+        `or --since, it also shows a service's past speed, its bottleneck and its largest clients. ${TIMES}`,
       args: [
         {
           name: 'THING',

@@ -148,7 +148,7 @@ export const SERVICES: Group = {
           name: 'name',
           type: 'text',
           value: 'NAME',
-          summary: 'Name of the reverse (default: SERVICE-reverse, or B-A for a service A-B).',
+          summary: 'Name of the new service (default: SERVICE-reverse, or B-A for a service A-B).',
         },
       ],
       examples: [
@@ -166,7 +166,7 @@ export const SERVICES: Group = {
       summary: 'Show the services and clients that fill the line now.',
       description:
         'Shows connections, rates and limits of the services on the queried agent, busiest first. Below them it ' +
-        "lists the largest clients, which it asks each service's entry for. Rates count all protocols. IN is data " +
+        "lists the largest clients at each service's entry. Rates count all protocols. IN is data " +
         'read from clients (on an entry) or servers (on an exit). OUT is data written to them. The display ' +
         'refreshes on a terminal and prints once otherwise.',
       args: [{ ...SERVICE, required: false }],

@@ -11,7 +11,7 @@ export const USAGE: Group = {
       description:
         'Shows the bytes that a host sent to its peers and received from them, by default in the last 30 days. ' +
         "Payload is the data of clients and servers. The bytes on the line include Arctic's overhead, so compare " +
-        "those with a provider's bill. Both ends count the same bytes, so --all shows each host apart. WHEN is a " +
+        "those with a provider's bill. Both ends count the same bytes, so --all lists each host separately. WHEN is a " +
         'time such as 7d, yesterday, 2026-03-01 or 2026-03-01T12:00:00+01:00. A range includes the whole day ' +
         'that you name.',
       flags: [
@@ -20,7 +20,7 @@ export const USAGE: Group = {
           type: 'text',
           value: 'WHAT',
           choices: ['service', 'peer', 'client', 'day', 'uplink'],
-          summary: 'The rows (default service).',
+          summary: 'Group the bytes by this column (default service).',
         },
         { name: 'month', type: 'text', value: 'MONTH', summary: 'A calendar month: this, last or 2026-03.' },
         { ...SINCE, summary: 'From this time on.' },
@@ -50,7 +50,7 @@ export const USAGE: Group = {
           short: 'n',
           type: 'integer',
           value: 'N',
-          summary: 'The N largest rows (default 100); the others are one sum.',
+          summary: 'Show the N largest rows (default 100), and the sum of the rest.',
         },
         ALL_MEMBERS,
         {

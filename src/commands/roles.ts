@@ -24,10 +24,7 @@ const invalid = (pointer: string, message: string) =>
 export function requireReach({ role, reach }: RoleCommand): readonly string[] | undefined {
   if (reach == null) return undefined;
   if (role !== 'limited')
-    throw invalid(
-      '/reach',
-      'only a limited member has a reach; give the role limited too, or leave the reach out.',
-    );
+    throw invalid('/reach', 'only a limited member has a reach; set the role to limited, or omit the reach.');
   return [...new Set(reach.map((cidr, at) => networkCidr(cidr, `/reach/${at}`)))].sort();
 }
 

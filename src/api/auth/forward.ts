@@ -55,7 +55,7 @@ function proofFor(context: ApiContext, peer: PeerView, request: FastifyRequest):
   if (!isHarmless || request.headers['x-arctic-recovery'] !== undefined)
     throw new ArcticError(
       'FORBIDDEN',
-      `${peer.name} is a limited member, so no change, secret or recovery token is passed on to it. Leave out --peer, or run the command on that host.`,
+      `${peer.name} is a limited member, so this agent forwards no change, secret or recovery token to it. Leave out --peer, or run the command on that host.`,
     );
   if (clientId === null) return {};
   return {

@@ -90,7 +90,7 @@ export function createGatekeeper(context: ApiContext) {
       if (access.forSites === undefined || target.role !== undefined || recovery !== undefined)
         throw new ArcticError(
           'FORBIDDEN',
-          `a limited member cannot ask ${target.name} this; run the command on a full member.`,
+          `a limited member cannot send this request to ${target.name}; run the command on a full member.`,
         );
       return askFullMember(context, request, reply, target);
     }

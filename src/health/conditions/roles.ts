@@ -17,10 +17,10 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
           ? []
           : {
               subject: name,
-              text: `the limited member ${name} signed ${refused.count} ${refused.count === 1 ? 'event' : 'events'} that its role does not allow, last ${refused.lastType}; they have no effect.`,
+              text: `the limited member ${name} signed ${refused.count} ${refused.count === 1 ? 'event' : 'events'} that its role does not allow (the newest is ${refused.lastType}). Such events have no effect.`,
               remedy:
                 `See 'arctic events list --origin ${id}'. If the host was stolen or altered, run 'arctic peers delete ${id}'. ` +
-                `If it made them before it learned of its limit, repeat them on a full member and run 'arctic peers update ${id} --role limited'.`,
+                `If the host made these changes before it learned its role, repeat them on a full member and run 'arctic peers update ${id} --role limited'.`,
             },
       ),
   },
@@ -54,7 +54,7 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
             {
               text: `${roles.full[0]} is the only full member; while it is down or lost, nobody can change the cluster.`,
               remedy:
-                "Keep a backup of it ('arctic backup FILE'), or make a well guarded host full: arctic peers update NAME --role full",
+                "Keep a backup of it ('arctic backup FILE'), or make another secure host a full member: arctic peers update NAME --role full",
             },
           ]
         : []),

@@ -40,7 +40,8 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-dropped',
     // The operator may block this traffic on purpose.
     severity: 'warning',
-    summary: 'This host drops traffic of a service before it reaches an engine, or behind the tunnel.',
+    summary:
+      'This host drops traffic of a service before it reaches an engine, or after it leaves the tunnel.',
     symptoms: ['Traffic is not being routed'],
     ...ofOutcome('dropped', (one) => ({
       remedy: `${lookAtRules(one, 'drops this traffic')} If the block is intended, no action is needed.`,
