@@ -1,3 +1,5 @@
+import { createParser } from 'eventsource-parser';
+
 /** One event of a `text/event-stream` (WHATWG HTML, section 9.2). */
 export interface ServerSentEvent {
   readonly id: string | undefined;
@@ -10,28 +12,16 @@ export async function* readServerSentEvents(
   bytes: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<ServerSentEvent> {
   const decoder = new TextDecoder();
-  let rest = '';
+  const events: ServerSentEvent[] = [];
   let id: string | undefined;
-  let type = 'message';
-  let data: string[] = [];
+  const parser = createParser({
+    onEvent(message) {
+      id = message.id ?? id;
+      events.push({ id, type: message.event ?? 'message', data: message.data });
+    },
+  });
   for await (const chunk of bytes) {
-    rest += decoder.decode(chunk, { stream: true });
-    const lines = rest.split(/\r\n|\n|\r(?=.)/);
-    rest = lines.pop() ?? '';
-    for (const line of lines) {
-      if (line === '') {
-        if (data.length > 0) yield { id, type, data: data.join('\n') };
-        type = 'message';
-        data = [];
-        continue;
-      }
-      const colon = line.indexOf(':');
-      if (colon === 0) continue;
-      const field = colon < 0 ? line : line.slice(0, colon);
-      const value = colon < 0 ? '' : line.slice(colon + 1).replace(/^ /, '');
-      if (field === 'data') data.push(value);
-      else if (field === 'event') type = value;
-      else if (field === 'id') id = value;
-    }
+    parser.feed(decoder.decode(chunk, { stream: true }));
+    yield* events.splice(0);
   }
 }

@@ -1,6 +1,9 @@
 import { createReadStream } from 'node:fs';
 
-/** POSIX.1-1988 ustar, as much of it as our archives need: regular files with short names. */
+/**
+ * POSIX.1-1988 ustar, as much of it as our archives need: regular files with short names. A restore runs as root, so the
+ * reader refuses all other headers. tar-stream would let PAX headers replace a name or a size.
+ */
 const BLOCK = 512;
 
 export interface TarEntry {
