@@ -145,7 +145,8 @@ t.test('the exit dies under them: each ends, none with a wrong byte', { timeout:
     const got = Buffer.concat(heard);
     if (!Buffer.concat(said).subarray(0, got.length).equals(got)) wrong.push(`${got.length} bytes`);
   });
-  setTimeout(() => void lab.exit.kill(), 1_500);
+  await Promise.all(all.map(({ socket }) => once(socket, 'data')));
+  await lab.exit.kill();
   await Promise.all(ends);
   t.same(wrong, []);
   await whenQuiet(lab.entry);

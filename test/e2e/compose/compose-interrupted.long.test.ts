@@ -1,7 +1,6 @@
 /** `compose apply` beside a second operator, and when the command or an agent is killed. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { parse } from 'yaml';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
@@ -140,7 +139,6 @@ t.test('kill -9 of an agent in the middle', LONG, async (t) => {
     await eventually('it has begun', async () => /create service extra-2/.test(run.output()), 60_000);
     scene.agents.get('entry')?.kill();
     await scene.agents.get('entry')?.process.ended;
-    await sleep(300);
     scene.agents.set('entry', await scene.lab.startAgent('entry'));
     const { code } = await run.ended;
     const again = await scene.arctic('entry', 'compose', 'apply', '--yes');

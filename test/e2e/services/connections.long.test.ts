@@ -127,10 +127,5 @@ t.test('links follow a path that becomes long and lossy', { timeout: 300_000 }, 
   // The kernel's own memory of the short path lasts five minutes.
   t.ok(await eventually('the long path has BBR', uses('bbr'), 30_000));
   t.comment(`BBR after ${Math.round(performance.now() - since)} ms`);
-  await sleep(Math.max(0, since + 15_000 - performance.now()));
-  const before = (await flow()).bytes_in;
-  await sleep(4_000);
-  t.comment(`the old connection from second 15 on: ${((await flow()).bytes_in - before) / 500_000} Mbit/s`);
   await download.stop();
-  t.comment(`a new one: ${(await lab.exec('client', [tool, 'down', SERVER, '80', '1', '4'])).stdout}`);
 });

@@ -84,15 +84,18 @@ scene('a reader that pauses pulls only a few megabytes', async (t) => {
   await lengthen(t, lab, 20, 25);
   await whenWarm(lab);
   const accepted = new Promise<Socket>((resolve) => void lab.serve(4, 5_000, resolve));
-  await sleep(3_000);
+  const isQuiet = async () => {
+    const earlier = bytesOn(lab, 'long0');
+    await sleep(1_000);
+    return bytesOn(lab, 'long0') - earlier < 10_000;
+  };
+  const whenQuiet = () => until(isQuiet, 'the line is quiet', 60);
+  // The training of the links must not count.
+  await whenQuiet();
   const before = bytesOn(lab, 'long0');
   lab.dial(SERVER.v4, 5_000).pause();
   await whenHeld(pour(await accepted, Buffer.alloc(2 ** 20), 2 ** 27));
-  await until(
-    async () => 10_000 > -bytesOn(lab, 'long0') + (await sleep(1_000).then(() => bytesOn(lab, 'long0'))),
-    'quiet',
-    60,
-  );
+  await whenQuiet();
   const megabytes = (bytesOn(lab, 'long0') - before) / 1e6;
   t.ok(megabytes > 1 && megabytes < 9, `${megabytes} MB`);
 });
