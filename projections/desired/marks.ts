@@ -32,6 +32,9 @@ export const markOf = (kind: number, number: number): number => (kind | number) 
 export const uplinkMark = (uplink: number): number =>
   uplink === 0 ? MARK.own : markOf(MARK.own, BEFORE_UPLINKS + uplink);
 
+/** The routing table of an uplink has the number of its mark. */
+export const UPLINK_TABLES = Array.from({ length: MOST_UPLINKS }, (_, at) => uplinkMark(at + 1));
+
 export type ServiceMarks = ReadonlyMap<ServiceId, number>;
 
 /** The mark of each service this host takes part in. */

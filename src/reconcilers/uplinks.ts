@@ -1,7 +1,7 @@
 /** Keeps a routing table for each declared uplink of this host. Its passes count as those of the reconciler `network`. */
 import { hash } from 'node:crypto';
-import { MOST_UPLINKS, type Uplink } from '../../events/net/uplinks.ts';
-import { uplinkMark } from '../../projections/desired/marks.ts';
+import type { Uplink } from '../../events/net/uplinks.ts';
+import { UPLINK_TABLES } from '../../projections/desired/marks.ts';
 import type { Kernel, Route, RouteRequest } from '../kernel/contract.ts';
 import { canonicalCidr } from '../kernel/rt/cidr.ts';
 import { isSameRoute } from '../kernel/rt/encode.ts';
@@ -31,7 +31,6 @@ export interface UplinksPlan extends Plan {
   readonly own: OwnUplinks;
 }
 
-const TABLES = Array.from({ length: MOST_UPLINKS }, (_, at) => uplinkMark(at + 1));
 const NOTHING: Observed = {
   families: [],
   links: [],
@@ -55,7 +54,7 @@ export function createUplinksReconciler(
 
   async function observeOurs(): Promise<Observed> {
     const routes: Route[] = [];
-    for (const table of TABLES) routes.push(...(await rt.routes({ table })));
+    for (const table of UPLINK_TABLES) routes.push(...(await rt.routes({ table })));
     return { ...NOTHING, routes, rules: await rt.rules() };
   }
 
@@ -83,7 +82,7 @@ export function createUplinksReconciler(
     const wanted = uplinkRouting(uplinks, networks, host, { apiPort, strict: host.strict });
     const rules = planRules(
       wanted.rules,
-      host.rules.filter(({ table }) => TABLES.includes(table)),
+      host.rules.filter(({ table }) => UPLINK_TABLES.includes(table)),
     );
     const routes = planRoutes(wanted.routes, host.routes);
     const differences = [...routes.differences, ...rules.differences];
@@ -138,9 +137,9 @@ function planRoutes(wanted: readonly RouteRequest[], routes: readonly Route[]) {
   const remove: RouteRequest[] = [];
   for (const there of routes) {
     const { type, table, protocol } = there;
-    if (!TABLES.includes(table) || type === 'blackhole' || type === 'other') continue;
+    if (!UPLINK_TABLES.includes(table) || type === 'blackhole' || type === 'other') continue;
     const asked = missing.get(keyOf(there));
-    if (asked !== undefined && protocol === ARCTIC_PROTOCOL && isSameRoute(there, asked))
+    if (asked !== undefined && protocol === (asked.protocol ?? ARCTIC_PROTOCOL) && isSameRoute(there, asked))
       missing.delete(keyOf(there));
     else remove.push({ ...toRouteRequest(there, type), protocol });
   }

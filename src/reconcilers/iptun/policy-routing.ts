@@ -1,4 +1,5 @@
 import { MARK } from '../../../projections/desired/contract.ts';
+import { UPLINK_TABLES } from '../../../projections/desired/marks.ts';
 import type {
   IpFamily,
   Kernel,
@@ -66,8 +67,10 @@ export async function observeTunnelRouting(
     const all = await kernel.rt.rules(family);
     advance.set(family, advanceOf(all));
     const ours = all.filter(
-      ({ protocol, fwmark = 0 }) =>
-        protocol === ARCTIC_PROTOCOL && (fwmark & MARK.kindMask) >>> 0 === MARK.tunnel,
+      ({ protocol, table, fwmark = 0 }) =>
+        protocol === ARCTIC_PROTOCOL &&
+        (fwmark & MARK.kindMask) >>> 0 === MARK.tunnel &&
+        !UPLINK_TABLES.includes(table),
     );
     rules.push(...ours);
     const tables = ours.map(({ table }) => table).filter((table) => table !== 0);

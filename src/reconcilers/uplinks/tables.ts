@@ -5,9 +5,10 @@
  * the host reaches without an uplink are `throw` routes, which hand the packet back to the host's own rules.
  */
 import { MARK } from '../../../projections/desired/contract.ts';
-import { uplinkMark } from '../../../projections/desired/marks.ts';
+import { markOf, uplinkMark } from '../../../projections/desired/marks.ts';
 import type { IpFamily, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
+import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
 import { addressOf } from '../network/addresses.ts';
 import type { SourceRouting } from '../network/source-routing.ts';
 import { ANYWHERE } from '../policy-routes.ts';
@@ -19,7 +20,22 @@ import { type FoundUplink, type HostRouting, isThroughUplink, specificRoutes, ty
 const LAST_METRIC = 4_096;
 /** Just before the main table, so that the host's own rules come first. */
 const REVERSE_PATH_PRIORITY = 32_765;
-const EXACTLY = (MARK.kindMask | MARK.numberMask) >>> 0;
+
+/**
+ * A killed agent leaves its rules, and an agent before 1.7 may start next. That one removes each rule whose mark has the kind
+ * `tunnel`, whatever its mask. So every rule here has that kind, in bits that its mask ignores. No other kind uses an uplink's number.
+ */
+const ANY_MARK = { fwmark: MARK.tunnel, fwmask: 0 } as const;
+const ownMark = (mark: number) => ({
+  fwmark: markOf(MARK.tunnel, mark & MARK.numberMask),
+  fwmask: markOf(MARK.kindMask & ~(MARK.own ^ MARK.tunnel), MARK.numberMask),
+});
+/**
+ * The older agent also empties the rule's table, but can delete only unicast routes. It would report any other route of
+ * Arctic's protocol as drift for ever. Without a rule such a route has no effect.
+ */
+const withProtocol = (route: RouteRequest): RouteRequest =>
+  route.type === 'unicast' ? route : { ...route, protocol: ARCTIC_PROTOCOL + 1 };
 
 export interface Answering {
   readonly apiPort: number;
@@ -67,7 +83,7 @@ function routesOf({ number, ways }: FoundUplink, family: IpFamily, networks: Net
     else if (destination !== ANYWHERE[family]) put({ ...base, type: 'unreachable', destination });
   }
   const last = { ...base, type: 'unreachable', destination: ANYWHERE[family], metric: LAST_METRIC } as const;
-  return [last, ...routes.values()];
+  return [last, ...routes.values()].map(withProtocol);
 }
 
 const hopOf = ({ oif, gateway }: Way) =>
@@ -82,13 +98,13 @@ function rulesOf(uplinks: readonly FoundUplink[], family: IpFamily, host: HostRo
   const owned = new Set<string>();
   for (const { number, device, ways } of uplinks) {
     const table = uplinkMark(number);
-    rules.push({ family, priority, table, fwmark: table, fwmask: EXACTLY });
+    rules.push({ family, priority, table, ...ownMark(table) });
     for (const { cidr } of ways.find((way) => way.family === family)?.addresses ?? []) {
-      const from = { family, table, source: canonicalCidr(addressOf(cidr)) };
+      const from = { family, table, source: canonicalCidr(addressOf(cidr)), ...ANY_MARK };
       if (owned.has(from.source)) continue;
       owned.add(from.source);
       rules.push(
-        { ...from, priority: priority + 1, fwmark: MARK.own, fwmask: EXACTLY },
+        { ...from, priority: priority + 1, ...ownMark(MARK.own) },
         { ...from, priority: priority + 1, sourcePort: answering.apiPort, iif: 'lo' },
       );
       // The filter looks up the way back without a mark. Other traffic from this address could not get answers on any other way.

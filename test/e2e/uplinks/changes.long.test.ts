@@ -28,7 +28,7 @@ t.test(
     await agent.process.ended;
     t.match(await operator(site, 0)('agent', '--cleanup'), { code: 0 });
     const left = await site.lab.exec('entry', ['sh', '-c', 'ip rule; ip -6 rule; ip route show table all']);
-    t.notMatch(left.stdout, /proto 200/);
+    t.notMatch(left.stdout, /proto 20[01]/);
   },
 );
 

@@ -93,7 +93,7 @@ t.test("marks and answers take their uplink, and other traffic the host's routes
   t.same([await get(FAR), await get(`${from} ipproto tcp sport 22`)], [first, first]);
 
   await reconciler.cleanup('all');
-  t.notMatch(await netns.exec('sh', '-c', 'ip rule; ip -6 rule; ip route show table all'), /proto 200/);
+  t.notMatch(await netns.exec('sh', '-c', 'ip rule; ip -6 rule; ip route show table all'), /proto 20[01]/);
 });
 
 t.test('a strict reverse path filter accepts packets on both uplinks', async (t) => {
