@@ -3,7 +3,7 @@ import { isWithin } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from './local-networks.ts';
 
 /** RFC 1918 and RFC 4193. */
-const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'];
+export const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'];
 /** Networks of two hosts only join routers. */
 const TRANSIT = /^[\d.]+\/3[01]$|\/12[67]$/;
 

@@ -38,7 +38,6 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     return { address, endpoints: [`${scheme}://${address}`], ports: settings.advertisePorts };
   };
 
-  const uplinks = await wireUplinks(core);
   const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
   const fingerprintOf = (pem: Buffer) => new X509Certificate(pem).fingerprint256;
   let certificate = settings.tls && fingerprintOf(settings.tls.cert);
@@ -47,6 +46,7 @@ export async function wirePeering(core: Core, protocols: readonly number[] | und
     probe: (peer, at, proved): void => tries.probe(peer, { address: at.ip, port: at.tproxy_port }, proved),
   });
   const { resolver } = addresses;
+  const uplinks = await wireUplinks(core, resolver.known);
   const socketsFor = (
     isPooled: boolean,
   ): MarkedConnectorOptions & { readonly resolver: typeof resolver } => ({

@@ -180,12 +180,14 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       ],
     },
   );
-  let declared = JSON.stringify(deps.uplinks.reconciler.desired());
+  let inputs = deps.uplinks.inputs();
   // Not for every change of a peer: a pass lists all interfaces.
-  projections.bus.on('changed', (name) => {
-    const before = declared;
-    if (name === 'peers') declared = JSON.stringify(deps.uplinks.reconciler.desired());
-    if (declared !== before) void reconcilers.applied('network');
-  });
+  function followPeers(): void {
+    const before = inputs;
+    inputs = deps.uplinks.inputs();
+    if (inputs !== before) void reconcilers.applied('network');
+  }
+  projections.bus.on('changed', (name) => name === 'peers' && followPeers());
+  deps.addresses.onChanged(followPeers);
   return reconcilers;
 }

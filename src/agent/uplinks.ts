@@ -1,7 +1,8 @@
 /** Wires the routing of this host's uplinks, and the paths that follow from them. */
 import type { Socket } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
-import { endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { canonicalIp, endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
 import { uplinkMark } from '../../projections/desired/marks.ts';
 import { observed } from '../desired-state/observed.ts';
 import { pathsTo, uplinksTo } from '../desired-state/paths.ts';
@@ -13,11 +14,24 @@ import type { Core } from './core.ts';
 export type Uplinks = Awaited<ReturnType<typeof wireUplinks>>;
 
 /** The routing is in place before the agent's first packet, and until its last. */
-export async function wireUplinks({ settings, logger, undo, clock, kernel, identity, views }: Core) {
+export async function wireUplinks(
+  { settings, logger, undo, clock, kernel, identity, views }: Core,
+  resolved: (host: string) => readonly string[],
+) {
   const own = observed(NO_UPLINKS);
+  const desired = () => uplinksOf(views.peers.get(identity.peerId) ?? {});
+  const peerAddresses = () =>
+    views.peers
+      .list()
+      .filter(({ id }) => id !== identity.peerId)
+      .flatMap(({ address, inside_address = address, uplink_addresses = {} }) => [
+        ...[address, inside_address].flatMap((one) => resolved(splitAddress(one).host)),
+        ...Object.values(uplink_addresses).flat(),
+      ])
+      .flatMap((ip) => canonicalIp(ip) ?? []);
   const reconciler = createUplinksReconciler(
     { apiPort: settings.apiPort },
-    { kernel, desired: () => uplinksOf(views.peers.get(identity.peerId) ?? {}), routed: own.set },
+    { kernel, desired, peerAddresses, routed: own.set },
   );
   if (!settings.observeOnly) {
     undo.add('routing of uplinks', () => reconciler.cleanup('all'));
@@ -46,6 +60,8 @@ export async function wireUplinks({ settings, logger, undo, clock, kernel, ident
 
   return {
     reconciler,
+    /** The reconciler needs a pass when this text changes. */
+    inputs: () => (desired().length === 0 ? '' : JSON.stringify([desired(), peerAddresses()])),
     race,
     /** The address of each uplink of the peer that this host may dial. */
     hostsOf(peer: PeerId, inUse: string | undefined) {

@@ -5,9 +5,9 @@ import type { Address, Rtnetlink } from '../kernel/contract.ts';
 /** The interface of the default route, IPv4 before IPv6, the lowest metric first; undefined when there is none. */
 export async function defaultInterface(rt: Rtnetlink): Promise<string | undefined> {
   const MAIN = 254;
-  const routes = await rt.routes({ table: MAIN });
+  const routes = await rt.routes({ table: MAIN, where: (prefixLength) => prefixLength === 0 });
   const [best] = routes
-    .filter((route) => /^(0\.0\.0\.0|::)\/0$/.test(route.destination) && route.oif !== undefined)
+    .filter((route) => route.oif !== undefined)
     .sort((a, b) => Number(a.family === 'ipv6') - Number(b.family === 'ipv6') || a.metric - b.metric);
   if (best === undefined) return undefined;
   return (await rt.links()).find((link) => link.index === best.oif)?.name;

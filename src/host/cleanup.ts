@@ -130,7 +130,10 @@ export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<read
         { kernel, desired: NOTHING, serviceName: (id) => id, memory },
       ),
       createNetworkReconciler({ parentInterface: undefined }, { kernel, desired: NOTHING }),
-      createUplinksReconciler({ apiPort: 0 }, { kernel, desired: NOTHING, routed: () => undefined }),
+      createUplinksReconciler(
+        { apiPort: 0 },
+        { kernel, desired: NOTHING, peerAddresses: NOTHING, routed: () => undefined },
+      ),
     ];
     await kernel.nft.deleteTable(LINES_TABLE.family, LINES_TABLE.name);
     await removeTunnels({ kernel, memory });

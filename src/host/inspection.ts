@@ -87,7 +87,10 @@ export async function inspectHost(options: {
       ));
     return {
       interfaces,
-      lines: defaultLines(await kernel.rt.routes({ table: MAIN_TABLE }), links),
+      lines: defaultLines(
+        await kernel.rt.routes({ table: MAIN_TABLE, where: (length) => length === 0 }),
+        links,
+      ),
       kernel: kernelFactsOf(features, {
         nftables,
         parentInterface: links.find((link) => link.name === wanted)?.name,

@@ -290,12 +290,22 @@ export interface MacvlanRequest {
   readonly alias: string;
 }
 
+export interface RouteFilter {
+  readonly family?: IpFamily;
+  readonly table?: number;
+  /** Decides before a route is decoded, because a router may hold a million. */
+  readonly where?: (prefixLength: number, protocol: number) => boolean;
+}
+
 export interface Rtnetlink {
   links(): Promise<readonly Link[]>;
   addresses(linkIndex?: number): Promise<readonly Address[]>;
-  routes(filter?: { readonly family?: IpFamily; readonly table?: number }): Promise<readonly Route[]>;
-  /** The route that an unmarked packet of this host takes to the address; undefined if there is none. */
-  routeTo(address: string): Promise<Route | undefined>;
+  routes(filter?: RouteFilter): Promise<readonly Route[]>;
+  /**
+   * The route that an unmarked packet of this host takes to the address; undefined if there is none.
+   * `as listed` gives it with its own prefix and all its next hops.
+   */
+  routeTo(address: string, form?: 'as listed'): Promise<Route | undefined>;
   rules(family?: IpFamily): Promise<readonly PolicyRule[]>;
   /** Creates a MACVLAN of mode `bridge` in LINK_GROUP, sets alias and MAC, leaves it down. */
   createMacvlan(request: MacvlanRequest): Promise<Link>;

@@ -13,12 +13,14 @@ import { addSources, describeRoute, removeSources, type SourceRouting } from './
 import { toRouteRequest } from './policy-routes.ts';
 import { planRules } from './policy-rules.ts';
 import { NO_UPLINKS, type OwnUplinks } from './uplinks/contract.ts';
-import { findUplink, type HostRouting, stateOf } from './uplinks/survey.ts';
-import { type Answering, networksOf, uplinkRouting } from './uplinks/tables.ts';
+import { findUplink, type HostRouting, isDefault, stateOf } from './uplinks/survey.ts';
+import { type Answering, BARRIER_PROTOCOL, networksOf, uplinkRouting } from './uplinks/tables.ts';
 
 export interface UplinksDeps {
   readonly kernel: Pick<Kernel, 'rt' | 'sysctl'>;
   readonly desired: () => readonly Uplink[];
+  /** The IP addresses of all peers. */
+  readonly peerAddresses: () => readonly string[];
   /** Called after each pass that has left the routing of these uplinks in place. */
   readonly routed: (own: OwnUplinks) => void;
 }
@@ -31,6 +33,10 @@ export interface UplinksPlan extends Plan {
   readonly own: OwnUplinks;
 }
 
+/** Each of the host's routes may need a copy for each uplink. With this many, a plan takes some tens of milliseconds. */
+const MOST_ROUTES = 1_000;
+/** RTPROT_KERNEL, RTPROT_RA and RTPROT_DHCP describe the host's own networks. */
+const ALWAYS_READ = [2, 9, 16, ARCTIC_PROTOCOL, BARRIER_PROTOCOL];
 const NOTHING: Observed = {
   families: [],
   links: [],
@@ -42,7 +48,7 @@ const NOTHING: Observed = {
 
 export function createUplinksReconciler(
   { apiPort }: Pick<Answering, 'apiPort'>,
-  { kernel, desired, routed }: UplinksDeps,
+  { kernel, desired, peerAddresses, routed }: UplinksDeps,
 ): Reconciler<readonly Uplink[], Observed, UplinksPlan> & {
   /** Extends a digest by the routing of the last plan, so that a change of a gateway or an address is no drift. */
   digest(ofOthers: string): string;
@@ -58,6 +64,20 @@ export function createUplinksReconciler(
     return { ...NOTHING, routes, rules: await rt.rules() };
   }
 
+  async function observeRoutes(): Promise<Pick<HostRouting, 'routes' | 'toPeers'>> {
+    let others = 0;
+    const listed = await rt.routes({
+      where: (length, protocol) => length === 0 || ALWAYS_READ.includes(protocol) || ++others <= MOST_ROUTES,
+    });
+    if (others <= MOST_ROUTES) return { routes: listed };
+    const toPeers = new Map<string, Route | undefined>();
+    for (const ip of peerAddresses()) toPeers.set(ip, await rt.routeTo(ip, 'as listed'));
+    const hosts = listed
+      .filter(({ table }) => !UPLINK_TABLES.includes(table))
+      .filter((route) => isDefault(route) || ALWAYS_READ.includes(route.protocol));
+    return { routes: [...hosts, ...(await observeOurs()).routes], toPeers };
+  }
+
   async function observeHost(): Promise<Observed> {
     const links = await rt.links();
     const filterOf = async (device: string) =>
@@ -69,7 +89,7 @@ export function createUplinksReconciler(
       families: (await readIpFamilies(kernel)).enabled,
       links,
       addresses: await rt.addresses(),
-      routes: await rt.routes(),
+      ...(await observeRoutes()),
       rules: await rt.rules(),
       strict,
     };

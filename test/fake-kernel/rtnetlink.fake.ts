@@ -112,7 +112,8 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
         return routes.filter(
           (route) =>
             (filter.family === undefined || route.family === filter.family) &&
-            (filter.table === undefined || route.table === filter.table),
+            (filter.table === undefined || route.table === filter.table) &&
+            filter.where?.(parseCidr(route.destination).prefixLength, route.protocol) !== false,
         );
       },
       routeTo: async (address) => {

@@ -1,5 +1,6 @@
 /** Links, addresses, routes and policy rules over rtnetlink. */
 import type { NativeAddon } from '../../native/addon.ts';
+import { writeHost32 } from '../../native/byte-order.ts';
 import {
   type IpFamily,
   KernelError,
@@ -8,6 +9,7 @@ import {
   type MacvlanRequest,
   type PolicyRule,
   type Route,
+  type RouteFilter,
   type RouteRequest,
   type Rtnetlink,
   type RuleRequest,
@@ -49,6 +51,7 @@ import {
 } from './schema.ts';
 
 const RTEXT_FILTER_SKIP_STATS = 1 << 3;
+const RTM_F_FIB_MATCH = 0x2000;
 /** Dumps another program's changes may spoil before we give up. */
 const ATTEMPTS = 20;
 
@@ -90,6 +93,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     schema: S,
     filter: Of<S>,
     read: (value: Of<S>, message: ReceivedMessage) => T | undefined,
+    isWanted?: (message: ReceivedMessage) => boolean,
   ): Promise<T[]> {
     for (let attempt = 1; ; attempt += 1) {
       const datagram = new Datagram(256);
@@ -97,6 +101,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
       const items: T[] = [];
       try {
         await socket.dump(datagram, (message) => {
+          if (isWanted?.(message) === false) return;
           const value = decodeAttributes(schema, message.bytes, message.start + header.length, message.end);
           const item = read(value, message);
           if (item !== undefined) items.push(item);
@@ -131,18 +136,19 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
       },
     );
 
-  async function routes(
-    filter: { readonly family?: IpFamily; readonly table?: number } = {},
-  ): Promise<Route[]> {
+  async function routes(filter: RouteFilter = {}): Promise<Route[]> {
     const families: readonly IpFamily[] = filter.family === undefined ? ['ipv4', 'ipv6'] : [filter.family];
+    const isWanted = ({ bytes, start }: ReceivedMessage): boolean =>
+      filter.where?.(bytes.readUInt8(start + 1), bytes.readUInt8(start + 5)) ?? true;
     const found: Route[] = [];
     for (const family of families) {
       const header = eightBytes(familyNumber(family));
       const asked = filter.table === undefined ? {} : { table: filter.table };
       const part = await emptyWhere(['ENOENT', 'EAFNOSUPPORT', 'EOPNOTSUPP'], () =>
-        list(RTM.getRoute, header, 'list routes', routeSchema, asked, readRoute),
+        list(RTM.getRoute, header, 'list routes', routeSchema, asked, readRoute, isWanted),
       );
-      found.push(...part.filter((route) => filter.table === undefined || route.table === filter.table));
+      for (const route of part)
+        if (filter.table === undefined || route.table === filter.table) found.push(route);
     }
     return found;
   }
@@ -168,9 +174,10 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     return one;
   }
 
-  async function routeTo(address: string): Promise<Route | undefined> {
+  async function routeTo(address: string, form?: 'as listed'): Promise<Route | undefined> {
     const destination = hexOfAddress(address);
     const header = eightBytes(familyNumber(address.includes(':') ? 'ipv6' : 'ipv4'), destination.length * 4);
+    if (form === 'as listed') writeHost32(header, RTM_F_FIB_MATCH, 8);
     const head = { type: RTM.getRoute, header, subject: `find the route to ${address}` };
     // No route, or one of the types unreachable, prohibit and blackhole.
     const absent = ['ENETUNREACH', 'EHOSTUNREACH', 'EACCES', 'EINVAL'];

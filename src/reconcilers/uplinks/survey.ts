@@ -13,6 +13,8 @@ export interface HostRouting {
   readonly addresses: readonly Address[];
   /** Of all tables. */
   readonly routes: readonly Route[];
+  /** Present if the host has too many routes to list them all: the route to each address of a peer. */
+  readonly toPeers?: ReadonlyMap<string, Route | undefined>;
   readonly rules: readonly PolicyRule[];
 }
 
@@ -39,7 +41,7 @@ const POINT_TO_POINT = [512, 519, 0xfffe];
 const NOT_ROUTED = /^(127\.|169\.254\.|::1\/|fe[89ab].:|ff..:)/;
 
 const hopsOf = (route: Route) => route.nextHops ?? [route];
-const isDefault = ({ destination, family }: Route): boolean => destination === ANYWHERE[family];
+export const isDefault = ({ destination, family }: Route): boolean => destination === ANYWHERE[family];
 const isHosts = ({ protocol, table }: Route): boolean =>
   protocol !== ARCTIC_PROTOCOL && table !== LOCAL_TABLE;
 

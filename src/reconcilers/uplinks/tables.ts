@@ -6,6 +6,7 @@
  */
 import { MARK } from '../../../projections/desired/contract.ts';
 import { markOf, uplinkMark } from '../../../projections/desired/marks.ts';
+import { PRIVATE } from '../../../projections/desired/site-networks.ts';
 import type { IpFamily, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
@@ -14,7 +15,14 @@ import type { SourceRouting } from '../network/source-routing.ts';
 import { ANYWHERE } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES } from '../policy-rules.ts';
 import type { OwnUplinks } from './contract.ts';
-import { type FoundUplink, type HostRouting, isThroughUplink, specificRoutes, type Way } from './survey.ts';
+import {
+  type FoundUplink,
+  type HostRouting,
+  isDefault,
+  isThroughUplink,
+  specificRoutes,
+  type Way,
+} from './survey.ts';
 
 /** Higher than the metric that the kernel gives a route of either family. */
 const LAST_METRIC = 4_096;
@@ -34,8 +42,9 @@ const ownMark = (mark: number) => ({
  * The older agent also empties the rule's table, but can delete only unicast routes. It would report any other route of
  * Arctic's protocol as drift for ever. Without a rule such a route has no effect.
  */
+export const BARRIER_PROTOCOL = ARCTIC_PROTOCOL + 1;
 const withProtocol = (route: RouteRequest): RouteRequest =>
-  route.type === 'unicast' ? route : { ...route, protocol: ARCTIC_PROTOCOL + 1 };
+  route.type === 'unicast' ? route : { ...route, protocol: BARRIER_PROTOCOL };
 
 export interface Answering {
   readonly apiPort: number;
@@ -45,12 +54,20 @@ export interface Answering {
 
 type Networks = OwnUplinks['networks'];
 
-/** A route through an uplink only matters inside a network that is reached without one. */
+/**
+ * A route through an uplink only matters inside a network that is reached without one. On a host with too many routes the result
+ * is exact only for peers and neighbours. Other private addresses are left to the host's routing.
+ */
 export function networksOf(uplinks: readonly FoundUplink[], host: HostRouting): Networks {
-  const all = specificRoutes(host).map((route) => ({
-    cidr: route.destination,
-    byUplink: isThroughUplink(route, uplinks),
-  }));
+  const takesUplink = new Map<string, boolean>(host.toPeers && PRIVATE.map((cidr) => [cidr, false]));
+  for (const route of specificRoutes(host))
+    takesUplink.set(route.destination, isThroughUplink(route, uplinks));
+  for (const [ip, route] of host.toPeers ?? [])
+    takesUplink.set(
+      canonicalCidr(ip),
+      route === undefined || isDefault(route) || isThroughUplink(route, uplinks),
+    );
+  const all = [...takesUplink].map(([cidr, byUplink]) => ({ cidr, byUplink }));
   const beside = new Set(all.flatMap(({ cidr, byUplink }) => (byUplink ? [] : [cidr])));
   const lengths = [...new Set([...beside].map((cidr) => parseCidr(cidr).prefixLength))];
   const isCovered = (cidr: string): boolean => {

@@ -13,6 +13,7 @@ import { makeSpaces, mayMakeNamespaces } from '../netns.ts';
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');
 
 const [FAR, FAR6] = ['203.0.113.9', '2001:db8:ffff::9'];
+const PEERS = [FAR, FAR6, '10.9.9.9', '172.16.0.9', '100.0.7.7', '2001:db8:7::7'];
 const wire = (name: string, ...addresses: string[]) => [
   `link add ${name} type veth peer name ${name}-far`,
   `link set ${name}-far up`,
@@ -42,7 +43,7 @@ async function createHost(t: Test, commands: readonly string[], uplinks = ['wan1
   const desired = () => uplinksOf({ uplinks });
   const reconciler = createUplinksReconciler(
     { apiPort: 8080 },
-    { kernel, desired, routed: (now) => (own = now) },
+    { kernel, desired, peerAddresses: () => PEERS, routed: (now) => (own = now) },
   );
   const plan = async () => reconciler.plan(desired(), await reconciler.observe());
   async function pass(): Promise<string[]> {
@@ -59,7 +60,7 @@ async function createHost(t: Test, commands: readonly string[], uplinks = ['wan1
     );
   await pass();
   const by = (uplink: number, to = FAR) => get(`${to} mark ${uplinkMark(uplink)}`);
-  return { netns, ip, pass, get, by, reconciler, uplinks: () => own.uplinks };
+  return { kernel, netns, ip, pass, get, by, reconciler, uplinks: () => own.uplinks };
 }
 
 t.test("marks and answers take their uplink, and other traffic the host's routes", async (t) => {
@@ -103,6 +104,30 @@ t.test('a strict reverse path filter accepts packets on both uplinks', async (t)
   t.equal(await arrives(), 'nowhere');
   await pass();
   t.equal(await arrives(), 'dev lo');
+});
+
+t.test('a huge routing table is not copied, and each peer keeps its way', async (t) => {
+  const { kernel, netns, pass, by } = await createHost(t, [
+    ...TWO_LINES,
+    ...DEFAULTS,
+    'route add 10.0.0.0/8 via 10.1.0.9',
+    'route add 10.9.9.0/24 via 192.0.2.1',
+    'route add 100.0.0.0/16 via 10.1.0.9',
+    'route add 2001:db8:7::/48 via fd01::9',
+  ]);
+  const ways = () => Promise.all([...PEERS, '10.1.0.5', '10.2.0.5', '192.0.2.7'].map((to) => by(2, to)));
+  const before = await ways();
+  const ROUTES = 150_000;
+  const many = Array.from(
+    { length: ROUTES },
+    (_, at) => `route add ${100 + (at >> 16)}.${(at >> 8) & 255}.${at & 255}.0/24 via 10.1.0.9`,
+  );
+  await ipBatch(many, netns.name);
+  t.ok((await pass()).length < 30, 'few routes change');
+  t.same(await ways(), before);
+  await ipBatch(['route del 100.0.0.0/24'], netns.name);
+  t.same(await pass(), []);
+  t.ok((await kernel.rt.routes()).length > ROUTES, 'more routes than a call has arguments');
 });
 
 const KINDS: Record<string, readonly [commands: string[], uplinks: string[], ways: string[]]> = {
