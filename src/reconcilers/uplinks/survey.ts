@@ -52,6 +52,26 @@ function contains(network: string, address: string): boolean {
   );
 }
 
+/** The preferred one first. */
+const defaultRoutes = (host: HostRouting, family: IpFamily): Route[] =>
+  host.routes
+    .filter(
+      (route) => route.family === family && route.type === 'unicast' && isDefault(route) && isHosts(route),
+    )
+    .sort((a, b) => Number(b.table === MAIN_TABLE) - Number(a.table === MAIN_TABLE) || a.metric - b.metric);
+
+export function isPreferredInterface({ family, oif }: Way, host: HostRouting): boolean {
+  const [best] = defaultRoutes(host, family);
+  return best?.table === MAIN_TABLE && hopsOf(best).some((hop) => hop.oif === oif);
+}
+
+/** The networks that the host reaches on this interface without a gateway. */
+export const neighboursOf = ({ family, oif }: Way, host: HostRouting): string[] =>
+  host.routes
+    .filter((route) => route.family === family && route.oif === oif && route.type === 'unicast')
+    .filter((route) => (route.gateway ?? route.nextHops) === undefined && isHosts(route) && !isDefault(route))
+    .map(({ destination }) => destination);
+
 function wayOf(uplink: Uplink, link: Link, family: IpFamily, host: HostRouting): Way | 'address' | 'route' {
   const addresses = host.addresses
     .filter((one) => one.linkIndex === link.index && one.family === family)
@@ -65,11 +85,7 @@ function wayOf(uplink: Uplink, link: Link, family: IpFamily, host: HostRouting):
     const beside = addresses.filter(({ cidr }) => contains(cidr, gateway));
     return { ...way, gateway, addresses: beside.length > 0 ? beside : addresses };
   }
-  const hop = host.routes
-    .filter(
-      (route) => route.family === family && route.type === 'unicast' && isDefault(route) && isHosts(route),
-    )
-    .sort((a, b) => Number(b.table === MAIN_TABLE) - Number(a.table === MAIN_TABLE) || a.metric - b.metric)
+  const hop = defaultRoutes(host, family)
     .flatMap(hopsOf)
     .find(({ oif }) => oif === link.index);
   if (hop === undefined && !POINT_TO_POINT.includes(link.hardwareType ?? 0)) return 'route';

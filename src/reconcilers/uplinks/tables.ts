@@ -19,7 +19,9 @@ import {
   type FoundUplink,
   type HostRouting,
   isDefault,
+  isPreferredInterface,
   isThroughUplink,
+  neighboursOf,
   specificRoutes,
   type Way,
 } from './survey.ts';
@@ -86,13 +88,8 @@ function routesOf({ number, ways }: FoundUplink, family: IpFamily, networks: Net
   const put = (route: RouteRequest) => routes.has(route.destination) || routes.set(route.destination, route);
   // First, because two uplinks often have the same private network, and because a gateway must be known before its use.
   if (way !== undefined)
-    for (const { cidr } of way.addresses) {
-      const destination = networkOf(cidr);
-      const isNeighbourhood = host.routes.some(
-        (route) => route.oif === way.oif && route.destination === destination && route.gateway === undefined,
-      );
-      if (isNeighbourhood) put({ ...base, type: 'unicast', destination, oif: way.oif });
-    }
+    for (const destination of neighboursOf(way, host))
+      put({ ...base, type: 'unicast', destination, oif: way.oif });
   for (const { cidr: destination, byUplink } of [...networks, { cidr: ANYWHERE[family], byUplink: true }]) {
     if (parseCidr(destination).family !== family) continue;
     if (!byUplink) put({ ...base, type: 'throw', destination });
@@ -113,10 +110,17 @@ function rulesOf(uplinks: readonly FoundUplink[], family: IpFamily, host: HostRo
   const priority = PRIORITIES.tunnel - advanceOf(host.rules.filter((rule) => rule.family === family));
   const rules: RuleRequest[] = [];
   const owned = new Set<string>();
-  for (const { number, device, ways } of uplinks) {
+  for (const { number, device, gateway, ways } of uplinks) {
     const table = uplinkMark(number);
     rules.push({ family, priority, table, ...ownMark(table) });
-    for (const { cidr } of ways.find((way) => way.family === family)?.addresses ?? []) {
+    const way = ways.find((one) => one.family === family);
+    if (way === undefined) continue;
+    // The filter compares only interfaces, so the host keeps its choice among the gateways of its preferred one.
+    const passesFilter =
+      family === 'ipv6' ||
+      !answering.strict.has(device) ||
+      (gateway !== undefined && isPreferredInterface(way, host));
+    for (const { cidr } of way.addresses) {
       const from = { family, table, source: canonicalCidr(addressOf(cidr)), ...ANY_MARK };
       if (owned.has(from.source)) continue;
       owned.add(from.source);
@@ -125,8 +129,7 @@ function rulesOf(uplinks: readonly FoundUplink[], family: IpFamily, host: HostRo
         { ...from, priority: priority + 1, sourcePort: answering.apiPort, iif: 'lo' },
       );
       // The filter looks up the way back without a mark. Other traffic from this address could not get answers on any other way.
-      if (family === 'ipv4' && answering.strict.has(device))
-        rules.push({ ...from, priority: REVERSE_PATH_PRIORITY, iif: 'lo' });
+      if (!passesFilter) rules.push({ ...from, priority: REVERSE_PATH_PRIORITY, iif: 'lo' });
     }
   }
   return rules;

@@ -106,6 +106,20 @@ t.test('a strict reverse path filter accepts packets on both uplinks', async (t)
   t.equal(await arrives(), 'dev lo');
 });
 
+t.test("a strict filter leaves the host's own choice of a gateway alone", async (t) => {
+  const { get, pass, netns } = await createHost(
+    t,
+    [...TWO_LINES, ...DEFAULTS, 'route add 10.7.0.0/16 via 192.0.2.8', 'route add 10.8.0.0/16 dev wan2'],
+    ['wan1@192.0.2.7', 'wan1@192.0.2.8', 'wan2'],
+  );
+  const ways = () =>
+    Promise.all([`${FAR} from 192.0.2.2`, '10.7.0.1 from 192.0.2.2', '10.8.0.1 from 198.51.100.2'].map(get));
+  await netns.exec('sysctl', '-qw', 'net.ipv4.conf.all.rp_filter=1');
+  await pass();
+  t.same(await ways(), ['via 192.0.2.1 dev wan1', 'via 192.0.2.8 dev wan1', 'dev wan2']);
+  t.equal(await get(`192.0.2.2 from ${FAR} iif wan1`), 'dev lo');
+});
+
 t.test('a huge routing table is not copied, and each peer keeps its way', async (t) => {
   const { kernel, netns, pass, by } = await createHost(t, [
     ...TWO_LINES,
