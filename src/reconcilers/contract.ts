@@ -10,6 +10,8 @@ export interface Difference {
   readonly service_id?: ServiceId;
   /** A policy rule that only changes its priority. Nobody undid a repair, so it never counts as a fight. */
   readonly moves?: true;
+  /** A parameter of an interface that has just appeared. Nobody changed it, so it is no drift. */
+  readonly isNew?: true;
   /** Set if it stands for that many elements, which are too many to name. */
   readonly count?: number;
 }

@@ -98,6 +98,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     | undefined;
   /** Undefined unless the last pass left everything in place. */
   let applied: DesiredTunnels | undefined;
+  /** By index, the interfaces of the last observation, and whether each had an IPv4 address. */
+  let knownLinks = new Map<number, boolean>();
 
   const marksOf = memoLast(
     (iptun: DesiredTunnels['iptun'], services: DesiredTunnels['firewall']['services']) => ({
@@ -144,8 +146,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   async function parametersFor(
     desired: DesiredTunnels,
     families: readonly IpFamily[],
-  ): Promise<readonly Parameter[]> {
-    if (desired.iptun.peers.length === 0) return [];
+  ): Promise<{ readonly wanted: readonly Parameter[]; readonly newLinks: readonly string[] }> {
+    if (desired.iptun.peers.length === 0) return { wanted: [], newLinks: [] };
     // The network reconciler sets the parameters of the services' interfaces.
     const links = (await kernel.rt.links()).filter((link) => !isOurs(link));
     const addressed = new Set(
@@ -157,13 +159,16 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     const arrivals = links.filter(
       ({ index, name }) => name !== 'lo' && addressed.has(index) && !devices.includes(name),
     );
-    return neededParameters(kernel, {
+    const newLinks = links.filter(({ index }) => knownLinks.get(index) !== addressed.has(index));
+    knownLinks = new Map(links.map(({ index }) => [index, addressed.has(index)]));
+    const wanted = await neededParameters(kernel, {
       ipv6: carriesIpv6(desired),
       families,
       devices,
       links: links.map(({ name }) => name),
       arrivals: desired.firewall.services.length === 0 ? [] : arrivals.map(({ name }) => name),
     });
+    return { wanted, newLinks: newLinks.map(({ name }) => name) };
   }
 
   async function observe(scope: ObserveScope = 'full'): Promise<ObservedIptun> {
@@ -177,11 +182,12 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     else if (scope === 'full' || mss === undefined || applied?.iptun !== desired.iptun)
       mss = await observeClamps(kernel.nft, mss);
     const links = (await kernel.rt.links()).filter((link) => link.up);
+    const { wanted, newLinks } = await parametersFor(desired, families);
     return {
       families,
       devices: engine.devices(),
       links: new Map(links.map((link) => [link.index, link.name])),
-      parameters: await differingParameters(kernel, await parametersFor(desired, families)),
+      parameters: await differingParameters(kernel, wanted, newLinks),
       routing: await observeTunnelRouting(
         kernel,
         known,
@@ -240,7 +246,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       await engine.configure(meanwhile, { keepsDevices: observed === undefined });
       if (observed === undefined) await applyTable(planned);
       else {
-        await setParameters(kernel, await parametersFor(desired, observed.families), deps.memory);
+        await setParameters(kernel, (await parametersFor(desired, observed.families)).wanted, deps.memory);
         const routing = routingFor(desired, observed, engine.devices());
         await addTunnelRouting(kernel, routing);
         await applyTable(planned);

@@ -140,7 +140,7 @@ export class ReconcileLoop {
     const fought = this.#fights.item(this.#deps.clock.monotonic()) !== undefined;
     return {
       reconciler: this.name,
-      differences: differences.map(({ moves: _, count: _count, ...shown }) => shown),
+      differences: differences.map(({ moves: _, isNew: _isNew, count: _count, ...shown }) => shown),
       repair_at: fought ? this.#nextRun() : null,
     };
   }
@@ -279,7 +279,9 @@ export class ReconcileLoop {
     if (!this.#settled || this.#applied?.digest !== digest) return false;
     // What could not be done before and can be now (a parent interface came back) is no drift, nor what a problem brings.
     const hindered = new Set([...this.#problems.keys(), ...problems.map(({ service_id }) => service_id)]);
-    return differences.some(({ service_id }) => service_id === undefined || !hindered.has(service_id));
+    return differences.some(
+      ({ service_id, isNew }) => !isNew && (service_id === undefined || !hindered.has(service_id)),
+    );
   }
 
   #succeed(pass: {

@@ -78,12 +78,14 @@ export async function neededParameters(
 export async function differingParameters(
   kernel: Pick<Kernel, 'sysctl'>,
   wanted: readonly Parameter[],
+  newLinks: readonly string[] = [],
 ): Promise<readonly Difference[]> {
   const differences: Difference[] = [];
   for (const { key, value } of wanted) {
     const now = await kernel.sysctl.read(key);
-    if (now !== undefined && now !== value)
-      differences.push({ item: `sysctl ${key}`, desired: value, observed: now });
+    if (now === undefined || now === value) continue;
+    const isNew = newLinks.some((name) => key.includes(`.conf.${keyName(name)}.`));
+    differences.push({ item: `sysctl ${key}`, desired: value, observed: now, ...(isNew && { isNew }) });
   }
   return differences;
 }

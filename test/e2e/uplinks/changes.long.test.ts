@@ -1,8 +1,9 @@
 /** The operator changes the declaration under traffic, and peers that meet over IPv6. */
 import t from 'tap';
+import { eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';
-import { createSite } from './site.ts';
+import { createSite, PATIENCE } from './site.ts';
 
 t.jobs = 2;
 t.setTimeout(1_200_000);
@@ -22,7 +23,21 @@ t.test(
     }
     await site.cut('entry/wan0');
     await flows('through the named gateway');
+    const run = async (line: string) => (await site.lab.exec('entry', ['sh', '-ec', line])).stdout.trim();
+    const redirects = 'net.ipv4.conf.ppp0.send_redirects';
+    await run('ip tuntap add ppp0 mode tun; ip address add 10.91.60.7 dev ppp0; ip link set ppp0 up');
+    await eventually(
+      'the agent sees the interface',
+      async () => (await run(`sysctl -n ${redirects}`)) === '0',
+    );
+    await flows('beside a new interface');
     t.same(await site.recorded('drift.found'), []);
+    await run(`sysctl ${redirects}=1`);
+    await eventually(
+      'a later change is drift',
+      async () => (await site.recorded('drift.found')).length > 0,
+      PATIENCE,
+    );
 
     agent.kill();
     await agent.process.ended;
