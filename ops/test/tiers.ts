@@ -36,6 +36,7 @@ const SLOW = [
   'kernel/reconcilers/narrowed-routes',
   'kernel/reconcilers/neighbours',
   'kernel/reconcilers/sequences',
+  'kernel/reconcilers/uplinks',
   'simulation/clients',
   'simulation/convergence',
   'simulation/far-behind',
