@@ -35,8 +35,9 @@ export const DECODERS = [
   ...below('relay/wire'),
   ...below('crypto'),
 ];
-/** Associations of KCP, without their sockets. */
+/** Associations of KCP, without their sockets. driver.cc needs the frames. */
 export const ASSOCIATIONS = [
+  ...below('relay/wire'),
   ...below('kcp', ['endpoint.cc', 'endpoint_sockets.cc']),
   ...below('line'),
   ...below('crypto'),
