@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { splitAddress } from '../../events/net/address.ts';
+import { uplinksOf } from '../../events/net/uplinks.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { Address, Kernel } from '../kernel/contract.ts';
@@ -93,6 +94,13 @@ export function createNetworkWatch({
       if (link !== undefined) linkTo.set(peer.id, link);
     }
     const links = new Map((await kernel.rt.links()).map((link) => [link.index, link]));
+    const declared = uplinksOf(views.peers.get(localPeer) ?? {});
+    const isUplink = (index: number) => declared.some(({ device }) => device === links.get(index)?.name);
+    // An unknown link may be any. That errs towards capturing, so nothing leaves unencrypted meanwhile.
+    const leadsTo = (index: number, peer: string): boolean => {
+      const routed = linkTo.get(peer) ?? index;
+      return routed === index || (isUplink(routed) && isUplink(index));
+    };
     const networks = new Map<string, LocalNetwork>();
     for (const address of (await kernel.rt.addresses()).filter(hasNeighbours)) {
       const link = links.get(address.linkIndex);
@@ -102,8 +110,7 @@ export function createNetworkWatch({
         interface: link.name,
         address: address.cidr.slice(0, address.cidr.indexOf('/')),
         cidr,
-        // An unknown link may be any. That errs towards capturing, so nothing leaves unencrypted meanwhile.
-        leads_to: peers.map(({ id }) => id).filter((peer) => (linkTo.get(peer) ?? link.index) === link.index),
+        leads_to: peers.map(({ id }) => id).filter((peer) => leadsTo(link.index, peer)),
       });
     }
     tookMs = clock.monotonic() - readAt;

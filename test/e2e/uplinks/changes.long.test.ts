@@ -1,5 +1,7 @@
 /** The operator changes the declaration under traffic, and peers that meet over IPv6. */
 import t from 'tap';
+import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import { segmentsOf, siteSegments } from '../../../projections/desired/site-networks.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';
@@ -16,6 +18,12 @@ t.test(
     const site = await createSite(t, { uplinks: { entry: TWO_WIRES } });
     const { agent, identity } = site.member(0);
     const flows = await site.carry('auto');
+    const { networks }: { networks: LocalNetwork[] } = await site.call(0, 'GET', '/v1/networks');
+    t.same(
+      siteSegments(segmentsOf(networks, site.member(1).identity.peer_id)).map((one) => one.interface),
+      ['lan0'],
+      'no uplink counts as a network of the site',
+    );
     for (const uplinks of [[], ['wna0'], ['wan1@10.91.40.254', 'wan0']]) {
       await site.call(0, 'PUT', `/v1/peers/${identity.peer_id}`, { uplinks });
       await site.gossips();
