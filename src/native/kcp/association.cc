@@ -12,6 +12,8 @@ namespace {
 constexpr int64_t kAckDelayUs = 2000, kMostAckDelayUs = 10'000;
 constexpr double kAckBytes = kUdpOverhead + kHeader + kSegmentHeader + Ack::kFixed + 8 + kTag;
 constexpr int64_t kMostAckGapUs = 100'000;
+// With the base round trip and two packets, the longest wait for the next answer to a backlog.
+constexpr int64_t kBacklogTimeoutUs = 200'000;
 constexpr uint64_t kAckEvery = 20;
 
 }  // namespace
@@ -186,7 +188,9 @@ void Association::OnAck(const Ack& ack, const SegmentHeader& segment, int64_t no
     doubted = false;
     confirmed_at = now_us;
     unanswered_since = in_flight_ > 0 ? now_us : kNever;
-    timeout_at_ = in_flight_ > 0 ? now_us + Timeout() : kNever;
+    // The answers to a backlog follow each other closely, however long a queue has made the round trip.
+    const int64_t next = allowance_.base_rtt_us + kBacklogTimeoutUs + static_cast<int64_t>(2 * line::kPacket / allowance_.rate);
+    timeout_at_ = in_flight_ > 0 ? now_us + std::min(Timeout(), feedback.backlogged ? next : kNever) : kNever;
   }
   FindLost(now_us);
   ReleaseOld();

@@ -9,13 +9,14 @@ namespace arctic::kcp {
 class Pacer {
  public:
   // Bytes a microsecond. Call it before each round of sending.
-  void Advance(int64_t now_us, double rate, int64_t most_burst_us) {
+  void Advance(int64_t now_us, double rate) {
     if (held_until_ > 0 && now_us >= held_until_) late_ += (std::min(now_us - held_until_, kMostLateUs) - late_) / 8;
-    const auto burst = static_cast<double>(std::min((dry_ ? 1 : 2) * kBurstUs + late_, most_burst_us));
+    const auto burst = static_cast<double>((dry_ ? 1 : 2) * kBurstUs + late_);
     const double most = std::max(dry_ ? kFirstBurst : kLeastBurst, rate * burst);
     credit_ += rate_ * static_cast<double>(now_us - at_);
     if (dry_ && credit_ >= std::max(kLeastBurst, rate * kBurstUs)) backlog_at_ = now_us;
-    credit_ = std::min(credit_, most);
+    // Repetitions after a timeout leave without credit. Their debt must not silence a slow line.
+    credit_ = std::clamp(credit_, -std::max(3 * kLeastBurst, rate * kMostDebtUs), most);
     at_ = now_us;
     rate_ = rate;
     held_until_ = 0;
@@ -38,7 +39,7 @@ class Pacer {
 
  private:
   // A late wake-up may make up for twice this time, beside the lateness that is usual here. A busier host sends less.
-  static constexpr int64_t kBurstUs = 4000, kMostLateUs = 50'000;
+  static constexpr int64_t kBurstUs = 4000, kMostLateUs = 50'000, kMostDebtUs = 500'000;
   // After a rest, the first window of TCP (RFC 6928) leaves at once.
   static constexpr double kLeastBurst = 2 * 1500, kFirstBurst = 10 * 1500;
 

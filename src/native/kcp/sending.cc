@@ -42,7 +42,7 @@ void Association::AskLine(int64_t now_us) {
   loss = allowance_.own_loss.value_or(0);
   // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
   allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
-  pacer_.Advance(now_us, allowance_.rate, allowance_.burst_us);
+  pacer_.Advance(now_us, allowance_.rate);
   saturated_ = allowance_.binding && now_us - pacer_.backlog_at() > srtt;
 }
 
