@@ -79,8 +79,14 @@ class Kcp : public Transport {
 
   Kcp() : Transport(3 * kSecond) {}
 
-  // Flows leave an association that has had no acknowledgement for so long: some repetitions on any path that people still use.
+  // New flows avoid an association that has had no acknowledgement for so long: some repetitions on any path that people still
+  // use.
   static bool Doubts(int64_t unanswered_us) { return unanswered_us > 2 * kSecond; }
+  // Open flows leave it once another way works. A mobile line pauses for seconds and then delivers its queue, which a resumed
+  // flow would send a second time.
+  static bool Leaves(int64_t unanswered_us, bool other_way) {
+    return other_way ? Doubts(unanswered_us) : unanswered_us > kDownUs;
+  }
   void OnUnansweredFor(int64_t us) { Doubts(us) ? OnSilence() : OnAnswer(); }
   // The wait after so many HELLOs.
   static int64_t HelloWait(int attempts) { return attempts < 8 ? kSecond / 5 << attempts / 2 : 5 * kSecond; }

@@ -132,6 +132,18 @@ scene('a flow leaves KCP while UDP is blocked, and returns', async (t) => {
   t.equal(String(await readAll(client)), 'over KCP');
 });
 
+scene('a flow stays on KCP while the whole line pauses for a few seconds', async (t) => {
+  const { line, connect, whenWaiting } = await sceneOf(t, 'kcp');
+  const { client, server } = await connect();
+  const pausedAt = performance.now();
+  const mend = await line.down();
+  client.end('after the pause');
+  await whenWaiting();
+  t.ok(performance.now() - pausedAt > 4_500, 'it leaves only in a longer outage');
+  await mend();
+  t.equal(String(await readAll(server)), 'after the pause');
+});
+
 scene('beyond the budget a flow loses only its ability to resume', async (t) => {
   const { lab, line, connect, whenWaiting } = await sceneOf(t, 'tcp');
   const [budget, block, bytes] = [2 ** 21, Buffer.alloc(2 ** 20, 'abc'), 80 * 2 ** 20];

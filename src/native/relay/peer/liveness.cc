@@ -96,12 +96,16 @@ void Liveness::CheckStream(Link* link) {
   int64_t quiet_us = gone ? path::kSecond : path::kRestUs;
   ForPathsOf(link, [&](path::Tcp& state) { quiet_us = std::min(quiet_us, std::max(path::kSecond, state.QuietFor(now))); });
   if ((link->dialer() || gone) && lanes.AskQuiet(now, quiet_us)) link->endpoint->Touch(*link->bundle);
+  bool other_way = false;
   ForPathsOf(link, [&](path::Tcp& state) {
+    // Only a new link proves that TCP works in both directions.
+    other_way = other_way || state.rivalled || state.dialed_at() > now - unanswered;
+    if (link->dialer() && unanswered > path::kSecond + rtt_us) state.awaited.Note(now);
     // The flow may soon need a TCP link that works.
     if (link->dialer() && unanswered > kBeatUs + rtt_us) state.watched.Note(now);
     if (!link->dialer() && state.Overdue(now, lanes.heard_at(), rtt_us)) state.served.Note(now);
   });
-  if (path::Kcp::Doubts(unanswered)) links_.Close(link, "the peer does not answer over KCP");
+  if (path::Kcp::Leaves(unanswered, gone || other_way)) links_.Close(link, "the peer does not answer over KCP");
 }
 
 // Asks the kernel about a link that has sent, and has not heard for a while.
