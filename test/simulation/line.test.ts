@@ -125,6 +125,26 @@ scene(
 );
 
 scene(
+  'a queue that has overflowed in a pause does not stall the sender',
+  {
+    down: 6,
+    rtt: 60,
+    queue: 100,
+    flows: 8,
+    downCapacity: '5500:1,500:6,2500:0,1000:.1,30000:1',
+    from: 7.5,
+    seconds: 10.5,
+  },
+  ({ use }) => ({ 'the line is full at once': use > 0.85 }),
+);
+
+scene(
+  'a buffer just under the usual queue does not overflow',
+  { down: 6.6, rtt: 41, queue: 16, flows: 8, seconds: 25 },
+  ({ use, callLoss }) => ({ 'the line is full': use > 0.95, 'a call loses under 1 %': callLoss < 1 }),
+);
+
+scene(
   'a gap is no congestion',
   { down: 40, rtt: 45, jitter: 8, loss: 0.5, burst: 3, queue: 100, steps: '2900:1,100:0' },
   ({ use }) => ({ 'the line is nearly full': use > 0.9 }),

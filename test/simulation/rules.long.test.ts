@@ -9,7 +9,7 @@ import { RULES, type Rule } from './line/rules.ts';
 import { createSimulator, figuresOf, parse, type Simulator } from './line/scenarios.ts';
 
 const MODEL = fileURLToPath(new URL('../../src/native/line', import.meta.url));
-const SEEDS = [0, 1_000, 2_000, 3_000];
+const RUNS = [0, 1, 2, 3];
 
 t.setTimeout(3_600_000);
 const builder = createBuilder();
@@ -20,13 +20,15 @@ t.teardown(() => {
 });
 const whole = createSimulator(builder);
 
-/** One run is chaotic, so the mean of several counts. */
+/** One run is chaotic, so the mean of several counts. A seed alone would not vary a line without loss or jitter. */
 function measure(simulator: Simulator, { line, keeps: [figure] }: Rule): number {
   const scenario = parse(line);
-  const runs = SEEDS.map((more) =>
-    simulator.run({ ...scenario, seed: Number(scenario['seed'] ?? 1) + more }),
-  );
-  return runs.reduce((sum, outcome) => sum + figuresOf(outcome, scenario)[figure], 0) / runs.length;
+  const lines = RUNS.map((run) => ({
+    ...scenario,
+    seed: Number(scenario['seed']) + 1_000 * run,
+    rtt: scenario.rtt + run,
+  }));
+  return lines.reduce((sum, one) => sum + figuresOf(simulator.run(one), one)[figure], 0) / lines.length;
 }
 
 for (const [index, [name, rule]] of Object.entries(RULES).entries()) {

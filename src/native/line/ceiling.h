@@ -18,13 +18,9 @@ class Ceiling {
     int64_t at, base_us, rtt_us;
     // The rate of the packets that were lost, their share of losses, and the line's own share.
     double sent, loss, own_loss;
-    // The best rate of the last minute.
-    double record;
   };
 
   void Cut(const Alarm& alarm) {
-    // Loss under the last limit, on a line that has hardly any of its own, comes from other users.
-    cut_ = Rate(alarm.rtt_us) < limit_ && alarm.own_loss < 0.003 ? 2 * kCut : kCut;
     // Gross loss means another line, not another user.
     const double faded = top_ * std::exp(-static_cast<double>(age_) / kTopHoldsUs);
     top_ = alarm.loss > alarm.own_loss + 0.15 ? 0 : std::max(faded, measured_ ? limit_ : 0);
@@ -50,13 +46,12 @@ class Ceiling {
   double Rate(int64_t ago_us = 0) const {
     if (!stands()) return HUGE_VAL;
     // One measurement may be far too low, so it holds for only a few round trips.
-    const bool confirmed = limit_ > before_ / 2 && limit_ < before_ * 2 && limit_ > alarm_.record / 3;
-    const auto base = static_cast<double>(alarm_.base_us);
-    const double holds = confirmed ? std::clamp(32 * base, 2e6, 5e6) : std::max(3 * base, 0.3e6);
+    const bool confirmed = limit_ > before_ / 2 && limit_ < before_ * 2;
+    const double holds = confirmed ? kHoldsUs : std::max(3 * static_cast<double>(alarm_.base_us), 0.3e6);
     const double beyond = static_cast<double>(std::max<int64_t>(age_ - ago_us, 0)) / holds - 1;
     // Meanwhile a third of the cut stays free for other users, as in BBRv3.
-    const double headroom = confirmed ? cut_ / 3 * std::clamp(1 - 3 * beyond, 0.0, 1.0) : 0;
-    return limit_ * (1 - headroom + (beyond > 0 ? 4 * kCut : cut_ - headroom) * beyond * beyond * beyond);
+    const double headroom = confirmed ? kCut / 3 * std::clamp(1 - 3 * beyond, 0.0, 1.0) : 0;
+    return limit_ * (1 - headroom + (beyond > 0 ? 4 * kCut : kCut - headroom) * beyond * beyond * beyond);
   }
   // Whether packets left well under the limit, and before other users could take the room.
   bool Reduced(int64_t ago_us) const {
@@ -70,12 +65,11 @@ class Ceiling {
   }
 
  private:
-  static constexpr double kTopHoldsUs = 60e6;
+  static constexpr double kHoldsUs = 2e6, kTopHoldsUs = 60e6;
 
   Alarm alarm_{};
   // The limit of this cut, of the one before, and the highest of the recent ones.
   double limit_ = 0, before_ = 0, top_ = 0;
-  double cut_ = 0;
   int64_t age_ = 0;
   bool measured_ = false;
 };

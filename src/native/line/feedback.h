@@ -46,8 +46,6 @@ struct Allowance {
   bool binding = false;
   // No queue stands.
   bool has_room = true;
-  // A sender that is late may make up for at most this time at once.
-  int64_t burst_us = 60'000;
   // The round trip without queues, and the share of packets that the line loses at any load. 0 and empty while unknown.
   int64_t base_rtt_us = 0;
   std::optional<double> own_loss = std::nullopt;

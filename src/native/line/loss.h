@@ -39,38 +39,34 @@ class Loss {
     kYielded,
     // The first packets on a line, which may lose any share of them.
     kFirst,
-    // The line's queue seems to have room, so only gross loss is congestion.
-    kRoomy,
     // Loss that raises no alarm counts as the line's own.
     kUnknown,
-    // A long queue stands, or the rate is near one that the line has refused. The loss says nothing about the line's own.
+    // A long queue stands. The loss says nothing about the line's own.
     kHeavy,
   };
 
-  // True if the loss is so far above the line's own that chance does not explain it (Page's CUSUM test). Without `learns`, loss
-  // under an unknown load does not count as the line's own. `lump`: the sender may report so many packets before their losses.
-  bool Note(const Feedback& feedback, Load load, bool learns, double lump) {
+  // True if the loss is so far above the line's own that chance does not explain it (Page's CUSUM test).
+  // `lump`: the sender may report so many packets before their losses.
+  bool Note(const Feedback& feedback, Load load, double lump) {
     const Count seen = CountOf(feedback);
     CheckForLess(seen, lump);
     const bool innocent = load == Load::kLight || load == Load::kReduced || load == Load::kYielded;
-    learns = learns && !innocent && load != Load::kHeavy;
+    const bool learns = !innocent && load != Load::kHeavy;
     if (seen.lost > 0 && (innocent || (learns && evidence_ == 0))) burst_ += (std::min(seen.lost, 6.0) - burst_) / 16;
-    if (innocent) Learn({seen.packets, std::min(seen.lost, burst_ + 2 + seen.packets * (own() + 0.025))});
+    if (innocent) Learn(seen);
     const double usual = std::clamp((own_.lost + 1) / (own_.packets + 100), load == Load::kFirst ? 0.15 : 0, kMostOwn);
     const double raised = 1.3 * usual + Margin(load);
-    // Other users of a clean line yield to each loss, so a sender that waits for many would displace them.
-    const double enough = load == Load::kHeavy ? std::min(kAlarm, 3 + 1000 * usual) : kAlarm;
     // Loss that comes in bursts is less evidence, and one burst is never enough.
     const double evidence = (seen.lost * std::log(raised / usual) - seen.packets * (raised - usual)) / burst_;
-    evidence_ = load == Load::kLight ? 0 : evidence_ + std::min(evidence, enough * (load == Load::kHeavy ? 0.7 : 0.35));
+    evidence_ = load == Load::kLight ? 0 : evidence_ + std::min(evidence, 0.35 * kAlarm);
     suspect_.Add(seen);
-    if (evidence_ > 0 && evidence_ < enough) return false;
+    if (evidence_ > 0 && evidence_ < kAlarm) return false;
     const bool alarm = evidence_ > 0;
     if (alarm) alarming_ = suspect_;
     // Leaving the alarms out would keep an estimate that is too low.
     if (learns) Learn({suspect_.packets, std::min(suspect_.lost, (alarm ? 1.3 * usual : raised) * suspect_.packets)});
     // The estimate may include earlier congestion. The packets after the cut are to decide.
-    if (alarm) own_.Limit(HUGE_VAL, load == Load::kFirst ? 0.1 : std::max(12 * burst_, 1500 * own_.share()));
+    if (alarm) own_.Limit(HUGE_VAL, load == Load::kFirst ? 0.1 : std::max(3 * burst_, 300 * own_.share()));
     suspect_ = {};
     evidence_ = 0;
     return alarm;
@@ -80,7 +76,7 @@ class Loss {
     all_.Add(CountOf(feedback));
     all_.Limit(kRecent, kRecent);
   }
-  // This loss has gone on at a far lower rate, so it is the line's own.
+  // The line has lost these packets while it had room.
   void Adopt(const Count& innocent) {
     if (innocent.packets == 0) return;
     own_ = innocent;
@@ -102,8 +98,7 @@ class Loss {
   // The share of packets that congestion must add to the line's own loss.
   static double Margin(Load load) {
     if (load == Load::kFirst) return 0.2;
-    if (load == Load::kRoomy || load == Load::kYielded) return 0.05;
-    return load == Load::kHeavy ? 0.002 : 0.01;
+    return load == Load::kYielded ? 0.05 : 0.005;
   }
   void Learn(const Count& seen) {
     own_.Add(seen);
@@ -114,7 +109,7 @@ class Loss {
   void CheckForLess(const Count& seen, double lump) {
     block_.Add(seen);
     if (block_.packets * own() < 20 * std::sqrt(burst_) || block_.packets < 3 * lump) return;
-    if (block_.share() < own() / 4) own_ = block_;
+    if (block_.share() < own() / 2) own_ = block_;
     block_ = {};
   }
 

@@ -14,9 +14,11 @@ class Meter {
   void Note(int64_t arrived_at, int64_t sent_at, uint64_t bytes, int64_t keep_us) {
     last_ = {std::max(last_.arrived_at, arrived_at), std::max(last_.sent_at, sent_at), last_.total + bytes};
     if (points_.empty() || last_.arrived_at - points_.back().arrived_at >= kStepUs) points_.push_back(last_);
-    while (points_.size() > kMostPoints || (points_.size() > kLeastPoints && points_[1].arrived_at < arrived_at - keep_us)) {
-      points_.pop_front();
-    }
+    // A slow sender needs older points, or it could never show a higher rate.
+    const auto suffices = [&](const Point& point) {
+      return point.arrived_at < arrived_at - keep_us && last_.total - point.total >= kLeastBytes;
+    };
+    while (points_.size() > kMostPoints || (points_.size() > kLeastPoints && suffices(points_[1]))) points_.pop_front();
   }
   int64_t now() const { return last_.arrived_at; }
 

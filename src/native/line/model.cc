@@ -9,11 +9,13 @@ constexpr int64_t kTargetUs = 16'000;
 constexpr double kFirstRate = 12.5, kFirstWindow = 64 * kPacket;
 constexpr double kLeastWindow = 6 * kPacket;
 constexpr double kSlowestPacketUs = 100'000;
-// A line with room in its queue is believed to keep it for about this time.
-constexpr double kDepthHoldsUs = 20e6;
-// A shorter delay may be jitter, on a line with a policer and no buffer.
-constexpr int64_t kLeastBufferUs = 3000;
-// Reports in a row that show a queue before it counts. One late packet may have waited in a busy host.
+// A shorter delay at a loss may be jitter, on a line with a policer and no buffer.
+constexpr double kLeastBufferUs = 6000;
+// The findings about a buffer fade in this time, because the line may change and a loss may have had another cause.
+constexpr double kBufferHoldsUs = 60e6;
+// Times the square of the swing: about 0.4 s on a mobile line in motion, and nothing on a steady one.
+constexpr double kReserveUs = 6e6;
+// Reports in a row that show a queue before it counts. One late packet may have waited in a busy host (steady-flow.test.ts).
 constexpr int kFullReports = 4;
 
 double Real(int64_t value) { return static_cast<double>(value); }
@@ -26,8 +28,7 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   const int64_t sent_at = now_us - (feedback.rtt_us > 0 ? feedback.rtt_us : delay_.rtt()), passed = now_us - reported_at_;
   meter_.Note(now_us - delay_.back(), sent_at, feedback.delivered, 2 * delay_.rtt() + 100'000);
   if (feedback.backlogged) {
-    if (backlogged_at_ == reported_at_) ceiling_.Age(std::min(passed, delay_.rtt()));
-    backlogged_at_ = now_us;
+    ceiling_.Age(std::min(passed, delay_.rtt() + 2 * PacketTime()));
     lag_us_ = feedback.lag_us;
     trims_ = feedback.self_regulated;
     if (!trims_ && std::exchange(cut_while_trimming_, false)) {
@@ -36,17 +37,16 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
     }
   }
   reported_at_ = now_us;
-  depth_ *= std::exp(-Real(passed) / kDepthHoldsUs);
-  least_queue_ = std::min(least_queue_ + Real(passed) / 500, Real(delay_.queue()));
+  FollowBuffer(std::min(passed, delay_.rtt()));
 
   // The sender has waited for its window or its host, or the line was silent, as when a satellite hands over.
   const bool silence = Real(passed - 2 * lag_us_) > 25'000 + 4 * kPacket / std::max(rate_, kLeastRate);
   const bool gross = feedback.lost >= 8 && feedback.lost * 3 >= feedback.packets;
-  // A line that is silent between all reports is merely slow.
-  const bool outage = !std::exchange(after_gross_loss_, gross) && gross && silence;
+  // The trains of the search lose their tails in a short buffer, which looks the same.
+  const bool outage = gross && silence && !searching();
   const bool before_cut = sent_at < ceiling_.alarm().at + lag_us_ + delay_.base() / 4;
-  if (outage || (silence && !gross) || (!loss_.suspects() && !before_cut)) lossy_since_ = meter_.now();
-  if (outage || !feedback.backlogged) busy_since_ = meter_.now();
+  if (silence || (!loss_.suspects() && !before_cut)) lossy_since_ = meter_.now();
+  if (!feedback.backlogged) busy_since_ = meter_.now();
 
   rivals_.Shorten(delay_.queue());
   FollowRate(sent_at, silence && passed > delay_.queue());
@@ -61,22 +61,32 @@ void Model::Report(int64_t now_us, const Feedback& feedback) {
   const int64_t longer = rivals_.Note({now_us, sent_at, delay_.queue(), OwnTarget(), PacketTime(), delay_.rtt() + 2 * lag_us_,
                                        lag_us_, rate_, trim_.peak(), QueueStands(), may_pause});
   if (longer > 0) delay_.Lengthen(longer);
-  trim_.Note(now_us, feedback, delay_.queue() > 2 * Target());
-  if (trim_.Probe(now_us, trims_ && feedback.backlogged, delay_.queue(), Target())) delay_.Lengthen(delay_.queue());
-  if (trim_.GivesUp(now_us) && trims_ && !QueueStands()) {
-    loss_.Adopt(trim_.innocent());
+  if (const auto found = trim_.Note(now_us, feedback, now_us - sent_at - delay_.base(), Target())) {
+    loss_.Adopt(found->own_loss);
+    if (found->longer_us > 0) delay_.Lengthen(found->longer_us);
     ceiling_ = {};
   }
+}
+
+void Model::FollowBuffer(int64_t passed_us) {
+  const double queue = Real(delay_.queue()), fade = std::exp(-Real(passed_us) / kBufferHoldsUs);
+  depth_ = std::max(depth_ * fade, queue);
+  buffer_ = buffer_ < kLeastBufferUs || buffer_ > 2 * Real(UsualTarget()) ? 0 : std::max(buffer_ / fade, queue);
 }
 
 int64_t Model::PacketTime() const { return rate_ > 0 ? static_cast<int64_t>(std::min(kPacket / rate_, kSlowestPacketUs)) : 0; }
 
 // A slow sender keeps a few packets more, which also moves several senders towards equal shares.
-int64_t Model::OwnTarget() const { return std::max(kTargetUs, delay_.base() / 8) + 3 * PacketTime(); }
+int64_t Model::UsualTarget() const { return std::max(kTargetUs, delay_.base() / 8) + 3 * PacketTime(); }
+
+// A short buffer stays half empty. A target under two packets would count their own time on the line as a queue.
+int64_t Model::OwnTarget() const {
+  if (buffer_ < kLeastBufferUs || trims_) return UsualTarget();
+  return std::min(std::max(static_cast<int64_t>(buffer_ / 2), 2000 + 2 * PacketTime()), UsualTarget());
+}
 
 bool Model::QueueStands() const {
-  // The search has to notice the queue of a short train.
-  const int64_t own = searching() ? std::min(OwnTarget(), 2 * kTargetUs + 3 * PacketTime()) : OwnTarget();
+  const int64_t own = OwnTarget();
   return delay_.queue() > std::min(rivals_.foreign(), own) + own * 2 / 3;
 }
 
@@ -95,43 +105,35 @@ void Model::FollowRate(int64_t sent_at, bool may_have_idled) {
 }
 
 void Model::FollowLoss(int64_t now_us, const Feedback& feedback) {
-  if (feedback.lost == 0) depth_ = std::max(depth_, Real(delay_.queue()));
-  // A buffer that ends just under the target overflows steadily, and that loss must not pass for the line's own.
-  const bool presses = feedback.backlogged && QueueStands() && delay_.queue() < Target() && !ceiling_.Reduced(delay_.rtt());
   // The kernel counts a loss when it retransmits, which is up to a round trip after the arrivals around it.
   const double lump = feedback.self_regulated ? rate_ * Real(delay_.rtt()) / kPacket : 0;
-  const bool alarm = loss_.Note(feedback, LoadOf(feedback), !presses, lump);
+  const bool alarm = loss_.Note(feedback, LoadOf(feedback), lump);
   const bool explained = ceiling_.IsExplainedBy(loss_.own());
-  const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || ceiling_.Rate() > (QueueStands() ? 2 : 16) * rate_);
+  const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || ceiling_.Rate() > 4 * rate_);
   if (explained || outgrown) {
     ceiling_ = {};
   } else if (alarm && delay_.queue() < Target() * 9 / 8) {
     // A queue above its target lowers the rate anyway.
     Cut(now_us);
   }
+  if (alarm) buffer_ = depth_;
 }
 
 Loss::Load Model::LoadOf(const Feedback& feedback) const {
-  const int64_t queue = delay_.queue();
   const double in_round = static_cast<double>(meter_.Bytes(delay_.rtt())) + static_cast<double>(feedback.lost) * kPacket;
   if (!feedback.backlogged && in_round < kLeastWindow && feedback.packets < 8) return Loss::Load::kLight;
-  if (queue > OwnTarget() * 3 / 2) return Loss::Load::kHeavy;
+  if (delay_.queue() > OwnTarget() * 3 / 2) return Loss::Load::kHeavy;
   if (searching() && !loss_.settled()) return Loss::Load::kFirst;
-  // Other users keep a short buffer full, so a loss that outlasts our cut is still congestion.
-  if (ceiling_.stands() && Real(queue - kLeastBufferUs) > least_queue_ && Real(queue) > depth_ * 0.7) return Loss::Load::kHeavy;
   if (!trims_ && ceiling_.Yielded()) return Loss::Load::kYielded;
   if (!trims_ && ceiling_.measured() && ceiling_.Reduced(delay_.rtt())) return Loss::Load::kReduced;
-  if (depth_ > Real(OwnTarget()) && Real(queue) < depth_ * 0.8) return Loss::Load::kRoomy;
-  if (ceiling_.stands()) return Loss::Load::kHeavy;
-  return loss_.settled() ? Loss::Load::kUnknown : Loss::Load::kRoomy;
+  return Loss::Load::kUnknown;
 }
 
 void Model::Cut(int64_t now_us) {
   const double steered = std::min(ceiling_.Rate(), rate_ > 0 ? Gain() * rate_ : kFirstRate);
-  const double sent = std::max(steered, trims_ ? trim_.Least(now_us) : 0);
-  ceiling_.Cut({now_us, delay_.base(), delay_.rtt(), sent, loss_.alarming(), loss_.own(), trim_.record()});
+  const double sent = std::max(steered, trims_ ? trim_.Least() : 0);
+  ceiling_.Cut({now_us, delay_.base(), delay_.rtt(), sent, loss_.alarming(), loss_.own()});
   cut_while_trimming_ = trims_;
-  depth_ = Real(delay_.queue());
   rate_ = full_rate_ = ceiling_.limit();
   MeasureLimit();
 }
@@ -149,7 +151,7 @@ double Model::Gain() const {
   // The queue approaches its target within two round trips, which is as fast as feedback allows without a swing.
   const double gain = 1 + Real(Target() - delay_.queue()) / Real(2 * (delay_.rtt() + lag_us_));
   // A line that has carried more than its known rate may carry much more.
-  const double known = trims_ ? std::max(trim_.peak(), full_rate_) : full_rate_;
+  const double known = trims_ && rate_ < trim_.peak() ? trim_.peak() : full_rate_;
   const double search = QueueStands() ? 0 : std::clamp(rate_ / known - 1.03, 0.0, 1.0);
   // So may one whose queue is empty well under its recent rate.
   const bool recovers = rate_ < 0.8 * trim_.peak() && delay_.queue() < OwnTarget() / 2;
@@ -158,7 +160,7 @@ double Model::Gain() const {
 
 Allowance Model::Allow(int64_t now_us) const {
   Allowance allowance{kFirstRate, static_cast<uint64_t>(kFirstWindow), rivals_.NextChange(now_us), !searching(), !QueueStands()};
-  if (trims_ && trim_.probes()) allowance.has_room = true;
+  if (trims_ && trim_.tries()) allowance.has_room = true;
   if (delay_.known()) allowance.base_rtt_us = delay_.base();
   if (loss_.known()) allowance.own_loss = loss_.own();
   if (rate_ == 0) return allowance;
@@ -173,16 +175,12 @@ Allowance Model::Allow(int64_t now_us) const {
   // A short queue shows that a dip of the line is over.
   const double expected = delay_.queue() < Target() ? usual_.After(rate_) : rate_;
   double rate = std::min(std::max(Gain() * expected, rivals_.Floor(now_us)), ceiling_.Rate());
-  if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least(now_us) : 2 * rate_);
-  // The line has a buffer, but a short one. Where it also loses much by itself, that is too uncertain to slow a busy host for.
-  if (ceiling_.stands() && ceiling_.Rate() < 1.3 * ceiling_.limit() && depth_ > kLeastBufferUs && loss_.own() < 0.02) {
-    allowance.burst_us = static_cast<int64_t>(std::clamp(depth_ / 2, 4000.0, 60'000.0));
-  }
+  if (trims_) rate = std::max(rate, trim_.peak() > 0 ? trim_.Least() : 2 * rate_);
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
   const int64_t holds = delay_.base() + delay_.back() + Target() * 3 / 2 + 10'000;
-  // A line that speeds up needs packets in its queue for the round trip until that is known here.
-  const double reserve = 4 * usual_.swing() * Real(delay_.base());
-  const double window = std::max(rate, usual_.After(rate_)) * (Real(holds) + reserve) * sent_per_arrived;
+  // A line that jumps also holds back acknowledgements, and then needs data to go on with.
+  const double reserve = usual_.mean() * usual_.swing() * usual_.swing() * kReserveUs;
+  const double window = (std::max(rate, usual_.After(rate_)) * Real(holds) + reserve) * sent_per_arrived;
   allowance.window = static_cast<uint64_t>(std::max(window, kLeastWindow));
   allowance.rate = (rivals_.Pauses(now_us) ? rivals_.paused_rate() : rate) * sent_per_arrived;
   return allowance;

@@ -24,6 +24,7 @@ class Model {
   View Show(int64_t now_us) const;
 
  private:
+  void FollowBuffer(int64_t passed_us);
   void FollowRate(int64_t sent_at, bool may_have_idled);
   void FollowLoss(int64_t now_us, const Feedback& feedback);
   Loss::Load LoadOf(const Feedback& feedback) const;
@@ -32,6 +33,7 @@ class Model {
 
   bool searching() const { return full_rate_ == 0; }
   int64_t PacketTime() const;
+  int64_t UsualTarget() const;
   int64_t OwnTarget() const;
   int64_t Target() const { return rivals_.foreign() + OwnTarget(); }
   bool QueueStands() const;
@@ -48,7 +50,7 @@ class Model {
   double rate_ = 0, full_rate_ = 0;
   // The most bytes that have arrived within one round trip.
   uint64_t best_round_ = 0;
-  int64_t reported_at_ = 0, backlogged_at_ = 0, full_at_ = 0;
+  int64_t reported_at_ = 0, full_at_ = 0;
   // Of the backlogged senders: Feedback's `lag_us` and `self_regulated`.
   int64_t lag_us_ = 0;
   bool trims_ = false;
@@ -58,11 +60,8 @@ class Model {
   int64_t busy_since_ = 0, full_since_ = 0, lossy_since_ = 0;
   // Reports since `full_since_`.
   int full_reports_ = 0;
-  bool after_gross_loss_ = false;
-  // The longest queue that the line has held without loss, fading.
-  double depth_ = 0;
-  // The shortest queue of the last seconds. It may belong to a longer path.
-  double least_queue_ = 0;
+  // The longest recent queue. And the same at the last loss, unless that buffer has room for the usual target.
+  double depth_ = 0, buffer_ = 0;
 };
 
 }  // namespace arctic::line

@@ -96,25 +96,25 @@ class Rivals {
 
   void Judge(const Sight& sight) {
     const double ours = 1 - static_cast<double>(pause_.rest) / static_cast<double>(pause_.queue);
-    const bool crowded = pause_.rest > (sight.own_target + sight.packet) / 2 && (ours < 0.7 || floor_ > 0);
+    const bool crowded = pause_.rest > (sight.own_target + sight.packet) / 2;
     // One pause may have met a line that was just slowing down.
     const bool twice = std::exchange(crowded_, crowded) && crowded, starved = ours < kShare / 2;
     foreign_ = std::min(pause_.rest, std::exchange(last_rest_, pause_.rest));
-    const double from = floor_ > 0 ? floor_ : pause_.rate;
+    const double from = floor_ > 0 ? std::min(floor_, sight.peak) : pause_.rate;
     double most = std::max(from * (starved ? 1.5 : 1.1), kShare * sight.peak);
-    if (ours > 0.9) {
+    if (IsEmpty(pause_.rest, sight)) {
       alone_rate_ = pause_.rate;
       alone_until_ = sight.now + 3 * kSteadyUs;
     }
     // A longer path looks like other users until it has proved steady. Meanwhile the floor must not flood it.
     if (sight.now < alone_until_) most = std::min(most, 0.9 * alone_rate_);
-    floor_ = twice ? std::clamp(kShare * pause_.rate / std::max(ours, 0.2), std::min(from * 0.8, most), most) : 0;
+    floor_ = twice ? std::min(kShare * pause_.rate / std::max(ours, 0.2), most) : 0;
     doubtful_ = crowded && (!twice || starved);
   }
 
-  // A queue varies, and a path does not.
+  // A queue varies, and a path only has its jitter.
   int64_t TakeSteady(int64_t now_us) {
-    if (!crowded_ || std::abs(pause_.rest - steady_rest_) > 1500 + steady_rest_ / 100) {
+    if (!crowded_ || std::abs(pause_.rest - steady_rest_) > 4000 + steady_rest_ / 30) {
       steady_rest_ = pause_.rest;
       steady_since_ = now_us;
     }

@@ -1,8 +1,13 @@
 // The bounds for senders that have a congestion control of their own. Their figures are too coarse to steer by, but they show
 // a steady line's rate. Just under that rate its queue drains, and other users get a share.
+//
+// The cap follows the peak rate, and the peak follows the cap. Loss or delay that the senders do not cause would lower both
+// without end. So senders that stay slow, or keep seeing a queue, get a trial with a higher cap. If they then carry more, the
+// line was not full before: its loss at that time was its own, and its steady queue was a longer path.
 #pragma once
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "loss.h"
@@ -11,87 +16,94 @@ namespace arctic::line {
 
 class Trim {
  public:
-  // `crowded`: the queue is far above its target.
-  void Note(int64_t now_us, const Feedback& feedback, bool crowded) {
-    bytes_ += feedback.delivered;
-    counted_.Add(CountOf(feedback));
-    if (const int64_t passed = now_us - counted_since_; !feedback.backlogged || passed >= kCountUs) {
-      if (feedback.backlogged) NoteRate(now_us, static_cast<double>(bytes_) / static_cast<double>(passed));
-      bytes_ = 0;
-      counted_ = {};
-      counted_since_ = now_us;
-    }
-    if (!crowded || !feedback.backlogged || now_us < released_until_) calm_at_ = now_us;
-    // The queue belongs to others, or the path has become longer. Yielding further would only starve the senders.
-    if (now_us - calm_at_ >= kPatienceUs) released_until_ = now_us + kReleaseUs;
+  // Of a trial that has carried more.
+  struct Finding {
+    Count own_loss;
+    int64_t longer_us;
+  };
+
+  // `queue` is that of both directions, which such senders cannot tell apart.
+  std::optional<Finding> Note(int64_t now_us, const Feedback& feedback, int64_t queue, int64_t target) {
+    period_.bytes += feedback.delivered;
+    period_.count.Add(CountOf(feedback));
+    period_.queue = std::min(period_.queue, queue);
+    if (queue > trial_.most_queue) trial_ = {};
+    if (feedback.backlogged && now_us - period_.since < kPeriodUs) return std::nullopt;
+    Period ended = std::exchange(period_, {now_us});
+    if (!feedback.backlogged) return std::nullopt;
+    ended.rate = static_cast<double>(ended.bytes) / static_cast<double>(now_us - ended.since);
+    NotePeak(now_us, ended.rate);
+    if (!feedback.self_regulated) trial_ = {};
+    if (tries()) return Judge(ended, target);
+    if (feedback.self_regulated) Watch(ended, target);
+    return std::nullopt;
   }
-  // A queue that stands may be a longer path. The senders then probe for more, and stop when the queue grows. True if they
-  // have got more without that.
-  bool Probe(int64_t now_us, bool backlogged, int64_t queue, int64_t target) {
-    if (queue < target / 2 || queue > 2 * target || !backlogged) short_at_ = now_us;
-    if (probe_.until == 0 && now_us - short_at_ >= kPatienceUs) probe_ = {now_us + kPatienceUs, queue + target / 2, peak()};
-    if (probe_.until == 0) return false;
-    const bool grew = queue > probe_.most_queue, gained = peak() > 1.15 * probe_.peak;
-    if (!grew && !gained && now_us < probe_.until) return false;
-    probe_ = {};
-    short_at_ = now_us + kPatienceUs;
-    return gained && !grew;
-  }
-  bool probes() const { return probe_.until > 0; }
-  // True once the senders have stayed well under their best rate for long. Least follows the peak, and the peak follows Least,
-  // so a cause that does not go away would lower both without end. The senders are then released for a moment.
-  bool GivesUp(int64_t now_us) {
-    if (slower_us_ < kSlowerUs) return false;
-    slower_us_ = 0;
-    top_ = peak();
-    released_until_ = std::max(released_until_, now_us + 4 * kCountUs);
-    return true;
-  }
-  // The packets of that time which left well under a rate that the line had carried since. A policer loses none of them.
-  const Count& innocent() const { return innocent_; }
+
+  bool tries() const { return trial_.periods_left > 0; }
   // The best rate of the last five to ten seconds under load; 0 before the first.
   double peak() const { return std::max(best_, before_); }
-  // The same of about the last minute under load.
-  double record() const { return record_; }
-  double Least(int64_t now_us) const { return peak() * (now_us < released_until_ || probes() ? 1.25 : 0.85); }
+  // The lowest cap.
+  double Least() const { return std::max(peak(), kLeastPeak) * (tries() ? 1.25 : 0.85); }
 
  private:
-  static constexpr int64_t kCountUs = 750'000, kWindowUs = 5'000'000, kPatienceUs = 4'000'000, kReleaseUs = 10'000'000;
-  // After two windows, Least is under the rate that has arrived since the cause began.
-  static constexpr int64_t kSlowerUs = 2 * kWindowUs + 2'000'000;
+  static constexpr int64_t kPeriodUs = 750'000, kWindowUs = 5'000'000, kNone = std::numeric_limits<int64_t>::max();
+  // 320 kbit/s. A period with fewer packets shows no rate.
+  static constexpr double kLeastPeak = 20 * kPacket / kPeriodUs;
+  static constexpr int kPatience = 12, kTrialPeriods = 3;
 
-  void NoteRate(int64_t now_us, double rate) {
+  struct Period {
+    int64_t since = 0;
+    uint64_t bytes = 0;
+    double rate = 0;
+    Count count{};
+    // The shortest.
+    int64_t queue = kNone;
+  };
+  struct Trial {
+    int periods_left = 0;
+    // It ends early above this queue.
+    int64_t most_queue = kNone;
+    Period before{};
+  };
+
+  void NotePeak(int64_t now_us, double rate) {
     if (now_us - window_at_ >= kWindowUs) {
-      before_ = best_;
-      best_ = 0;
+      before_ = std::exchange(best_, 0);
       window_at_ = now_us;
     }
     best_ = std::max(best_, rate);
-    record_ = std::max(record_ * 0.99, rate);
     top_ = std::max(top_, rate);
-    slower_us_ = rate < 0.9 * top_ ? slower_us_ + kCountUs : 0;
-    // The first slow count may have begun on the faster line.
-    plateau_ = slower_us_ > kCountUs ? std::max(plateau_, rate) : 0;
-    if (plateau_ == 0) innocent_ = {};
-    // Losses are reported late, so they may belong to the count before.
-    if (std::max(rate, std::exchange(last_rate_, rate)) < 0.9 * plateau_) innocent_.Add(counted_);
   }
 
-  uint64_t bytes_ = 0;
-  double best_ = 0, before_ = 0, record_ = 0;
-  int64_t counted_since_ = 0, window_at_ = 0, calm_at_ = 0, released_until_ = 0;
-  // When the queue was last short.
-  int64_t short_at_ = 0;
-  struct {
-    int64_t until = 0, most_queue = 0;
-    double peak = 0;
-  } probe_;
-  // The best rate since the senders were last released by GivesUp, and their time under load since they were near it.
-  double top_ = 0;
-  int64_t slower_us_ = 0;
-  // The best rate of that time, and the rate of the last count.
-  double plateau_ = 0, last_rate_ = 0;
-  Count counted_, innocent_;
+  void Watch(const Period& period, int64_t target) {
+    const bool slow = period.rate < 0.9 * top_;
+    // A slow period after a fast one may report that one's losses.
+    const double rate = std::max(period.rate, std::exchange(last_rate_, period.rate));
+    // Other users of a short buffer need the longer wait to gain their share.
+    doubts_ = period.queue > target / 2 ? doubts_ + 2 : slow ? doubts_ + 1 : 0;
+    if (doubts_ < kPatience) return;
+    doubts_ = 0;
+    top_ = 0;
+    // A short queue at the usual rate is probably our own, and the trial must not delay a call.
+    trial_ = {kTrialPeriods, slow || period.queue > 2 * target ? kNone : period.queue + target * 3 / 4, period};
+    trial_.before.rate = rate;
+  }
+
+  std::optional<Finding> Judge(const Period& period, int64_t target) {
+    trial_.periods_left -= 1;
+    if (period.rate < 1.1 * trial_.before.rate) return std::nullopt;
+    const Period before = std::exchange(trial_, {}).before;
+    // The queue of other users changes, and a path does not.
+    return Finding{before.count, std::abs(period.queue - before.queue) < target ? std::min(period.queue, before.queue) : 0};
+  }
+
+  Period period_;
+  Trial trial_;
+  // Periods in a row that were slow. One with a queue counts twice.
+  int doubts_ = 0;
+  // `top_` is the best rate since the last trial began.
+  double best_ = 0, before_ = 0, top_ = 0, last_rate_ = 0;
+  int64_t window_at_ = 0;
 };
 
 }  // namespace arctic::line

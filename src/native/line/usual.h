@@ -17,13 +17,14 @@ class Usual {
     const auto follow = [step](double* average, double value, double us) {
       *average -= (value - *average) * std::expm1(-step / us);
     };
-    follow(&swing_, std::abs(rate - recent_) / std::max(recent_, rate), 3e6);
+    follow(&swing_, std::abs(rate - recent_) / std::max(recent_, rate), 1.5e6);
     follow(&recent_, rate, 0.1e6);
     follow(&mean_, rate, 1e6);
   }
 
   // A line that swings by a fifth soon returns from a dip to its mean. A steady line stays at its new rate.
   double After(double rate) const { return rate + std::max(mean_ - rate, 0.0) * std::min(5 * swing_, 1.0); }
+  double mean() const { return mean_; }
   // From 0 on a steady line to 1.
   double swing() const { return swing_; }
 

@@ -20,6 +20,7 @@ class Bbr {
     // A timeout probes with one segment. The kernel undoes it when the segments were only late.
     if (now_ - heard_at_ > (rtt_us + std::max<int64_t>(200'000, rtt_us)) << backoff_) {
       backoff_ += 1;
+      if (replaced && now_ - heard_at_ > 2'000'000) backoff_ = 0, heard_at_ = now_;
       Send();
     }
     const double rate = std::min(cap, Gain() * std::max(bandwidth(), rounds_ < 2 ? 10.0 * 1500 / Real(rtt_us) : 0));
@@ -39,6 +40,8 @@ class Bbr {
 
   double cap = 1e9;
   bool sending = false;
+  // The relay replaces a link that is silent for 2 s, which ends its backoff.
+  bool replaced = false;
   // Bytes on the line and payload at the receiver, until the simulator takes them; and segments as the sender knows them.
   uint64_t wire = 0, received = 0, delivered = 0, lost = 0;
   int64_t rtt_us = 100'000, least_rtt_us = INT64_MAX;

@@ -64,13 +64,15 @@ export const use = (outcome: Outcome, scenario: Scenario): number =>
 export function figuresOf(outcome: Outcome, scenario: Scenario) {
   const loss = Number(scenario['lossThen'] ?? scenario['loss'] ?? 0);
   const used = use(outcome, { ...scenario, loss });
+  const added = (ms: number): number => Math.min(ms, 5_000) - scenario.rtt - Number(scenario['longer'] ?? 0);
   return {
     use: used,
     /** The use of other users; and of the agent with the least, by an equal share. */
     others: (used * outcome.others) / total(outcome),
     least: (used * Math.min(...outcome.rates) * outcome.rates.length) / total(outcome),
-    /** Milliseconds added to a call, at the 95th percentile. */
-    delay: Math.min(outcome.call, 5_000) - scenario.rtt - Number(scenario['longer'] ?? 0),
+    /** Milliseconds added to a call, at the 95th percentile and in the median. */
+    delay: added(outcome.call),
+    median: added(outcome.callMedian),
     callLoss: outcome.callLoss,
     /** Bytes sent for a byte of payload, without those that the line loses by itself. */
     waste: (outcome.sent * (1 - loss / 100)) / Math.max(outcome.rates[0] ?? 0, 0.01),

@@ -56,6 +56,7 @@ WireSettings WireOf(const Words& given, const std::string& way) {
   wire.chances = ChancesOf(given.Text(way + "Capacity"), wire.rate);
   wire.delay = given("rtt") * 500;
   wire.jitter = given("jitter") * 1000;
+  wire.jitter_at = kBegin + given.Time("jitterAt", -1e6);
   wire.loss = given("loss") / 100;
   wire.calm_at = kBegin + given.Time("calmAt", 1e6);
   wire.loss_at = kBegin + given.Time("lossAt", 1e6);
@@ -140,6 +141,7 @@ void Run(const Words& given) {
       Pair::End* ends = pairs[0].ends;
       for (Bbr& bbr : bbrs[way]) {
         bbr.sending = sending && now >= begin && now < kcp_from;
+        bbr.replaced = trimmed;
         bbr.Step();
         ends[way].wire += std::exchange(bbr.wire, 0);
         ends[1 - way].received += std::exchange(bbr.received, 0);

@@ -23,6 +23,8 @@ struct WireSettings {
   // The delay grows by `longer` at this time.
   int64_t reroute_at = INT64_MAX;
   double longer = 0;
+  // The jitter begins at this time.
+  int64_t jitter_at = 0;
   // The loss changes at this time.
   int64_t loss_at = INT64_MAX;
   double loss_then = 0;
@@ -61,7 +63,7 @@ class Wire {
     losing_ = Chance() < (settings_.burst <= 1 ? loss : losing_ ? 1 - 1 / settings_.burst : begins);
     if (losing_) return;
     const double delay = settings_.delay + (now_us >= settings_.reroute_at ? settings_.longer : 0);
-    last_at_ = std::max(last_at_, free_at_ + delay + Chance() * settings_.jitter);
+    last_at_ = std::max(last_at_, free_at_ + delay + Chance() * (now_us >= settings_.jitter_at ? settings_.jitter : 0));
     packets_.emplace_back(last_at_, std::move(arrive));
   }
   void Deliver(int64_t now_us) {
