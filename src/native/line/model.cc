@@ -112,8 +112,8 @@ void Model::FollowLoss(int64_t now_us, const Feedback& feedback) {
   const bool outgrown = ceiling_.stands() && (rate_ > 2 * ceiling_.limit() || ceiling_.Rate() > 4 * rate_);
   if (explained || outgrown) {
     ceiling_ = {};
-  } else if (alarm && delay_.queue() < Target() * 9 / 8) {
-    // A queue above its target lowers the rate anyway.
+  } else if (alarm && delay_.queue() < (rivals_.foreign() + UsualTarget()) * 9 / 8) {
+    // A longer queue lowers the rate anyway. That of a short buffer cannot grow enough to do so.
     Cut(now_us);
   }
   if (alarm) buffer_ = depth_;

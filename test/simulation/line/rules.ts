@@ -23,22 +23,22 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a short buffer stays half empty': {
     code: ['model.cc', 'if (alarm) buffer_', 'if (false) buffer_'],
     line: 'seed=18 down=2.29 up=0.5 rtt=159 flows=1 seconds=25 queue=31.4 jitter=7.33',
-    keeps: ['callLoss', '<', 22.5],
+    keeps: ['callLoss', '<', 22.6],
   },
   'the longest recent queue shows the buffer': {
     code: ['model.cc', 'depth_ * fade', '0.0'],
     line: 'seed=125 down=35 up=1.4 rtt=35.1 flows=1 seconds=15 queue=259 jitter=23 loss=3.34 burst=3',
-    keeps: ['use', '>', 0.919],
+    keeps: ['use', '>', 0.931],
   },
   'a longer queue corrects the buffer': {
     code: ['model.cc', 'std::max(buffer_ / fade, queue)', 'buffer_'],
     line: 'seed=139 down=14 rtt=235 queue=11 jitter=17 jitterAt=5 seconds=20 from=6',
-    keeps: ['use', '>', 0.885],
+    keeps: ['use', '>', 0.888],
   },
   'a target holds at least two packets': {
     code: ['model.cc', '2000 + 2 * PacketTime()', '0L'],
     line: 'seed=98 down=4.48 up=0.693 rtt=466 flows=8 seconds=25 queue=16.1',
-    keeps: ['use', '>', 0.8],
+    keeps: ['use', '>', 0.799],
   },
   "the peer's clock tells the two queues apart": {
     code: ['delay.h', 'if (feedback.one_way_us) {', 'if (std::optional<uint32_t>()) {'],
@@ -48,7 +48,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a line that may have idled is not measured': {
     code: ['model.cc', 'silence && passed > delay_.queue()', 'false'],
     line: 'seed=98 down=18.6 up=17.9 rtt=161 flows=1 seconds=25 police=94.1 jitter=20 steps=2011:1,290:0',
-    keeps: ['use', '>', 0.787],
+    keeps: ['use', '>', 0.778],
   },
   'the least of a few samples is the queue': {
     code: ['delay.h', 'std::clamp<int64_t>(base_ / 16, 4000, 20000)', '0'],
@@ -108,7 +108,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "the rate makes up for the line's own loss": {
     code: ['model.cc', '1 / (1 - std::min(loss_.own(),', '1 / (1 - std::min(0.0,'],
     line: 'seed=13 down=16.4 up=3.11 rtt=317 flows=8 seconds=25 queue=11.2 loss=14.8 burst=1',
-    keeps: ['use', '>', 0.731],
+    keeps: ['use', '>', 0.751],
   },
   'packets after a cut make up for little loss': {
     code: ['model.cc', 'ceiling_.Reduced(0)', 'false'],
@@ -118,12 +118,12 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'an outage is no congestion': {
     code: ['model.cc', 'gross && silence', 'false'],
     line: 'seed=133 down=3.41 up=0.649 rtt=362 flows=8 seconds=25 queue=21.1 loss=0.389 burst=1 steps=1616:1,200:0',
-    keeps: ['use', '>', 0.689],
+    keeps: ['use', '>', 0.69],
   },
   'a lost tail of the search is no outage': {
     code: ['model.cc', 'silence && !searching()', 'silence && true'],
     line: 'seed=5 down=5.46 up=1.16 rtt=304 flows=1 seconds=8 queue=6.59',
-    keeps: ['use', '>', 0.536],
+    keeps: ['use', '>', 0.553],
   },
   'packets from before a cut cause no second cut': {
     code: ['model.cc', 'sent_at < ceiling_.alarm().at + lag_us_ + delay_.base() / 4', 'false'],
@@ -131,24 +131,24 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['use', '>', 0.898],
   },
   'a long queue needs no cut': {
-    code: ['model.cc', 'delay_.queue() < Target() * 9 / 8', 'true'],
+    code: ['model.cc', 'delay_.queue() < (rivals_.foreign() + UsualTarget()) * 9 / 8', 'true'],
     line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
     keeps: ['use', '>', 0.424],
   },
   'arrivals measure the limit': {
     code: ['model.cc', 'arriving == 0', 'true'],
     line: 'seed=13 down=16.4 up=3.11 rtt=317 flows=8 seconds=25 queue=11.2 loss=14.8 burst=1',
-    keeps: ['use', '>', 0.504],
+    keeps: ['use', '>', 0.512],
   },
   'later losses refine the limit': {
     code: ['model.cc', 'before_cut && feedback.lost > 0', 'false'],
     line: 'seed=137 down=10.8 up=4.37 rtt=112 flows=1 seconds=6 queue=7.4',
-    keeps: ['use', '>', 0.856],
+    keeps: ['use', '>', 0.854],
   },
   'a silence restarts the measurement of a limit': {
     code: ['model.cc', 'if (silence ||', 'if (false ||'],
     line: 'seed=13 down=13.1 up=3.93 rtt=355 flows=1 seconds=6 queue=14.3',
-    keeps: ['use', '>', 0.648],
+    keeps: ['use', '>', 0.637],
   },
   'a ceiling ages only under load': {
     code: ['model.cc', 'std::min(passed, delay_.rtt() + 2 * PacketTime())', 'passed'],
@@ -207,8 +207,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "loss in a long queue is not the line's own": {
     code: ['model.cc', 'delay_.queue() > OwnTarget() * 3 / 2', 'false'],
-    line: 'seed=105 down=8.87 up=3.89 rtt=454 flows=8 seconds=25 queue=12.5 jitter=20 steps=3520:0.30,2306:0.25,1010:0.43,1324:0.59,968:0.94,981:0.16',
-    keeps: ['callLoss', '<', 19.5],
+    line: 'seed=41 down=10.8 up=1.76 rtt=173 flows=8 seconds=25 queue=9.24 loss=1.07 burst=1 steps=1577:0.21,1338:0.71,2466:0.19,3435:0.44,939:0.77,770:0.44',
+    keeps: ['callLoss', '<', 25.6],
   },
   'a burst of losses is less evidence': {
     code: ['loss.h', 'if (seen.lost > 0 &&', 'if (false &&'],
@@ -218,7 +218,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'one burst raises no alarm': {
     code: ['loss.h', 'std::min(evidence, 0.35 * kAlarm)', 'evidence'],
     line: 'seed=13 down=16.4 up=3.11 rtt=317 flows=8 seconds=25 queue=11.2 loss=14.8 burst=1',
-    keeps: ['use', '>', 0.827],
+    keeps: ['use', '>', 0.835],
   },
   'an alarm weakens the estimate of the loss': {
     code: ['loss.h', 'std::max(3 * burst_, 300 * own_.share())', 'HUGE_VAL'],
@@ -228,12 +228,12 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'the loss of a search that overshot is forgotten': {
     code: ['loss.h', 'HUGE_VAL, load == Load::kFirst', 'HUGE_VAL, false'],
     line: 'seed=6 down=2.94 up=2.02 rtt=173 flows=1 seconds=30 police=98.7 jitter=15.7 loss=0.825 burst=1 agents=3 apart=2 from=12',
-    keeps: ['waste', '<', 1.63],
+    keeps: ['waste', '<', 1.67],
   },
   'far less loss replaces the estimate': {
     code: ['loss.h', 'block_.share() < own() / 2', 'false'],
     line: 'seed=12 down=3.74 up=0.934 rtt=597 flows=1 seconds=25 queue=100 jitter=20 loss=0.516 burst=1 stall=7.33',
-    keeps: ['callLoss', '<', 16.8],
+    keeps: ['callLoss', '<', 16.9],
   },
   'the rate has a floor beside other users': {
     code: ['rivals.h', 'floor_ = twice ?', 'floor_ = false ?'],
@@ -278,7 +278,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a queue that a lower rate leaves starts a pause': {
     code: ['rivals.h', 'stuck = excess &&', 'stuck = false &&'],
     line: 'seed=10 down=17.5 up=4.14 rtt=359 flows=8 seconds=35 police=213 jitter=20 rerouteAt=6 longer=193 from=12',
-    keeps: ['use', '>', 0.688],
+    keeps: ['use', '>', 0.594],
   },
   'a doubtful pause is repeated soon': {
     code: ['rivals.h', 'again = doubtful_', 'again = false'],
@@ -303,7 +303,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'the floor follows the rate that arrives': {
     code: ['rivals.h', 'std::min(floor_, sight.peak)', 'floor_'],
     line: 'seed=30 down=6 rtt=59 police=52 jitter=53 rerouteAt=3 longer=188 seconds=30 from=6',
-    keeps: ['waste', '<', 1.49],
+    keeps: ['waste', '<', 1.42],
   },
   'the floor does not flood a longer path': {
     code: ['rivals.h', 'sight.now < alone_until_', 'false'],
