@@ -148,6 +148,25 @@ t.test("only Arctic's ports count, for the peers that have the address", async (
   t.strictSame([await counts.take([]), await nft('list tables'), state.warnings], [null, '', []]);
 });
 
+t.test('the counts follow the ports of the peers and the uplinks, and lose nothing', async (t) => {
+  const { place, state, counts, echo, sent, ipv4 } = await scene(t);
+  state.devices = [];
+  await counts.follow();
+  const portsFrom = (first: number, length: number) =>
+    Array.from({ length }, (_, at) => ({ protocol: 'tcp', port: first + at }) as const);
+  for (const ports of [portsFrom(OTHER, 1), portsFrom(OTHER, 40), portsFrom(THEIRS, 1)]) {
+    const counted = ports[0]?.port ?? 0;
+    state.places = [{ ...place, ports }];
+    await counts.follow();
+    for (const port of [THEIRS, OTHER]) await echo('entry', ipv4, port);
+    state.devices = ['wan0'];
+    t.strictSame(await sent(), [['b', 1]], `${ports.length} from ${counted}`);
+  }
+  const onUplink = (counts.takeDevices().get('wan0')?.sent ?? 0) / ECHOED;
+  t.equal(Math.round(onUplink), 2, 'the uplink counts since it was declared');
+  t.strictSame(state.warnings, []);
+});
+
 t.test('a lost or refused table reads as unknown, and comes back', async (t) => {
   const { lab, state, counts, echo, sent, nft, ipv4 } = await scene(t, false);
   const holder = createKernel({ netnsPath: namespacePath(lab.host('entry').namespace) });

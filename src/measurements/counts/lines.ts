@@ -1,16 +1,15 @@
 /** Keeps `table inet arctic_lines` while this host has peers, and reads it. No method rejects. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../events/clock.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
-import type { Kernel, NftChange, NftSet } from '../../kernel/contract.ts';
+import type { Kernel, NftChange, NftSet, NftTable } from '../../kernel/contract.ts';
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
 import {
   COUNT_SETS,
   compileLines,
   hexOfDevice,
   LINES_TABLE,
-  peerSets,
   UPLINK_COUNTS,
-  uplinkSet,
 } from '../../reconcilers/firewall/line-counts.ts';
 import type { Bytes, Counted, ServiceBytes } from '../contract.ts';
 import { addBytes } from './payload.ts';
@@ -41,23 +40,28 @@ type Growth = ReturnType<typeof createGrowth>;
 /** After a failure. Each commit wakes the other programs that watch nftables. */
 const RETRY_MS = 30_000;
 
-function changesOf(before: readonly NftSet[], after: readonly NftSet[]): NftChange[] {
+/** Never a replacement of the table, which would lose its counts. */
+function changesOf(before: NftTable, after: NftTable): NftChange[] {
   const lacking = (set: NftSet | undefined, other: NftSet | undefined) => {
     const keys = new Set(other?.elements.map(({ key }) => key));
     return set?.elements.filter(({ key }) => !keys.has(key)) ?? [];
   };
-  return after
+  const ofSets = after.sets
     .flatMap((set, at) => [
-      { kind: 'delete-elements', set: set.name, elements: lacking(before[at], set) } as const,
-      { kind: 'add-elements', set: set.name, elements: lacking(set, before[at]) } as const,
+      { kind: 'delete-elements', set: set.name, elements: lacking(before.sets[at], set) } as const,
+      { kind: 'add-elements', set: set.name, elements: lacking(set, before.sets[at]) } as const,
     ])
     .filter(({ elements }) => elements.length > 0);
+  const ofChains = after.chains
+    .filter((chain, at) => !isDeepStrictEqual(chain, before.chains[at]))
+    .map(({ name, rules }) => ({ kind: 'replace-rules', chain: name, rules }) as const);
+  return [...ofSets, ...ofChains];
 }
 
 export function createLineCounts(options: LineCountsOptions, deps: LineCountsDeps) {
   const { clock, kernel, logger } = deps;
   const { nft } = kernel;
-  let table: { sets: readonly NftSet[]; owned: boolean; grow: Growth; growDevices: Growth } | undefined;
+  let table: { held: NftTable; owned: boolean; grow: Growth; growDevices: Growth } | undefined;
   let owners: Owners = new Map();
   /** By interface: read, and not yet taken. */
   let onDevices = new Map<string, Bytes>();
@@ -93,16 +97,16 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     const now = clock.monotonic();
     if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
     owners = ownersOf(deps.places(), owners, now);
-    const sets = [...peerSets([...owners.values()]), uplinkSet(deps.devices())];
+    const wanted = compileLines({ ...options, peers: [...owners.values()], devices: deps.devices() });
     if (table !== undefined) {
-      const changes = changesOf(table.sets, sets);
-      if (changes.length > 0) await nft.changeTable({ ...LINES_TABLE, sets }, changes);
-      table.sets = sets;
+      const changes = changesOf(table.held, wanted);
+      if (changes.length > 0) await nft.changeTable(wanted, changes);
+      table.held = wanted;
     } else if (owners.size > 0) {
       const owned = options.firewallOwner && (await kernel.features()).nftOwner;
-      await nft.replaceTable({ ...compileLines(options.ownPorts, sets), owned });
+      await nft.replaceTable({ ...wanted, owned });
       table = {
-        sets,
+        held: wanted,
         owned,
         grow: createGrowth((hex) => deps.mtuTo(textOfAddress(hex) ?? '') ?? USUAL_MTU),
         growDevices: createGrowth(() => USUAL_MTU),

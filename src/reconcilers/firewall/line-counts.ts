@@ -3,6 +3,8 @@
  *
  * A packet counts if it has one of this agent's ports here, or one of a peer's ports there. A peer behind NAT sends before its address
  * is known, so unknown addresses count too. They have a small set of their own, which a scan may fill.
+ *
+ * Every packet of the host passes these chains. The kernel compares a port far faster than it searches a set, so the ports come first.
  */
 import type { DataPort } from '../../../events/net/data-ports.ts';
 import type { IpFamily, NftChain, NftExpression, NftSet, NftTable } from '../../kernel/contract.ts';
@@ -18,6 +20,7 @@ import {
   lookupSet,
   matchFamily,
   matchInputInterface,
+  matchL4Protocol,
   matchOutputInterface,
   outsideOfRange,
   portBytes,
@@ -32,6 +35,8 @@ export const LINES_TABLE = { family: 'inet', name: 'arctic_lines' } as const;
 /** A count ends so long after its last packet. */
 export const COUNT_IDLE_MS = 60_000;
 const MOST_STRANGERS = 256;
+/** More comparisons than these cost as much as the search in a set. */
+const MOST_COMPARED = 8;
 /** A longer packet is a jumbo frame, or several packets that the kernel handles as one (GSO, GRO). */
 const ETHERNET_MTU = 1500;
 /** Flags in the last part of a count's key. */
@@ -42,6 +47,13 @@ const PROTOCOLS = { tcp: '06000000', udp: '11000000' } as const;
 export interface PeerPorts {
   readonly address: string;
   readonly ports: readonly DataPort[];
+}
+
+export interface LineEnds {
+  readonly ownPorts: readonly DataPort[];
+  readonly peers: readonly PeerPorts[];
+  /** The interfaces of this host's uplinks. */
+  readonly devices: readonly string[];
 }
 
 const countsOf = (whose: 'peers' | 'strangers', family: IpFamily): NftSet => ({
@@ -71,12 +83,6 @@ export const hexOfDevice = (name: string): string =>
     .toString('hex')
     .padEnd(2 * NAME_BYTES, '0');
 
-export const uplinkSet = (devices: readonly string[]): NftSet => ({
-  name: 'uplinks',
-  keyTypes: ['ifname'],
-  elements: elementsOf(devices.map(hexOfDevice)),
-});
-
 export function readCountKey(key: string) {
   const flags = [0, 1, 2, 3, 4, 5, 6, 7].findIndex((one) => key.endsWith(hostWord(one)));
   return {
@@ -91,8 +97,7 @@ export function readCountKey(key: string) {
 const portKey = ({ protocol, port }: DataPort): string => `${PROTOCOLS[protocol]}${portBytes(port)}0000`;
 const elementsOf = (keys: readonly string[]) => [...new Set(keys)].map((key) => ({ key }));
 
-/** The sets that follow the peers' addresses. */
-export const peerSets = (peers: readonly PeerPorts[]): readonly NftSet[] =>
+const peerSets = (peers: readonly PeerPorts[]): readonly NftSet[] =>
   FAMILIES.flatMap((family): NftSet[] => {
     const own = peers.filter(({ address }) => address.length === 2 * ADDRESSES[family].length);
     return [
@@ -115,12 +120,18 @@ const matchLong = (family: IpFamily): NftExpression[] => [
   outsideOfRange(portBytes(1), portBytes(family === 'ipv4' ? ETHERNET_MTU : ETHERNET_MTU - 40)),
 ];
 
-function chainsOf(direction: 'sent' | 'received'): NftChain[] {
+function chainsOf(direction: 'sent' | 'received', { ownPorts, peers, devices }: LineEnds): NftChain[] {
   const isSent = direction === 'sent';
   const counting = `count_${direction}`;
   const [ownPort, theirPort] = isSent ? [0, 2] : [2, 0];
   const theirs = (family: IpFamily) => loadAddress(family, isSent ? 'dest' : 'source', 'packet', 0);
   const behind = (family: IpFamily) => ADDRESSES[family].length / 4;
+  const matchPort = (offset: number, port: number) => [
+    loadPayload('transport', offset, 2),
+    compare('==', portBytes(port)),
+  ];
+  const theirPorts = [...new Set(peers.flatMap(({ ports }) => ports.map(({ port }) => port)))].sort();
+  const toPeers = goTo(`peers_${direction}`);
   const matchInterface = isSent ? matchOutputInterface : matchInputInterface;
   const device = loadMeta(isSent ? 'oifname' : 'iifname');
   const restOfKey = (family: IpFamily, isLong: boolean, slot: number) => [
@@ -162,39 +173,47 @@ function chainsOf(direction: 'sent' | 'received'): NftChain[] {
         ...(isSent
           ? [{ comment: 'forwarded', expressions: [loadMeta('iif'), compare('!=', hostWord(0)), accept] }]
           : []),
-        ...['lo', 'arctun*'].map((name) => ({
-          comment: `${name} is no line`,
-          expressions: [...matchInterface(name), accept],
-        })),
-        {
-          comment: 'a port of this agent',
+        ...ownPorts.map(({ protocol, port }) => ({
+          comment: `this agent's port ${port}, ${protocol}`,
           expressions: [
-            loadMeta('l4proto'),
-            loadPayload('transport', ownPort, 2, 1),
-            lookupSet('own_ports'),
-            goTo(counting),
-          ],
-        },
-        ...FAMILIES.map((family) => ({
-          comment: `a port of a peer, ${family}`,
-          expressions: [
-            ...matchFamily(family),
-            theirs(family),
-            loadMeta('l4proto', behind(family)),
-            loadPayload('transport', theirPort, 2, behind(family) + 1),
-            lookupSet(`ports_${family}`),
+            ...matchPort(ownPort, port),
+            ...matchL4Protocol(protocol === 'tcp' ? 6 : 17),
             goTo(counting),
           ],
         })),
+        ...(theirPorts.length > MOST_COMPARED
+          ? [{ comment: 'any port', expressions: [toPeers] }]
+          : theirPorts.map((port) => ({
+              comment: `port ${port}`,
+              expressions: [...matchPort(theirPort, port), toPeers],
+            }))),
       ],
+    },
+    {
+      name: `peers_${direction}`,
+      rules: FAMILIES.map((family) => ({
+        comment: `a port of a peer, ${family}`,
+        expressions: [
+          ...matchFamily(family),
+          theirs(family),
+          loadMeta('l4proto', behind(family)),
+          loadPayload('transport', theirPort, 2, behind(family) + 1),
+          lookupSet(`ports_${family}`),
+          goTo(counting),
+        ],
+      })),
     },
     {
       name: counting,
       rules: [
-        {
-          comment: 'on an uplink',
-          expressions: [device, lookupSet('uplinks'), jumpTo(`uplink_${direction}`)],
-        },
+        ...['lo', 'arctun*'].map((name) => ({
+          comment: `${name} is no line`,
+          expressions: [...matchInterface(name), accept],
+        })),
+        ...[...new Set(devices)].map((name) => ({
+          comment: `on the uplink ${name}`,
+          expressions: [device, compare('==', hexOfDevice(name)), jumpTo(`uplink_${direction}`)],
+        })),
         ...(['peers', 'strangers'] as const).flatMap((whose) =>
           FAMILIES.flatMap((family) => [count(family, whose, true), count(family, whose, false)]),
         ),
@@ -207,17 +226,9 @@ function chainsOf(direction: 'sent' | 'received'): NftChain[] {
   ];
 }
 
-export const compileLines = (ownPorts: readonly DataPort[], followed: readonly NftSet[]): NftTable => ({
+/** All results have the same sets and chains, in the same order. */
+export const compileLines = (ends: LineEnds): NftTable => ({
   ...LINES_TABLE,
-  sets: [
-    {
-      name: 'own_ports',
-      keyTypes: ['inet_proto', 'inet_service'],
-      elements: elementsOf(ownPorts.map(portKey)),
-    },
-    ...followed,
-    ...COUNT_SETS,
-    UPLINK_COUNTS,
-  ],
-  chains: [...chainsOf('sent'), ...chainsOf('received')],
+  sets: [...peerSets(ends.peers), ...COUNT_SETS, UPLINK_COUNTS],
+  chains: [...chainsOf('sent', ends), ...chainsOf('received', ends)],
 });
