@@ -7,6 +7,7 @@ import { hostWord } from '../kernel/nft/expressions.ts';
 import type { Difference, ObserveScope, Plan, Reconciler } from './contract.ts';
 import { elementNames } from './firewall/element-names.ts';
 import { type RouteMaps, routeMaps } from './firewall/route-maps.ts';
+import { isCapturing } from './firewall/ruleset.ts';
 import { shapeOf } from './firewall/select.ts';
 import type { SysctlMemory } from './firewall/sysctls.ts';
 import { canonicalFrame, type TableFrame } from './firewall/table-frame.ts';
@@ -132,6 +133,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       features?.ctZones,
       features?.ctLabels,
       desired.tproxy.exits.length > 0,
+      isCapturing(desired.firewall),
       mss?.clamps,
       shapeOf(classes),
     ]);

@@ -11,6 +11,7 @@ import {
   addToSet,
   bitwise,
   compare,
+  goTo,
   hostWord,
   IPPROTO_TCP,
   loadCt,
@@ -29,9 +30,9 @@ import {
   storeMeta,
 } from '../../kernel/nft/expressions.ts';
 import { queueTo } from '../../kernel/nft/queue.ts';
-import { BEHIND_FILTERS, base, PRIORITY } from './hooks.ts';
+import { base, PRIORITY } from './hooks.ts';
 import { LABEL } from './labels.ts';
-import { isOriginal, matchCtKind, matchLoopback, matchSyn, notClaimed, onlySyn, onlyTcp } from './packets.ts';
+import { isOriginal, matchCtKind, matchLoopback, matchSyn, notClaimed } from './packets.ts';
 import { ADDRESSES, FAMILIES } from './select.ts';
 
 /** A server that has come back is still refused for at most this long. */
@@ -64,12 +65,12 @@ function loadEnds(family: Family, from: 'client' | 'server'): readonly NftExpres
   ];
 }
 
+/** Ends the work on a SYN in input. */
+export const admit: readonly NftExpression[] = [...matchSyn('=='), goTo('admit')];
+
 const admitChain = (decide: readonly NftRule[]): NftChain => ({
   name: 'admit',
-  base: base('filter', 'input', BEHIND_FILTERS + 1),
   rules: [
-    onlyTcp,
-    onlySyn,
     {
       // A firewall that restores marks from conntrack then gives the replies the mark that they have anyway.
       comment: 'note the service for a SYN cookie',

@@ -137,6 +137,7 @@ const sortChains: readonly NftChain[] = [
     name: 'leaving',
     base: base('filter', 'postrouting', BEFORE_SOURCE_NAT),
     rules: [
+      { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
       { comment: 'sent by this host', expressions: [...sentByThisHost, jumpTo('leaving_own')] },
       { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
       {
@@ -161,7 +162,6 @@ const sortChains: readonly NftChain[] = [
   {
     name: 'leaving_own',
     rules: [
-      { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
       { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
       { comment: 'servers of this host', expressions: [...isReply, accept] },

@@ -24,7 +24,13 @@ import {
   tproxyTo,
   verdict,
 } from '../../kernel/nft/expressions.ts';
-import { compileAdmission, cookieRules, forgetCaptureRules, restoreServiceRules } from './admission.ts';
+import {
+  admit,
+  compileAdmission,
+  cookieRules,
+  forgetCaptureRules,
+  restoreServiceRules,
+} from './admission.ts';
 import { compileClearCounts } from './clear-counts.ts';
 import { compileGuard } from './guard.ts';
 import { BEHIND_FILTERS, base, FIRST, PRIORITY } from './hooks.ts';
@@ -146,12 +152,11 @@ export function compileRuleset(
         outputChain(options.ipv4Only === true, desired.transparent_exit),
         ...agentChains,
         ...admission.chains,
-        ...renumberChains(interfaces.length > 0),
+        ...filteredChains(interfaces.length > 0, options.othersUnmarked === true),
         ...selectChains(classes, notToSelf, resting.length > 0 ? pastResting : undefined),
         applyChain(options.listenPort),
         ...counts.chains,
         ...(options.bridged === true ? [outOfBridge(options.listenPort)] : []),
-        ...(options.othersUnmarked === true ? [othersChain] : []),
         ...secondLook,
         ...(interfaces.length > 0 ? [arrivedChain] : []),
       ],
@@ -160,9 +165,12 @@ export function compileRuleset(
   };
   const guard = compileGuard(desired, labels);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
-  const captures = desired.guard_only !== true && (desired.services.length > 0 || desired.transparent_exit);
-  return [...(captures ? [main] : []), ...(guard ? [{ ...guard, ...ownership }] : [])];
+  return [...(isCapturing(desired) ? [main] : []), ...(guard ? [{ ...guard, ...ownership }] : [])];
 }
+
+/** Whether this host has the table. */
+export const isCapturing = (desired: Omit<DesiredFirewall, 'classes'>): boolean =>
+  desired.guard_only !== true && (desired.services.length > 0 || desired.transparent_exit);
 
 const marksOf = (services: DesiredFirewall['services']): readonly number[] =>
   services.map(({ mark }) => mark);
@@ -283,15 +291,9 @@ const INPUT_RULE: NftRule = {
  * With tcp_fwmark_accept every accepted connection of the host takes over the mark of its first packet. Where others mark what
  * comes from a network to lead it elsewhere, or to give it to a transparent proxy of theirs, the answers would be led there too.
  */
-const othersChain: NftChain = {
-  name: 'others',
-  base: base('filter', 'input', BEHIND_FILTERS + 1),
-  rules: [
-    {
-      comment: 'their accepted connections take over no mark',
-      expressions: [...matchL4Protocol(IPPROTO_TCP), ...notOurs, ...setMark(0)],
-    },
-  ],
+const unmarkOthers: NftRule = {
+  comment: 'their accepted connections take over no mark',
+  expressions: [...notOurs, ...setMark(0)],
 };
 
 const applyChain = (listenPort: number): NftChain => ({
@@ -366,15 +368,18 @@ const arrivedChain: NftChain = {
   ],
 };
 
-/** The engine finds the service by the number in the mark, which the host's input filters may have changed. */
-const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
+/**
+ * The engine finds the service by the number in the mark, which the host's input filters may have changed. The chain follows the
+ * one that strikes out a probe (iptun/drop-probes.ts), because a SYN that waits is not dropped.
+ */
+const filteredChains = (hasInterfaces: boolean, othersUnmarked: boolean): readonly NftChain[] => [
   {
     name: 'filtered',
-    base: base('filter', 'input', BEHIND_FILTERS),
+    base: base('filter', 'input', BEHIND_FILTERS + 1),
     rules: [
       onlyTcp,
-      // The kernel repeats a queued SYN at the position of its chain. A base chain that was added meanwhile shifts that position.
-      { comment: 'refused by the engine', expressions: [...matchMark(MARK.refused), accept] },
+      // The kernel repeats a queued SYN from here, or from an earlier chain if one was added meanwhile.
+      { comment: 'refused by the engine', expressions: [...matchMark(MARK.refused), ...admit] },
       ...restoreServiceRules,
       {
         comment: 'captured',
@@ -391,6 +396,8 @@ const renumberChains = (hasInterfaces: boolean): readonly NftChain[] => [
       },
       INPUT_RULE,
       ...(hasInterfaces ? arrivedChain.rules : []),
+      ...(othersUnmarked ? [unmarkOthers] : []),
+      { comment: 'a new connection', expressions: admit },
     ],
   },
   { name: 'renumber', rules: [...(hasInterfaces ? [arrivals(verdict('return'))] : []), ...byFamily] },

@@ -52,6 +52,7 @@ import {
   restingSet,
   toAnotherHost,
 } from '../firewall/packets.ts';
+import { isCapturing } from '../firewall/ruleset.ts';
 import {
   classify,
   classifyChains,
@@ -134,6 +135,7 @@ export function compileTunnelRuleset(
   if (resting.length > 0) sets.push(restingSet(resting));
   const tunnels = desired.iptun.peers.map(({ mark }) => mark);
   const isExit = desired.tproxy.exits.length > 0;
+  const capturesTcp = isCapturing(desired.firewall);
   const twins =
     tunnels.length > 1 && isExit ? compileTwins(interfaces.length > 0 ? [] : classes, ctZones) : undefined;
   const isHub = twins !== undefined && desired.firewall.services.length > 0;
@@ -147,8 +149,8 @@ export function compileTunnelRuleset(
     ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), accept)] : []),
   ];
   const chains = [
-    ...earlyChains(isExit),
-    preroutingChain,
+    ...earlyChains(isExit, capturesTcp),
+    preroutingChain(capturesTcp),
     capturedChain,
     chooseChain(interfaces.length > 0),
     arrivedChain(twins !== undefined, isHub),
@@ -159,7 +161,7 @@ export function compileTunnelRuleset(
     outputChain(isHub),
     ...wayBackChains(isExit, ctZones),
     ...probeChains,
-    ...lateChains,
+    ...lateChains(isExit, capturesTcp),
     postroutingChain,
     ...clampChains(clamps),
     ...secondLook,
@@ -210,7 +212,7 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
 ];
 
 /** Before the chains of other programs. */
-const earlyChains = (isExit: boolean): readonly NftChain[] => [
+const earlyChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
   {
     name: 'received',
     base: base('filter', 'prerouting', BEFORE_RAW),
@@ -224,10 +226,14 @@ const earlyChains = (isExit: boolean): readonly NftChain[] => [
     name: 'sent',
     base: base('filter', 'output', BEFORE_RAW),
     rules: [
-      {
-        comment: 'replies of the TCP engine',
-        expressions: [...tcp, ...matchAccepted(loadMeta('mark')), probe],
-      },
+      ...(capturesTcp
+        ? [
+            {
+              comment: 'replies of the TCP engine',
+              expressions: [...matchAccepted(loadMeta('mark')), ...tcp, probe],
+            },
+          ]
+        : []),
       notTcp,
       { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
       ...(isExit ? [{ comment: 'an answer', expressions: [trackAsAsked] }] : []),
@@ -257,11 +263,11 @@ const earlyChains = (isExit: boolean): readonly NftChain[] => [
   },
 ];
 
-const preroutingChain: NftChain = {
+const preroutingChain = (capturesTcp: boolean): NftChain => ({
   name: 'prerouting',
   base: base('filter', 'prerouting', BEHIND_CAPTURE),
   rules: [
-    { comment: 'TCP', expressions: [...tcp, goTo('captured')] },
+    capturesTcp ? { comment: 'TCP', expressions: [...tcp, goTo('captured')] } : notTcp,
     { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
     {
       comment: 'no tunnel has touched it',
@@ -281,7 +287,7 @@ const preroutingChain: NftChain = {
     ...leaveTunnel,
     { comment: 'a question', expressions: [goTo('choose')] },
   ],
-};
+});
 
 const capturedChain: NftChain = {
   name: 'captured',
@@ -379,12 +385,12 @@ const outputChain = (isHub: boolean): NftChain => ({
   ],
 });
 
-/** Behind the filters of other programs. */
-const lateChains: readonly NftChain[] = [
+/** Behind the filters of other programs. A host that captures no TCP probes none. */
+const lateChains = (isExit: boolean, capturesTcp: boolean): readonly NftChain[] => [
   {
     name: 'delivered',
     base: base('filter', 'input', BEHIND_FILTERS),
-    rules: [...strikeOut, notTcp, ...expectAnswer],
+    rules: [...(capturesTcp ? [...strikeOut, notTcp] : [notTcp, ...strikeOut]), ...expectAnswer],
   },
   {
     name: 'leaving',
@@ -401,7 +407,16 @@ const lateChains: readonly NftChain[] = [
           accept,
         ],
       },
-      { comment: 'may be an answer', expressions: [jumpTo('answers_only')] },
+      { comment: 'may be an answer', expressions: [...matchCtLabel(LABEL.opener), jumpTo('answers_only')] },
+      ...(isExit
+        ? [
+            {
+              comment: 'the same, not tracked',
+              expressions: [...matchCtState('untracked'), jumpTo('answers_only')],
+            },
+          ]
+        : []),
+      ...(capturesTcp ? [] : [notTcp]),
       ...strikeOut,
     ],
   },
