@@ -51,18 +51,39 @@ void Flows::Unopen(Flow* flow) {
   flow->resume.reopens += 1;
 }
 
-Piece* Flows::TakeRoom(Flow* flow, size_t* most) {
-  Piece* room = flow->resume.in_bulk ? replays_.Take(kMaxPayload, flow->resume.replay.size()) : nullptr;
-  if (room != nullptr) *most = std::min<size_t>(*most, room->capacity);
-  return room;
+Flows::Rooms Flows::TakeRooms(Flow* flow, size_t record, size_t frames) {
+  Rooms rooms{0, record};
+  while (flow->resume.in_bulk && flow->open.id != 0 && rooms.count < frames) {
+    Piece* piece = replays_.Take(kMaxPayload, flow->resume.replay.size());
+    if (piece == nullptr) break;
+    rooms.pieces[rooms.count++] = piece;
+    rooms.each = std::min<size_t>(record, piece->capacity);
+  }
+  rooms.count = std::max<size_t>(rooms.count, 1);
+  return rooms;
+}
+
+// Each frame leaves before the next is retained, because retaining may drop older pieces and overwrites the payload.
+void Flows::Forward(Flow* flow, const Rooms& rooms, size_t bytes) {
+  Link* link = flow->link;
+  flow->resume.in_bulk = bytes >= kBulkRead;
+  for (size_t at = 0; at < rooms.count; at += 1) {
+    const size_t length = std::min(bytes, rooms.each);
+    const uint8_t* data = Retain(flow, rooms.pieces[at], length);
+    bytes -= length;
+    flow->bytes_in += length;
+    // A flow that has just lost its link sends the rest when it resumes.
+    if (length == 0 || link->dead) continue;
+    flow->told = flow->bytes_in;
+    links_.SendData(link, data, length);
+  }
 }
 
 const uint8_t* Flows::Retain(Flow* flow, Piece* room, size_t length) {
-  if (flow->open.id == 0) return links_.payload();
+  if (room == nullptr && flow->open.id == 0) return links_.payload();
   Continuity& resume = flow->resume;
   if (resume.replay.size() > kMostRetained) resume.replay.DropBefore(resume.replay.end() - kMostRetained);
-  resume.in_bulk = length >= kBulkRead;
-  if (room != nullptr && resume.in_bulk) {
+  if (room != nullptr && length >= kBulkRead) {
     room->size = static_cast<uint32_t>(length);
     resume.replay.Append(&replays_, room);
     return room->bytes();

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 namespace arctic::relay {
@@ -206,6 +207,13 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
   }
 }
 
+ssize_t Flows::Receive(int fd, const Rooms& rooms) {
+  if (rooms.pieces[0] == nullptr) return recv(fd, links_.payload(), rooms.each, 0);
+  iovec parts[kFramesAtOnce];
+  for (size_t at = 0; at < rooms.count; at += 1) parts[at] = {rooms.pieces[at]->bytes(), rooms.each};
+  return readv(fd, parts, static_cast<int>(rooms.count));
+}
+
 void Flows::Read(Flow* flow) {
   if (flow->behind() && !Repeat(flow)) return;
   size_t budget = kBudget;
@@ -217,28 +225,26 @@ void Flows::Read(Flow* flow) {
       thread_.Queue(flow);
       return;
     }
-    size_t wanted = limited ? limiter_.Allow(flow, flow->link->record) : flow->link->record;
-    if (wanted == 0) return;
-    Piece* room = TakeRoom(flow, &wanted);
-    const ssize_t got = recv(flow->fd, room == nullptr ? links_.payload() : room->bytes(), wanted, 0);
+    const size_t record = limited ? limiter_.Allow(flow, flow->link->record) : flow->link->record;
+    if (record == 0) return;
+    const Rooms rooms = TakeRooms(flow, record, limited || flow->link->stream != nullptr ? 1 : kFramesAtOnce);
+    const ssize_t got = Receive(flow->fd, rooms);
     const int error = got < 0 ? errno : 0;
     const auto bytes = static_cast<size_t>(std::max<ssize_t>(got, 0));
-    const uint8_t* data = Retain(flow, room, bytes);
-    if (limited) limiter_.Spend(flow, bytes, bytes < wanted);
+    const bool drained = bytes < rooms.count * rooms.each;
+    if (limited) limiter_.Spend(flow, bytes, drained);
     if (got > 0) {
       service.counters->bytes_in += bytes;
       NoteUsage(flow, {bytes, 0});
-      flow->told = flow->bytes_in += bytes;
       flow->moved_at = thread_.now();
       // Limited flows read one quantum a turn, so that they share the tokens.
       budget -= limited ? budget : std::min(budget, bytes);
-      if (bytes < wanted && !flow->hangup && !flow->urgent) flow->readable = false;
+      if (drained && !flow->hangup && !flow->urgent) flow->readable = false;
       // An OPENED that waited leaves with it.
       flow->timer.Cancel();
-      links_.SendData(flow->link, data, bytes);
-      continue;
     }
-    if (error == EINTR) continue;
+    Forward(flow, rooms, bytes);
+    if (got > 0 || error == EINTR) continue;
     flow->readable = false;
     if (got < 0) {
       if (error != EAGAIN) Reset(flow, error);

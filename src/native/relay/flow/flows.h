@@ -68,6 +68,13 @@ class Flows {
   void Freeze() { frozen_ = true; }
 
  private:
+  // The places of one read, one for each frame. A null piece stands for the links' payload.
+  struct Rooms {
+    size_t count = 0, each = 0;
+    Piece* pieces[kFramesAtOnce] = {};
+  };
+
+  ssize_t Receive(int fd, const Rooms& rooms);
   // Bytes count where they pass the local connection, so those that a resumed flow sends again count once.
   void NoteUsage(const Flow* flow, Usage::Bytes bytes);
   void SendFinish(Flow* flow);
@@ -81,8 +88,10 @@ class Flows {
   void Uncount(Flow* flow);
 
   void Delist(Flow* flow);
-  // Where recv is to put up to `*most` bytes; null for the links' payload. Retain takes it back.
-  Piece* TakeRoom(Flow* flow, size_t* most);
+  // Room for up to so many frames of `record` bytes. Forward takes it back.
+  Rooms TakeRooms(Flow* flow, size_t record, size_t frames);
+  // Retains the bytes that a read has put into the rooms, and sends them.
+  void Forward(Flow* flow, const Rooms& rooms, size_t bytes);
   // Answers where the bytes are now.
   const uint8_t* Retain(Flow* flow, Piece* room, size_t length);
   bool Repeat(Flow* flow);

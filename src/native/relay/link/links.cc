@@ -335,7 +335,7 @@ void Links::SendData(Link* link, const uint8_t* bytes, size_t length) {
   message.msg_iovlen = before > 0 ? 2 : 1;
   ssize_t sent = 0;
   do {
-    sent = sendmsg(link->fd, &message, MSG_NOSIGNAL);
+    if (link->writable) sent = sendmsg(link->fd, &message, MSG_NOSIGNAL);
   } while (sent < 0 && errno == EINTR);
   if (sent < 0) {
     if (errno != EAGAIN) {

@@ -8,6 +8,9 @@
 
 namespace arctic::relay {
 
+// The frames of a bulk flow that one read takes. The kernel answers each read with a window update, which costs both hosts a packet.
+constexpr size_t kFramesAtOnce = 4;
+
 class Links {
  public:
   class Handler {
@@ -69,7 +72,7 @@ class Links {
   void Adopt(Link* link);
 
  private:
-  static constexpr size_t kInput = 2 * kMaxFrame;
+  static constexpr size_t kInput = kFramesAtOnce * kMaxFrame;
 
   Link* Begin(int fd);
   void Tune(int fd);
