@@ -127,16 +127,18 @@ Unpacker::Result Unpacker::Feed(uint8_t* text, size_t length, uint8_t outer_tos)
       }
       headers = packet.header + transport;
     }
+    const bool passes = CombineEcn(outer_tos, bytes, packet);
+    // A packet that joins has the addresses and ports of one that was allowed.
+    if (passes && headers != 0 && Join(packet, bytes, size, headers)) continue;
+    Flush();
     if (!receiver_->MayDeliver(packet, bytes, size)) {
       result.refused += 1;
       continue;
     }
-    if (!CombineEcn(outer_tos, bytes, packet)) {
+    if (!passes) {
       result.congested += 1;
       continue;
     }
-    if (headers != 0 && Join(packet, bytes, size, headers)) continue;
-    Flush();
     Begin(packet, bytes, size, headers, needs_csum);
   }
   return result;

@@ -131,7 +131,7 @@ class Packer {
 class Receiver {
  public:
   virtual ~Receiver() = default;
-  // Whether the peer may send this packet.
+  // Whether the peer may send this packet. The next Deliver is for the last packet that was allowed, and those that joined it.
   virtual bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) = 0;
   // Whether the device takes several UDP packets as one frame (Linux 6.2).
   virtual bool TakesUdpFrames() const { return true; }

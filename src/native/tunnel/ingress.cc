@@ -225,14 +225,15 @@ void Ingress::OnAnswer(const PeerEntry& entry, uint8_t flags, const uint8_t* tex
 
 bool Ingress::MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) {
   if (!entry_->policy) return false;
-  Use use = entry_->policy->Inbound(packet, bytes, length);
-  if (use.service == kNoService) return entry_->policy->MayArrive(packet, bytes, length);
-  use = entry_->Counted(use, false, packet, bytes, length);
-  usage.Note({use.service, entry_->peer->id, !use.answer}, use.answer ? packet.dest : packet.source, packet.address_length, {0, length});
+  use_ = entry_->policy->Inbound(packet, bytes, length);
+  if (use_.service == kNoService) return entry_->policy->MayArrive(packet, bytes, length);
+  use_ = entry_->Counted(use_, false, packet, bytes, length);
   return true;
 }
 
 void Ingress::Deliver(const Packet& first, const iovec* parts, int count, size_t packets, size_t bytes) {
+  if (use_.service != kNoService)
+    usage.Note({use_.service, entry_->peer->id, !use_.answer}, use_.answer ? first.dest : first.source, first.address_length, {0, bytes});
   const Arrival arrival{entry_, packets, bytes};
   if (deliveries_.empty()) return WriteFrame(arrival, parts, count);
   const uint64_t flow = FlowHash(entry_->peer->id, first, static_cast<const uint8_t*>(parts[1].iov_base), parts[1].iov_len);

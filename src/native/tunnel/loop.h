@@ -122,6 +122,8 @@ class Ingress : private Receiver {
   size_t frames_since_sleep_ = 0;
   std::shared_ptr<const Table> table_;
   const PeerEntry* entry_ = nullptr;
+  // Of the frame that the unpacker collects.
+  Use use_;
   Unpacker unpacker_{this};
   std::vector<uint8_t> buffers_;
   std::array<UdpArrival, kSlots> messages_{};

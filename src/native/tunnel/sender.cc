@@ -17,13 +17,15 @@ constexpr size_t kMostRuns = 64;
 }  // namespace
 
 void Sender::Append(const Segmenter& segments, const uint8_t* whole, Use use) {
+  size_t bytes = 0;
   for (size_t i = 0; i < segments.count(); ++i) {
     const Segment segment = segments.At(i);
     uint8_t* to = Room(segment.length, segment.needs_csum, segments.packet().tos);
     if (to == nullptr) continue;
     segments.Write(i, to);
-    NoteUsage(use, whole, segment.length);
+    bytes += segment.length;
   }
+  NoteUsage(use, whole, bytes);
 }
 
 void Sender::Append(const Shaper::Queued& packet) {

@@ -13,6 +13,7 @@
 
 #include <deque>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "../../../src/native/base/usage.h"
@@ -39,13 +40,13 @@ int DecapsulatedEcn(int inner, int outer) {
 // Takes what is to be written to the device and holds it to what the kernel relies on.
 class Sink : public Receiver {
  public:
-  Sink(const uint8_t* text, size_t length, uint8_t outer_ecn) : text_(text), end_(text + length), outer_ecn_(outer_ecn) {}
+  Sink(const uint8_t* text, size_t length, uint8_t outer_ecn) : text_(text), end_(text + length), sent_(text, text + length), outer_ecn_(outer_ecn) {}
   bool MayDeliver(const Packet& packet, const uint8_t* bytes, size_t length) override {
     Require(bytes >= text_ && bytes + length <= end_, "a packet is within its datagram");
     Require((packet.version == 4 ? Read16(bytes + 2) : 40u + Read16(bytes + 4)) == length, "a packet is as long as it says");
     if (Strange(packet)) return false;
-    const int ecn = DecapsulatedEcn(packet.tos & 3, outer_ecn_);
-    if (ecn >= 0) wanted_.push_back({static_cast<uint8_t>((packet.tos & ~3) | ecn), ecn != (packet.tos & 3)});
+    Require(!awaited_, "a frame is delivered before the next begins");
+    awaited_ = DecapsulatedEcn(packet.tos & 3, outer_ecn_) >= 0;
     return true;
   }
   void Deliver(const Packet&, const iovec* parts, int count, size_t packets, size_t) override {
@@ -61,11 +62,19 @@ class Sink : public Receiver {
     Packet packet;
     Require(ParsePacket(frame.data(), frame.size(), &packet), "what is delivered is a packet");
     Require(!Strange(packet), "what is refused is not delivered");
+    Require(std::exchange(awaited_, false) && packets + 1 == static_cast<size_t>(count), "a frame begins with an allowed packet");
     for (size_t i = 0; i < packets; ++i) {
-      Require(!wanted_.empty() && packet.tos == wanted_.front().tos, "a packet has the marks of RFC 6040");
-      if (packet.version == 4 && (wanted_.front().remarked || packets > 1))
+      const size_t headers = i == 0 ? 0 : header.hdr_len;
+      const uint8_t* sent = sent_.data() + (static_cast<const uint8_t*>(parts[1 + i].iov_base) - text_) - headers;
+      Packet one;
+      Require(ParsePacket(sent, headers + parts[1 + i].iov_len, &one), "each part of a frame was a packet");
+      Require(memcmp(one.source, packet.source, 2 * packet.address_length) == 0 && one.protocol == packet.protocol &&
+                  (i == 0 || memcmp(sent + one.header, frame.data() + packet.header, 4) == 0),
+              "a packet joins only its own flow");
+      const int ecn = DecapsulatedEcn(one.tos & 3, outer_ecn_);
+      Require(ecn >= 0 && packet.tos == ((one.tos & ~3) | ecn), "a packet has the marks of RFC 6040");
+      if (packet.version == 4 && (packet.tos != one.tos || packets > 1))
         Require(Fold(Sum(frame.data(), packet.header, 0)) == 0xffff, "a header that was changed has its checksum");
-      wanted_.pop_front();
     }
     Require(packets == 1 || header.gso_size != 0, "several packets are a segmented frame");
     if ((header.flags & kVnetNeedsCsum) != 0) {
@@ -82,17 +91,15 @@ class Sink : public Receiver {
     Require(again.count() == packets, "it holds as many packets as came");
   }
   // All that may be delivered has been.
-  bool empty() const { return wanted_.empty(); }
+  bool empty() const { return !awaited_; }
 
  private:
-  struct Wanted {
-    uint8_t tos;
-    bool remarked;
-  };
   const uint8_t* text_;
   const uint8_t* end_;
+  // The text before the unpacker changed it.
+  const std::vector<uint8_t> sent_;
   uint8_t outer_ecn_;
-  std::deque<Wanted> wanted_;
+  bool awaited_ = false;
 };
 
 void Records(uint8_t* bytes, size_t length) {
