@@ -43,6 +43,12 @@ scene('a long buffer stays short', { ...DSL, flows: 8 }, ({ use, call, terminal,
   'the model has the rate and the round trip': Math.abs(model.rate - 30) < 1 && Math.abs(model.rtt - 30) < 2,
 }));
 
+scene(
+  'packets that arrive out of order are no loss',
+  { down: 50, up: 20, rtt: 60, queue: 80, reordered: 2, late: 12 },
+  ({ use, waste }) => ({ 'the line is full': use > 0.97, 'little is sent twice': waste < 1.1 }),
+);
+
 scene('both directions are full at once', { ...DSL, ups: 1 }, ({ use, back, call }) => ({
   'both carry': use > 0.95 && back > 5,
   'each keeps a short queue': call < 90,

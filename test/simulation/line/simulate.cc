@@ -58,6 +58,8 @@ WireSettings WireOf(const Words& given, const std::string& way) {
   wire.jitter = given("jitter") * 1000;
   wire.jitter_at = kBegin + given.Time("jitterAt", -1e6);
   wire.loss = given("loss") / 100;
+  wire.reordered = given("reordered") / 100;
+  wire.late = given("late") * 1000;
   wire.calm_at = kBegin + given.Time("calmAt", 1e6);
   wire.loss_at = kBegin + given.Time("lossAt", 1e6);
   wire.loss_then = given("lossThen") / 100;

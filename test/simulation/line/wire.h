@@ -1,6 +1,7 @@
-// One direction of a line under a virtual clock: a queue or a policer, then loss, then delay. It never reorders.
+// One direction of a line under a virtual clock: a queue or a policer, then loss, then delay. Jitter keeps the order.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -25,6 +26,8 @@ struct WireSettings {
   double longer = 0;
   // The jitter begins at this time.
   int64_t jitter_at = 0;
+  // This share of the packets arrives so much later, behind others.
+  double reordered = 0, late = 0;
   // The loss changes at this time.
   int64_t loss_at = INT64_MAX;
   double loss_then = 0;
@@ -64,7 +67,9 @@ class Wire {
     if (losing_) return;
     const double delay = settings_.delay + (now_us >= settings_.reroute_at ? settings_.longer : 0);
     last_at_ = std::max(last_at_, free_at_ + delay + Chance() * (now_us >= settings_.jitter_at ? settings_.jitter : 0));
-    packets_.emplace_back(last_at_, std::move(arrive));
+    const double at = last_at_ + (settings_.reordered > 0 && Chance() < settings_.reordered ? settings_.late : 0);
+    const auto before = std::find_if(packets_.rbegin(), packets_.rend(), [at](const auto& packet) { return packet.first <= at; });
+    packets_.emplace(before.base(), at, std::move(arrive));
   }
   void Deliver(int64_t now_us) {
     for (; !packets_.empty() && packets_.front().first <= static_cast<double>(now_us); packets_.pop_front()) {
