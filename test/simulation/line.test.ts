@@ -124,8 +124,9 @@ scene(
     queue: 250,
     steps: '2000:1,1500:.3,1500:.7,1000:.15,1500:.9',
   },
-  ({ use, terminal }) => ({
+  ({ use, call, terminal }) => ({
     'the line is nearly full': use > 0.88,
+    'a sudden dip delays a call little': call < 325,
     'a terminal waits little': terminal < 110,
   }),
 );

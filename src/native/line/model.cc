@@ -13,8 +13,8 @@ constexpr double kSlowestPacketUs = 100'000;
 constexpr double kLeastBufferUs = 6000;
 // The findings about a buffer fade in this time, because the line may change and a loss may have had another cause.
 constexpr double kBufferHoldsUs = 60e6;
-// Times the square of the swing: about 0.4 s on a mobile line in motion, and nothing on a steady one.
-constexpr double kReserveUs = 6e6;
+// Times the swing above that of a line that changes about once a second: about 0.3 s on a mobile line in motion.
+constexpr double kReserveUs = 2.5e6, kCalmSwing = 0.1;
 // Reports in a row that show a queue before it counts. One late packet may have waited in a busy host (steady-flow.test.ts).
 constexpr int kFullReports = 4;
 
@@ -179,7 +179,7 @@ Allowance Model::Allow(int64_t now_us) const {
   // The window holds the queue when the line slows down, and lasts over the peer's delay in answering.
   const int64_t holds = delay_.base() + delay_.back() + Target() * 3 / 2 + 10'000;
   // A line that jumps also holds back acknowledgements, and then needs data to go on with.
-  const double reserve = usual_.mean() * usual_.swing() * usual_.swing() * kReserveUs;
+  const double reserve = usual_.mean() * std::max(usual_.swing() - kCalmSwing, 0.0) * kReserveUs;
   const double window = (std::max(rate, usual_.After(rate_)) * Real(holds) + reserve) * sent_per_arrived;
   allowance.window = static_cast<uint64_t>(std::max(window, kLeastWindow));
   allowance.rate = (rivals_.Pauses(now_us) ? rivals_.paused_rate() : rate) * sent_per_arrived;

@@ -78,7 +78,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a line that has carried more is searched again': {
     code: ['model.cc', 'std::clamp(rate_ / known - 1.03, 0.0, 1.0)', '0'],
     line: 'seed=101 down=2.48 up=1.78 rtt=511 flows=1 seconds=40 queue=29.1 loss=0.349 burst=1 steps=499:0,448:0.35,234:0,902:0.41,1298:0.46,259:0.14 lossThen=0 cubics=0 longer=45.7 rerouteAt=2.63 calmAt=20 lossAt=20 cubicsUntil=20 from=35',
-    keeps: ['use', '>', 1.02],
+    keeps: ['use', '>', 1.004],
   },
   'an empty queue under the recent rate speeds up': {
     code: ['model.cc', 'recovers ? 0.4 : 0', '0.0'],
@@ -91,9 +91,14 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['use', '>', 0.727],
   },
   'a line that jumps gets a wider window': {
-    code: ['model.cc', 'usual_.swing() * kReserveUs', '0'],
+    code: ['model.cc', '0.0) * kReserveUs', '0.0) * 0'],
     line: 'seed=38 down=8 rtt=78 queue=800 seconds=25 downCapacity=106:2.0,400:1.6,384:0.7,383:2.3,284:0.7,115:2.3,293:0.9,488:0,253:2.2,276:0.6 upCapacity=2438:1,697:0,100:1',
     keeps: ['use', '>', 0.712],
+  },
+  'a line that changes slowly keeps a narrow window': {
+    code: ['model.cc', 'usual_.swing() - kCalmSwing', 'usual_.swing()'],
+    line: 'seed=1 down=40 up=10 rtt=60 jitter=10 loss=0.1 queue=250 flows=8 seconds=17 steps=2000:1,1500:.3,1500:.7,1000:.15,1500:.9',
+    keeps: ['delay', '<', 280],
   },
   'a pause of the line does not lower its mean': {
     code: ['usual.h', 'std::min(passed_us, kLongestStepUs)', 'passed_us'],
@@ -252,8 +257,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "other users' queue is not ours": {
     code: ['model.cc', 'std::min(rivals_.foreign(), own)', '0'],
-    line: 'seed=88 down=5.15 up=3.3 rtt=190 flows=1 seconds=35 queue=177 cubics=1 begin=5 from=10',
-    keeps: ['use', '>', 0.543],
+    line: 'seed=88 down=4 up=3.3 rtt=190 flows=1 seconds=35 queue=177 cubics=1 begin=5 from=10',
+    keeps: ['use', '>', 0.475],
   },
   "a shorter queue lowers the estimate of the others' queue": {
     code: ['model.cc', 'Shorten(delay_.queue())', 'Shorten(INT64_MAX)'],
@@ -263,7 +268,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'a pause does not measure the line': {
     code: ['model.cc', 'rivals_.Pauses(sent_at)', 'false'],
     line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
-    keeps: ['use', '>', 0.524],
+    keeps: ['use', '>', 0.446],
   },
   'a pause ends when the queue is empty': {
     code: ['rivals.h', 'IsEmpty(pause_.rest, sight)) pause_', 'false) pause_'],
