@@ -1,7 +1,7 @@
 /** Running programs and caching their results, for the package build and its tests. */
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -20,19 +20,34 @@ export function run([program = '', ...argv]: readonly string[], options: SpawnSy
   throw new Error(`${[program, ...argv].join(' ')} failed:\n${reason}`);
 }
 
-/** A directory that `fill` makes once for these inputs. An interrupted `fill` leaves no cache entry. */
+/** Waits until no other process holds the lock. It belongs to the open file, so it ends with `work` or with this process. */
+function locked(file: string, work: () => void): void {
+  const fd = openSync(file, 'w');
+  try {
+    run(['flock', '3'], { stdio: ['ignore', 'pipe', 'pipe', fd] });
+    work();
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** A directory that `fill` makes once for these inputs, also if several tests ask. An interrupted `fill` leaves no cache entry. */
 export function cached(name: string, inputs: unknown, fill: (directory: string) => void): string {
   const directory = join(CACHE, `${name}-${sha256(JSON.stringify(inputs)).slice(0, 12)}`);
   if (existsSync(directory)) return directory;
-  say(`making ${name}`);
-  const part = `${directory}.part-${process.pid}`;
-  mkdirSync(part, { recursive: true });
-  try {
-    fill(part);
-    if (!existsSync(directory)) renameSync(part, directory);
-  } finally {
-    rmSync(part, { recursive: true, force: true });
-  }
+  mkdirSync(CACHE, { recursive: true });
+  locked(`${directory}.lock`, () => {
+    if (existsSync(directory)) return;
+    say(`making ${name}`);
+    const part = `${directory}.part-${process.pid}`;
+    mkdirSync(part, { recursive: true });
+    try {
+      fill(part);
+      renameSync(part, directory);
+    } finally {
+      rmSync(part, { recursive: true, force: true });
+    }
+  });
   return directory;
 }
 
