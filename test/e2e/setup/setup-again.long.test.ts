@@ -142,6 +142,8 @@ for (const [name, script, address] of [
       await lab.exec('exit', ['sh', '-ec', script]);
       const person = operate(exit.setup());
       await person.accept(/\? This host\n/, /^is the first/);
+      if (script.includes('nexthop'))
+        await person.accept(/\? Is one of the lines metered\?\n/, /^no: use them/);
       t.match(await person.sees(SUMMARY), `Address    ${address}`);
       await person.accept(SUMMARY, /^Go ahead/);
       await person.leaves();
