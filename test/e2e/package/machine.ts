@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecResult, Lab, LabProcess } from '../../../ops/lab/lab.ts';
 import { type DebianRelease, debianRoot } from '../../../ops/package/debian-root.ts';
+import { RUN_VARIABLE } from '../../../ops/test/leftovers.ts';
 import { eventually } from '../scenes/cluster.ts';
 
 const PACKAGES = [
@@ -74,6 +75,8 @@ export async function createMachine(
       host.directory,
     ],
     ...Object.entries(mounts).map(([to, from]) => `--bind${to === '/mnt' ? '' : '-ro'}=${from}:${to}`),
+    // The machine outlives a test that is stopped. By this variable the runner finds its init, and ends it.
+    `--setenv=${RUN_VARIABLE}=${process.env[RUN_VARIABLE] ?? ''}`,
   ];
   let supervisor: LabProcess | undefined;
   let init = 0;
