@@ -29,6 +29,8 @@ export class Carriage {
   /** The reason, while the agent is stopped. */
   #stopped: string | undefined;
   #guardLifted = false;
+  /** From a start to the firewall's next pass, the guard keeps the settings that the services had before. */
+  #guardedBefore: ReadonlySet<string> | undefined;
   #suspended = false;
   /** The reconcilers that have completed a pass in this run of the agent. */
   readonly #applied = new Set<string>();
@@ -54,6 +56,9 @@ export class Carriage {
         // A new run reports its faults again.
         for (const state of [this.#applied, this.#failed, this.#faults, this.#bypassedTunnels]) state.clear();
         this.#stopped = this.#gap = undefined;
+        this.#guardedBefore ??= new Set(
+          this.#views.services.list().flatMap(({ id, on_failure }) => (on_failure === 'reject' ? id : [])),
+        );
         break;
       case 'agent.stopped':
         this.#stopped = data.reason;
@@ -72,10 +77,12 @@ export class Carriage {
       case 'drift.repaired':
         this.#applied.add(data.reconciler);
         this.#failed.delete(data.reconciler);
-        if (data.reconciler === 'firewall') this.#guardLifted = false;
+        if (data.reconciler === 'firewall') [this.#guardLifted, this.#guardedBefore] = [false, undefined];
         break;
       case 'reconcile.failed':
         this.#failed.set(data.reconciler, data.reason);
+        // A pass that fails still applies the guard.
+        if (data.reconciler === 'firewall') this.#guardedBefore = undefined;
         break;
       case 'service.unreachable':
         this.#faults.set(entity, { exit: data.reason });
@@ -132,7 +139,8 @@ export class Carriage {
     const { peers } = this.#views;
     const { on_failure } = service;
     const hasDeparted = (peers.get(this.#local)?.departures.length ?? 0) > 0;
-    const isGuarded = on_failure === 'reject' && !this.#guardLifted && !hasDeparted;
+    const rejects = this.#guardedBefore?.has(id) ?? on_failure === 'reject';
+    const isGuarded = rejects && !this.#guardLifted && !hasDeparted;
     const lapse = (cause: Cause, detail: string | null = null, more: Partial<Lapse> = {}): Lapse => ({
       traffic: isGuarded ? 'refused' : 'direct',
       protocols: 'all',

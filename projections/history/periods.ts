@@ -97,6 +97,13 @@ function* seeds(
   const last = (types: readonly string[], more = {}) => around.before({ types, ...more }).next().value ?? [];
   const found = BOUNDARIES.flatMap((type) => last([type]));
   const after = found.find(({ type }) => type === 'agent.started')?.position ?? (0 as Position);
+  // The guard dates from the firewall's last pass, which may lie several runs back.
+  const [pass] = [last([...PASSES, FAILED], { entity: FIREWALL })].flat();
+  const passed = Math.floor(pass?.position ?? 0) as Position;
+  if (passed < after) {
+    const [first = []] = log.pages({ types: ['agent.started'], after: passed, limit: 1 });
+    found.push(...(pass ? [pass] : []), ...first.filter(({ position }) => position < after));
+  }
   const states = [
     ...RECONCILERS.flatMap((entity) => [PASSES, [FAILED]].map((types) => ({ entity, types }))),
     ...services.flatMap((entity) => OF_SERVICE.map((types) => ({ entity, types }))),

@@ -223,6 +223,37 @@ t.test('outages, a stop, a suspension and the removal of the exit follow on_fail
   checkMoments();
 });
 
+t.test('a change of on_failure that arrives in a start counts from the first pass', async (t) => {
+  const { at, stop, start, periods, checkMoments } = createEntry(t);
+  await stop(10);
+  await start(20);
+  await at(
+    21,
+    event('service.updated', WEB, { on_failure: 'reject' }),
+    event('service.updated', PAYROLL, { on_failure: 'direct' }),
+  );
+  await stop(22);
+  await start(30);
+  // A pass that fails still applies the guard.
+  await at(33, failure('firewall', 'no memory'));
+  await at(35, pass());
+  await stop(40);
+  await start(50);
+  const expected = (before: string, after: string) => [
+    `10-20 ${before} agent_stopped`,
+    `20-21 ${before} agent_starting`,
+    `21-22 ${before} agent_starting`,
+    `22-30 ${before} agent_stopped`,
+    `30-33 ${before} agent_starting`,
+    `33-35 ${after} pass_failed`,
+    `40-50 ${after} agent_stopped`,
+    `50- ${after} agent_starting`,
+  ];
+  t.same(periods(WEB), expected('direct', 'refused'));
+  t.same(periods(PAYROLL), expected('refused', 'direct'));
+  checkMoments();
+});
+
 t.test('a crash is unknown from the last moment alive', async (t) => {
   const { at, kill, start, periods, drift, checkMoments, state, mark, log, time } = createEntry(t);
   await kill(125);
