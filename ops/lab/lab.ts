@@ -137,7 +137,11 @@ function freePrefix(): string {
   }
 }
 
-async function until(what: string, limit: number, probe: () => boolean | Promise<boolean>): Promise<void> {
+export async function until(
+  what: string,
+  limit: number,
+  probe: () => boolean | Promise<boolean>,
+): Promise<void> {
   const deadline = Date.now() + limit;
   while (!(await probe())) {
     if (Date.now() > deadline) throw new Error(`${what}: not within ${limit} ms`);

@@ -1,6 +1,6 @@
 /** The kernel's count of the bytes on a gateway's line. */
 import { readFileSync } from 'node:fs';
-import type { Lab } from './lab.ts';
+import { type Lab, until } from './lab.ts';
 
 const ETHERNET_HEADER = 14;
 
@@ -12,7 +12,9 @@ export interface LineCounters {
 
 /** The result reads the counters without starting a process, so its moment is exact. */
 export async function watchLine(lab: Lab, host: string, device = 'wan0'): Promise<() => LineCounters> {
-  const { pid } = lab.spawn(host, ['sleep', 'infinity']);
+  // A process shows the counters of its host only after it has entered the namespace.
+  const { pid, output } = lab.spawn(host, ['sh', '-c', 'echo ready; exec sleep infinity']);
+  await until(`a reader of the counters on ${host}`, 10_000, () => output().includes('ready'));
   const { stdout } = await lab.exec(host, ['ip', 'link', 'show', device]);
   const header = stdout.includes('link/ether') ? ETHERNET_HEADER : 0;
   return () => {
