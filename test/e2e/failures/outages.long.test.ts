@@ -52,7 +52,9 @@ t.test('a full disk stops neither failover nor return, and leaks nothing', LONG,
   await eventually('the events are appended', async () => (await switches()).length === 2);
   t.strictSame(await switches(), ['service.unreachable', 'service.reachable']);
   const { periods } = JSON.parse(await call('GET', `/v1/history?of=${path.split('/').at(-1)}`));
-  t.match(periods[0], { traffic: 'unknown', cause: 'log_stalled' }, 'those events are dated too late');
+  // A connection may have failed before the first event that found no room.
+  const first = periods.find(({ counted }: { counted?: object }) => counted === undefined);
+  t.match(first, { traffic: 'unknown', cause: 'log_stalled' }, 'those events are dated too late');
 
   await call('PUT', path, { on_failure: 'reject' });
   await call('POST', '/v1/cluster/sync', {});
