@@ -53,7 +53,7 @@ t.test('a full disk stops neither failover nor return, and leaks nothing', LONG,
   t.strictSame(await switches(), ['service.unreachable', 'service.reachable']);
   const { periods } = JSON.parse(await call('GET', `/v1/history?of=${path.split('/').at(-1)}`));
   // A connection may have failed before the first event that found no room.
-  const first = periods.find(({ counted }: { counted?: object }) => counted === undefined);
+  const first = periods.find(({ cause }: { cause: string }) => cause !== 'failed');
   t.match(first, { traffic: 'unknown', cause: 'log_stalled' }, 'those events are dated too late');
 
   await call('PUT', path, { on_failure: 'reject' });
