@@ -2,7 +2,7 @@
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_7, releaseCommand } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
@@ -19,7 +19,7 @@ const PAIRS: readonly (readonly [entry: string, exit: string, cipher: (typeof CI
   ['without AES', 'without AES', 'chacha'],
   ['with AES', '1.6.0', 'aegis'],
   ['1.6.0', 'with AES', 'aegis'],
-  ...RELEASES.flatMap((release) => [
+  ...RELEASES_BEFORE_1_7.flatMap((release) => [
     [release, 'without AES', 'gcm'] as const,
     ['without AES', release, 'gcm'] as const,
   ]),
@@ -43,7 +43,7 @@ for (const [entry, exit, cipher] of PAIRS)
       const { lab, members, member } = await createCluster({
         envOf: async (host) => (kindOf(host) === 'without AES' ? WITHOUT_AES : {}),
         async programOf(host) {
-          const release = RELEASES.find((version) => version === kindOf(host));
+          const release = RELEASES_BEFORE_1_7.find((version) => version === kindOf(host));
           return release === undefined ? arcticCommand() : await releaseCommand(release);
         },
       });

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
-import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES, RELEASES_BEFORE_1_6, releaseCommand } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { createTlsSite } from '../scenes/tls-site.ts';
 
@@ -41,8 +41,8 @@ for (const release of RELEASES)
     t.match(configOf('server'), `https://${far}`);
     t.notMatch(configOf('server'), 'http://');
     const status = release === '1.4.0' ? 'cluster status' : 'status';
-    // 1.6.0 has noted that the cluster speaks TLS, and tries no plain HTTP.
-    const stderr = release === '1.6.0' ? /^$/ : /speaks TLS now/;
+    // From 1.6.0 on, the command line has noted that the cluster speaks TLS, and tries no plain HTTP.
+    const stderr = RELEASES_BEFORE_1_6.includes(release) ? /speaks TLS now/ : /^$/;
     t.match(await old('server', `${status} --url http://${far}`), { code: 0, stderr });
 
     await start('entry', { plain: true, program });

@@ -1,12 +1,12 @@
 /** A killed agent cannot remove the routing of its uplinks, so the older agent has to. */
 import t from 'tap';
-import { RELEASES, releaseCommand } from '../../../ops/lab/release.ts';
+import { RELEASES_BEFORE_1_7, releaseCommand } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { createUplinkCluster, TWO_WIRES } from '../scenes/uplinks.ts';
 
 t.setTimeout(3_600_000);
-for (const release of RELEASES)
+for (const release of RELEASES_BEFORE_1_7)
   t.test(`${release} removes the rules of a killed agent's uplinks`, { timeout: 900_000 }, async (t) => {
     const program = await releaseCommand(release);
     const cluster = await createUplinkCluster({ uplinks: { entry: TWO_WIRES } });
