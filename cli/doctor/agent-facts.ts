@@ -1,11 +1,13 @@
 import { splitAddress } from '../../events/net/address.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
+import { readPeerReason } from '../../events/reasons/older.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
+import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
@@ -35,8 +37,9 @@ export async function askReadiness(client: Client, url: string): Promise<AgentFa
       ...(bootstrap?.ok === true ? { clusterId: show(bootstrap, 'detail') } : {}),
     };
   } catch (error) {
-    const { message } = toFailure(error);
-    return { url, silence: /: ([^:]+?)\. Check/.exec(message)?.[1] ?? message.replace(/\.$/, '') };
+    const { message, cause } = toFailure(error);
+    const isSilent = cause instanceof Unreachable && cause.trustRemedy === undefined;
+    return { url, silence: isSilent ? cause.reason : message.replace(/\.$/, '') };
   }
 }
 
@@ -102,6 +105,7 @@ export async function askAgent(
       scheme: schemeOf(row.endpoints),
       state: show(row, 'state'),
       reason: textOf(row, 'reason') ?? null,
+      reasonCode: typeof row.reason === 'string' ? readPeerReason(row.reason, row.reason_code).code : null,
       ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
       version: row.agent_version,
       isMissed: exits.has(row.id) && row.calls_back !== true,

@@ -1,6 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { connect, isIP } from 'node:net';
+import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { PeerFacts } from '../../src/health/facts.ts';
 import { createExchange, Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
@@ -10,6 +11,11 @@ import { isRow, textOf } from '../fields.ts';
 const PATIENCE_MS = 3_000;
 /** Peers asked at a time. */
 const WIDTH = 16;
+const API_FAULTS: Readonly<Record<string, PeerReasonCode>> = {
+  ECONNREFUSED: 'refused',
+  ETIMEDOUT: 'timeout',
+  CONNECT_TIMEOUT: 'timeout',
+};
 
 export interface PeerToTry {
   readonly address: string;
@@ -115,6 +121,7 @@ export async function tryPeers(
     const tunnel = tryUdp(host, ports.tunnel);
     const asked = clock.now();
     let api: string | undefined;
+    let apiCode: PeerReasonCode | undefined;
     let clockSkewMs: number | null = null;
     try {
       const answer = await exchange.send({ method: 'GET', base, path: '/livez', headers: {} });
@@ -124,9 +131,10 @@ export async function tryPeers(
       else clockSkewMs = theirs - (asked + clock.now()) / 2;
     } catch (error) {
       api = error instanceof Unreachable ? error.reason : 'it does not answer as an Arctic agent';
+      apiCode = error instanceof Unreachable ? API_FAULTS[errorCode(error.cause) ?? ''] : undefined;
     }
     return {
-      tried: { ...common, api, carrier: await carrier, tunnel: await tunnel, resolves: true },
+      tried: { ...common, api, apiCode, carrier: await carrier, tunnel: await tunnel, resolves: true },
       clockSkewMs,
     };
   };

@@ -53,6 +53,8 @@ export interface CheckedLicense {
   readonly root: string | undefined;
   /** The public root beside it that verifies it, though it is not trusted on this host yet. */
   readonly rootFile: string | undefined;
+  /** The file is a license, but no usable root has signed it. Another root can mend that. */
+  readonly lacksRoot?: boolean;
 }
 
 export const isRootKey = (text: string): boolean => /^[A-Za-z0-9+/]{43}=$/.test(text);
@@ -95,9 +97,10 @@ export function checkLicense(
   now: number,
   rootFile?: string,
 ): CheckedLicense {
-  const refuse = (fault: string): CheckedLicense => ({
+  const refuse = (fault: string, lacksRoot = false): CheckedLicense => ({
     license: undefined,
     fault,
+    lacksRoot,
     root: undefined,
     rootFile: undefined,
   });
@@ -111,13 +114,19 @@ export function checkLicense(
     const { license, root } = verified(document, loadTrustRoots(trustDirectory));
     return { license, root, fault: expiredFault(license, now), rootFile: undefined };
   } catch (error) {
+    // Only a malformed document has details.
+    const lacksRoot = error instanceof ArcticError && error.details.length === 0;
     const beside = rootFile ?? join(dirname(path), 'root.pub');
-    if (rootFile === undefined && !existsSync(beside)) return refuse(faultOf(error, trustDirectory));
+    if (rootFile === undefined && !existsSync(beside))
+      return refuse(faultOf(error, trustDirectory), lacksRoot);
     try {
       const { license, root } = verified(document, [readRoot(beside)]);
       return { license, root, fault: expiredFault(license, now), rootFile: beside };
     } catch (second) {
-      return refuse(rootFile === undefined ? faultOf(error, trustDirectory) : faultOf(second, beside));
+      return refuse(
+        rootFile === undefined ? faultOf(error, trustDirectory) : faultOf(second, beside),
+        lacksRoot,
+      );
     }
   }
 }
@@ -126,6 +135,3 @@ const expiredFault = (license: License, now: number): Fault =>
   Date.parse(license.expires_at) > now
     ? undefined
     : `license ${license.license_id} expired on ${license.expires_at.slice(0, 10)}.`;
-
-/** Whether a fault of a license is that nobody here vouches for it, which a root can mend. */
-export const lacksRoot = (fault: string): boolean => /trust root/.test(fault);

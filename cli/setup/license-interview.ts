@@ -13,7 +13,6 @@ import {
   customerId,
   type Fault,
   isRootKey,
-  lacksRoot,
   rootKeyIn,
   welcomedLicense,
 } from './checks.ts';
@@ -75,8 +74,8 @@ function fits(world: World, license: LicenseAnswer, welcome: Welcome): boolean {
 
 /** A license that nobody here vouches for is taken, and its root asked for. */
 function fileFault(world: World, path: string): Fault {
-  const { fault } = check(world, path);
-  return fault === undefined || lacksRoot(fault) ? undefined : fault;
+  const { fault, lacksRoot } = check(world, path);
+  return lacksRoot ? undefined : fault;
 }
 
 async function withRoot(world: World, asker: Asker, path: string): Promise<LicenseAnswer> {

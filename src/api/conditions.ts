@@ -161,6 +161,7 @@ export function factsOf(context: ApiContext): Facts {
           scheme: schemeOf(peer.endpoints),
           state: status.state,
           reason: status.reason,
+          reasonCode: status.reason_code,
           ...(status.forked_at === null ? {} : { forkedAt: status.forked_at }),
           version: status.agent_version,
           closedPorts: status.closed_ports,

@@ -96,6 +96,12 @@ export function peerStatus(context: ApiContext, peer: PeerView) {
   return {
     ...resource,
     membership: peer.membership,
+    reason_code:
+      resource.reason === null
+        ? null
+        : resource.reason === observed.reason
+          ? (observed.reason_code ?? 'other')
+          : 'other',
     lag: resource.is_local ? 0 : observed.lag,
     log_head: resource.is_local ? log.head : observed.log_head,
     projection_digest: resource.is_local ? projections.digest() : observed.projection_digest,

@@ -2,6 +2,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { FEATURES } from '../../events/features.ts';
+import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import { type Consent, isConsent } from '../../events/roles/consent.ts';
 import { limitedMembers } from '../../projections/roles.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
@@ -126,19 +127,23 @@ export function decideUseInvitation(
   // A stranger that has gone may have left credentials, also in the new host's name, so the whole history is refused.
   const uninvited = knownPeers.find((id) => id !== peer && id !== context.localPeer);
   if (uninvited !== undefined && isClosed(views))
-    throw new ArcticError(
+    throw new HandshakeError(
       'HANDSHAKE_FAILED',
-      `handshake failed: an invitation admits one host, but ${uninvited} is or was in its cluster; if you trust that peer, run ` +
-        "'arctic peers add HOST:PORT' on a member, otherwise delete the new host's database and bootstrap it again",
+      otherReason(
+        `an invitation admits one host, but ${uninvited} is or was in its cluster; if you trust that peer, run ` +
+          "'arctic peers add HOST:PORT' on a member, otherwise delete the new host's database and bootstrap it again",
+      ),
     );
   const used: AnyNewEvent = { type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } };
   if (invitation.reach === undefined) return { events: [used], result: true };
   requireRolesPossible(views, context);
   if (consent === undefined || !isConsent(consent, peer, context.localPeer))
-    throw new ArcticError(
+    throw new HandshakeError(
       'HANDSHAKE_FAILED',
-      `handshake failed: invitation ${invitation.id} admits a limited member, which needs v${FEATURES.roles.since} or later and an identity ` +
-        'that is newer than v1.4; upgrade the new host, delete its database and key, and join again',
+      otherReason(
+        `invitation ${invitation.id} admits a limited member, which needs v${FEATURES.roles.since} or later and an identity ` +
+          'that is newer than v1.4; upgrade the new host, delete its database and key, and join again',
+      ),
     );
   // A former member keeps the changes that it made as one.
   const data = { last_seq: views.roles().lastSeqOf(peer), reach: [...invitation.reach], consent };
@@ -146,9 +151,11 @@ export function decideUseInvitation(
 }
 
 const notInvited = (reason: string) =>
-  new ArcticError(
+  new HandshakeError(
     'HANDSHAKE_FAILED',
-    `handshake failed: ${reason}; on a member, run 'arctic peers invite', or add the new host with 'arctic peers add HOST:PORT'`,
+    otherReason(
+      `${reason}; on a member, run 'arctic peers invite', or add the new host with 'arctic peers add HOST:PORT'`,
+    ),
   );
 
 export function requireInvitation(views: Views, id: string): InvitationView {

@@ -12,6 +12,7 @@ import {
 } from '../../events/net/data-ports.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { Declared } from '../../events/net/uplinks.ts';
+import { HandshakeError, otherReason, peerReason } from '../../events/reasons/peer.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
@@ -116,7 +117,7 @@ export function decideAdmitPeer(
   const known = views.peers.get(candidate.peer_id);
   if (candidate.peer_id === context.localPeer || isMember(known)) throw alreadyMember();
   if (known !== undefined && known.public_key !== candidate.public_key) {
-    throw new ArcticError('HANDSHAKE_FAILED', 'handshake failed: invalid signature', [
+    throw new HandshakeError('HANDSHAKE_FAILED', peerReason('invalid_signature'), [
       {
         pointer: '/public_key',
         message: `${candidate.peer_id} has a different key on record; bootstrap that agent again, so that it gets an identity of its own`,
@@ -124,9 +125,11 @@ export function decideAdmitPeer(
     ]);
   }
   if ((known?.membership === 'removed' || known?.membership === 'left') && !candidate.invited) {
-    throw new ArcticError(
+    throw new HandshakeError(
       'HANDSHAKE_FAILED',
-      `handshake failed: ${candidate.peer_id} is no longer a member; add it again from a member with: arctic peers add ${candidate.address}`,
+      otherReason(
+        `${candidate.peer_id} is no longer a member; add it again from a member with: arctic peers add ${candidate.address}`,
+      ),
     );
   }
   if (memberCount(views) >= license.max_nodes) throw nodeLimit();
@@ -317,7 +320,7 @@ const invalidAddress = (pointer: string, text: string) =>
 const alreadyMember = (details: readonly ErrorDetail[] = []) =>
   new ArcticError('ALREADY_EXISTS', 'peer already exists in cluster', details);
 const nodeLimit = (details: readonly ErrorDetail[] = []) =>
-  new ArcticError('NODE_LIMIT_EXCEEDED', 'handshake failed: node limit exceeded', details);
+  new HandshakeError('NODE_LIMIT_EXCEEDED', peerReason('node_limit'), details);
 
 /** Names are how compose files refer to peers. Two halves of a partition may still choose one name; ids stay apart. */
 function refuseTakenName(views: Views, name: string, except: PeerId | undefined): void {

@@ -3,6 +3,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import type { Ids } from '../../events/ids.ts';
+import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import { freeName } from '../../events/text/free-name.ts';
 import { isLimited, usesRoles } from '../../projections/roles.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
@@ -43,9 +44,11 @@ function refuseLesser(ours: LicenseDocumentView, theirs: LicenseDocumentView): v
   const terms = ({ license_id, expires_at, max_nodes, max_services }: LicenseDocumentView): string =>
     `${license_id} (until ${expires_at.slice(0, 10)}, nodes ${max_nodes}, services ${max_services})`;
   // The other side reads 300 characters of it.
-  throw new ArcticError(
+  throw new HandshakeError(
     'HANDSHAKE_FAILED',
-    `handshake failed: ${terms(stays)} was issued later and would replace license ${terms(goes)}; install one license on both sides first`,
+    otherReason(
+      `${terms(stays)} was issued later and would replace license ${terms(goes)}; install one license on both sides first`,
+    ),
   );
 }
 
@@ -56,9 +59,9 @@ function refuseLesser(ours: LicenseDocumentView, theirs: LicenseDocumentView): v
 function refuseSpent({ license_id, expires_at }: LicenseDocumentView, now: number): void {
   const state = licenseStateAt(expires_at, now);
   if (state === 'read_only' || state === 'suspended')
-    throw new ArcticError(
+    throw new HandshakeError(
       'LICENSE_EXPIRED',
-      `handshake failed: license ${license_id} expired on ${expires_at}; install a new one first`,
+      otherReason(`license ${license_id} expired on ${expires_at}; install a new one first`),
     );
 }
 
@@ -95,9 +98,9 @@ export function createAdmission(
       fence: undefined,
     };
     if (isLimited(deps.views, deps.localPeer))
-      return new ArcticError(
+      return new HandshakeError(
         'HANDSHAKE_FAILED',
-        "handshake failed: a limited member admits nobody; run 'arctic peers invite' on a full member",
+        otherReason("a limited member admits nobody; run 'arctic peers invite' on a full member"),
       );
     try {
       // First, so that a host without an invitation learns nothing about the cluster from the other refusals.

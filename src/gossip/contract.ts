@@ -2,6 +2,7 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
 import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
+import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 
 /** What the API, the agent and the engines see of the peer-to-peer side. */
 export interface Gossip {
@@ -72,6 +73,7 @@ export interface PeerObservation {
   readonly state: 'pending' | 'active' | 'unreachable';
   readonly last_seen_at: string | null;
   readonly reason: string | null;
+  readonly reason_code?: PeerReasonCode | undefined;
   readonly closed_ports: readonly ClosedPort[];
   /** Config events we hold that the peer, by its last digest, did not. */
   readonly lag: number;

@@ -1,5 +1,6 @@
 import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
+import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
@@ -260,6 +261,7 @@ export interface PeerFacts {
   readonly scheme: Scheme;
   readonly state: string;
   readonly reason: string | null;
+  readonly reasonCode?: PeerReasonCode | null;
   /** Its key signed two histories: from its event of this number on nothing of it counts. */
   readonly forkedAt?: number;
   /** Ports of the traffic that were found closed between the two. */
@@ -294,6 +296,7 @@ export interface PeerFacts {
   readonly tried?: {
     /** Undefined when it answers; else why not. */
     readonly api: string | undefined;
+    readonly apiCode?: PeerReasonCode | undefined;
     readonly carrier: string | undefined;
     readonly carrierPort: number;
     /** UDP tells only a refusal: undefined is an open port, or one whose packets are dropped. */

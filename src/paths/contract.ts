@@ -1,4 +1,5 @@
 /** The paths over uplinks as operators see them. Nothing here steers traffic: the engines switch by themselves, and much sooner. */
+import type { UplinkFaultCode } from '../../events/reasons/uplink.ts';
 import type { PathReport, Phase } from '../engines/contract.ts';
 import type { Line } from '../engines/line/contract.ts';
 
@@ -31,6 +32,8 @@ export interface UplinkHealth {
   readonly standby: boolean;
   readonly state: State;
   readonly reason: string | null;
+  /** Set if the host's kernel shows the fault. */
+  readonly reason_code?: UplinkFaultCode;
 }
 
 export interface Paths {

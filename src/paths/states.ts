@@ -1,7 +1,9 @@
 /** Joins the engines' reports into the state of each path and uplink, and finds the switches. Pure. */
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { endsOfPath, type Uplink } from '../../events/net/uplinks.ts';
+import type { UplinkFault } from '../../events/reasons/uplink.ts';
 import { isFailing } from '../engines/contract.ts';
 import type { Path, Report, State, UplinkHealth } from './contract.ts';
 
@@ -20,7 +22,7 @@ const SILENT = 'the peer does not answer';
 
 export type End = Pick<Uplink, 'number' | 'name' | 'standby'> & {
   /** Why the host's kernel cannot use it. */
-  readonly fault?: string | null;
+  readonly fault?: UplinkFault | null;
 };
 
 /** One look at the paths to a peer. */
@@ -115,7 +117,8 @@ export function track(
       peer_uplink,
       standby,
       state,
-      reason: state !== 'down' ? null : seen === 'down' ? (near?.fault ?? SILENT) : (last?.reason ?? SILENT),
+      reason:
+        state !== 'down' ? null : seen === 'down' ? (near?.fault?.text ?? SILENT) : (last?.reason ?? SILENT),
       since: changes
         ? time.now - Math.round(time.monotonic - (differsSince ?? 0))
         : (last?.since ?? time.now),
@@ -182,7 +185,7 @@ export function healthOf(
   side: 'uplink' | 'peer_uplink',
   peers: readonly (readonly Path[])[],
 ): UplinkHealth {
-  if (fault) return { name, standby, state: 'down', reason: fault };
+  if (fault) return { name, standby, state: 'down', reason: fault.text, reason_code: fault.code };
   const states = peers.flatMap((paths) =>
     paths.some((path) => works(path) && path[side] !== null)
       ? paths.filter((path) => path[side] === name).map(({ state }) => state)

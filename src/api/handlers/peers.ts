@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { HandshakeError } from '../../../events/reasons/peer.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { Withdrawal } from '../../commands/credentials.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
@@ -69,7 +70,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     executor.execute(command, (now, at) => decideInvitePeer(now, { address, name, silent: silent?.id }, at));
     return handshake().catch((error: unknown) => {
       const isUnanswered =
-        error instanceof ArcticError && /connection (refused|timeout)$/.test(error.message);
+        error instanceof HandshakeError && ['refused', 'timeout'].includes(error.reason.code);
       throw silent && isUnanswered ? addressTaken(silent, peerId) : error;
     });
   }

@@ -26,6 +26,11 @@ const PeerStatus = Type.Object(
     ...Peer.properties,
     ...OverUplinks,
     membership: Type.String(),
+    reason_code: Type.Optional(
+      Nullable(Type.String(), {
+        description: 'The stable code of `reason`, such as `timeout` or `stopped`. Since 1.8.',
+      }),
+    ),
     lag: Type.Integer({
       minimum: 0,
       description: 'Events that the peer lacked at its last report.',

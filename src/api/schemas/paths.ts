@@ -18,7 +18,16 @@ const Bytes = Type.Integer({
   description: "Since the agent's start, without IP, TCP and UDP headers.",
 });
 
-export const UplinkHealth = Type.Object({ name: UplinkField, ...health }, strict);
+export const UplinkHealth = Type.Object(
+  {
+    name: UplinkField,
+    ...health,
+    reason_code: Type.Optional(
+      Type.String({ description: 'The stable code of a fault that the kernel shows, such as `no_carrier`.' }),
+    ),
+  },
+  strict,
+);
 
 export const Path = Type.Object(
   {

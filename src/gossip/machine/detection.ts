@@ -1,4 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
+import type { PeerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { TransportFault } from '../failures.ts';
 import type { Request } from '../messages.ts';
@@ -15,7 +16,7 @@ import {
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { type Link, sample } from './links.ts';
-import { faultText } from './ways.ts';
+import { faultReason } from './ways.ts';
 
 export interface DetectionDeps {
   readonly machine: Pick<MachineDeps, 'clock' | 'random' | 'views'>;
@@ -25,7 +26,7 @@ export interface DetectionDeps {
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** A way through a third member is known, and is enough. */
   readonly isIndirect: (link: Link) => boolean;
-  readonly giveUp: (link: Link, reason: string) => void;
+  readonly giveUp: (link: Link, reason: PeerReason) => void;
 }
 
 /**
@@ -88,7 +89,7 @@ export function createDetection(
       // The silence of a star's other spokes says nothing about this host.
       if (link.state === 'unreachable' && !link.lost) return;
       health = Math.min(MAX_HEALTH_SCORE, health + 1);
-      const reason = faultText(fault);
+      const reason = faultReason(fault);
       // What it was given up for stays the reason; the pings that go on only notice its return.
       if (link.state === 'unreachable') return;
       if (link.suspectSince === undefined) {
@@ -103,7 +104,7 @@ export function createDetection(
       }
       const vouched = link.vouchedAt !== undefined && now - link.vouchedAt < vouchLifetime(heartbeat);
       if (vouched && !deps.isIndirect(link)) {
-        link.reason = `answers other members but not this host: ${reason}`;
+        link.reason = { ...reason, text: `answers other members but not this host: ${reason.text}` };
         probeIndirectly(link);
       } else {
         deps.giveUp(link, reason);

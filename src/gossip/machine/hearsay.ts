@@ -1,7 +1,6 @@
 import type { PeerId } from '../../../events/brand.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { isLimited } from '../../../projections/roles.ts';
-import { FAILURES } from '../failures.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime, INDIRECT_PROBES, MOST_MISSED, wayLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
@@ -93,7 +92,7 @@ export function createHearsay(
         const isOpen = link.state === 'active' && ways.isOpen(link);
         if (!isOpen && ways.canHold(link)) closed.push(link);
         // A peer that has not been tried yet may still answer.
-        const isTried = link.attempted && link.reason !== FAILURES.unknownPeer.text;
+        const isTried = link.attempted && link.reason?.code !== 'unknown_peer';
         const through =
           isOpen || !isTried
             ? NOBODY

@@ -3,7 +3,8 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
 import { splitAddress } from '../../../events/net/address.ts';
 import type { DataPort } from '../../../events/net/data-ports.ts';
-import { admissionFailure, FAILURES, type HandshakeFailure, toError, transportFailure } from '../failures.ts';
+import { otherReason } from '../../../events/reasons/peer.ts';
+import { admissionFailure, FAILURES, type HandshakeFailure, toError } from '../failures.ts';
 import { HANDSHAKE_PAUSES, HANDSHAKE_TRIES, LAST_TRY, LAST_WAIT } from '../parameters.ts';
 import {
   type AdmissionCandidate,
@@ -101,7 +102,7 @@ function blockedWay(
   dataPorts: readonly DataPort[],
 ): readonly ErrorDetail[] {
   const { host, port } = splitAddress(address);
-  if (failure.text === transportFailure('not_found').text) {
+  if (failure.reason.code === 'not_found') {
     return [
       {
         pointer: '/address',
@@ -109,7 +110,7 @@ function blockedWay(
       },
     ];
   }
-  const silent = NO_ANSWER.some((fault) => transportFailure(fault).text === failure.text);
+  const silent = NO_ANSWER.some((fault) => fault === failure.reason.code);
   if (!silent) return [];
   return [
     {
@@ -279,10 +280,11 @@ export function join(
         const own = deps.machine.profile().address;
         const { port } = splitAddress(own);
         link.oneWay = true;
-        link.reason =
+        link.reason = otherReason(
           `only one direction works: this agent reaches the peer, but the peer's connections to this agent (${own}) do not arrive; ` +
-          `let TCP port ${port} in to this host (on a NAT, forward it), or set ADVERTISE_ADDRESS to an address that others reach and restart the agent`;
-        report('warn', link.reason, {
+            `let TCP port ${port} in to this host (on a NAT, forward it), or set ADVERTISE_ADDRESS to an address that others reach and restart the agent`,
+        );
+        report('warn', link.reason.text, {
           peer: link.peer,
           address,
           protocol: 'tcp',

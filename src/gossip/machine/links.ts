@@ -1,4 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
+import type { PeerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { ClosedPort } from '../contract.ts';
@@ -13,7 +14,7 @@ export interface Link {
   readonly peer: PeerId;
   /** `suspect` is still `active` for everybody else: silence that is being looked into. */
   state: 'pending' | 'active' | 'suspect' | 'unreachable';
-  reason: string | null;
+  reason: PeerReason | null;
   /** Wall and monotonic time of the last authentic word of the peer. */
   lastSeenAt: number | undefined;
   heardAt: number | undefined;

@@ -1,8 +1,9 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { PeerObservation } from '../contract.ts';
-import { FAILURES, type HandshakeFailure } from '../failures.ts';
+import type { HandshakeFailure } from '../failures.ts';
 import { isHeldEndpoint } from '../held/endpoint.ts';
 import type { Request } from '../messages.ts';
 import {
@@ -83,10 +84,10 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
   stopped(link: Link): void;
   reportSkew(peer: PeerId, ms: number): void;
   /** The state that operators see. */
-  stateOf(link: Link): Pick<PeerObservation, 'state' | 'reason'>;
+  stateOf(link: Link): Pick<PeerObservation, 'state' | 'reason' | 'reason_code'>;
 }
 
-const SAME_PRIVATE_ADDRESS = 'it does not answer, and this host has the same private address';
+const reasonFor = ({ reason, text }: HandshakeFailure): PeerReason => ({ code: reason.code, text });
 
 /** How long a contact waits for one under way to end, ms. */
 const BUSY_PAUSE = 50;
@@ -109,7 +110,7 @@ export function createMembership(
     return session !== undefined && session.id !== link.stale ? session : undefined;
   };
 
-  const setUnreachable = (link: Link, reason: string, failure?: HandshakeFailure): void => {
+  const setUnreachable = (link: Link, reason: PeerReason, failure?: HandshakeFailure): void => {
     // A final refusal is not authenticated either, so it does not silence a peer for ever.
     const pause = retryUnreachable(heartbeat) * (failure?.retry === false ? 10 : 1);
     // A spoke of a star would otherwise dial every other spoke twice a minute.
@@ -134,11 +135,11 @@ export function createMembership(
     clock.monotonic() < link.vouchedUntil && deps.hearsay.mayBeIndirect(link);
 
   /** Two sites behind NAT can have the same private address. This host then dials itself, and the peer's key is not at fault. */
-  const reasonOf = (link: Link): string | null =>
-    link.reason === FAILURES.invalidSignature.text &&
+  const reasonOf = (link: Link): PeerReason | null =>
+    link.reason?.code === 'invalid_signature' &&
     viewOf(link)?.address === views.peers.get(identity.peerId)?.address &&
     [...links.values()].some(({ holds }) => holds)
-      ? SAME_PRIVATE_ADDRESS
+      ? peerReason('same_private_address')
       : link.reason;
 
   const setFound = (link: Link): void => {
@@ -160,7 +161,7 @@ export function createMembership(
     link.lost = true;
     // A new service needs a session with the peer.
     if (link.isVouched) link.nextTryAt = 0;
-    const reason = reasonOf(link) ?? 'it does not answer';
+    const reason = (reasonOf(link) ?? peerReason('silent')).text;
     const address = viewOf(link)?.address ?? null;
     record([
       ...(failure === undefined
@@ -306,7 +307,7 @@ export function createMembership(
    * asked to admit us as it would any other.
    */
   const isForgotten = (link: Link): boolean =>
-    link.reason === FAILURES.unknownPeer.text && link.tries >= UNKNOWN_TRIES;
+    link.reason?.code === 'unknown_peer' && link.tries >= UNKNOWN_TRIES;
 
   const shake = (link: Link, done: () => void): void => {
     const intent = isForgotten(link) ? 'join' : 'member';
@@ -316,7 +317,7 @@ export function createMembership(
         { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout },
         machine,
         (result) => {
-          if (!settle(result.ok ? undefined : result.failure.text.replace('handshake failed: ', ''))) return;
+          if (!settle(result.ok ? undefined : result.failure.reason.text)) return;
           link.shaking = false;
           link.refused = !result.ok && (!result.failure.retry || result.failure.unknown === true);
           link.attempted ||= !result.ok;
@@ -342,11 +343,11 @@ export function createMembership(
         retryUnknown(heartbeat) * 2 ** Math.min(link.tries - 1, 8),
         retryUnreachable(heartbeat),
       );
-      link.reason = failure.text;
+      link.reason = reasonFor(failure);
       link.nextTryAt = now + jitter(pause);
     } else if (live(link) !== undefined) {
       // A renewal that failed; the session in use still works, and the pings judge the peer.
-      if (link.state === 'unreachable' && !failure.retry) link.reason = failure.text;
+      if (link.state === 'unreachable' && !failure.retry) link.reason = reasonFor(failure);
       link.nextTryAt = now + jitter(Math.min(retryUnreachable(heartbeat), RENEW_GRACE));
     } else if (
       deps.ways.canHold(link) &&
@@ -358,7 +359,7 @@ export function createMembership(
     } else if (failure.retry && link.tries < HANDSHAKE_TRIES) {
       link.nextTryAt = now + jitter(HANDSHAKE_PAUSES[link.tries - 1] ?? 0);
     } else {
-      setUnreachable(link, failure.text, failure);
+      setUnreachable(link, reasonFor(failure), failure);
     }
   };
 
@@ -430,9 +431,10 @@ export function createMembership(
     reportSkew,
     stateOf(link) {
       const [{ state }, reason] = [link, reasonOf(link)];
-      if (state === 'active' || state === 'suspect') return { state: 'active', reason };
-      if (link.lost) return { state, reason };
-      return isIndirect(link) ? { state: 'active', reason: null } : { state: 'pending', reason };
+      const why = { reason: reason?.text ?? null, reason_code: reason?.code };
+      if (state === 'active' || state === 'suspect') return { state: 'active', ...why };
+      if (link.lost) return { state, ...why };
+      return isIndirect(link) ? { state: 'active', reason: null } : { state: 'pending', ...why };
     },
     confirmed(link, session) {
       if (session.confirmed) return;
@@ -452,7 +454,7 @@ export function createMembership(
     stopped(link) {
       link.heardAt = undefined;
       deps.hearsay.stopped(link);
-      setUnreachable(link, 'the peer announced that it stops');
+      setUnreachable(link, peerReason('stopped'));
       // Its sessions go with its process. Without one, connections to it wait for the next instead of being sent where nobody
       // takes them any more. Not before the answer to this has been sealed.
       clock.after(0, () => sessions.endAll(link.peer, 'renewed'));

@@ -59,7 +59,7 @@ const respond = (status: number, value: unknown): PeerResponse => ({
 const noSession = (): PeerResponse =>
   respond(401, { error: 'There is no such session here; shake hands first.', code: 'UNAUTHORIZED' });
 const refusal = (failure: HandshakeFailure): PeerResponse =>
-  respond(statusOf(failure), { error: failure.text, code: failure.code });
+  respond(statusOf(failure), { error: failure.text, code: failure.code, reason: failure.reason.code });
 
 export function createReception(deps: ReceptionDeps): Reception {
   const { machine, membership, exchange, channel, links, joining } = deps;

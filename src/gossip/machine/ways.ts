@@ -1,8 +1,9 @@
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
+import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { Way } from '../contract.ts';
-import { type TransportFault, transportFailure } from '../failures.ts';
+import type { TransportFault } from '../failures.ts';
 import { heldEndpoint, splicedEndpoint } from '../held/endpoint.ts';
 import { leaveStandby, redialPause, requestTimeout, WAY_SEARCH, wayLifetime } from '../parameters.ts';
 import type { Sessions } from '../sessions.ts';
@@ -49,14 +50,12 @@ export interface WaysDeps {
 const SEARCH_PAUSE = 50;
 const NOTHING = { kind: 'offer' as const, vector: [] };
 
-export const faultText = (fault: TransportFault | 'invalid' | 'no_session'): string =>
-  fault === 'invalid' || fault === 'no_session'
-    ? 'its answers do not verify'
-    : transportFailure(fault).text.replace('handshake failed: ', '');
+export const faultReason = (fault: TransportFault | 'invalid' | 'no_session'): PeerReason =>
+  peerReason(fault === 'invalid' || fault === 'no_session' ? 'unverified' : fault);
 
 /** Undefined after an answer. */
 export const faultOf = (result: CallResult): string | undefined =>
-  result.ok ? undefined : faultText(result.fault);
+  result.ok ? undefined : faultReason(result.fault).text;
 
 export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: number }): Ways {
   const { links, sessions } = deps;
@@ -185,7 +184,8 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
         return void clock.after(SEARCH_PAUSE, look);
       const waiting = searches.get(link) ?? [];
       searches.delete(link);
-      for (const done of waiting) done(way ?? { by: 'none', fault: link.dialFault ?? faultText('timeout') });
+      for (const done of waiting)
+        done(way ?? { by: 'none', fault: link.dialFault ?? faultReason('timeout').text });
     };
     deps.contact(link, () => {
       tried = true;

@@ -1,7 +1,6 @@
 /** The remedies for a failed handshake with a peer. */
+import type { PeerReasonCode } from '../../../events/reasons/peer.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
-
-export const isOtherKey = (reason: string): boolean => reason.includes('invalid signature');
 
 /** The member that answers at the address of a peer in its stead: its host was bootstrapped again, and added. */
 export function successorOf({ id, address }: PeerFacts, { agent, peers }: Facts): string | undefined {
@@ -30,33 +29,37 @@ export function mayBeAlive({ id, heardBy }: PeerFacts, { peers = [] }: Facts): s
 export const curlOf = ({ scheme, address }: Pick<PeerFacts, 'address' | 'scheme'>): string =>
   `curl ${scheme === 'https' ? '-k ' : ''}${scheme}://${address}/livez`;
 
-/** The fix for each sentence of the troubleshooting page's handshake failures. */
-export function handshakeRemedy(reason: string, peer: PeerFacts, facts: Facts): string {
+/** The fix for each of the troubleshooting page's handshake failures. */
+export function handshakeRemedy(
+  code: PeerReasonCode | null | undefined,
+  peer: PeerFacts,
+  facts: Facts,
+): string {
   const { id, address, scheme } = peer;
-  const alive = (isOtherKey(reason) || reason.includes('is not bootstrapped')) && mayBeAlive(peer, facts);
+  const alive = (code === 'invalid_signature' || code === 'not_bootstrapped') && mayBeAlive(peer, facts);
   if (alive) return alive;
-  if (reason.includes('same private address'))
+  if (code === 'same_private_address')
     return `Check the peer's line and its agent: two sites can use one private address. Only if this host has replaced it, run 'arctic peers delete ${id}'.`;
-  if (reason.includes('license mismatch'))
+  if (code === 'license_mismatch')
     return `Compare 'arctic license status' here and with --url ${scheme}://${address}; re-bootstrap one of the two with the right license.`;
   // Its agent may be well, and the peer a name of the past: nothing is to be bootstrapped before that is known.
-  if (isOtherKey(reason))
+  if (code === 'invalid_signature')
     return (
       `The agent there has another key. If it was bootstrapped again, run 'arctic peers add ${address} --replace ${id}'. ` +
       `If not, its key was replaced or is damaged: re-bootstrap it.`
     );
-  if (reason.includes('is not bootstrapped'))
+  if (code === 'not_bootstrapped')
     return (
       `The host there was reinstalled, or its database was lost. Restore a backup there ('arctic restore FILE'), or join it again: ` +
       `'arctic peers invite' prints the command, and setup offers to replace the old peer (--replace ${id}).`
     );
-  if (reason.includes('has removed this host'))
+  if (code === 'removed_there')
     return "If the removal was intended, uninstall the agent: 'arctic agent uninstall'.";
-  if (reason.includes('node limit'))
+  if (code === 'node_limit')
     return "Remove peers that are not used ('arctic peers list'), or install a license with a higher limit.";
-  if (reason.includes('timeout'))
+  if (code === 'timeout')
     return `Look for a firewall or NAT between the hosts, in both directions: '${curlOf(peer)}'.`;
-  if (reason.includes('refused') || reason.includes('it stops'))
+  if (code === 'refused' || code === 'stopped')
     return `Start the agent there ('systemctl start arctic') and open its port: '${curlOf(peer)}'.`;
   return `Check the path in both directions: '${curlOf(peer)}', then 'arctic cluster sync'.`;
 }

@@ -52,7 +52,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       if (tried?.api === undefined || !tried.resolves) return undefined;
       return {
         text: `${scheme}://${address}/livez of ${name} does not answer this host: ${tried.api}.`,
-        remedy: handshakeRemedy(tried.api, peer, facts),
+        remedy: handshakeRemedy(tried.apiCode, peer, facts),
       };
     }),
   },

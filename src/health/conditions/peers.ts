@@ -1,7 +1,7 @@
 import { splitAddress } from '../../../events/net/address.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
-import { curlOf, handshakeRemedy, isOtherKey, mayBeAlive, successorOf } from './handshake-advice.ts';
+import { curlOf, handshakeRemedy, mayBeAlive, successorOf } from './handshake-advice.ts';
 import { ofPeers, ofPeersWith } from './of-peers.ts';
 
 const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Facts): string =>
@@ -117,6 +117,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       const { id, name, address, state, reason, tried } = peer;
       if (state !== 'unreachable') return undefined;
       const why = reason ?? tried?.api ?? 'it does not answer';
+      const code = reason === null ? tried?.apiCode : peer.reasonCode;
       if (peer.reachedBy === 'member') {
         const hub = namesOf(peer.heardBy?.slice(0, 1), facts);
         return {
@@ -126,7 +127,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
             'or open the ports of one of the two hosts.',
         };
       }
-      const successor = isOtherKey(why) && !mayBeAlive(peer, facts) ? successorOf(peer, facts) : undefined;
+      const successor =
+        code === 'invalid_signature' && !mayBeAlive(peer, facts) ? successorOf(peer, facts) : undefined;
       if (successor !== undefined)
         return {
           text: `peer ${name} (${address}) no longer exists: its address now belongs to ${successor === name ? 'a new peer with the same name' : successor}.`,
@@ -134,7 +136,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
         };
       return {
         text: `peer ${name} (${address}) is unreachable: ${why}.`,
-        remedy: handshakeRemedy(why, peer, facts),
+        remedy: handshakeRemedy(code, peer, facts),
       };
     }),
   },
@@ -150,7 +152,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       if (state !== 'pending') return undefined;
       return {
         text: `peer ${name} (${address}) has not completed a handshake with this host yet${reason === null ? '' : `: ${reason}`}.`,
-        remedy: `Wait for the next heartbeat, or run 'arctic cluster sync'. If that does not help: ${handshakeRemedy(reason ?? '', peer, facts)}`,
+        remedy: `Wait for the next heartbeat, or run 'arctic cluster sync'. If that does not help: ${handshakeRemedy(peer.reasonCode, peer, facts)}`,
       };
     }),
   },

@@ -3,7 +3,7 @@ import type { Facts, UplinkFacts } from '../facts.ts';
 
 const labelOf = ({ name, peer, isLocal }: UplinkFacts): string =>
   isLocal ? name : `${name} of peer ${peer}`;
-const isMissing = ({ reason }: UplinkFacts): boolean => reason?.startsWith('there is no interface') === true;
+const isMissing = ({ reason_code }: UplinkFacts): boolean => reason_code === 'no_interface';
 const isDown = (one: UplinkFacts): boolean => one.state === 'down' && !isMissing(one);
 
 const checkLine = ({ isLocal }: UplinkFacts): string =>

@@ -1,9 +1,10 @@
 import type { Uplink } from '../../../events/net/uplinks.ts';
+import type { UplinkFault } from '../../../events/reasons/uplink.ts';
 
 /** A declared uplink of this host, as the kernel shows it. Only the engines can tell whether packets arrive. */
 export interface UplinkState extends Uplink {
   /** Why it cannot be used, such as `wan1 has no carrier`; null if it can. */
-  readonly fault: string | null;
+  readonly fault: UplinkFault | null;
   /** The best address of each family that it can send, IPv4 first. */
   readonly addresses: readonly string[];
 }

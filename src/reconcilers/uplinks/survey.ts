@@ -1,5 +1,7 @@
 /** Finds the declared uplinks among the links, addresses and routes of the host. Pure. */
+
 import type { Uplink } from '../../../events/net/uplinks.ts';
+import { type UplinkFault, type UplinkFaultCode, uplinkFault } from '../../../events/reasons/uplink.ts';
 import type { Address, IpFamily, Link, PolicyRule, Route } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
 import { ARCTIC_PROTOCOL } from '../../kernel/rt/schema.ts';
@@ -30,7 +32,7 @@ export interface Way {
 export interface FoundUplink extends Uplink {
   readonly link: Link | undefined;
   readonly ways: readonly Way[];
-  readonly fault: string | null;
+  readonly fault: UplinkFault | null;
 }
 
 const MAIN_TABLE = 254;
@@ -99,16 +101,19 @@ const rank = ({ cidr, temporary, deprecated }: Address): number =>
 export function findUplink(uplink: Uplink, host: HostRouting): FoundUplink {
   const { device } = uplink;
   const link = host.links.find(({ name }) => name === device);
-  const failed = (fault: string): FoundUplink => ({ ...uplink, link, ways: [], fault });
-  if (link === undefined) return failed(`there is no interface ${device}`);
-  if (!link.up) return failed(`${device} is down`);
-  if (link.noCarrier) return failed(`${device} has no carrier`);
+  const failed = (code: UplinkFaultCode): FoundUplink => ({
+    ...uplink,
+    link,
+    ways: [],
+    fault: uplinkFault(code, device),
+  });
+  if (link === undefined) return failed('no_interface');
+  if (!link.up) return failed('interface_down');
+  if (link.noCarrier) return failed('no_carrier');
   const found = host.families.map((family) => wayOf(uplink, link, family, host));
   const ways = found.filter((way) => typeof way === 'object');
   if (ways.length > 0) return { ...uplink, link, ways, fault: null };
-  return failed(
-    found.includes('route') ? `no default route leads through ${device}` : `${device} has no address`,
-  );
+  return failed(found.includes('route') ? 'no_default_route' : 'no_address');
 }
 
 export const stateOf = ({ link: _, ways, ...uplink }: FoundUplink): UplinkState => ({

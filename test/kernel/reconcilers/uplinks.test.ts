@@ -237,7 +237,7 @@ t.test('the tables follow random changes, and never lead to the other uplink', a
       [await by(1), await by(2)],
       lines.map(({ way }) => way),
     );
-    t.match(uplinks()[number - 1]?.fault ?? 'none', FAULTS[state] ?? 'none');
+    t.match(uplinks()[number - 1]?.fault?.text ?? 'none', FAULTS[state] ?? 'none');
   }
 });
 

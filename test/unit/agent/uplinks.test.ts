@@ -1,7 +1,9 @@
 /** The paths to a peer, the race of this host's uplinks, and the announcement of their addresses. */
+
 import { EventEmitter } from 'node:events';
 import t from 'tap';
 import { uplinksOf } from '../../../events/net/uplinks.ts';
+import { uplinkFault } from '../../../events/reasons/uplink.ts';
 import { uplinkMark } from '../../../projections/desired/marks.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { createUplinkAnnouncement } from '../../../src/commands/uplink-announcement.ts';
@@ -20,7 +22,7 @@ const host = (
   uplinks: uplinksOf({ uplinks: active, standby_uplinks: standby }).map((one) => ({
     ...one,
     addresses: one.name.split(' ').filter(Boolean),
-    fault: one.name === '' ? 'it is down' : null,
+    fault: one.name === '' ? uplinkFault('interface_down', 'wan') : null,
   })),
 });
 const paths = (own: OwnUplinks, peer: OwnUplinks, inUse: string) =>

@@ -221,7 +221,11 @@ const counted = (outcome: Outcome): Partial<Facts> => ({
 });
 
 const ILL: Readonly<Record<string, Partial<Facts>>> = {
-  'uplink-missing': { uplinks: [{ ...UPLINK, state: 'down', reason: 'there is no interface wan1' }] },
+  'uplink-missing': {
+    uplinks: [
+      { ...UPLINK, state: 'down', reason: 'there is no interface wan1', reason_code: 'no_interface' },
+    ],
+  },
   'uplink-ignored': { uplinks: [{ ...UPLINK, isLocal: false, isIgnored: true }] },
   'uplink-down': { uplinks: [{ ...UPLINK, state: 'down', reason: 'wan1 has no carrier' }] },
   'uplink-standby-down': {
@@ -448,14 +452,14 @@ t.test('what is not known is not judged', async (t) => {
 });
 
 t.test('a peer that said it stops is to be started, whatever the path is like', (t) => {
-  const stopped = peer({ state: 'unreachable', reason: 'the peer announced that it stops' });
+  const stopped = peer({ state: 'unreachable', reason: 'it stops', reasonCode: 'stopped' });
   const [found] = evaluate({ ...WELL, ...stopped }).findings;
   t.match(found?.remedy, /^Start the agent there \('systemctl start arctic'\)/);
   t.end();
 });
 
 t.test('each refusal of a handshake has its remedy, however it is worded', async (t) => {
-  for (const [{ text }, remedy] of [
+  for (const [{ reason }, remedy] of [
     [FAILURES.licenseMismatch, /^Compare 'arctic license status'/],
     [FAILURES.invalidSignature, /^The agent there has another key/],
     [FAILURES.nodeLimit, /^Remove peers that are not used/],
@@ -464,7 +468,8 @@ t.test('each refusal of a handshake has its remedy, however it is worded', async
     [transportFailure('timeout'), /^Look for a firewall or NAT/],
   ] as const)
     t.match(
-      evaluate({ ...WELL, ...peer({ state: 'unreachable', reason: text }) }).findings[0]?.remedy,
+      evaluate({ ...WELL, ...peer({ state: 'unreachable', reason: 'reworded', reasonCode: reason.code }) })
+        .findings[0]?.remedy,
       remedy,
     );
 });
@@ -492,6 +497,7 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
     state: 'unreachable',
     heardBy: [],
     reason: 'handshake failed: invalid signature',
+    reasonCode: 'invalid_signature' as const,
   };
   const remedyOf = (peers: NonNullable<Facts['peers']>) =>
     evaluate({ ...WELL, peers }).findings.find(({ code }) => code === 'peer-unreachable');
@@ -504,21 +510,17 @@ t.test('a host that was bootstrapped again is left alone: its old peer is what h
   t.match(remedyOf([old]), {
     remedy: /If it was bootstrapped again, run 'arctic peers add \S+ --replace peer_old'/,
   });
-  const unwanted =
-    'handshake failed: the remote agent has removed this host from its cluster; add this host there';
-  t.match(remedyOf([{ ...old, reason: unwanted }]), {
+  t.match(remedyOf([{ ...old, reasonCode: 'removed_there' }]), {
     remedy: /If the removal was intended.*'arctic agent uninstall'/,
   });
-  const bare =
-    'handshake failed: the remote agent is not bootstrapped; run `arctic bootstrap` against it first';
-  t.match(remedyOf([{ ...old, reason: bare }]), {
+  t.match(remedyOf([{ ...old, reasonCode: 'not_bootstrapped' }]), {
     remedy: /'arctic restore FILE'.*'arctic peers invite'.*--replace peer_old/,
   });
   for (const state of ['unreachable', 'pending'])
-    for (const reason of [old.reason, bare])
+    for (const reasonCode of ['invalid_signature', 'not_bootstrapped'] as const)
       for (const heardBy of [[PEER.id], null]) {
         const said = JSON.stringify(
-          evaluate({ ...WELL, peers: [{ ...old, state, reason, heardBy }, PEER] }).findings,
+          evaluate({ ...WELL, peers: [{ ...old, state, reasonCode, heardBy }, PEER] }).findings,
         );
         t.match(said, heardBy ? /heard by New York/ : /may still hear/);
         t.notMatch(said, /peers delete|replace|no longer exists/);

@@ -1,8 +1,10 @@
 /** The watch of the paths on a played line. The witness is the schedule of its outages. */
+
 import t from 'tap';
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { pathNumber, uplinksOf } from '../../../events/net/uplinks.ts';
+import { type UplinkFault, uplinkFault } from '../../../events/reasons/uplink.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import type { Phase } from '../../../src/engines/contract.ts';
@@ -30,7 +32,7 @@ function scene(agent_version = '1.7.0') {
   const peers = [self, { id: 'hub', membership: 'member', agent_version }] as unknown as PeerView[];
   const world = {
     reports: [report(1, 'up'), report(2, 'up', false)],
-    fault: null as string | null,
+    fault: null as UplinkFault | null,
     looks: 0,
   };
   const told: string[] = [];
@@ -96,7 +98,7 @@ t.test('an uplink is blamed only while another path reaches the peer', async (t)
   await during(5_000, report(0, 'up'), report(1, 'down'), report(2, 'down'));
   t.strictSame(states(), ['unknown', 'unknown'], 'it does not know the uplinks yet');
   await during(5_000, ...WELL);
-  world.fault = 'wan1 has no carrier';
+  world.fault = uplinkFault('no_carrier', 'wan1');
   t.match(await during(5_000, ...WELL), [/over wan1 failed: wan1 has no carrier/]);
 });
 
