@@ -51,12 +51,16 @@ const compare = (a: Candidate, b: Candidate): number =>
 
 const lengthOf = (cidr: string | null): number | null => (cidr === null ? null : prefixLength(cidr));
 
-/** Finds the route for a packet by the precedence that the firewall is built from. The views are read before the first pause. */
+/**
+ * Finds the route for a packet by the precedence that the firewall is built from. The views are read before the first pause.
+ * @param withStopped also tries the routes of services that lack a member, which the firewall does not hold
+ */
 export function* lookUpRoute(
   views: Views,
   host: PeerId,
   traffic: Question,
   networks: readonly LocalNetwork[] = [],
+  withStopped = false,
 ): Work<Lookup> {
   const around = (address: Cidr) => new Set([null, address, ...widerNetworks(address)]);
   const family = familyOf(traffic.destination);
@@ -76,7 +80,7 @@ export function* lookUpRoute(
   let seen = 0;
   const carried = views.services
     .list()
-    .filter((one) => isCarried(views, one) || refusing.has(one.id))
+    .filter((one) => withStopped || isCarried(views, one) || refusing.has(one.id))
     .map((service) => ({ service, routes: views.routes.ofService(service.id) }));
   for (const { service, routes } of carried)
     for (const route of routes) {
@@ -134,4 +138,21 @@ export function* lookUpRoute(
       })),
     otherCount: winner ? count - 1 : count,
   };
+}
+
+/** The service that takes a packet, or else the stopped one that would. */
+export function* serviceFor(
+  views: Views,
+  host: PeerId,
+  traffic: Question,
+  networks: readonly LocalNetwork[],
+  found?: Lookup,
+): Work<Match | undefined> {
+  const { winner } = found ?? (yield* lookUpRoute(views, host, traffic, networks));
+  const hasStopped = views.services
+    .list()
+    .some((one) => one.source_peer_id === host && !isCarried(views, one));
+  return (
+    winner ?? (hasStopped ? (yield* lookUpRoute(views, host, traffic, networks, true)).winner : undefined)
+  );
 }

@@ -8,7 +8,7 @@ import { rememberNames } from '../config/known-names.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
-import { askEntries, type Checked, checkedWord } from '../members/entry-states.ts';
+import { askEntries, type Checked } from '../members/entry-states.ts';
 import { idColumn } from '../output/id-column.ts';
 import { type Column, fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
@@ -28,11 +28,7 @@ const columns = (rows: readonly BriefService[], names: Names): readonly Column<C
   { title: 'TARGET', value: (row) => nameOf(names, row, 'target_peer_id'), shrinkTo: 6 },
   { title: 'TRANSPORT', value: (row) => show(row, 'transport_type') },
   { title: 'FLAGS', value: flagLetters },
-  {
-    title: 'STATUS',
-    value: checkedWord,
-    paint: paintStatus,
-  },
+  { title: 'STATUS', value: (row) => row.verdict.status, paint: paintStatus },
 ];
 
 export const list: Run = async (context, input) => {

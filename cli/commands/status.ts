@@ -1,6 +1,5 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
@@ -10,15 +9,15 @@ import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Refusal, usageFailure } from '../failure.ts';
-import { checkedWord, joinEntries } from '../members/entry-states.ts';
+import { joinEntries } from '../members/entry-states.ts';
 import { askMembers, membersAmong, type Reply } from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
 import { readMoment } from '../parse/moment.ts';
 import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
 import { pathLines } from '../text/paths.ts';
-import { statusWord } from '../text/service-status.ts';
-import { carriageText, entry, repairText } from '../text/story.ts';
+import { verdictLine } from '../text/service-status.ts';
+import { entry, repairText } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
 
 type Cluster = Answer<'GET /v1/cluster/status'>;
@@ -91,24 +90,18 @@ function serviceSection(services: readonly BriefService[], { peers }: Cluster, h
       : { ...member, answer: services, error: null };
   });
   const asked = new Set(hosts.map(({ peer_id }) => peer_id));
-  const counted = groupBy(
-    replies.flatMap(({ answer }) => answer?.filter(({ deviations }) => deviations) ?? []),
-    ({ id }) => id,
-  );
-  const entries = joinEntries(services, replies)
-    .map((own) => {
-      const deviations = (counted.get(own.id) ?? []).flatMap((there) => there.deviations ?? []);
-      const one = { ...own, deviations };
+  const entries = joinEntries(services, replies, new Map(peers.map((peer) => [peer.id, peer.name])))
+    .map((one) => {
       const source = name(one.source_peer_id);
-      const { state } = one.entry;
+      const { verdict } = one;
       const isAsked = asked.has(one.source_peer_id);
-      const isWell = deviations.length === 0 && (isAsked ? checkedWord(one) : statusWord(one)) === 'applied';
-      const way =
-        state || statusWord(one) !== 'applied'
-          ? carriageText(state && statusWord(one) !== 'failed' ? { ...one, ...state, deviations } : one)
-          : isAsked
-            ? `state unknown: no answer from ${source}`
-            : `state: ask --peer ${source}, or --all`;
+      const isUnknown = verdict.cause === null && verdict.status === 'unknown';
+      const isWell = isUnknown ? !isAsked : verdict.cause === null && verdict.status === 'applied';
+      const way = !isUnknown
+        ? verdictLine(verdict, { ...one, ...one.entry.state })
+        : isAsked
+          ? `state unknown: no answer from ${source}`
+          : `state: ask --peer ${source}, or --all`;
       return {
         rank: isWell ? 2 - Number(isAsked) : 0,
         text: `${one.name}: ${source} -> ${name(one.target_peer_id)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`,

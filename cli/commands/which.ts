@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
+import { verdictIn } from '../../projections/verdict/older.ts';
 import type { Answer } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { periodsAtExits } from '../members/exit-periods.ts';
@@ -9,7 +10,8 @@ import { printable } from '../output/terminal.ts';
 import { readBound } from '../parse/filters.ts';
 import { momentLabel } from '../parse/moment.ts';
 import { noteUndated } from '../text/late-note.ts';
-import { carriageText, entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
+import { verdictLine } from '../text/service-status.ts';
+import { entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
 
 type Which = Answer<'GET /v1/which'>;
 
@@ -39,7 +41,7 @@ function describe(
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${local ?? "the host's own routing applies"}`
-      : `${condition}${carriageText(service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+      : `${condition}${verdictLine(verdictIn(service, true, host), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
   return [
     heading(`${traffic}: ${route === null ? 'no route' : `${pathText(route)}, priority ${route.priority}`}`),
     ...(route?.events ?? []).map((event) => entry(lifeLine(event), columns)),

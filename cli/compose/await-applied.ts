@@ -56,6 +56,7 @@ export const configOf = (row: Partial<Service>): string => {
     tunnel: _tunnel,
     unreachable: _unreachable,
     deviations: _deviations,
+    verdict: _verdict,
     interface_ipv4_cidr: _v4,
     interface_ipv6_cidr: _v6,
     ...config

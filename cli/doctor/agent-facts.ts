@@ -2,6 +2,7 @@ import { splitAddress } from '../../events/net/address.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { readPeerReason } from '../../events/reasons/older.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { verdictIn } from '../../projections/verdict/older.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
@@ -161,14 +162,7 @@ export async function askAgent(
             failed: readStatus(row.status)
               .filter(({ state }) => state === 'failed')
               .map(({ reconciler, reason }) => ({ reconciler, reason: reason || 'no reason given' })),
-            ...(row.unreachable
-              ? {
-                  unreachable: {
-                    reason: show(row.unreachable, 'reason'),
-                    onFailure: row.on_failure === 'reject' ? ('reject' as const) : ('direct' as const),
-                  },
-                }
-              : {}),
+            verdict: verdictIn(row, row.source_peer_id === self, own?.name),
           })),
         }),
     ...(reconcilers === undefined

@@ -1,5 +1,10 @@
 /** Only the entry of a service knows whether its traffic is carried. */
+
 import type { Static } from 'typebox';
+import type { Verdict } from '../../events/verdict.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
+import { verdictIn } from '../../projections/verdict/older.ts';
+import { joinVerdicts } from '../../projections/verdict/verdict.ts';
 import type { CheckedService } from '../../src/api/schemas/members.ts';
 import type { BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
@@ -7,15 +12,19 @@ import type { Client } from '../client/client.ts';
 import { peerNames } from '../client/resolve.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
-import { statusWord } from '../text/service-status.ts';
 import { askMembers, noteSilent, type Reply } from './members.ts';
 
-export type Checked<Row> = Row & Immutable<Pick<Static<typeof CheckedService>, 'entry'>>;
+export type Checked<Row> = Omit<Row, 'verdict'> &
+  Immutable<Pick<Static<typeof CheckedService>, 'entry'>> & { readonly verdict: Verdict };
 
-/** Adds the state at its entry to each service. `replies` has the services of each entry. */
+/**
+ * Adds the state at its entry to each service, and joins the verdicts of all hosts that answered.
+ * @param rows the asked host's
+ */
 export function joinEntries<Row extends BriefService>(
   rows: readonly Row[],
   replies: readonly Reply<readonly BriefService[]>[],
+  names: ReadonlyMap<string, string>,
 ): readonly Checked<Row>[] {
   const byEntry = new Map(
     replies.map((reply) => [
@@ -27,13 +36,25 @@ export function joinEntries<Row extends BriefService>(
     const reply = byEntry.get(row.source_peer_id);
     const { name = row.source_peer_id, is_local = false } = reply ?? {};
     const there = reply?.rows.get(row.id);
+    const verdictOf = (one: BriefService, isEntry: boolean) =>
+      verdictIn(one, isEntry, names.get(row.source_peer_id));
+    const farExits = namedExits(row).flatMap((exit) => {
+      const other = byEntry.get(exit);
+      return (other?.is_local === false && other.rows.get(row.id)) || [];
+    });
+    const others = farExits.map((one) => verdictOf(one, false));
     if (there?.source_peer_id !== row.source_peer_id) {
       const error = reply ? (reply.error ?? 'it has not received the service yet') : 'it is not a member';
-      return { ...row, entry: { name, is_local, error, state: null } };
+      const verdict = joinVerdicts(verdictOf(row, false), others);
+      return { ...row, verdict, entry: { name, is_local, error, state: null } };
     }
     const { on_failure, status, carried_by, tunnel, unreachable, deviations } = there;
     const state = { on_failure, status, carried_by, tunnel, unreachable, ...(deviations && { deviations }) };
-    return { ...row, entry: { name, is_local, error: null, state } };
+    const verdict = joinVerdicts(
+      verdictOf(there, true),
+      is_local ? others : [verdictOf(row, false), ...others],
+    );
+    return { ...row, verdict, entry: { name, is_local, error: null, state } };
   });
 }
 
@@ -61,12 +82,5 @@ export async function askEntries<Row extends BriefService>(
     async (far, { peer_id, is_local }) => (is_local ? rows : briefServices(far, { source_peer_id: peer_id })),
   );
   noteSilent(context, replies, 'the state of the services that enter at');
-  return { rows: joinEntries(rows, replies), names };
-}
-
-/** The entry's word, unless the asked host has a worse one. A service is never `applied` without its entry's answer. */
-export function checkedWord(row: Checked<BriefService>): string {
-  const own = statusWord(row);
-  const there = row.entry.state ? statusWord({ ...row, ...row.entry.state }) : 'unknown';
-  return there === 'applied' || (there === 'unknown' && own !== 'applied') ? own : there;
+  return { rows: joinEntries(rows, replies, names), names };
 }

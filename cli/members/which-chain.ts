@@ -1,10 +1,11 @@
 /** Follows the traffic of `arctic which` through hubs. Only a hub knows its networks and outages, so each one is asked. */
 import type { Static } from 'typebox';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
+import { verdictIn } from '../../projections/verdict/older.ts';
 import type { WhichThroughHubs } from '../../src/api/schemas/questions.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { carriageText } from '../text/story.ts';
+import { verdictLine } from '../text/service-status.ts';
 
 type Which = Answer<'GET /v1/which'>;
 
@@ -13,15 +14,16 @@ export type Hop = Static<typeof WhichThroughHubs>['chain'][number];
 function wayText({ onward, now, service }: Which, before: string): string {
   const own = `its service ${now.route?.service}`;
   const wide = `the route of ${own} also covers the hub's own networks; add a narrower route`;
+  const way = service && verdictLine(verdictIn(service, true), service);
   switch (onward) {
     case 'carried':
-      return `decrypted, then ${service && carriageText(service)} (service ${now.route?.service} to ${now.route?.target_peer})`;
+      return `decrypted, then ${way} (service ${now.route?.service} to ${now.route?.target_peer})`;
     case 'leads_back':
       return `delivered there; ${own} leads back to ${before}`;
     case 'kept':
       return `delivered there, NOT carried on: ${wide}`;
     case 'bypassed':
-      return `delivered there; ${own} is ${service && carriageText(service)}`;
+      return `delivered there; ${own} is ${way}`;
     case 'refused':
       return `refused: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;
     default:

@@ -1,4 +1,5 @@
-import { isDrift } from '../../events/text/deviation-text.ts';
+import type { Verdict } from '../../events/verdict.ts';
+import { verdictText } from '../../projections/verdict/words.ts';
 import type { BriefService } from '../answers.ts';
 import type { Style } from '../output/style.ts';
 
@@ -26,15 +27,13 @@ export function overallStatus(status: readonly ReconcilerStatus[]): string {
   return ['failed', 'pending', 'applied'].find((state) => states.includes(state)) ?? states[0] ?? '-';
 }
 
-/** The agent's answer in one word. `direct` and `refused`: no exit is reachable. `tcp-only`: no tunnel is. Drift of the traffic gives its outcome. */
-export function statusWord(service: BriefService): string {
-  const status = overallStatus(readStatus(service.status));
-  if (status === 'failed') return status;
-  if (service.unreachable) return service.on_failure === 'reject' ? 'refused' : 'direct';
-  const drift = service.deviations?.find(isDrift);
-  if (drift) return drift.outcome === 'failed' ? 'failing' : drift.outcome;
-  if (service.tunnel?.unreachable) return 'tcp-only';
-  return service.carried_by?.skipped || service.tunnel?.skipped ? 'fallback' : status;
+/** The verdict on a running service, with the transport that its entry reports. */
+export function verdictLine(
+  verdict: Verdict,
+  { carried_by, transport_type }: Pick<BriefService, 'carried_by' | 'transport_type'>,
+): string {
+  const delay = carried_by?.round_trip_ms == null ? '' : `, round trip ${carried_by.round_trip_ms} ms`;
+  return verdictText(verdict, `encrypted over ${carried_by?.transport ?? transport_type}${delay}`);
 }
 
 export const paintStatus = (state: string, style: Style): string => {

@@ -1,15 +1,13 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
 
 import { choiceSuffix } from '../../events/net/route-choice.ts';
-import { amountText, HEADLINES, isDrift } from '../../events/text/deviation-text.ts';
 import { type LateChanges, lateLines } from '../../events/text/late-text.ts';
 import { utcText } from '../../events/time/moment.ts';
 import { lengthText } from '../../events/time/period.ts';
-import type { Answer, BriefService, ItemOf } from '../answers.ts';
+import type { Answer, ItemOf } from '../answers.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { remarksText } from './event-line.ts';
-import { readStatus } from './service-status.ts';
 
 type History = Answer<'GET /v1/history'>;
 type LifeEvent = ItemOf<History['events']>;
@@ -60,24 +58,4 @@ export const programText = (by: Repair['by']): string =>
 export function repairText({ item, desired, observed, by, times, clock_ahead }: Repair): string {
   const change = observed === null ? 'removed' : desired === null ? 'added' : `changed to ${observed}`;
   return `${item} ${change}${times === 1 ? '' : ` ${times} times, last`} by ${programText(by)}${clock_ahead ? ' (dated by a clock that was ahead)' : ''}`;
-}
-
-/** The way that new connections of a service take, as its source peer reports it. */
-export function carriageText(service: BriefService): string {
-  const { unreachable, carried_by: carriage } = service;
-  const fate = service.on_failure === 'reject' ? 'refused' : 'direct and NOT encrypted';
-  const outage = ({ since, reason }: NonNullable<typeof unreachable>) =>
-    `${fate} since ${utcText(since)}: ${reason}`;
-  if (unreachable) return outage(unreachable);
-  const { deviations = [] } = service;
-  const counted = deviations
-    .map((one) => `${HEADLINES[one.outcome]} since ${utcText(one.since)} (${amountText(one)})`)
-    .join('; ');
-  if (deviations.some(isDrift)) return counted;
-  const tunnel = service.tunnel?.unreachable;
-  const stuck = readStatus(service.status).find(({ state }) => state !== 'applied');
-  if (stuck !== undefined && !(tunnel && stuck.reconciler === 'iptun'))
-    return `${stuck.reconciler} ${stuck.state}${stuck.reason && `: ${stuck.reason}`}${service.on_failure === 'reject' ? '; on_failure is reject' : ''}`;
-  const delay = carriage?.round_trip_ms == null ? '' : `, round trip ${carriage.round_trip_ms} ms`;
-  return `${counted && `${counted}; new connections of its clients are `}encrypted over ${carriage?.transport ?? service.transport_type}${carriage?.skipped ? ' to a fallback exit' : ''}${delay}${tunnel ? `; other protocols ${outage(tunnel)}` : ''}`;
 }

@@ -51,3 +51,22 @@ export const readPeerReason = (text: string, code?: unknown): PeerReason => ({
 /** The `error` of a refused handshake. */
 export const readRefusal = (error: string, code?: unknown): PeerReason =>
   readPeerReason(error.replace(/^handshake failed: /, ''), code);
+
+/** The `reason` of a stopped service's reconcilers. `peer` names the entry or exit that is no member. */
+export function readStopReason(
+  text: string,
+):
+  | { readonly cause: 'host_is_clone' | 'license_suspended' | 'peer_absent'; readonly peer?: string }
+  | undefined {
+  if (text === 'this host is a clone') return { cause: 'host_is_clone' };
+  if (text === 'the license is suspended') return { cause: 'license_suspended' };
+  const [, peer] = /^(.*?) (left the cluster$|was removed from the cluster$|is set aside)/.exec(text) ?? [];
+  return peer === undefined ? undefined : { cause: 'peer_absent', peer };
+}
+
+/** The `reason` of `reconcile.failed`, by the id of each service. Undefined if the whole pass failed. */
+export function readFailedServices(text: string): ReadonlyMap<string, string> | undefined {
+  if (!text.startsWith('svc_')) return undefined;
+  const parts = text.matchAll(/(svc_\w{26}): (.*?)(?=; svc_\w{26}: |$)/gs);
+  return new Map([...parts].map(([, id = '', reason = '']) => [id, reason]));
+}

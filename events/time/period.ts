@@ -3,6 +3,7 @@
 import { OUTCOMES } from '../deviation.ts';
 import { printable } from '../text/describe.ts';
 import { isDrift, type Measure, measureText } from '../text/deviation-text.ts';
+import { utcText } from './moment.ts';
 
 export const CAUSES = {
   exit_down: 'exit down',
@@ -10,6 +11,7 @@ export const CAUSES = {
   exit_removed: 'no exit is a member',
   entry_removed: 'the entry is not a member',
   license_suspended: 'license suspended',
+  host_is_clone: 'this host is a clone',
   agent_stopped: 'agent stopped',
   agent_starting: 'agent started, rules not applied yet',
   agent_crashed: 'agent crashed',
@@ -18,6 +20,7 @@ export const CAUSES = {
   log_restored: 'log restored from a backup',
   log_stalled: 'the log could not be written',
   log_ended: 'the log ends',
+  hub_silent: 'the hub does not answer',
   no_route: 'no route covered the network',
   unencrypted: 'packets left in the clear',
   dropped: 'the host dropped packets',
@@ -49,6 +52,13 @@ export interface Lapse {
   readonly on_failure: 'direct' | 'reject';
   /** Set if the host counted this traffic. The rest of the service's traffic may have been carried. */
   readonly counted?: Measure;
+  /** Set if a hub carries the traffic on with a service of its own, and that service has the fault. */
+  readonly hub?: {
+    readonly name: string;
+    readonly service: string;
+    /** False: the fault concerns only a part of the traffic. */
+    readonly is_whole: boolean;
+  };
 }
 
 export interface Period extends Lapse {
@@ -68,29 +78,53 @@ export const countedLapse = (counted: Measure, on_failure: Lapse['on_failure'], 
   counted,
 });
 
-/** New connections of the service's clients are still carried. */
-export const isPartial = ({ counted }: Lapse): boolean => counted !== undefined && !isDrift(counted);
+export const countedFault = (
+  { side, outcome, count, sample, suspect }: Measure,
+  on_failure: Lapse['on_failure'],
+  since: string,
+) => ({ ...countedLapse({ side, outcome, count, sample, suspect }, on_failure), since });
 
-/** The lapse that says most about a moment at which several last. */
-export function gravest<One extends Lapse>(lapses: readonly One[]): One | undefined {
-  // A fault of the tunnel ranks behind drift, and before the other outcomes.
-  const rank = ({ counted, protocols }: Lapse): number =>
-    counted ? OUTCOMES.indexOf(counted.outcome) : protocols === 'all' ? -1 : OUTCOMES.indexOf('failed') + 0.5;
-  return lapses.toSorted((a, b) => rank(a) - rank(b))[0];
+/** Some or all new connections of the service's clients are still carried. */
+export const isPartial = ({ counted, hub }: Lapse): boolean =>
+  hub?.is_whole === false || (counted !== undefined && !isDrift(counted));
+
+/** A fault of the tunnel ranks behind drift. A fault at a hub ranks before `failed`, which it may cause. */
+function rank({ counted, protocols, hub, cause }: Lapse): number {
+  const failed = OUTCOMES.indexOf('failed');
+  if (counted) return Math.max(OUTCOMES.indexOf(counted.outcome), hub ? failed + 0.75 : 0);
+  if (protocols === 'non_tcp' || cause === 'hub_silent') return failed + 0.5;
+  return hub ? failed - 0.5 : -1;
 }
+
+/** Sorts the lapses of one moment: the one that says most comes first. */
+export const bySeverity = (a: Lapse, b: Lapse): number => rank(a) - rank(b);
+
+export const gravest = <One extends Lapse>(lapses: readonly One[]): One | undefined =>
+  lapses.toSorted(bySeverity)[0];
 
 /** A crash removes the agent's rules and leaves the guard, but no agent saw the host afterwards. */
 const AFTER_A_CRASH = { direct: ', probably NOT encrypted', reject: ', probably refused' } as const;
 
-/** `direct and NOT encrypted: exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
-export const lapseText = (lapse: Lapse): string => {
-  const { traffic, protocols, cause, detail, on_failure } = lapse;
+/** `non-TCP traffic refused`. */
+export function fateText(lapse: Lapse): string {
+  const { traffic, protocols, cause, on_failure, hub } = lapse;
   return printable(
-    `${protocols === 'non_tcp' ? 'non-TCP traffic ' : isPartial(lapse) ? 'partly ' : ''}${FATES[traffic] ?? traffic}` +
-      `${cause === 'agent_crashed' ? AFTER_A_CRASH[on_failure] : ''}: ` +
-      `${CAUSES[cause] ?? cause}${detail === null ? '' : ` (${detail})`}`,
+    `${protocols === 'non_tcp' ? 'non-TCP traffic ' : ''}${isPartial(lapse) ? 'partly ' : ''}${FATES[traffic] ?? traffic}` +
+      (hub
+        ? ` at the hub ${hub.name} (service ${hub.service})`
+        : cause === 'agent_crashed'
+          ? AFTER_A_CRASH[on_failure]
+          : ''),
   );
-};
+}
+
+/** `exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
+export const causeText = ({ cause, detail }: Pick<Lapse, 'cause' | 'detail'>): string =>
+  printable(`${CAUSES[cause] ?? cause}${detail === null ? '' : ` (${detail})`}`);
+
+/** `direct and NOT encrypted: exit down (TCP port 61000 of 192.0.2.2 cannot be reached)`. */
+export const lapseText = (lapse: Lapse, since: string | null = null): string =>
+  `${fateText(lapse)}${since === null ? '' : ` since ${utcText(since)}`}: ${causeText(lapse)}`;
 
 /** `0.4 s`, `36 s`, `2 min 5 s`, `3 h 10 min`, `2 d 4 h`. */
 export function lengthText(ms: number): string {

@@ -1,26 +1,29 @@
-/** Whether one host carries the traffic of the services that enter there, as a fold of its own log. Pure. */
+/** The facts about the services that enter at one host, as a fold of its own log. Pure. */
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import { readFailedServices } from '../../events/reasons/older.ts';
 import type { Claim } from '../../events/roles/claims.ts';
 import type { Gap } from '../../events/time/gaps.ts';
-import type { Cause, Lapse } from '../../events/time/period.ts';
-import { exitsOf, namedExits } from '../desired/relevant.ts';
+import { exitsOf } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
+import { membershipFacts, type PlaneFacts, type ServiceFacts } from '../verdict/facts.ts';
 import type { ServiceView } from '../views.ts';
 
-/** The failover's findings about one service. */
+/** The failover's findings about one service. An event that sets one of them sets it whole, whatever came before. */
 interface Faults {
-  exit?: string | undefined;
-  tunnel?: string | undefined;
-  /** The exit of non-TCP traffic, after a switch. */
-  tunnelExit?: string;
+  /** The reason, while no exit works. */
+  readonly tcpOutage?: string | undefined;
+  readonly tunnelOutage?: string | undefined;
+  /** The fallback exit in use. */
+  readonly tcp?: PlaneFacts | undefined;
+  readonly tunnel?: PlaneFacts | undefined;
 }
 
-/** A pass that failed for some services only begins its reason with their ids. */
-const concerns = (reconciler: string, reason: string, service: ServiceView): boolean =>
-  reason.startsWith('svc_')
-    ? reason.includes(service.id)
-    : reconciler !== 'network' || service.requires_interface;
+interface Failure {
+  readonly reason: string;
+  /** Set if the pass failed only for these. */
+  readonly services: ReadonlyMap<string, string> | undefined;
+}
 
 export class Carriage {
   readonly #local: PeerId;
@@ -34,8 +37,8 @@ export class Carriage {
   #suspended = false;
   /** The reconcilers that have completed a pass in this run of the agent. */
   readonly #applied = new Set<string>();
-  /** By reconciler: the reason, if its last pass failed. */
-  readonly #failed = new Map<string, string>();
+  /** By reconciler, if its last pass failed. */
+  readonly #failed = new Map<string, Failure>();
   readonly #faults = new Map<string, Faults>();
   readonly #bypassedTunnels = new Set<string>();
 
@@ -80,24 +83,27 @@ export class Carriage {
         if (data.reconciler === 'firewall') [this.#guardLifted, this.#guardedBefore] = [false, undefined];
         break;
       case 'reconcile.failed':
-        this.#failed.set(data.reconciler, data.reason);
+        this.#failed.set(data.reconciler, { reason: data.reason, services: readFailedServices(data.reason) });
         // A pass that fails still applies the guard.
         if (data.reconciler === 'firewall') this.#guardedBefore = undefined;
         break;
+      // An outage ends at the first exit, unless a switch follows. The tunnel's outage is recorded only while TCP works.
       case 'service.unreachable':
-        this.#faults.set(entity, { exit: data.reason });
+      case 'service.reachable': {
+        const tcpOutage = type === 'service.unreachable' ? data.reason : undefined;
+        this.#note(entity, { tcpOutage, tcp: undefined, tunnelOutage: undefined });
         break;
-      case 'service.reachable':
-        this.#faults.delete(entity);
-        break;
+      }
       case 'service.tunnel_down':
-        this.#note(entity, { tunnel: data.reason });
+        this.#note(entity, { tunnelOutage: data.reason, tunnel: undefined });
         break;
       case 'service.tunnel_up':
-        this.#note(entity, { tunnel: undefined });
+        this.#note(entity, { tunnelOutage: undefined, tunnel: undefined });
         break;
       case 'service.exit_changed':
-        if (data.plane === 'tunnel') this.#note(entity, { tunnelExit: data.peer_id });
+        this.#note(entity, {
+          [data.plane]: data.reason === null ? undefined : { exit: data.peer_id, skipped: data.reason },
+        });
         break;
       case 'tunnel.passed_by':
         this.#bypassedTunnels.add(entity);
@@ -118,7 +124,7 @@ export class Carriage {
   #forgetStoppedServices(): void {
     for (const id of this.#faults.keys()) {
       const service = this.#entering(id);
-      if (service === undefined || this.#absence(service) !== undefined) this.#faults.delete(id);
+      if (service === undefined || membershipFacts(this.#views, service).absence) this.#faults.delete(id);
     }
   }
 
@@ -127,63 +133,39 @@ export class Carriage {
     return service?.source_peer_id === this.#local ? service : undefined;
   }
 
-  #absence(service: ServiceView): 'entry_removed' | 'exit_removed' | undefined {
-    if (this.#views.peers.get(this.#local)?.membership !== 'member') return 'entry_removed';
-    return exitsOf(this.#views, service).length === 0 ? 'exit_removed' : undefined;
-  }
-
-  /** Undefined while the service is carried, or does not enter here. */
-  lapseOf(id: string): Lapse | undefined {
+  /** Undefined for a service that does not enter here. */
+  factsOf(id: string): ServiceFacts | undefined {
     const service = this.#entering(id);
     if (service === undefined) return undefined;
-    const { peers } = this.#views;
-    const { on_failure } = service;
-    const hasDeparted = (peers.get(this.#local)?.departures.length ?? 0) > 0;
-    const rejects = this.#guardedBefore?.has(id) ?? on_failure === 'reject';
-    const isGuarded = rejects && !this.#guardLifted && !hasDeparted;
-    const lapse = (cause: Cause, detail: string | null = null, more: Partial<Lapse> = {}): Lapse => ({
-      traffic: isGuarded ? 'refused' : 'direct',
-      protocols: 'all',
-      cause,
-      detail,
-      on_failure,
-      ...more,
-    });
-    const failureOf = (...reconcilers: readonly string[]): string | undefined =>
-      reconcilers.flatMap((name) => {
-        const reason = this.#failed.get(name);
-        return reason !== undefined && concerns(name, reason, service) ? `${name}: ${reason}` : [];
-      })[0];
-
-    if (this.#gap !== undefined) return lapse(this.#gap, null, { traffic: 'unknown' });
-    if (hasDeparted) return lapse('entry_removed');
-    if (this.#stopped !== undefined)
-      return this.#guardLifted && on_failure === 'reject'
-        ? lapse('guard_lifted')
-        : lapse('agent_stopped', this.#stopped);
-    const failure = failureOf('firewall', 'tproxy', 'network');
-    if (!this.#applied.has('firewall'))
-      return failure === undefined ? lapse('agent_starting') : lapse('pass_failed', failure);
-    // The rules of an earlier pass may still carry the traffic.
-    if (failure !== undefined) return lapse('pass_failed', failure, { traffic: 'unknown' });
-    if (this.#suspended) return lapse('license_suspended');
-    const absence = this.#absence(service);
-    if (absence === 'entry_removed') return lapse(absence);
-    if (absence === 'exit_removed') {
-      const names = namedExits(service).map((exit) => peers.get(exit)?.name ?? exit);
-      return lapse(absence, names.join(', '));
-    }
-    const [first = ''] = exitsOf(this.#views, service);
-    const { exit, tunnel, tunnelExit = first } = this.#faults.get(id) ?? {};
-    if (exit !== undefined) return lapse('exit_down', exit);
-
-    const protocols = 'non_tcp';
-    const tunnelFailure = failureOf('iptun');
-    if (tunnelFailure !== undefined)
-      return lapse('pass_failed', tunnelFailure, { protocols, traffic: 'unknown' });
+    const { on_failure, requires_interface } = service;
+    const exits: readonly string[] = exitsOf(this.#views, service);
+    const faults = this.#faults.get(id) ?? {};
+    /** A fallback may have become the first exit since, or none at all. */
+    const inUse = (switched: PlaneFacts | undefined): PlaneFacts =>
+      switched && exits.indexOf(switched.exit) > 0 ? switched : { exit: exits[0] ?? '' };
+    const outage = (reason: string | null | undefined) =>
+      reason === undefined ? undefined : { reason, since: null };
+    const tunnel = inUse(faults.tunnel);
     // Agents before 1.6 record only the bypass of a whole tunnel.
-    if (tunnel !== undefined || (tunnelExit === first && this.#bypassedTunnels.has(first)))
-      return lapse('tunnel_blocked', tunnel ?? null, { protocols });
-    return undefined;
+    const bypass = this.#bypassedTunnels.has(tunnel.exit) ? null : undefined;
+    const failures: Record<string, string | undefined> = {};
+    for (const [name, { reason, services }] of this.#failed)
+      if (services !== undefined) failures[name] = services.get(id);
+      else if (name !== 'network' || requires_interface) failures[name] = reason;
+    return {
+      on_failure,
+      isGuarded: this.#guardedBefore?.has(id) ?? on_failure === 'reject',
+      gap: this.#gap,
+      stopped: this.#stopped,
+      isGuardLifted: this.#guardLifted,
+      isStarting: !this.#applied.has('firewall'),
+      isSuspended: this.#suspended,
+      ...membershipFacts(this.#views, service),
+      failures,
+      planes: {
+        tcp: { ...inUse(faults.tcp), outage: outage(faults.tcpOutage) },
+        tunnel: { ...tunnel, outage: outage(faults.tunnelOutage ?? bypass) },
+      },
+    };
   }
 }

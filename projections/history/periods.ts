@@ -1,4 +1,5 @@
 /** The periods in which a host did not carry the services that enter there, or counted traffic on another way. Reads only the few events that bear on them. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
@@ -15,8 +16,10 @@ import {
 import { BOUNDARIES, type Gap, gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
-import { countedLapse, gravest, type Lapse, type Period } from '../../events/time/period.ts';
+import { countedLapse, type Lapse, type Period } from '../../events/time/period.ts';
 import { timesOf } from '../../events/time/two-times.ts';
+import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
+import { faultOfPeriod, findingsOf, verdictFrom } from '../verdict/verdict.ts';
 import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
 import { eachEpisode, type Point, pointOf } from './episodes.ts';
@@ -40,6 +43,13 @@ export interface Periods {
   readonly period_count: number;
 }
 
+/** A time in which the entry sent the traffic of a service to the same exits. */
+export interface ExitUse extends Pick<Exits, 'tcp' | 'tunnel'> {
+  readonly service_id: string;
+  readonly from: string;
+  readonly until: string | null;
+}
+
 const NONE: Periods = { periods: [], period_count: 0 };
 
 const MEMBERSHIP = [
@@ -48,11 +58,12 @@ const MEMBERSHIP = [
 ];
 const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set', 'service.deleted'];
 /** Each list is one state, which its last event sets. */
-const OF_SERVICE = [
+const OUTAGES = [
   ['service.unreachable', 'service.reachable'],
   ['service.tunnel_down', 'service.tunnel_up'],
-  ['service.exit_changed'],
 ];
+/** Sets one of two states: the exit of TCP, or that of the tunnel. */
+const SWITCH = 'service.exit_changed';
 const OF_TUNNEL = ['tunnel.passed_by', 'tunnel.resumed'];
 const OF_HOST = ['license.state_changed', 'guard.lifted'];
 const FAILED = 'reconcile.failed';
@@ -106,12 +117,20 @@ function* seeds(
   }
   const states = [
     ...RECONCILERS.flatMap((entity) => [PASSES, [FAILED]].map((types) => ({ entity, types }))),
-    ...services.flatMap((entity) => OF_SERVICE.map((types) => ({ entity, types }))),
+    ...services.flatMap((entity) => OUTAGES.map((types) => ({ entity, types }))),
     ...[...exits].map((entity) => ({ entity, types: OF_TUNNEL })),
   ];
   for (const { types, entity } of states) {
     found.push(...[last(types, { entity, after })].flat());
     yield;
+  }
+  for (const entity of services) {
+    const planes = new Set(['tcp', 'tunnel']);
+    for (const event of around.before({ entity, types: [SWITCH], after })) {
+      if (event.type === SWITCH && planes.delete(event.data.plane)) found.push(event);
+      if (planes.size === 0) break;
+      yield;
+    }
   }
   return yield* sorting(found, (a, b) => a.position - b.position);
 }
@@ -155,10 +174,27 @@ function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, sco
   return { entering, exits };
 }
 
+const withoutTime = ({ since: _, ...lapse }: Fault): Lapse => lapse;
+
 const oldestFirst = (a: Period, b: Period) => (a.from < b.from ? -1 : Number(a.from > b.from));
 
-/** `followsToEnd`: reads past the range until its periods have ended. Otherwise those have no `until`. */
-function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean): Work<Periods> {
+interface Reading {
+  /** Reads past the range until its periods have ended. Otherwise those have no `until`. */
+  readonly followsToEnd?: boolean;
+  /** Reads every event after this position, and only the seeds before it. By default the start of the range. */
+  readonly after?: Position | undefined;
+  /** Takes each use that overlaps the range. */
+  readonly takeUse?: (use: ExitUse) => void;
+}
+
+interface Folded extends Periods {
+  /** The facts after the last event that was read. */
+  readonly carriage?: Carriage;
+  /** Set if the seeds dated the start of a period: the position before the earliest such start. */
+  readonly seededAfter?: Position | undefined;
+}
+
+function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work<Folded> {
   const { services, limit = Number.POSITIVE_INFINITY } = question;
   const scope = services?.length === 1 ? { entity: services[0] as string } : {};
   if (services?.length === 0) return NONE;
@@ -166,10 +202,10 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
   if (entering.size === 0) return NONE;
   const since = question.since && pointOf(log, question.since, 'first');
   const until = question.until && pointOf(log, question.until, 'last');
-  const after = since?.position ?? (0 as Position);
+  const { followsToEnd, takeUse, after = since?.position ?? (0 as Position) } = reading;
 
   const merge = createMerge();
-  const faults = OF_SERVICE.flat();
+  const faults = [...OUTAGES.flat(), SWITCH];
   function* damped(): Pages {
     const filter = { ...scope, types: faults, after };
     for (const summary of summariesAfter(log, after))
@@ -179,7 +215,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
   }
   merge.add(log.pages({ types: [...MEMBERSHIP, ...OF_HOST] }));
   merge.add(log.pages({ ...scope, types: SETTINGS }));
-  if (since) merge.add([yield* seeds(log, { position: after, ms: -1 }, [...entering], exits)]);
+  if (after > 0) merge.add([yield* seeds(log, { position: after, ms: -1 }, [...entering], exits)]);
   merge.add(runs(log, after));
   merge.add(withoutRepeats(log, log.pages({ ...scope, types: faults, after })));
   merge.add(withoutRepeats(log, log.pages({ types: [...OF_TUNNEL, FAILED], after })));
@@ -195,11 +231,13 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
   };
 
   const carriage = new Carriage(log.origin, log.claims());
-  const open = new Map<string, { readonly lapse: Lapse; readonly from: number }>();
+  const open = new Map<string, { readonly lapse: Lapse; readonly from: number; readonly position: number }>();
+  const used = new Map<string, ExitUse>();
+  let seededAfter: Position | undefined;
   let periods: Period[] = [];
   let count = 0;
   function close(service_id: string, end: number | undefined): void {
-    const { lapse, from = 0 } = open.get(service_id) ?? {};
+    const { lapse, from = 0, position = 0 } = open.get(service_id) ?? {};
     open.delete(service_id);
     if (lapse === undefined || (end !== undefined && end <= Math.max(from, since?.ms ?? 0))) return;
     const period = {
@@ -208,10 +246,20 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
       from: isoTime(from),
       until: end === undefined ? null : isoTime(end),
     };
+    if (position <= after) seededAfter = Math.min(seededAfter ?? after, Math.ceil(position) - 1) as Position;
     if (question.counts?.(period) === false) return;
     count += 1;
     periods.push(period);
     if (periods.length >= 2 * limit) periods = periods.sort(oldestFirst).slice(-limit);
+  }
+  function use(service_id: string, now: Exits | null, ms: number): void {
+    const before = used.get(service_id);
+    if (before?.tcp === now?.tcp && before?.tunnel === now?.tunnel) return;
+    if (before && ms > Math.max(Date.parse(before.from), since?.ms ?? 0))
+      takeUse?.({ ...before, until: isoTime(ms) });
+    if (now === null) used.delete(service_id);
+    else
+      used.set(service_id, { service_id, tcp: now.tcp, tunnel: now.tunnel, from: isoTime(ms), until: null });
   }
 
   for (let step = yield* merge.next(); step !== undefined; step = yield* merge.next()) {
@@ -230,16 +278,36 @@ function* fold(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean):
     // The seeds leave out the gap that these end.
     if (type === 'agent.started' || type === 'log.stalled') for (const id of open.keys()) close(id, ms);
     for (const id of entity.startsWith('svc_') ? [entity].filter((one) => entering.has(one)) : entering) {
-      const lapse = carriage.lapseOf(id);
+      const facts = carriage.factsOf(id);
+      const { faults: [fault] = [], exits: inUse = null } = facts ? findingsOf(facts) : {};
+      if (takeUse) use(id, inUse, ms);
+      const lapse = fault && withoutTime(fault);
       if (isDeepStrictEqual(lapse, open.get(id)?.lapse)) continue;
       close(id, ms);
-      if (lapse !== undefined && !isPast) open.set(id, { lapse, from: ms });
+      if (lapse !== undefined && !isPast) open.set(id, { lapse, from: ms, position: step.position });
       yield;
     }
     yield;
   }
   for (const id of open.keys()) close(id, undefined);
-  return { periods: (yield* sorting(periods, oldestFirst)).slice(-limit), period_count: count };
+  for (const one of used.values()) takeUse?.(one);
+  return {
+    periods: (yield* sorting(periods, oldestFirst)).slice(-limit),
+    period_count: count,
+    carriage,
+    seededAfter,
+  };
+}
+
+/**
+ * The seeds give the state at the start of the range, but not the time at which it began. The fold therefore begins again before
+ * each period that lasts there, so that no answer depends on where the question starts.
+ */
+function* foldWhole(log: PeriodLog, question: PeriodQuestion, followsToEnd: boolean): Work<Folded> {
+  let folded = yield* fold(log, question, { followsToEnd });
+  while (folded.seededAfter !== undefined)
+    folded = yield* fold(log, question, { followsToEnd, after: folded.seededAfter });
+  return folded;
 }
 
 /** The periods of counted traffic. They may overlap each other, and those of the fold. */
@@ -273,7 +341,7 @@ export function* periodsOf(
   question: PeriodQuestion,
   more: readonly Period[] = [],
 ): Work<Periods> {
-  const [folded, counted] = [yield* fold(log, question, true), yield* countedPeriods(log, question)];
+  const [folded, counted] = [yield* foldWhole(log, question, true), yield* countedPeriods(log, question)];
   const all = yield* sorting([...folded.periods, ...counted.periods, ...more], oldestFirst);
   return {
     periods: all.slice(-(question.limit ?? all.length)),
@@ -287,16 +355,24 @@ export function instant(moment: Moment): Pick<PeriodQuestion, 'since' | 'until'>
   return { since: at, until: at };
 }
 
-/** By service: the gravest period at the end of a moment. A carried service has none. */
-export function* lapsesAt(
+/** By service, at the end of a moment. A service that enters elsewhere has a verdict only if this host counted its traffic. */
+export function* verdictsAt(
   log: PeriodLog,
   services: readonly string[],
   moment: Moment,
-): Work<ReadonlyMap<string, Period>> {
+): Work<ReadonlyMap<string, Verdict>> {
   const question = { services, ...instant(moment) };
-  const lasting = (yield* fold(log, question, false)).periods.filter(({ until }) => until === null);
-  const all = [...lasting, ...(yield* countedPeriods(log, question)).periods];
-  return new Map(
-    [...groupBy(all, ({ service_id }) => service_id)].map(([id, own]) => [id, gravest(own) as Period]),
-  );
+  const { carriage, periods } = yield* foldWhole(log, question, false);
+  const began = new Map(periods.flatMap((one) => (one.until === null ? [[one.service_id, one.from]] : [])));
+  const counted = groupBy((yield* countedPeriods(log, question)).periods, ({ service_id }) => service_id);
+  const verdicts = new Map<string, Verdict>();
+  for (const id of services) {
+    const facts = carriage?.factsOf(id);
+    const more = counted.get(id)?.map(faultOfPeriod) ?? [];
+    const { faults = [], exits = null } = facts ? findingsOf(facts) : {};
+    const dated = faults.map((one, at) => (at === 0 ? { ...one, since: began.get(id) ?? null } : one));
+    if (facts || more.length > 0) verdicts.set(id, verdictFrom({ faults: [...dated, ...more], exits }));
+    yield;
+  }
+  return verdicts;
 }

@@ -5,11 +5,9 @@ import { supports } from '../../events/features.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { usesRoles } from '../../projections/roles.ts';
-import type { ServiceView } from '../../projections/views.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover } from '../desired-state/failover.ts';
 import { observed } from '../desired-state/observed.ts';
-import { serviceState } from '../desired-state/service-state.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
@@ -156,8 +154,6 @@ export function wireEnforcement(
     record,
     isRecorded: (): boolean => backlog.isEmpty() && core.damper.isSaved(),
     guardFacts: guard.facts,
-    serviceState: (service: ServiceView) =>
-      serviceState({ isClone, clock, views, localPeer: identity.peerId, reconcilers, detours }, service),
     networks: networks.current,
     coveringRoutes: desired.coveringRoutes,
     hub: desired.hub,

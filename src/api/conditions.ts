@@ -12,7 +12,6 @@ import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { isClosed } from '../commands/invitations.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
-import type { ServicePaths } from '../desired-state/contract.ts';
 import { certificateFacts } from '../health/certificate.ts';
 import type {
   AgentFacts,
@@ -25,6 +24,7 @@ import type {
 import type { ApiContext } from './context.ts';
 import { licenseResource, peerStatus } from './resources.ts';
 import { deviationFacts } from './traffic/deviations.ts';
+import { servicesNow } from './verdicts.ts';
 
 const RECONCILERS = ['network', 'firewall', 'tproxy', 'iptun'] as const;
 
@@ -102,6 +102,7 @@ export function factsOf(context: ApiContext): Facts {
   const bypassed = new Map(
     deviations.flatMap((one) => (one.outcome === 'bypassed' ? [[one.service_id, one.count]] : [])),
   );
+  const nowOf = servicesNow(context);
   const lock = liveLock(views, clock.now());
   const own = views.peers.get(identity.peerId);
   const hold = context.peerSide.holdReason();
@@ -178,8 +179,8 @@ export function factsOf(context: ApiContext): Facts {
         };
       }),
     services: views.services.list().map((service) => {
-      const { status, paths } = context.serviceState(service);
-      const unreachable = paths?.tcp.fault ?? undefined;
+      const { verdict, status, paths } = nowOf(service);
+      const fallback = verdict.exits?.fallback;
       return {
         id: service.id,
         name: service.name,
@@ -192,7 +193,10 @@ export function factsOf(context: ApiContext): Facts {
             ? [{ reconciler: name, reason: status[name].reason ?? 'no reason given' }]
             : [],
         ),
-        fallback: fallbackFacts(views, paths),
+        verdict,
+        fallbackExit: fallback
+          ? (views.peers.get(fallback.peer_id as PeerId)?.name ?? fallback.peer_id)
+          : null,
         gone: (isCarried(views, service) ? [] : [service.source_peer_id, service.target_peer_id]).flatMap(
           (id) => {
             const peer = views.peers.get(id);
@@ -210,9 +214,6 @@ export function factsOf(context: ApiContext): Facts {
               : [];
           },
         ),
-        ...(unreachable === undefined
-          ? {}
-          : { unreachable: { reason: unreachable.reason, onFailure: service.on_failure } }),
         bypassed: bypassed.get(service.id),
         full: traffic.services[service.id]?.full ?? null,
         timeouts: traffic.services[service.id]?.timeouts,
@@ -220,13 +221,7 @@ export function factsOf(context: ApiContext): Facts {
         lostDials: traffic.services[service.id]?.lostDials,
         standbys: paths === undefined ? [] : standbyFacts(context, service),
         neighbours: neighbours.get(service.id) ?? [],
-        tunnelFault: paths?.tunnel.fault
-          ? {
-              reason: paths.tunnel.fault.reason,
-              port: tunnelPortOf(paths.tunnel.exit),
-              onFailure: service.on_failure,
-            }
-          : null,
+        tunnelPort: paths?.tunnel.fault ? tunnelPortOf(paths.tunnel.exit) : null,
       };
     }),
   };
@@ -292,12 +287,6 @@ function standbyFacts({ views, exits }: ApiContext, service: ServiceView) {
     exit: views.peers.get(peer_id)?.name ?? peer_id,
     reason,
   }));
-}
-
-function fallbackFacts(views: Views, paths: ServicePaths | undefined) {
-  const path = paths?.tcp.skipped.length ? paths.tcp : paths?.tunnel;
-  const [first] = path?.skipped ?? [];
-  return path && first ? { exit: views.peers.get(path.exit)?.name ?? path.exit, reason: first.reason } : null;
 }
 
 /** Null also once whoever installed it is out of the cluster: it never counted here, and nothing is left to do about it. */

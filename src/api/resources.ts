@@ -14,7 +14,7 @@ import type { Finding } from '../health/contract.ts';
 import type { ApiContext } from './context.ts';
 import { lazyList } from './http/json.ts';
 import type { TunnelSide } from './ports.ts';
-import { deviationResource, deviationsByService } from './traffic/deviations.ts';
+import { servicesNow } from './verdicts.ts';
 
 type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
 
@@ -110,16 +110,18 @@ export function peerStatus(context: ApiContext, peer: PeerView) {
   };
 }
 
-/** `tunnels` and `deviations`: read once where many services are shown. */
+/** `tunnels` and `nowOf`: read once where many services are shown. */
 export function serviceResource(
   context: ApiContext,
   service: ServiceView,
   tunnels: TunnelsNow = context.tunnels.stats().peers,
   routes = context.views.routes.ofService(service.id),
-  deviations = deviationsByService(context),
+  nowOf = servicesNow(context),
 ) {
-  const { status, paths } = context.serviceState(service);
-  const counted = deviations.get(service.id);
+  const { verdict, status, paths } = nowOf(service);
+  const deviations = verdict.faults.flatMap(({ counted, since }) =>
+    counted && since ? { ...counted, since } : [],
+  );
   const hasInterface = service.requires_interface;
   const isUp =
     hasInterface && service.source_peer_id === context.identity.peerId && status.network.state === 'applied';
@@ -150,7 +152,8 @@ export function serviceResource(
     tunnel: tunnelTo(context, service, paths?.tunnel, tunnels),
     unreachable: paths?.tcp.fault ?? null,
     status,
-    ...(counted && { deviations: counted.map(deviationResource) }),
+    ...(deviations.length > 0 && { deviations }),
+    verdict,
   };
 }
 

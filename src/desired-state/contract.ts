@@ -3,7 +3,6 @@ import type { DesiredName, DesiredState, TableRoute } from '../../projections/de
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { TproxyHub } from '../engines/tproxy/contract.ts';
-import type { ReconcilerName, ServiceReconcileStatus } from '../reconcilers/contract.ts';
 
 /** The state that kernel and engines must hold now. Reconcilers ask nothing else. */
 export interface Desired {
@@ -62,11 +61,4 @@ export interface ExitWatch {
   standbyFaults(service: ServiceId): Path['skipped'];
   /** The number of services that enter here and reach no exit. */
   stranded(): number;
-}
-
-/** How a service is on this host. API answers, conditions and metrics all start from it. */
-export interface ServiceState {
-  readonly status: Readonly<Record<ReconcilerName, ServiceReconcileStatus>>;
-  /** Undefined unless this host is the entry and the service runs. */
-  readonly paths: ServicePaths | undefined;
 }

@@ -38,11 +38,16 @@ function tunnelFault({ port, peers }: TunnelStats, exit: PeerId, tcpIsDown: bool
 
 const lacksTunnelOnly = (paths: ServicePaths | undefined) => (paths?.tcp.fault ? null : paths?.tunnel.fault);
 
+/** By plane: the fallback exit that the log names last. */
+type Recorded = Partial<Record<Plane, PeerId | undefined>>;
+
+/** Updates `recorded`. The log must name the exit in use, also after a change of the exits or an outage of all of them. */
 function* switches(
   entity: ServiceId,
   first: PeerId,
   before: ServicePaths | undefined,
   now: ServicePaths,
+  recorded: Recorded,
 ): Generator<AnyNewEvent> {
   const { fault } = now.tcp;
   if (fault && !before?.tcp.fault)
@@ -51,14 +56,18 @@ function* switches(
   const [had, has] = [before, now].map(lacksTunnelOnly);
   if (has && !had) yield { type: 'service.tunnel_down', entity, data: { reason: has.reason } };
   if (had && !has && !fault) yield { type: 'service.tunnel_up', entity, data: {} };
+  if (fault) recorded.tcp = undefined;
+  if (has) recorded.tunnel = undefined;
   for (const plane of PLANES) {
     const { exit, skipped, fault: none } = now[plane];
-    if (none === null && exit !== (before?.[plane].exit ?? first))
-      yield {
-        type: 'service.exit_changed',
-        entity,
-        data: { plane, peer_id: exit, reason: reasonOf(skipped) || null },
-      };
+    const fallback = skipped.length > 0 ? exit : undefined;
+    if (none !== null || (exit === (before?.[plane].exit ?? first) && fallback === recorded[plane])) continue;
+    recorded[plane] = fallback;
+    yield {
+      type: 'service.exit_changed',
+      entity,
+      data: { plane, peer_id: exit, reason: reasonOf(skipped) || null },
+    };
   }
 }
 
@@ -72,6 +81,7 @@ export function createFailover(
   /** By service, plane and exit. */
   let known = new Map<string, Outage>();
   let standbys = new Map<ServiceId, Path['skipped']>();
+  let recorded = new Map<ServiceId, Recorded>();
   let stranded = 0;
   let bypassed: ReadonlySet<PeerId> = new Set();
 
@@ -86,7 +96,8 @@ export function createFailover(
     tunnel.review(new Map(entries.flatMap(exitsOfEntry).map((exit) => [exit, answersProbes(exit)])));
     const tunnels = tunnel.stats();
     const since = isoTime(clock.now());
-    const last = known;
+    const [last, lastRecorded] = [known, recorded];
+    recorded = new Map();
     known = new Map();
     standbys = new Map();
     stranded = 0;
@@ -110,7 +121,9 @@ export function createFailover(
       // A service with `reject` is never bypassed, so it is carried as soon as its exit answers.
       const isBack = refusing.has(service_id) && outages.answers(chosen.tcp.exit);
       const paths = isBack ? { ...chosen, tcp: { ...chosen.tcp, fault: null } } : chosen;
-      events.push(...switches(service_id, exits[0], used, paths));
+      const named = lastRecorded.get(service_id) ?? {};
+      recorded.set(service_id, named);
+      events.push(...switches(service_id, exits[0], used, paths, named));
       if (isDetour(paths.tcp) || isDetour(paths.tunnel)) next.set(service_id, paths);
       if (paths.tcp.fault !== null) stranded += 1;
       const faults = exits.slice(exits.indexOf(paths.tcp.exit) + 1).flatMap((peer_id) => {

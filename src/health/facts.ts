@@ -1,6 +1,7 @@
 import type { Deviation } from '../../events/deviation.ts';
 import type { Scheme } from '../../events/net/endpoint.ts';
 import type { PeerReasonCode } from '../../events/reasons/peer.ts';
+import type { Verdict } from '../../events/verdict.ts';
 import type { DialTimeouts, Loop, LostDials, TproxyStats } from '../engines/tproxy/contract.ts';
 import type { CloneReport, ClosedPort, Stall } from '../gossip/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
@@ -334,8 +335,9 @@ export interface ServiceFacts {
   readonly limitMbps: number;
   /** Reconcilers that failed it, with the reason. */
   readonly failed: readonly { readonly reconciler: string; readonly reason: string }[];
-  /** The fallback exit in use, and the fault of the first exit. Only the agent can tell. */
-  readonly fallback?: { readonly exit: string; readonly reason: string } | null;
+  readonly verdict: Verdict;
+  /** The name of the fallback exit in use. Only the agent can tell. */
+  readonly fallbackExit?: string | null;
   /** The peers whose departure has stopped it. Only the agent can tell. */
   readonly gone?: readonly {
     readonly id: string;
@@ -350,8 +352,6 @@ export interface ServiceFacts {
     readonly cidr: string;
     readonly route: number;
   }[];
-  /** What of its target does not answer, when no new connection from here can be carried; and what becomes of them. */
-  readonly unreachable?: { readonly reason: string; readonly onFailure: 'direct' | 'reject' };
   /** Packets that have left directly in the present bypass. Only the agent can tell. */
   readonly bypassed?: number | undefined;
   /**
@@ -364,12 +364,8 @@ export interface ServiceFacts {
   readonly lostDials?: LostDials | undefined;
   /** Its fallback exits that are not in use and could not take over. Only the agent can tell. */
   readonly standbys?: readonly { readonly exit: string; readonly reason: string }[];
-  /** Null while the IP tunnel to its exit works. Only the agent can tell. */
-  readonly tunnelFault?: {
-    readonly reason: string;
-    readonly port: number;
-    readonly onFailure: 'direct' | 'reject';
-  } | null;
+  /** The port of a tunnel that does not answer. Only the agent can tell. */
+  readonly tunnelPort?: number | null;
 }
 
 export interface DeviationFacts extends Deviation {

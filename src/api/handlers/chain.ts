@@ -7,6 +7,7 @@ import { protocolNumber } from '../../../events/net/route-choice.ts';
 import { addressesOf } from '../../../projections/desired/route-table.ts';
 import { type Lookup, lookUpRoute } from '../../../projections/lookup.ts';
 import type { ApiContext } from '../context.ts';
+import { servicesNow } from '../verdicts.ts';
 
 type Traffic = Parameters<typeof lookUpRoute>[2];
 
@@ -28,7 +29,7 @@ export function* chainOf(context: ApiContext, traffic: Traffic, { winner }: Look
       : (context.hub?.()?.onward(via, client, destination, { protocol, port: traffic.port }).way ??
         'delivered');
   if (winner === undefined) return { onward, next: null };
-  const path = context.serviceState(winner.service).paths?.tcp;
+  const path = servicesNow(context)(winner.service).paths?.tcp;
   const exit = path && !path.fault ? views.peers.get(path.exit) : undefined;
   if (exit === undefined || !supports(exit.agent_version, 'chains')) return { onward, next: null };
   const hasRoute =

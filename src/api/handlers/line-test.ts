@@ -17,6 +17,7 @@ import { errorBody } from '../http/error-answers.ts';
 import { wantsEventStream } from '../http/negotiation.ts';
 import { type LineTest, LineTestBody } from '../schemas/line-test.ts';
 import { ServiceParams } from '../schemas/services.ts';
+import { servicesNow } from '../verdicts.ts';
 
 /** Sends the head at once: a test outlasts the time that proxies and forwarding members wait for one. */
 function startAnswer(reply: FastifyReply) {
@@ -68,7 +69,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
   }
 
   function relayFault(service: ServiceView, exit: PeerView): string | undefined {
-    const { paths, status } = context.serviceState(service);
+    const { paths, status } = servicesNow(context)(service);
     if (paths === undefined) return `the service does not run: ${status.tproxy.reason}`;
     if (paths.tcp.fault === null) return undefined;
     const closed = portsReason(peerSide.observed(exit.id).closed_ports);
@@ -99,7 +100,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
     async (request, reply) => {
       const service = requireService(views, request.params.id as ServiceId);
       const entry = requireTestEntry(views, service);
-      const { paths, status } = context.serviceState(service);
+      const { paths, status } = servicesNow(context)(service);
       const exit = requireTestExit(views, service, paths?.tcp.exit, status.tproxy.reason);
       const { seconds = BOUNDS.seconds.default, megabytes = BOUNDS.megabytes.default } = request.body;
       const bounds = { seconds, megabytes };

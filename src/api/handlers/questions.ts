@@ -4,18 +4,21 @@ import type { Cidr, PeerId } from '../../../events/brand.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
-import { inSlices } from '../../../events/slices.ts';
+import { inSlices, type Work } from '../../../events/slices.ts';
 import { momentText } from '../../../events/time/moment.ts';
 import { gravest } from '../../../events/time/period.ts';
+import { upTo } from '../../../events/time/two-times.ts';
 import { createRecentChanges } from '../../../projections/history/activity.ts';
 import { historyPeriods, namedPeriod } from '../../../projections/history/history-periods.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
-import { instant, periodsOf } from '../../../projections/history/periods.ts';
+import { pastAt } from '../../../projections/history/past.ts';
+import { instant, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
 import { problemsAt } from '../../../projections/history/problems.ts';
 import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { routingAt, routingOf } from '../../../projections/history/routing.ts';
-import { lookUpRoute } from '../../../projections/lookup.ts';
+import { type Lookup, lookUpRoute, serviceFor } from '../../../projections/lookup.ts';
+import { UNROUTED } from '../../../projections/verdict/verdict.ts';
 import type { Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import type { ApiContext, App, LogContext } from '../context.ts';
@@ -23,6 +26,7 @@ import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, recentIn } from '../http/moment.ts';
 import { serviceResource } from '../resources.ts';
 import { strict } from '../schemas/fields.ts';
+import { servicesNow } from '../verdicts.ts';
 import { chainOf } from './chain.ts';
 
 const text = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
@@ -141,12 +145,19 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       inSlices(lookUpRoute(state, log.origin, traffic, agent?.networks() ?? []), source.history.signal);
     if (at !== undefined) await log.indexed();
     const then = at ? await routingAt(source, at, lookUpIn) : { past: null, late: null };
-    const services = then.past?.route ? [then.past.route.service_id] : [];
-    const period =
+    const work = <T>(steps: Work<T>) => inSlices(steps, source.history.signal);
+    const serviceIn = async (state: Views, known?: Lookup) =>
+      (await work(serviceFor(state, log.origin, traffic, agent?.networks() ?? [], known)))?.service;
+    const idThen =
       at &&
-      gravest((await inSlices(periodsOf(log, { services, ...instant(at) }), clientGone(reply))).periods);
+      (then.past?.route?.service_id ??
+        (await serviceIn((await pastAt(source.history, upTo(log, at, 'effect'))).fold))?.id);
+    const services = idThen ? [idThen] : [];
+    const period = at && gravest((await work(periodsOf(log, { services, ...instant(at) }))).periods);
+    const verdictThen = at && ((await work(verdictsAt(log, services, at))).get(idThen ?? '') ?? UNROUTED);
     const { head } = log;
     const found = await lookUpIn(views);
+    const taking = at ? undefined : await serviceIn(views, found);
     const chain = agent
       ? await inSlices(chainOf(agent, traffic, found, query.via), source.history.signal)
       : { onward: null, next: null };
@@ -159,6 +170,7 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at: until ?? null,
       ...then,
       period: period ? namedPeriod(log, nameOf, period) : null,
+      verdict: verdictThen ?? (agent && taking ? servicesNow(agent)(taking).verdict : UNROUTED),
       now: routingOf(source, found, head, contested),
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
       local: found.local ? `${found.local.cidr} on ${found.local.interface} is a network of this host` : null,

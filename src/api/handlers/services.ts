@@ -28,7 +28,7 @@ import {
   ServiceParams,
   UpdateServiceBody,
 } from '../schemas/services.ts';
-import { deviationsByService } from '../traffic/deviations.ts';
+import { servicesNow } from '../verdicts.ts';
 
 const ShowQuery = Type.Object({
   routes: Type.Optional(
@@ -52,14 +52,18 @@ function presenter(
   { headers, query }: Pick<FastifyRequest, 'headers'> & { readonly query: Type.Static<typeof ShowQuery> },
 ): (service: ServiceView) => object {
   const tunnels = context.tunnels.stats().peers;
-  const isOldest = headers['user-agent']?.startsWith('arctic-cli/v1.4.');
-  // `compose apply` before v1.7 would take one host's counts for a difference between hosts, and wait.
-  const predatesCounts = /^arctic-cli\/v1\.[456]\./.test(headers['user-agent'] ?? '');
-  const deviations = predatesCounts ? new Map() : deviationsByService(context);
+  const nowOf = servicesNow(context);
+  const minor = Number(/^arctic-cli\/v1\.(\d+)\./.exec(headers['user-agent'] ?? '')?.[1]);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
-    const resource = serviceResource(context, service, tunnels, routes, deviations);
-    if (!isOldest) return resource;
+    const { deviations, verdict, ...released } = serviceResource(context, service, tunnels, routes, nowOf);
+    // An older `compose apply` would take the fields that it does not know for a difference between hosts, and wait.
+    const resource = {
+      ...released,
+      ...(deviations && !(minor < 7) && { deviations }),
+      ...(!(minor < 8) && { verdict }),
+    };
+    if (minor !== 4) return resource;
     // `compose apply` of v1.4 waits until all peers give the same answer, older peers included.
     return {
       ...withoutAdded({ ...resource, routes: [] }),

@@ -22,6 +22,16 @@ export const Period = Type.Object(
           'The traffic that the host counted. The size of a lasting period is that of its beginning.',
       }),
     ),
+    hub: Type.Optional(
+      Type.Object(
+        {
+          name: Type.String(),
+          service: Type.String(),
+          is_whole: Type.Boolean({ description: 'False: only a part of the traffic is concerned.' }),
+        },
+        { ...strict, description: "The fault is that of a hub's service, which carries the traffic on." },
+      ),
+    ),
     from: Time,
     until: Nullable(Time, { description: 'Null while it lasts.' }),
   },

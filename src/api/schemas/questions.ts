@@ -9,6 +9,7 @@ import { CidrText, Nullable, Priority, RouteNumber, strict, Time } from './field
 import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
+import { Verdict } from './verdict.ts';
 
 const Count = Type.Integer({ minimum: 0, description: 'In all; the list may be shorter.' });
 
@@ -130,6 +131,9 @@ export const Which = Type.Object(
     period: Nullable(Period, {
       description: 'With `at`: set if the service of the route was not carried then.',
     }),
+    verdict: Type.Optional(
+      Type.With(Verdict, { description: 'On this traffic: at the end of `at`, or else now.' }),
+    ),
     now: Routing,
     service: Nullable(ServiceBrief, { description: 'The service that takes the traffic now.' }),
     local: Nullable(

@@ -6,6 +6,7 @@ import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../../events/s
 import { CidrText, Nullable, strict, Time, Version } from './fields.ts';
 import { Route } from './routes.ts';
 import { Pace } from './traffic.ts';
+import { Verdict } from './verdict.ts';
 
 export const ReconcileState = Type.Object(
   {
@@ -89,6 +90,7 @@ export const Service = Type.Object(
           'Traffic that the asked host now counts on another way, the gravest first. Absent if there is none.',
       }),
     ),
+    verdict: Type.Optional(Verdict),
   },
   strict,
 );

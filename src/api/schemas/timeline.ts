@@ -3,6 +3,7 @@ import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts
 import { LateChanges } from './events.ts';
 import { listOf, Nullable, strict, Time } from './fields.ts';
 import { ChoiceFields, Route } from './routes.ts';
+import { Verdict } from './verdict.ts';
 
 const Count = Type.Integer({ minimum: 0 });
 const Fields = Type.Record(Type.String(), Type.Unknown());
@@ -147,6 +148,7 @@ export const TimelineObservations = Type.Object(
             }),
           ),
           reason: Nullable(Type.String()),
+          verdict: Type.Optional(Verdict),
           bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
         },
         strict,

@@ -14,7 +14,7 @@ import { Moment, momentIn, rangeIn } from '../http/moment.ts';
 import { limitOf, PagingQuery } from '../http/paging.ts';
 import { strict } from '../schemas/fields.ts';
 import { asCsv, search, summarise } from './events.ts';
-import { observedNow, observedThen } from './observations.ts';
+import { observationsNow, observationsThen } from './observations.ts';
 import { KINDS, readerOf } from './reader.ts';
 import { differenceOf, networkOf, type Reached } from './states.ts';
 
@@ -155,8 +155,8 @@ export function timelineEndpoints(app: App, context: ApiContext): void {
     const ms = Date.parse(reached.time);
     const all =
       at === undefined
-        ? observedNow(context)
-        : await inSlices(observedThen(context, reader, await viewsAt(reached), { ...reached, ms }));
+        ? observationsNow(context, reader)
+        : await inSlices(observationsThen(context, reader, await viewsAt(reached), { ...reached, ms }));
     const rateOf = reader.maySee('services') ? await inSlices(context.measurements.ratesAt(ms)) : () => null;
     return {
       observations: all

@@ -7,8 +7,10 @@ import { isoTime } from '../../../events/time/hlc.ts';
 import type { DeviationFacts } from '../../health/facts.ts';
 import type { ApiContext } from '../context.ts';
 
+type Source = Pick<ApiContext, 'outcomes' | 'views'>;
+
 /** The gravest first. A deleted service has none. */
-export const deviationFacts = ({ outcomes, views }: ApiContext): readonly DeviationFacts[] =>
+export const deviationFacts = ({ outcomes, views }: Source): readonly DeviationFacts[] =>
   outcomes
     .deviations()
     .flatMap((one) => {
@@ -28,7 +30,7 @@ export const measureOf = ({ side, outcome, count, sample, suspect }: Measure): M
 export const deviationResource = (one: Deviation) => ({ ...measureOf(one), since: isoTime(one.since) });
 
 /** By service. A bypass is left out, because the service's own state tells of it. */
-export const deviationsByService = (context: ApiContext): ReadonlyMap<string, readonly DeviationFacts[]> =>
+export const deviationsByService = (context: Source): ReadonlyMap<string, readonly DeviationFacts[]> =>
   groupBy(
     deviationFacts(context).filter(({ outcome }) => outcome !== 'bypassed'),
     ({ service_id }) => service_id,

@@ -1,3 +1,4 @@
+import { type Cause, causeText } from '../../../events/time/period.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 
@@ -19,6 +20,26 @@ const ofServicesWith =
     facts.services?.every((service) => service[key] !== undefined)
       ? ofServices((service) => select(service[key] as Exclude<ServiceFacts[K], undefined>, service))(facts)
       : undefined;
+
+const STOPS: ReadonlySet<Cause> = new Set([
+  'exit_down',
+  'exit_removed',
+  'entry_removed',
+  'license_suspended',
+  'host_is_clone',
+]);
+
+/** For a service that enters here and carries nothing, with this fate of its traffic. */
+const ofStopped = (
+  traffic: 'direct' | 'refused',
+  tell: (service: ServiceFacts, why: string, isExitDown: boolean) => Instance,
+) =>
+  ofServices((service) => {
+    const fault = service.verdict.faults.find(({ cause, hub }) => STOPS.has(cause) && !hub);
+    if (!service.fromHere || fault?.traffic !== traffic) return undefined;
+    const isExitDown = fault.cause === 'exit_down';
+    return tell(service, (isExitDown && fault.detail) || causeText(fault), isExitDown);
+  });
 
 /** Services, and the reconcilers that put them in place. */
 export const SERVICE_CONDITIONS: readonly Condition[] = [
@@ -88,37 +109,29 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-direct',
     severity: 'critical',
     area: 'services',
-    summary: 'The target of a service is unreachable; its new connections go directly, not encrypted.',
+    summary: 'A service is stopped or reaches no exit; its new connections go directly, not encrypted.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed', 'High latency'],
-    dependsOn: [],
-    detect: ofServices(({ id, name, unreachable, bypassed }) =>
-      unreachable?.onFailure !== 'direct'
-        ? undefined
-        : {
-            text: `service ${name} is bypassed: its new connections go directly, not encrypted: ${unreachable.reason}.${bypassed ? ` Packets so far: ${bypassed}.` : ''}`,
-            remedy:
-              'The service resumes when the exit answers. To refuse the connections instead: ' +
-              `'arctic services update ${id} --on-failure reject'.`,
-          },
-    ),
+    dependsOn: ['left-cluster'],
+    detect: ofStopped('direct', ({ id, name, bypassed }, why, isExitDown) => ({
+      text: `service ${name} is bypassed: its new connections go directly, not encrypted: ${why}.${bypassed ? ` Packets so far: ${bypassed}.` : ''}`,
+      remedy:
+        `The service resumes when ${isExitDown ? 'the exit answers' : 'that cause is removed'}. To refuse the connections instead: ` +
+        `'arctic services update ${id} --on-failure reject'.`,
+    })),
   },
   {
     code: 'service-cut-off',
     severity: 'critical',
     area: 'services',
-    summary: 'The target of a service is unreachable; its new connections are refused.',
+    summary: 'A service is stopped or reaches no exit; its new connections are refused.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: [],
-    detect: ofServices(({ id, name, unreachable }) =>
-      unreachable?.onFailure !== 'reject'
-        ? undefined
-        : {
-            text: `service ${name} refuses new connections, because on_failure is reject: ${unreachable.reason}.`,
-            remedy:
-              'Start the agent on the exit, or open the port between the hosts. To send the connections directly until then, not encrypted: ' +
-              `'arctic services update ${id} --on-failure direct'.`,
-          },
-    ),
+    detect: ofStopped('refused', ({ id, name }, why, isExitDown) => ({
+      text: `service ${name} refuses new connections, because on_failure is reject: ${why}.`,
+      remedy:
+        `${isExitDown ? 'Start the agent on the exit, or open the port between the hosts' : 'Remove that cause'}. ` +
+        `To send the connections directly until then, not encrypted: 'arctic services update ${id} --on-failure direct'.`,
+    })),
   },
   {
     code: 'service-on-fallback',
@@ -127,13 +140,13 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     summary: 'A service uses a fallback exit.',
     symptoms: ['High latency'],
     dependsOn: [],
-    detect: ofServicesWith('fallback', (fallback, { id, name }) =>
-      fallback === null
-        ? undefined
-        : {
-            text: `service ${name} uses its fallback exit ${fallback.exit}: ${fallback.reason}.`,
+    detect: ofServicesWith('fallbackExit', (exit, { id, name, verdict }) =>
+      verdict.exits?.fallback
+        ? {
+            text: `service ${name} uses its fallback exit ${exit}: ${verdict.exits.fallback.reason}.`,
             remedy: `Repair the preferred exit; the service then returns by itself. 'arctic services get ${id}' shows the details.`,
-          },
+          }
+        : undefined,
     ),
   },
   {
@@ -163,34 +176,35 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     summary: 'The IP tunnel of a service does not answer; protocols other than TCP follow on_failure.',
     symptoms: ['IP tunnel not applying config', 'Peers cannot communicate'],
     dependsOn: ['reconciler-failed', 'peer-unreachable', 'peer-pending'],
-    detect: ofServicesWith('tunnelFault', (fault, { name, unreachable }) =>
-      fault === null || unreachable !== undefined
-        ? undefined
-        : {
-            text:
-              `service ${name} carries only TCP: ${fault.reason}. Other protocols ` +
-              `${fault.onFailure === 'reject' ? 'are blocked' : 'go directly, not encrypted'}.`,
-            remedy: `Open UDP ${fault.port} (TUNNEL_PORT) between the hosts. One direction is enough if both run v1.6.0 or later.`,
-          },
-    ),
+    detect: ofServicesWith('tunnelPort', (port, { name, verdict }) => {
+      const fault = verdict.faults.find(({ cause }) => cause === 'tunnel_blocked');
+      return (
+        fault && {
+          text:
+            `service ${name} carries only TCP: ${fault.detail}. Other protocols ` +
+            `${fault.traffic === 'refused' ? 'are blocked' : 'go directly, not encrypted'}.`,
+          remedy: `Open UDP ${port} (TUNNEL_PORT) between the hosts. One direction is enough if both run v1.6.0 or later.`,
+        }
+      );
+    }),
   },
   {
     code: 'service-without-peer',
     severity: 'warning',
     area: 'services',
-    summary: 'A service carries nothing: one of its peers is no longer a member.',
+    summary: 'A service is stopped: one of its peers is no longer a member.',
     symptoms: ['Traffic is not being routed'],
     dependsOn: ['left-cluster'],
     detect: ofServicesWith('gone', ([peer], { id, name }) =>
       peer === undefined
         ? undefined
         : {
-            text: `service ${name} carries nothing: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster.`,
+            text: `service ${name} is stopped: ${peer.name} ${peer.state === 'left' ? 'left' : 'was removed from'} the cluster.`,
             remedy: `${
               peer.hasSuccessor
                 ? `'arctic peers replace ${peer.id}' moves its services to the new peer on that host.`
                 : `'arctic peers add HOST:PORT' adds ${peer.name} again. For a new host, append '--replace ${peer.id}'. 'arctic services delete ${id}' deletes the service.`
-            } Until then, a service with on_failure reject blocks the traffic of its routes.`,
+            } Until then, its traffic follows on_failure.`,
           },
     ),
   },

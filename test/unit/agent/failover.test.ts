@@ -3,10 +3,10 @@
 import t from 'tap';
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { createProjections } from '../../../projections/runner.ts';
+import { servicesNow } from '../../../src/api/verdicts.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
-import { serviceState } from '../../../src/desired-state/service-state.ts';
 import { Liveness } from '../../../src/engines/iptun/liveness.ts';
 import { recurring } from '../../../src/engines/recurring.ts';
 import { marksOfServices } from '../../../src/reconcilers/iptun/desired.ts';
@@ -75,11 +75,14 @@ function createWorld({ answersProbes = true } = {}) {
   const desired = createDesired({ clock, log, projections, detours, networks: observed([]) });
   const { views } = projections;
   const reconcilers = {
+    status: () => [],
     serviceStatus: () => ({ network: APPLIED, firewall: APPLIED, tproxy: APPLIED, iptun: APPLIED }),
   };
   const stateOf = (id: ServiceId) => {
     const service = views.services.get(id);
-    return service && serviceState({ clock, views, localPeer: here, reconcilers, detours }, service);
+    const outcomes = { deviations: () => [], totals: () => [] };
+    const host = { identity: { peerId: here }, detours: detours.current, isClone: () => false };
+    return service && servicesNow({ clock, views, reconcilers, outcomes, ...host })(service);
   };
   const bypassed = () => ({
     tcp: desired.part('firewall').services.flatMap(({ rests, service_id }) => (rests ? [service_id] : [])),

@@ -26,7 +26,6 @@ import { type Api, createApi } from '../../../src/api/server.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import type { ServicePaths } from '../../../src/desired-state/contract.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
-import { type ServiceStateDeps, serviceState } from '../../../src/desired-state/service-state.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
 import {
   createLicenseRoot,
@@ -189,7 +188,7 @@ export function createHarness(
     },
   };
   const applied = { state: 'applied', reason: null } as const;
-  const reconcilers: ReconcilerSide & ServiceStateDeps['reconcilers'] = {
+  const reconcilers: ReconcilerSide = {
     sync: async () => void messages.push('reconcilers'),
     status: () => [
       {
@@ -285,13 +284,11 @@ export function createHarness(
         return desired.coveringRoutes();
       },
       exits: { standbyFaults: () => [], stranded: () => Number(Boolean(listen.paths?.tcp.fault)) },
-      serviceState(service) {
-        const detours = { current: () => new Map(listen.paths && [[service.id, listen.paths]]) };
-        return serviceState(
-          { clock, views: projections.views, localPeer: identity.peerId, reconcilers, detours },
-          service,
-        );
+      detours() {
+        const { paths } = listen;
+        return new Map(paths && projections.views.services.list().map(({ id }) => [id, paths]));
       },
+      isClone: () => false,
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
       traffic,
       measurements,

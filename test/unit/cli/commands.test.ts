@@ -104,8 +104,9 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
   t.match(piped.stdout, 'a-rather-long-service-name', 'nothing is cut in a pipe');
 
   const json = await home.run(['services', 'list', '--json']);
-  const [{ entry, ...first }] = JSON.parse(json.stdout);
+  const [{ entry, verdict, ...first }] = JSON.parse(json.stdout);
   t.same(first, service, 'the pages as one array');
+  t.match(verdict, { traffic: 'carried', status: 'pending' }, 'the verdict for an agent that sends none');
   t.match(entry, { name: 'london', is_local: true, state: { status: service.status } });
   const routes = await home.run(['routes', 'list', '--service', SERVICE, '-o', 'yaml']);
   t.same(parse(routes.stdout), service.routes);

@@ -3,6 +3,8 @@ import t from 'tap';
 import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import type { Outcome } from '../../../events/deviation.ts';
+import type { ServiceFacts } from '../../../projections/verdict/facts.ts';
+import { verdictOn } from '../../../projections/verdict/verdict.ts';
 import { FAILURES, transportFailure } from '../../../src/gossip/failures.ts';
 import { evaluate, readiness } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
@@ -30,6 +32,12 @@ const UPLINK = {
   state: 'carrying',
   reason: null,
 } as const;
+
+const EXIT = { exit: 'peer_2' };
+const verdict = (facts: Partial<ServiceFacts>) =>
+  verdictOn({ on_failure: 'direct', isGuarded: false, planes: { tcp: EXIT, tunnel: EXIT }, ...facts });
+const down = (reason: string) => ({ ...EXIT, outage: { reason, since: null } });
+const NO_TCP = 'TCP port 61000 of 192.0.2.2 cannot be reached';
 
 const WELL = {
   now: NOW,
@@ -144,8 +152,9 @@ const WELL = {
       full: null,
       neighbours: [],
       // One-way traffic: nothing but signs of life comes back.
-      tunnelFault: null,
-      fallback: null,
+      verdict: verdict({}),
+      tunnelPort: null,
+      fallbackExit: null,
       standbys: [],
     },
   ],
@@ -402,17 +411,17 @@ const ILL: Readonly<Record<string, Partial<Facts>>> = {
     ],
   },
   'service-failed': service({ failed: [{ reconciler: 'network', reason: 'the name is taken' }] }),
-  'service-direct': service({
-    unreachable: { reason: 'TCP port 61000 of 192.0.2.2 cannot be reached', onFailure: 'direct' },
-  }),
+  'service-direct': service({ verdict: verdict({ planes: { tcp: down(NO_TCP), tunnel: EXIT } }) }),
   'service-cut-off': service({
-    unreachable: { reason: 'TCP port 61000 of 192.0.2.2 cannot be reached', onFailure: 'reject' },
+    verdict: verdict({ on_failure: 'reject', isGuarded: true, planes: { tcp: down(NO_TCP), tunnel: EXIT } }),
   }),
   'tunnel-one-way': service({
-    tunnelFault: { reason: 'UDP port 4500 of 192.0.2.2 does not answer', port: 4500, onFailure: 'direct' },
+    verdict: verdict({ planes: { tcp: EXIT, tunnel: down('UDP port 4500 of 192.0.2.2 does not answer') } }),
+    tunnelPort: 4500,
   }),
   'service-on-fallback': service({
-    fallback: { exit: 'rome', reason: 'TCP port 61000 of 192.0.2.2 cannot be reached' },
+    verdict: verdict({ planes: { tcp: { ...EXIT, skipped: NO_TCP }, tunnel: EXIT } }),
+    fallbackExit: 'rome',
   }),
   'service-without-peer': service({
     gone: [{ id: 'peer_old', name: 'london', state: 'removed', hasSuccessor: true }],

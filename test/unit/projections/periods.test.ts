@@ -13,7 +13,8 @@ import { isoTime } from '../../../events/time/hlc.ts';
 import { lengthText } from '../../../events/time/period.ts';
 import type { ChainLog } from '../../../events/time/two-times.ts';
 import { driftAt } from '../../../projections/history/drift-history.ts';
-import { lapsesAt, type PeriodLog, periodsOf } from '../../../projections/history/periods.ts';
+import { type PeriodLog, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
+import { faultOfPeriod } from '../../../projections/verdict/verdict.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
 import { createRunRecord } from '../../../src/agent/run-record.ts';
 import {
@@ -134,8 +135,11 @@ function createEntry(t: Test) {
         const sorted = (list: Iterable<object>) => String([...list].map((one) => JSON.stringify(one)).sort());
         return (
           sorted(atOnce(periodsOf(log, { since: at, until: at })).periods) !== sorted(due) ||
-          sorted(atOnce(lapsesAt(log, [WEB, PAYROLL], at)).values()) !==
-            sorted(due.map((one) => ({ ...one, until: null })))
+          sorted(
+            [...atOnce(verdictsAt(log, [WEB, PAYROLL], at)).values()].flatMap(({ faults }) =>
+              faults.slice(0, 1),
+            ),
+          ) !== sorted(due.map(faultOfPeriod))
         );
       });
     t.same(

@@ -1,0 +1,50 @@
+/** The status word, the console's state and the sentence of a verdict. */
+import { isPartial, lapseText } from '../../events/time/period.ts';
+import type { Fault, Verdict } from '../../events/verdict.ts';
+
+/** The faults are sorted, the gravest first. */
+type Basis = Pick<Verdict, 'faults' | 'exits' | 'pending'>;
+
+/** No new connection is carried as intended. */
+const isTotal = (fault: Fault): boolean => fault.protocols === 'all' && !isPartial(fault);
+
+function wordOf({ traffic, protocols, cause, counted }: Fault): string {
+  if (cause === 'pass_failed') return 'failed';
+  if (cause === 'agent_starting') return 'pending';
+  if (counted) return counted.outcome === 'failed' ? 'failing' : counted.outcome;
+  return protocols === 'non_tcp' ? 'tcp-only' : traffic;
+}
+
+export function statusOf({ faults, exits, pending }: Basis): string {
+  const isNote = ({ hub: _, ...own }: Fault): boolean => isPartial(own);
+  const fault =
+    faults.find(({ cause, hub }) => cause === 'pass_failed' && !hub) ?? faults.find((one) => !isNote(one));
+  if (fault) return `${fault.hub ? 'hub-' : ''}${wordOf(fault)}`;
+  if (exits?.fallback) return 'fallback';
+  if (pending !== null) return 'pending';
+  return exits === null ? 'unknown' : 'applied';
+}
+
+export function stateOf({ faults: [gravest], exits }: Basis): Verdict['state'] {
+  if (gravest === undefined) return exits === null ? 'unknown' : exits.fallback ? 'degraded' : 'up';
+  if (!isTotal(gravest)) return 'degraded';
+  return gravest.traffic === 'unknown' ? 'unknown' : 'down';
+}
+
+/**
+ * @param present the words for the carried traffic of a running service. The sentence then also has the time of each fault, and a
+ * pending reconciler. Without it, the sentence about a moment is the same whenever it is asked for.
+ */
+export function verdictText({ faults, exits, pending }: Basis, present?: string): string {
+  const textOf = (fault: Fault): string => lapseText(fault, present === undefined ? null : fault.since);
+  const [gravest] = faults;
+  if (gravest && isTotal(gravest))
+    return faults
+      .filter((one) => one === gravest || (gravest.counted && one.counted))
+      .map(textOf)
+      .join('; ');
+  const carried = `${present ?? 'carried and encrypted'}${exits?.fallback ? `, to a fallback exit (${exits.fallback.reason})` : ''}`;
+  const rest = (present !== undefined && pending) || (exits && carried);
+  if (gravest === undefined) return rest ?? 'unknown: only the entry knows';
+  return [...faults.map(textOf), ...(rest ? [`otherwise ${rest}`] : [])].join('; ');
+}

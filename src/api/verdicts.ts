@@ -1,0 +1,82 @@
+/** Gathers the running agent's facts about its services, and gives the present verdict on each. */
+import { isoTime } from '../../events/time/hlc.ts';
+import { countedFault } from '../../events/time/period.ts';
+import type { Verdict } from '../../events/verdict.ts';
+import { exitsOf } from '../../projections/desired/relevant.ts';
+import { membershipFacts, planeFacts, reconcilerFacts } from '../../projections/verdict/facts.ts';
+import { verdictOn } from '../../projections/verdict/verdict.ts';
+import type { ServiceView } from '../../projections/views.ts';
+import { licenseStateAt } from '../commands/license-state.ts';
+import { absenceOf, isMember } from '../commands/peers.ts';
+import type { Path, ServicePaths } from '../desired-state/contract.ts';
+import type { ApiContext } from './context.ts';
+import { deviationsByService } from './traffic/deviations.ts';
+
+export type VerdictContext = Pick<ApiContext, 'views' | 'clock' | 'detours' | 'isClone' | 'outcomes'> & {
+  readonly identity: Pick<ApiContext['identity'], 'peerId'>;
+  readonly reconcilers: Pick<ApiContext['reconcilers'], 'status' | 'serviceStatus'>;
+};
+
+export interface ServiceNow {
+  readonly verdict: Verdict;
+  readonly status: ReturnType<ApiContext['reconcilers']['serviceStatus']>;
+  /** Undefined unless this host is the entry and the service runs. */
+  readonly paths: ServicePaths | undefined;
+}
+
+const planeOf = ({ exit, skipped, fault }: Path) => planeFacts(exit, skipped, fault);
+
+/** Reads the facts of the whole host once, so use the result within one tick. */
+export function servicesNow(context: VerdictContext): (service: ServiceView) => ServiceNow {
+  const { views, clock, identity, reconcilers } = context;
+  const license = views.license();
+  const isSuspended =
+    license !== undefined && licenseStateAt(license.expires_at, clock.now()) === 'suspended';
+  const isClone = context.isClone();
+  const hasRules = reconcilers.status().some((one) => one.name === 'firewall' && one.applied_digest !== null);
+  const deviations = deviationsByService(context);
+
+  return (service) => {
+    const { id, on_failure, source_peer_id } = service;
+    const isEntry = source_peer_id === identity.peerId;
+    const [exit = service.target_peer_id] = exitsOf(views, service);
+    const absent = [source_peer_id, exit]
+      .map((peer) => views.peers.get(peer))
+      .find((peer) => !isMember(peer));
+    const stop =
+      (absent && `${absent.name} ${absenceOf(views, absent)}`) ??
+      (isClone ? 'this host is a clone' : isSuspended ? 'the license is suspended' : undefined);
+    const applied = reconcilers.serviceStatus(id);
+    const first: Path = { exit, skipped: [], fault: null };
+    const paths =
+      isEntry && stop === undefined
+        ? (context.detours().get(id) ?? { tcp: first, tunnel: first })
+        : undefined;
+    const verdict = verdictOn({
+      on_failure,
+      isGuarded: on_failure === 'reject',
+      isStarting: isEntry && !hasRules && applied.firewall.state !== 'applied',
+      isClone: isEntry && isClone,
+      isSuspended,
+      ...membershipFacts(views, service),
+      ...reconcilerFacts(applied),
+      planes: paths && { tcp: planeOf(paths.tcp), tunnel: planeOf(paths.tunnel) },
+      counted: deviations.get(id)?.map((one) => countedFault(one, on_failure, isoTime(one.since))),
+    });
+    if (stop !== undefined) {
+      // A stopped service is not in the desired state, so the reconcilers would call it applied.
+      const pending = { state: 'pending', reason: stop } as const;
+      return {
+        verdict,
+        paths,
+        status: { network: pending, firewall: pending, tproxy: pending, iptun: pending },
+      };
+    }
+    const blocked = verdict.faults.find(({ cause }) => cause === 'tunnel_blocked');
+    const iptun =
+      blocked && applied.iptun.state === 'applied'
+        ? ({ state: 'pending', reason: blocked.detail } as const)
+        : applied.iptun;
+    return { verdict, paths, status: { ...applied, iptun } };
+  };
+}
