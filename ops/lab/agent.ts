@@ -21,6 +21,8 @@ export interface AgentOptions {
   readonly program?: readonly string[];
   /** Runs it as systemd would with FileDescriptorStoreMax=, so that `restartAgent` keeps its connections. */
   readonly descriptorStore?: boolean;
+  /** Its settings name a certificate, so `request` speaks HTTPS. */
+  readonly tls?: boolean;
   /** False: return as soon as the process runs, for starts that are meant to fail. */
   readonly wait?: boolean;
 }
@@ -91,7 +93,7 @@ const { RELAY_THREADS } = process.env;
 /** What starting an agent takes of the lab. */
 interface HostAccess {
   spawn(host: string, argv: readonly string[], env: Readonly<Record<string, string>>): LabProcess;
-  http(host: string, address: string, port: number): Promise<ApiClient>;
+  http(host: string, address: string, port: number, tls?: boolean): Promise<ApiClient>;
 }
 
 /** An agent that has just started refuses changes until it has tried its peers, for 15 s at most. */
@@ -135,16 +137,16 @@ export async function startLabAgent(
     dataDir,
     configDir,
     apiPort,
-    url: `http://127.0.0.1:${apiPort}`,
+    url: `${options.tls ? 'https' : 'http'}://127.0.0.1:${apiPort}`,
     address,
     async request(method, path, request) {
-      const client = await lab.http(host.name, '127.0.0.1', apiPort);
+      const client = await lab.http(host.name, '127.0.0.1', apiPort, options.tls);
       return onceSettled(
         () => client.request(method, path, request),
         ({ status, text }) => (status === 503 ? text : ''),
       );
     },
-    client: () => lab.http(host.name, '127.0.0.1', apiPort),
+    client: () => lab.http(host.name, '127.0.0.1', apiPort, options.tls),
     stop: () => process.stop(),
     kill: (signal) => process.kill(signal),
   };

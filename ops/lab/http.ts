@@ -36,7 +36,8 @@ function encode(body: unknown): { readonly type?: string; readonly content?: str
 }
 
 export function createApiClient(socketPath: string, origin: string): ApiClient {
-  const dispatcher = new Agent({ connect: { socketPath } });
+  // The lab's certificates are self-signed.
+  const dispatcher = new Agent({ connect: { socketPath, rejectUnauthorized: false } });
   return {
     socketPath,
     dispatcher,

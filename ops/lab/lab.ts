@@ -98,7 +98,7 @@ export interface Lab {
   /** Runs the `arctic` command line on a host, with an operator's configuration of the host's own. */
   cli(host: string, argv: readonly string[], options?: ExecOptions): Promise<ExecResult>;
   /** HTTP as sent from this host to an address and port it can reach (127.0.0.1 is the host itself). */
-  http(host: string, address: string, port: number): Promise<ApiClient>;
+  http(host: string, address: string, port: number, tls?: boolean): Promise<ApiClient>;
   setInterface(host: string, name: string, state: 'up' | 'down'): Promise<void>;
   /** Plays the link's `capacity` from its beginning. */
   rewindLink(): void;
@@ -315,20 +315,21 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     return started;
   };
 
-  async function openHttp(name: string, address: string, port: number): Promise<ApiClient> {
-    const path = join(host(name).directory, `${address.replaceAll(':', '_')}-${port}.sock`);
+  async function openHttp(name: string, address: string, port: number, scheme: string): Promise<ApiClient> {
+    const path = join(host(name).directory, `${address.replaceAll(':', '_')}-${port}.${scheme}`);
     const relay = spawn(name, [process.execPath, RELAY, path, address, String(port)]);
     await until(`relay on ${name}`, 10_000, () => {
       if (!relay.running) throw new Error(`the relay on ${name} ended:\n${relay.output()}`);
       return existsSync(path) && connects(path);
     });
     const shown = address.includes(':') ? `[${address}]` : address;
-    return createApiClient(path, `http://${shown}:${port}`);
+    return createApiClient(path, `${scheme}://${shown}:${port}`);
   }
 
-  const http: Lab['http'] = (name, address, port) => {
-    const key = `${name} ${address} ${port}`;
-    const open = clients.get(key) ?? openHttp(name, address, port);
+  const http: Lab['http'] = (name, address, port, tls = false) => {
+    const scheme = tls ? 'https' : 'http';
+    const key = `${name} ${address} ${port} ${scheme}`;
+    const open = clients.get(key) ?? openHttp(name, address, port, scheme);
     clients.set(key, open);
     return open;
   };

@@ -16,7 +16,13 @@ export interface Host {
   setup(...flags: string[]): Person;
 }
 
-export function hostOf(t: Test, lab: Lab, name: string, directory = lab.host(name).directory): Host {
+export function hostOf(
+  t: Test,
+  lab: Lab,
+  name: string,
+  directory = lab.host(name).directory,
+  program: readonly string[] = arcticCommand(),
+): Host {
   const host = lab.host(name);
   const env = {
     ...operatorEnvironment(host),
@@ -29,7 +35,7 @@ export function hostOf(t: Test, lab: Lab, name: string, directory = lab.host(nam
     statePath: join(env.CONFIG_DIR, 'setup.json'),
     env,
     setup(...flags) {
-      const argv = [...arcticCommand(), 'setup', '--no-unit', ...flags];
+      const argv = [...program, 'setup', '--no-unit', ...flags];
       const person = sit(namespacePath(host.namespace), argv, env, ROOT);
       t.teardown(() => person.end());
       return person;

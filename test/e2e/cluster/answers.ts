@@ -1,0 +1,269 @@
+/** Asks the agents about moments, while they last and afterwards, and compares each answer with the witnesses. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Answer } from '../../../cli/answers.ts';
+import { OUTCOMES } from '../../../events/deviation.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
+import { utcText } from '../../../events/time/moment.ts';
+import type { Cluster } from './cluster.ts';
+import {
+  SERVICES,
+  type Service,
+  SITES,
+  type Site,
+  sitesOf,
+  WORKLOADS,
+  type Workload,
+  workloadOf,
+} from './plan.ts';
+import { lasted, type Story } from './story.ts';
+import { between, PLANES, type Plane } from './witness.ts';
+
+/** An answer may differ from the witnesses for so many seconds around a change: the entry reviews its exits once a second. */
+const MARGIN_S = 2;
+/** Traffic fails for up to so many seconds before an agent knows it. */
+const DETECTION_S = 25;
+/** The agent notes every 10 s that it is alive, so a crash is dated up to that much too early. */
+const ALIVE_MS = 12_000;
+/** The kernel's counts are read at intervals, and a count ends after some quiet seconds. */
+const COUNT_LAG_MS = 15_000;
+const MOMENTS = 24;
+
+/** The part that a verdict and a period share. */
+interface Claim {
+  readonly traffic: string;
+  readonly protocols: string;
+  readonly cause?: string | null;
+}
+type Period = Answer<'GET /v1/history'>['periods'][number];
+
+export interface Said {
+  readonly question: string;
+  readonly workload: Workload;
+  readonly ms: number;
+  /** Empty if the traffic was carried. */
+  readonly claims: readonly Claim[];
+}
+
+const isCount = ({ cause, traffic }: Claim) =>
+  traffic === 'failed' || OUTCOMES.some((outcome) => outcome === cause);
+const claimsOf = (claim: Claim | null | undefined) => (claim && claim.traffic !== 'carried' ? [claim] : []);
+const claimText = ({ traffic, protocols, cause }: Claim) => `${traffic} (${protocols}, ${cause})`;
+const covers = (ms: number) => (one: Period) =>
+  Date.parse(one.from) <= ms && (one.until === null || ms < Date.parse(one.until));
+
+function agrees({ workload, ms, claims }: Said, plane: Plane, story: Story): boolean {
+  const timeline = story.timeline(workload, plane);
+  const seen = timeline.at(ms, MARGIN_S);
+  const own = claims.filter(({ protocols }) => protocols === 'all' || plane === 'udp');
+  const said = own.find((one) => !isCount(one))?.traffic ?? 'carried';
+  const sites = sitesOf(workload);
+  if (
+    seen === undefined ||
+    workload.services.some(({ name }) => lasted(story, `unrouted ${name}`, ms, 3_000))
+  )
+    return true;
+  if (said === 'unknown') return sites.some((site) => lasted(story, `killed ${site}`, ms, ALIVE_MS));
+  if (seen === 'carried') return said === 'carried';
+  if (seen === 'direct') return own.some(({ traffic }) => traffic === 'direct');
+  return (
+    timeline.age(ms) <= DETECTION_S ||
+    own.some(({ traffic }) => traffic === 'refused' || traffic === 'failed')
+  );
+}
+
+export const contradictions = (answers: readonly Said[], story: Story): string[] =>
+  answers.flatMap((said) =>
+    PLANES.filter((plane) => !agrees(said, plane, story)).map(
+      (plane) =>
+        `${story.when(said.ms)}: ${said.question} says ${said.claims.map(claimText).join() || 'carried'} of ${said.workload.name}; ` +
+        `its ${plane} was ${story.timeline(said.workload, plane).at(said.ms, 0)}`,
+    ),
+  );
+
+/** Agents before 1.8 give no verdict. */
+const verdictIn = (answer: unknown) => (answer as { verdict?: Claim } | undefined)?.verdict;
+
+/** The console's question. */
+async function askMap({ call, ids }: Cluster, { name, entry }: Service, through: Site, query = '') {
+  const path = `/v1/timeline/observations${query}`;
+  const { observations } = await call<Answer<'GET /v1/timeline/observations'>>(
+    through,
+    'GET',
+    path,
+    undefined,
+    entry,
+  );
+  const row = observations.find(({ id }) => id === ids[name]);
+  const protocols = row?.state === 'degraded' ? 'non_tcp' : 'all';
+  return claimsOf(verdictIn(row) ?? (row?.traffic && { traffic: row.traffic, protocols }));
+}
+
+/** Each entry knows its own service, so a question to the API takes the answers of all services on the way. */
+const alongWay = async ({ services }: Workload, ask: (service: Service) => Promise<readonly Claim[]>) =>
+  (await Promise.all(services.map(ask))).flat();
+
+/** Asks about the present until `isOver`. An agent that is down gives no answer. */
+export async function askThen(cluster: Cluster, isOver: () => boolean): Promise<Said[]> {
+  const answers: Said[] = [];
+  const questions = {
+    'the map, then,': (service: Service) => askMap(cluster, service, service.entry),
+    'services get, then,': async ({ name, entry }: Service) => {
+      const verdict = verdictIn(await cluster.call(entry, 'GET', `/v1/services/${cluster.ids[name]}`));
+      if (verdict === undefined) throw new Error('no verdict');
+      return claimsOf(verdict);
+    },
+  };
+  while (!isOver())
+    for (const [question, ask] of Object.entries(questions))
+      for (const workload of WORKLOADS) {
+        const ms = Date.now();
+        const claims = await alongWay(workload, ask).catch(() => undefined);
+        if (claims && Date.now() - ms < 500) answers.push({ question, workload, ms, claims });
+        await sleep(250);
+      }
+  return answers;
+}
+
+/** The last steady moment of each stretch of one fate, where a late or missed change shows. */
+function momentsOf(story: Story, workload: Workload): number[] {
+  const fatesAt = (ms: number) => PLANES.map((plane) => story.timeline(workload, plane).at(ms, MARGIN_S));
+  const moments: number[] = [];
+  for (let ms = story.began + 500; ms < story.ended; ms += 1_000)
+    if (fatesAt(ms).some((fate, plane) => fate !== undefined && fate !== fatesAt(ms + 1_000)[plane]))
+      moments.push(ms);
+  return moments.slice(0, MOMENTS);
+}
+
+const periodsOf = async ({ call }: Cluster, site: Site, name: string, since: number, through = site) =>
+  (
+    await call<Answer<'GET /v1/history'>>(
+      through,
+      'GET',
+      `/v1/history?of=${name}&since=${isoTime(since)}`,
+      undefined,
+      site,
+    )
+  ).periods;
+
+/** The questions of the API about a past moment. Each goes to the entry, directly or through the head office. */
+function pastQuestions(cluster: Cluster, story: Story, ms: number, through: (service: Service) => Site) {
+  const at = isoTime(ms);
+  const get = <T>(service: Service, path: string) =>
+    cluster.call<T>(through(service), 'GET', path, undefined, service.entry);
+  const own = ({ name }: Service, periods: readonly Period[]) =>
+    periods.filter(({ service }) => service === name).filter(covers(ms));
+  const history = (since: number) => async (service: Service) =>
+    own(service, await periodsOf(cluster, service.entry, service.name, since, through(service)));
+  return {
+    'history since the start': history(0),
+    'history since a little earlier': history((story.began + 3 * ms) / 4),
+    'history since that moment': history(ms),
+    'status --at': async (service: Service) =>
+      own(service, (await get<Answer<'GET /v1/problems'>>(service, `/v1/problems?at=${at}`)).periods),
+    'which --at': async (service: Service) => {
+      const { from, to } = workloadOf(service.name);
+      const path = `/v1/which?address=${to[0]}&from=${from[0]}&at=${at}`;
+      return claimsOf((await get<Answer<'GET /v1/which'>>(service, path)).period);
+    },
+    'the map': (service: Service) => askMap(cluster, service, through(service), `?at=${at}`),
+  };
+}
+
+/** The command must find the whole way by itself, through the hub too. */
+async function askCommand({ arctic }: Cluster, workload: Workload, ms: number): Promise<Said> {
+  const { from, to, services } = workload;
+  const line = [
+    'which',
+    to[0],
+    '--from',
+    from[0],
+    '--at',
+    isoTime(ms),
+    '--peer',
+    services[0].entry,
+    '--json',
+  ];
+  const { stdout, stderr } = await arctic('hq', ...line);
+  if (stdout === '') throw new Error(`arctic ${line.join(' ')}: ${stderr}`);
+  const answer = JSON.parse(stdout);
+  return {
+    question: 'the command which --at',
+    workload,
+    ms,
+    claims: claimsOf(verdictIn(answer) ?? answer.period),
+  };
+}
+
+export async function askLater(cluster: Cluster, story: Story) {
+  const answers: Said[] = [];
+  const differences: string[] = [];
+  for (const workload of WORKLOADS)
+    for (const [turn, ms] of momentsOf(story, workload).entries()) {
+      const questions = pastQuestions(cluster, story, ms, ({ entry }) => (turn % 2 === 0 ? entry : 'hq'));
+      const lists = new Map<string, string>();
+      for (const [question, ask] of Object.entries(questions)) {
+        const claims = await alongWay(workload, ask);
+        answers.push({ question, workload, ms, claims });
+        if (/^(history|status)/.test(question)) lists.set(claims.map(claimText).sort().join(), question);
+      }
+      if (lists.size > 1)
+        differences.push(
+          `${story.when(ms)}: of ${workload.name}, ${[...lists].map(([list, question]) => `${question} says [${list}]`).join(', but ')}`,
+        );
+      if (workload.services.length > 1 || turn % 4 === 1)
+        answers.push(await askCommand(cluster, workload, ms));
+    }
+  return { answers, differences };
+}
+
+/** A period of counted traffic needs such traffic near its beginning and its end, and the audit report has the same periods. */
+export async function unfoundedPeriods(cluster: Cluster, story: Story): Promise<string[]> {
+  const wrong: string[] = [];
+  for (const site of SITES) {
+    const since = isoTime(story.began);
+    const { stdout } = await cluster.arctic(site, 'audit', 'export', '--annotate', '--since', since);
+    const rows = stdout.split('\n').filter((row) => /"traffic\.\w+"/.test(row));
+    for (const { name } of SERVICES) {
+      const periods = await periodsOf(cluster, site, name, story.began);
+      const reported = rows.filter((row) => row.includes(`"service ${name}: `));
+      const has = ({ from, traffic }: Period) =>
+        reported.some((row) => row.includes(utcText(from)) && row.includes(`"traffic.${traffic}"`));
+      const listed = periods.filter(({ cause }) => cause !== 'no_route');
+      if (reported.length !== listed.length || !listed.every(has))
+        wrong.push(
+          `the report of ${site} has ${reported.length} periods of ${name}, and history has ${listed.length}`,
+        );
+      for (const period of periods.filter(({ counted }) => counted !== undefined)) {
+        const [from, until] = [Date.parse(period.from), Date.parse(period.until ?? isoTime(story.ended))];
+        const isSeen = (ms: number) =>
+          between(story.notes(workloadOf(name)), ms - COUNT_LAG_MS, ms + COUNT_LAG_MS).some(
+            ({ kind, words }) =>
+              period.traffic === 'direct'
+                ? kind === 'clear'
+                : /blocked|reset|stalled/.test(words[0] ?? '') || (kind === 'calls' && words[0] !== words[2]),
+          );
+        if (until < from || !isSeen(from) || !isSeen(until))
+          wrong.push(
+            `${story.when(from)} to ${story.when(until)}: ${site} says ${claimText(period)} of ${name}, unseen: ${period.detail}`,
+          );
+      }
+    }
+  }
+  return wrong;
+}
+
+export async function wrongClients({ call, ids }: Cluster): Promise<string[]> {
+  const wrong: string[] = [];
+  for (const { name, entry, exits } of SERVICES)
+    for (const site of [entry, ...exits]) {
+      const { rows } = await call<Answer<'GET /v1/usage'>>(
+        site,
+        'GET',
+        `/v1/usage?by=client&since=1h&service=${ids[name]}`,
+      );
+      for (const { key } of rows)
+        if (key !== null && !workloadOf(name).from.includes(key))
+          wrong.push(`usage on ${site} bills ${name} to ${key}`);
+    }
+  return wrong;
+}

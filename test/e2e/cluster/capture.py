@@ -1,0 +1,37 @@
+"""Watches the packets that arrive at this host from any line. Prints `MS PORT clear KIND SOURCE DESTINATION` for the readable ones.
+
+A packet is readable if it holds the mark of traffic.py, or if it is a SYN to one of the servers in the arguments.
+KIND is `syn`, `tcp`, `udp` or `other`. Like packets are printed ten times a second at most.
+"""
+import socket, sys, time
+
+MARK = b'READABLE'
+SERVERS = set(sys.argv[1:])
+ALL_PROTOCOLS, SOL_PACKET, PACKET_IGNORE_OUTGOING, SO_RCVBUFFORCE = 3, 263, 23, 33
+
+tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL_PROTOCOLS))
+tap.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
+tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 32 << 20)
+print('ready', flush=True)
+printed = {}
+while True:
+    packet, (_, ethertype, *_) = tap.recvfrom(65536)
+    if ethertype == 0x0800:
+        family, protocol, ends, body = socket.AF_INET, packet[9], (packet[12:16], packet[16:20]), packet[(packet[0] & 15) * 4:]
+    elif ethertype == 0x86dd:
+        family, protocol, ends, body = socket.AF_INET6, packet[6], (packet[8:24], packet[24:40]), packet[40:]
+    else:
+        continue
+    at = body.find(MARK)
+    is_syn = protocol == 6 and body[13:14] == b'\x02'
+    if at < 0 and not is_syn:
+        continue
+    source, destination = (socket.inet_ntop(family, end) for end in ends)
+    port = body[at + len(MARK):][:4].decode(errors='replace') if at >= 0 else int.from_bytes(body[2:4], 'big')
+    if at < 0 and destination not in SERVERS:
+        continue
+    key = (port, 'clear', 'syn' if is_syn else {6: 'tcp', 17: 'udp'}.get(protocol, 'other'), source, destination)
+    now = int(time.time() * 1000)
+    if now - printed.get(key, 0) >= 100:
+        printed[key] = now
+        print(now, *key, flush=True)

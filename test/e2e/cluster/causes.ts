@@ -1,0 +1,155 @@
+/** Finds the alarms in the agents' logs, and the resets at the clients, that no step of the schedule explains. */
+import type { Answer } from '../../../cli/answers.ts';
+import { isoTime } from '../../../events/time/hlc.ts';
+import type { Cluster } from './cluster.ts';
+import { endsOf, linesOf, SERVICES, SITES, type Site, sitesOf, WORKLOADS } from './plan.ts';
+import type { Effect } from './steps.ts';
+import { lasted, type Story } from './story.ts';
+
+/** An agent may need this long to notice a fault that is over: idle peers exchange one heartbeat in 25 s. */
+const AFTERMATH_MS = 45_000;
+
+interface Alarm {
+  /** The type of an event, or the code of a condition. */
+  readonly code: string;
+  readonly host: Site;
+  /** The other sites, the services and the uplinks that it names. */
+  readonly sites: readonly Site[];
+  readonly services: readonly string[];
+  readonly uplinks: readonly string[];
+}
+
+/** Whether an effect has lasted at the alarm's time, or shortly before. */
+type Had = (effect: Effect) => boolean;
+
+const wasDown = (had: Had, site: Site) =>
+  (['stopped', 'killed', 'restarted'] as const).some((how) => had(`${how} ${site}`));
+const wasSilent = (had: Had, site: Site) =>
+  wasDown(had, site) || linesOf(site).every((line) => had(`cut ${line}`));
+/** Branches know one address of the head office before they know its uplinks, and a NAT that forgets breaks every path. */
+const wasHurt = (had: Had, site: Site) =>
+  wasDown(had, site) ||
+  had(`no UDP ${site}`) ||
+  had(`forgotten ${site}`) ||
+  linesOf(site).some((line) => had(`cut ${line}`));
+
+const partnersOf = (host: Site): Site[] => [
+  ...new Set([
+    'hq' as const,
+    ...SERVICES.map(endsOf)
+      .filter((ends) => ends.includes(host))
+      .flat(),
+  ]),
+];
+const concerned = ({ host, sites, services }: Alarm): Site[] => {
+  const named = [...sites, ...SERVICES.filter(({ name }) => services.includes(name)).flatMap(endsOf)];
+  return [host, ...(named.length > 0 ? named : partnersOf(host))];
+};
+
+const byOutage = (alarm: Alarm, had: Had) =>
+  concerned(alarm).some((site) => wasSilent(had, site) || had(`no UDP ${site}`));
+/** Two sites behind NAT hear each other only through the head office. */
+const byLostPeer = ({ host, sites }: Alarm, had: Had) =>
+  sites.every((site) => partnersOf(host).includes(site)) &&
+  [host, 'hq' as const, ...sites].some((site) => wasSilent(had, site));
+const byThatLine = ({ host, sites: [owner = host], uplinks }: Alarm, had: Had) =>
+  had(`no UDP ${owner}`) || uplinks.some((uplink) => had(`cut ${owner}/${uplink}`));
+const byTampering = ({ host }: Alarm, had: Had) => had(`tampered ${host}`);
+const isDirect = (alarm: Alarm, had: Had) =>
+  byOutage(alarm, had) || byTampering(alarm, had) || alarm.services.some((name) => had(`unrouted ${name}`));
+
+/** An alarm without a row has no cause. */
+const CAUSES: Readonly<Record<string, (alarm: Alarm, had: Had) => boolean>> = {
+  'agent.crashed': ({ host }, had) => had(`killed ${host}`),
+  'drift.found': byTampering,
+  'peer.unreachable': byLostPeer,
+  'peer-unreachable': byLostPeer,
+  'peer.path_failed': (alarm, had) => concerned(alarm).some((site) => wasHurt(had, site)),
+  'peer.standby_began': (_, had) => had('cut shop/wan0') || had('no UDP shop'),
+  'uplink-standby-in-use': (_, had) => had('cut shop/wan0') || had('no UDP shop'),
+  'uplink-down': byThatLine,
+  'uplink-standby-down': byThatLine,
+  'service.unreachable': byOutage,
+  'service.tunnel_down': byOutage,
+  'tunnel.passed_by': byOutage,
+  'service-direct': byOutage,
+  'service-cut-off': byOutage,
+  'service-on-fallback': byOutage,
+  'service-standby-down': byOutage,
+  'tunnel-one-way': byOutage,
+  'peer-kcp-silent': byOutage,
+  'peer-tunnel-closed': byOutage,
+  'service-without-route': ({ services }, had) => services.some((name) => had(`unrouted ${name}`)),
+  'traffic-unencrypted': byTampering,
+  'traffic-dropped': (alarm, had) => had(`filtered ${alarm.host}`) || byTampering(alarm, had),
+  'traffic-failed': (alarm, had) => alarm.services.some((name) => resetsExplained(name, had)),
+  'traffic-lingering': isDirect,
+  'traffic-far-side': isDirect,
+};
+
+/** Only the exit in use has the server's socket, so a long outage resets the connections of a service with a fallback. */
+function resetsExplained(name: string, had: Had): boolean {
+  const workload = WORKLOADS.find(({ services }) => services.some((one) => one.name === name));
+  return (workload ? sitesOf(workload) : []).some(
+    (site) =>
+      had(`stopped ${site}`) ||
+      had(`killed ${site}`) ||
+      (workload?.servers.length !== 1 && wasSilent(had, site)),
+  );
+}
+
+/** These events are alarms. A condition counts by its code. */
+const TYPES = [
+  ...Object.keys(CAUSES).filter((code) => code.includes('.')),
+  ...['condition.began', 'drift.traffic_began', 'reconcile.failed', 'clock.skew_detected', 'log.stalled'],
+  ...['origin.quarantined', 'checkpoint.inconsistent', 'peer.forked'],
+];
+/** The wizard's cluster always has these. */
+const STANDING = ['one-full-member'];
+
+const hadAt =
+  (story: Story, ms: number): Had =>
+  (effect) =>
+    lasted(story, effect, ms, 3_000, AFTERMATH_MS);
+
+export async function falseAlarms({ call, peers, ids }: Cluster, story: Story): Promise<string[]> {
+  const wrong: string[] = [];
+  for (const host of SITES) {
+    const path = `/v1/events?since=${isoTime(story.began)}&type=${TYPES}&limit=1000`;
+    for (const event of (await call<Answer<'GET /v1/events'>>(host, 'GET', path)).events) {
+      const data = event.data as { code?: string; since?: string; subject?: string };
+      const about = `${event.entity} ${data.code === undefined ? JSON.stringify(data) : data.subject}`;
+      const words = about.split(/[^\w-]+/);
+      const alarm = {
+        code: data.code ?? event.type,
+        host,
+        sites: SITES.filter((site) => site !== host && (words.includes(site) || words.includes(peers[site]))),
+        services: Object.keys(ids).filter((name) => words.includes(name) || words.includes(ids[name] ?? '')),
+        uplinks: words.filter((word) => word.startsWith('wan')),
+      };
+      const ms = Date.parse(data.since ?? event.time);
+      if (!STANDING.includes(alarm.code) && !CAUSES[alarm.code]?.(alarm, hadAt(story, ms)))
+        wrong.push(`${story.when(ms)}: ${host} records ${alarm.code}: ${event.text}`);
+    }
+  }
+  return wrong;
+}
+
+/** Carried connections outlive cut lines, restarts and changes. */
+export const needlessResets = (story: Story): string[] =>
+  WORKLOADS.flatMap((workload) =>
+    story
+      .notes(workload)
+      .filter(({ ms, words: [end, way] }) => ms >= story.began && end === 'reset' && way === 'carried')
+      .filter(({ ms }) => !resetsExplained(workload.name, hadAt(story, ms)))
+      .map(({ ms, kind }) => `${story.when(ms)}: a carried ${kind} connection of ${workload.name} was reset`),
+  );
+
+/** The warnings that the hosts show now. */
+export async function presentAlarms({ call }: Cluster): Promise<string[]> {
+  const of = async (host: Site) =>
+    (await call<Answer<'GET /v1/cluster/status'>>(host, 'GET', '/v1/cluster/status')).conditions
+      .filter(({ severity, code }) => severity !== 'info' && !STANDING.includes(code))
+      .map(({ code, text }) => `${host} shows ${code}: ${text}`);
+  return (await Promise.all(SITES.map(of))).flat();
+}

@@ -1,0 +1,139 @@
+/** Builds the hosts of plan.ts, and sets their agents up as a person does: with the wizard, at a terminal. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Test } from 'tap';
+import { parse } from 'yaml';
+import { parseEnvironmentFile } from '../../../cli/config/environment-file.ts';
+import { createLab, type Lab, type LabAgent } from '../../../ops/lab/lab.ts';
+import { createNat } from '../../../ops/lab/nat.ts';
+import { lanHostOf } from '../../../ops/lab/topology.ts';
+import { hostOf } from '../scenes/bare-hosts.ts';
+import { eventually, obtainToken } from '../scenes/cluster.ts';
+import { operate, SUMMARY } from '../setup/usual-way.ts';
+import { addressesAt, LAN, routesOf, SERVICES, SITES, type Site, WORKLOADS, workloadOf } from './plan.ts';
+
+/** An emulated line is a TUN device, which the wizard does not offer as an uplink. So only a site with one line has it. */
+const LONG_LINE = { rateMbit: 50, delayMs: 20 };
+
+/** The firewall of an ordinary gateway: it masquerades, and drops the packets that conntrack calls invalid. */
+const GATEWAY = `table inet gateway {
+  chain out { type nat hook postrouting priority srcnat; oifname "wan*" meta nfproto ipv4 masquerade; }
+  chain across { type filter hook forward priority filter; ct state invalid drop; }
+}`;
+
+async function buildHosts(t: Test) {
+  const lab = await createLab({
+    agents: SITES,
+    uplinks: { hq: ['wire', 'wire'], shop: ['wire', 'wire'], depot: [LONG_LINE], dr: ['wire'] },
+  });
+  t.teardown(() => lab.destroy());
+  const nat = createNat(lab, SITES);
+  await nat.setLines({ shop: 'cgnat', 'shop/wan1': 'cgnat', depot: 'cgnat' });
+  await nat.setTimeouts(30, 600);
+  const sh = (host: string, ...lines: string[]) => lab.exec(host, ['sh', '-ec', lines.join('\n')]);
+  for (const site of SITES) {
+    const own = WORKLOADS.flatMap(({ from, to, services, servers }) => [
+      ...(services[0].entry === site ? from : []),
+      ...(servers.includes(site) ? to : []),
+    ]);
+    const add = (address: string) =>
+      `ip address add ${address} dev eth0 ${address.includes(':') ? 'nodad' : ''}`;
+    await sh(lanHostOf(SITES, site), ...[...new Set(own)].map(add));
+    await sh(site, 'sysctl -qw net.ipv4.conf.all.rp_filter=2');
+  }
+  const [ipv4, ipv6] = addressesAt('dr', 2);
+  await sh(
+    'dr',
+    `ip route add 10.91.${LAN.hq}.0/24 via ${ipv4}`,
+    `ip route add fd91:${LAN.hq}::/64 via ${ipv6}`,
+  );
+  for (const site of ['hq', 'depot']) await lab.exec(site, ['nft', GATEWAY]);
+  return { lab, nat };
+}
+
+/** Enter answers every question but two: the shop's second line is metered, and no port leads to a branch. */
+async function runWizard(t: Test, lab: Lab, program: readonly string[], site: Site, token?: string) {
+  const host = hostOf(t, lab, site, undefined, program);
+  const person = operate(host.setup('--name', site, ...(token ? ['--join', token, '--no-service'] : [])));
+  if (site === 'hq') await person.accept(/\? This host\n/, /^is the first/);
+  if (site === 'shop' || site === 'depot')
+    await person.choose(/\? Address of this host/, /nothing is forwarded/);
+  if (site === 'hq') await person.accept(/\? Is one of the lines metered/, /^no: use them together/);
+  if (site === 'shop') await person.choose(/\? Is one of the lines metered/, /^wan1 is/);
+  await person.accept(SUMMARY, /^Go ahead/);
+  if ((await person.leaves(120_000)) !== 0) throw new Error(`setup failed on ${site}:\n${person.screen()}`);
+  return host;
+}
+
+export type Cluster = Awaited<ReturnType<typeof createWizardCluster>>;
+
+export async function createWizardCluster(t: Test, program: readonly string[]) {
+  const { lab, nat } = await buildHosts(t);
+  const hosts = { hq: await runWizard(t, lab, program, 'hq') } as Record<Site, ReturnType<typeof hostOf>>;
+  const arctic = (site: Site, ...argv: string[]) =>
+    lab.exec(site, [...program, ...argv], { env: hosts[site].env, check: false, timeout: 90_000 });
+  const reach = SITES.flatMap((site) => [`10.91.${LAN[site]}.0/24`, `fd91:${LAN[site]}::/64`]).join();
+  await Promise.all(
+    SITES.filter((site) => site !== 'hq').map(async (site) => {
+      const { stdout } = await arctic(
+        'hq',
+        'peers',
+        'invite',
+        '--role',
+        'limited',
+        '--reach',
+        reach,
+        '--json',
+      );
+      hosts[site] = await runWizard(t, lab, program, site, JSON.parse(stdout).token);
+    }),
+  );
+
+  const agents = {} as Record<Site, LabAgent>;
+  const tokens = {} as Record<Site, string>;
+  /** As the unit would: with the settings that the wizard wrote, and a descriptor store. */
+  async function start(site: Site): Promise<void> {
+    const { values } = parseEnvironmentFile(
+      readFileSync(join(hosts[site].configDir, 'arctic.env')),
+      () => 254,
+    );
+    const env = { ADVERTISE_ADDRESS: undefined, ...values };
+    agents[site] = await lab.startAgent(site, { env, program, tls: true, descriptorStore: true });
+  }
+  for (const site of SITES) {
+    const { env } = hosts[site];
+    const pid = Number(readFileSync(join(env['DATA_DIR'] ?? '', 'agent.pid'), 'utf8'));
+    process.kill(pid, 'SIGTERM');
+    await eventually(
+      `the wizard's agent on ${site} ends`,
+      async () => !existsSync(`/proc/${pid}/fd/0`),
+      30_000,
+    );
+    await start(site);
+    const config = parse(readFileSync(join(env['XDG_CONFIG_HOME'] ?? '', 'arctic/config.yaml'), 'utf8'));
+    const { client_id, client_secret } = config.clusters[config.current_cluster];
+    tokens[site] = await obtainToken(agents[site], client_id, client_secret);
+  }
+
+  const peers = {} as Record<Site, string>;
+  /** A request of the site's own operator. `to`: the member to which its agent passes the request on. */
+  async function call<T>(site: Site, method: string, path: string, body?: unknown, to = site): Promise<T> {
+    const headers = to === site ? {} : { 'x-arctic-peer': peers[to] };
+    const answer = await agents[site].request(method, path, { token: tokens[site], body, headers });
+    if (answer.status >= 300)
+      throw new Error(`${method} ${path} on ${site}: ${answer.status} ${answer.text}`);
+    return JSON.parse(answer.text || '{}');
+  }
+  for (const site of SITES)
+    peers[site] = (await call<{ peer_id: string }>(site, 'GET', '/v1/cluster/identity')).peer_id;
+
+  const ids: Record<string, string> = {};
+  for (const { name, entry, exits, policy } of SERVICES) {
+    const [target_peer_id, ...fallback_peer_ids] = exits.map((exit) => peers[exit]);
+    const ends = { source_peer_id: peers[entry], target_peer_id, fallback_peer_ids };
+    const settings = { name, ...ends, on_failure: policy, transport_type: 'auto' };
+    ids[name] = (await call<{ id: string }>('hq', 'POST', '/v1/services', settings)).id;
+    await call('hq', 'POST', `/v1/services/${ids[name]}/routes`, { routes: routesOf(workloadOf(name)) });
+  }
+  return { lab, nat, agents, peers, ids, start, call, arctic };
+}

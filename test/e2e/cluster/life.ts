@@ -1,0 +1,171 @@
+/**
+ * The life of the wizard's cluster under the schedule of a seed, and the rules that must hold.
+ *
+ *   CLUSTER_SEEDS=7,8       runs other seeds
+ *   CLUSTER_STEPS=2,5       keeps only these steps of the schedule
+ *   CLUSTER_RELEASE=1.7.0   runs that release
+ *
+ * A failed seed leaves the hosts' logs and the witnesses' notes in `.lab/cluster-SEED`.
+ */
+import { cpSync, lstatSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Test } from 'tap';
+import { isoTime } from '../../../events/time/hlc.ts';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { ROOT } from '../../../ops/lab/lab.ts';
+import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
+import { askLater, askThen, contradictions, unfoundedPeriods, wrongClients } from './answers.ts';
+import { falseAlarms, needlessResets, presentAlarms } from './causes.ts';
+import { createWizardCluster } from './cluster.ts';
+import { SERVICES, WORKLOADS } from './plan.ts';
+import { drawSchedule, type Planned, plannedText, play } from './schedule.ts';
+import { inForce } from './steps.ts';
+import { type Story, storyOf } from './story.ts';
+import { between, PLANES, startWitness, type Witness } from './witness.ts';
+
+/** The return to an exit that has flapped is delayed, and the delay doubles with each outage. */
+const RECOVERY_MS = 120_000;
+/** An idle connection speaks every 12 s. */
+const CALM_MS = 14_000;
+/** A server keeps talking for a second to a caller that `reject` has stopped, and answers to direct packets pass. */
+const LAST_ANSWER_MS = 2_000;
+const SHOWN = 8;
+
+/** The workloads of which some traffic has lately been readable, or not carried. */
+function unwell(witness: Witness, calmMs: number, kinds: readonly string[]): string[] {
+  const notes = witness.read();
+  return WORKLOADS.flatMap((workload) => {
+    const recent = between(notes(workload), Date.now() - calmMs, Infinity);
+    const isCarried = ({ kind, words: [first, , all] }: (typeof recent)[number]) =>
+      first === (kind === 'calls' ? all : 'carried');
+    const bad = recent.find((note) => !isCarried(note));
+    const silent = kinds.find((kind) => !recent.some((note) => note.kind === kind));
+    if (bad !== undefined) return `${workload.name}: ${bad.kind} ${bad.words.join(' ')}`;
+    return silent === undefined ? [] : `${workload.name}: no ${silent} gets through`;
+  });
+}
+
+/** Gives the last complaints if they do not end in time. */
+async function untilNone(
+  complaints: () => string[] | Promise<string[]>,
+  deadline: number,
+): Promise<string[]> {
+  for (;;) {
+    const left = await complaints();
+    if (left.length === 0 || Date.now() > deadline) return left;
+    await sleep(1_000);
+  }
+}
+
+const readable = (story: Story): string[] =>
+  WORKLOADS.flatMap((workload) => {
+    const isGuarded = (ms: number) =>
+      workload.services.every(({ name }) =>
+        story.guarded.get(name)?.some(({ from, until }) => ms >= from + LAST_ANSWER_MS && ms < until),
+      );
+    return between(story.notes(workload), story.began, Infinity)
+      .filter(({ kind, ms }) => kind === 'clear' && isGuarded(ms))
+      .map(({ ms, words }) => `${story.when(ms)}: ${workload.name} is readable: ${words.join(' ')}`);
+  });
+
+const wrongBytes = (story: Story): string[] =>
+  WORKLOADS.flatMap((workload) =>
+    between(story.notes(workload), story.began, Infinity)
+      .filter(({ kind }) => kind === 'wrong')
+      .map(({ ms, words }) => `${story.when(ms)}: ${workload.name}: wrong ${words.join(' ')}`),
+  );
+
+/** Gives the breaches of each rule, and the course of the traffic. */
+export async function live(t: Test, schedule: readonly Planned[], release?: Release) {
+  const cluster = await createWizardCluster(t, release ? await releaseCommand(release) : arcticCommand());
+  for (const { name } of SERVICES) await inForce(cluster, name);
+  const witness = await startWitness(cluster.lab);
+  const early = await untilNone(() => unwell(witness, 3_000, ['probe', 'calls']), Date.now() + RECOVERY_MS);
+  if (early.length > 0) throw new Error(`the new cluster does not carry its traffic: ${early.join('; ')}`);
+
+  let isOver = false;
+  const asked = askThen(cluster, () => isOver);
+  const played = await play(cluster, schedule).catch((error) => {
+    isOver = true;
+    throw error;
+  });
+  const faultsEnded = Date.now();
+  const deadline = faultsEnded + RECOVERY_MS;
+  const lost = await untilNone(
+    () => unwell(witness, CALM_MS, ['probe', 'calls', 'transfer', 'idle']),
+    deadline,
+  );
+  const recoveryS = Math.max(0, Math.round((Date.now() - CALM_MS - faultsEnded) / 1_000));
+  const lasting = await untilNone(() => presentAlarms(cluster), deadline);
+  isOver = true;
+  const then = await asked;
+
+  const story = storyOf(played, witness);
+  const { answers, differences } = await askLater(cluster, story);
+  const breaches = {
+    'nothing is readable under reject': readable(story),
+    'no byte is wrong': wrongBytes(story),
+    'all traffic is carried again': lost,
+    'no connection is reset without a cause': needlessResets(story),
+    'answers about the present agree with the witnesses': contradictions(then, story),
+    'answers about the past agree with the witnesses': contradictions(answers, story),
+    'an answer does not depend on the question': differences,
+    'every period has a witness': await unfoundedPeriods(cluster, story),
+    'usage names the right clients': await wrongClients(cluster),
+    'every alarm has a cause': await falseAlarms(cluster, story),
+    'every alarm ends': lasting,
+  };
+  const course = [
+    `The schedule began at ${isoTime(story.began)}. All traffic was carried ${recoveryS} s after its end.`,
+    `${then.length} answers about the present, and ${answers.length} about the past.`,
+    'Each second: . carried, D direct, x blocked, ~ mixed',
+    ...WORKLOADS.flatMap((one) =>
+      PLANES.map((plane) => `${`${one.name} ${plane}`.padEnd(11)}${story.timeline(one, plane).text()}`),
+    ),
+  ];
+  return { breaches, course, directory: cluster.lab.directory };
+}
+
+function chosenSteps(schedule: readonly Planned[]): readonly Planned[] {
+  const numbers = process.env['CLUSTER_STEPS']?.split(',').map(Number);
+  const kept = schedule.filter(({ number }) => numbers?.includes(number) ?? true);
+  return kept.map((one) => ({ ...one, at: one.at - (kept[0]?.at ?? 0) }));
+}
+
+export function testSeeds(t: Test, seeds: readonly number[], steps: number): void {
+  const { CLUSTER_SEEDS, CLUSTER_RELEASE } = process.env;
+  for (const seed of CLUSTER_SEEDS?.split(',').map(Number) ?? seeds)
+    t.test(`seed ${seed}`, { timeout: 900_000 }, async (t) => {
+      const schedule = chosenSteps(drawSchedule(seed, steps));
+      const plan = [
+        `CLUSTER_SEEDS=${seed} repeats it, and CLUSTER_STEPS=1,2 cuts it:`,
+        ...schedule.map(plannedText),
+      ];
+      const { breaches, course, directory } = await live(
+        t,
+        schedule,
+        CLUSTER_RELEASE as Release | undefined,
+      ).catch((error) => {
+        throw new Error([error.message, ...plan].join('\n'), { cause: error });
+      });
+      for (const [rule, all] of Object.entries(breaches))
+        t.ok(all.length === 0, rule, {
+          stack: '',
+          at: null,
+          count: all.length,
+          first: all.slice(0, SHOWN),
+        });
+      for (const line of t.passing() ? course.slice(0, 2) : []) t.comment(line);
+      if (t.passing()) return;
+      const kept = join(ROOT, '.lab', `cluster-${seed}`);
+      rmSync(kept, { recursive: true, force: true });
+      cpSync(directory, kept, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+      t.fail(`the logs are in ${kept}`, {
+        stack: '',
+        at: null,
+        schedule: plan,
+        course: course,
+      });
+    });
+}

@@ -1,0 +1,90 @@
+/** Draws the schedule of a seed, and plays it. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+import type { Cluster } from './cluster.ts';
+import { SERVICES } from './plan.ts';
+import { type Effect, STEPS, type StepName, type World } from './steps.ts';
+
+/** Times are seconds since the schedule began. */
+export interface Planned {
+  readonly number: number;
+  readonly name: StepName;
+  readonly target: string;
+  readonly at: number;
+  readonly seconds: number;
+}
+
+export interface Span {
+  readonly from: number;
+  readonly until: number;
+}
+
+/** The course that a schedule took, in milliseconds of the clock. */
+export interface Played {
+  readonly began: number;
+  readonly effects: readonly (Span & { readonly effect: Effect })[];
+  /** By service: the times at which all its ends had `reject`. */
+  readonly guarded: ReadonlyMap<string, readonly Span[]>;
+}
+
+/** Shorter than an agent takes to notice, about as long, and long enough for every consequence. */
+const LENGTHS_S = [3, 12, 25, 25, 40];
+const MAX_GAP_S = 16;
+
+export function drawSchedule(seed: number, count: number): readonly Planned[] {
+  const random = seededRandom(seed);
+  const pick = <T>(list: readonly T[]) => list[Math.floor(random.fraction() * list.length)] as T;
+  const names = Object.entries(STEPS).flatMap(([name, { weight }]) =>
+    Array<StepName>(weight).fill(name as StepName),
+  );
+  const heldUntil = new Map<string, number>();
+  const schedule: Planned[] = [];
+  for (let at = 0; schedule.length < count; ) {
+    const name = pick(names);
+    const { targets, lasts, holds } = STEPS[name];
+    const [target, seconds] = [pick(targets), lasts ? pick(LENGTHS_S) : 0];
+    if ((heldUntil.get(holds(target)) ?? -1) >= at) continue;
+    heldUntil.set(holds(target), at + seconds);
+    schedule.push({ number: schedule.length + 1, name, target, at, seconds });
+    at += 1 + Math.floor(random.fraction() * MAX_GAP_S);
+  }
+  return schedule;
+}
+
+export const plannedText = ({ number, name, target, at, seconds }: Planned): string =>
+  `${number}. at ${at} s: ${name}: ${target}${seconds > 0 ? `, for ${seconds} s` : ''}`;
+
+export async function play(cluster: Cluster, schedule: readonly Planned[]): Promise<Played> {
+  const began = Date.now();
+  const effects: Played['effects'][number][] = [];
+  const guarded = new Map(
+    SERVICES.map(({ name, policy }) => [name, policy === 'reject' ? [{ from: 0, until: Infinity }] : []]),
+  );
+  const queues = new Map<string, Promise<unknown>>();
+  const world: Omit<World, 'lasts'> = {
+    ...cluster,
+    cut: new Set(),
+    inTurn(name, job) {
+      const done = (queues.get(name) ?? Promise.resolve()).then(job);
+      queues.set(name, done);
+      return done;
+    },
+    guard(service, isGuarded) {
+      const spans = guarded.get(service) ?? [];
+      for (const span of spans) span.until = Math.min(span.until, Date.now());
+      if (isGuarded) spans.push({ from: Date.now(), until: Infinity });
+    },
+  };
+  await Promise.all(
+    schedule.map(async ({ name, target, at, seconds }) => {
+      const step = STEPS[name];
+      await sleep(at * 1_000);
+      await world.inTurn(step.holds(target), async () => {
+        const from = Date.now();
+        await step.run({ ...world, lasts: () => sleep(seconds * 1_000) }, target);
+        effects.push(...step.effects(target).map((effect) => ({ effect, from, until: Date.now() })));
+      });
+    }),
+  );
+  return { began, effects, guarded };
+}
