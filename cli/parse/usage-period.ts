@@ -1,6 +1,7 @@
 /** The period of `usage`: a month or a range, in the time zone of a provider's bill. */
 import { isoTime } from '../../events/time/hlc.ts';
 import { calendarSpan, type Offset, type Span, spanOf } from '../../events/time/moment.ts';
+import { zoneNamed } from '../../events/time/zone.ts';
 import { usageFailure } from '../failure.ts';
 import type { Range } from './filters.ts';
 import type { Input } from './input.ts';
@@ -12,12 +13,9 @@ export interface Zone {
 
 /** @throws Failure (usage) */
 export function readZone(name = 'UTC'): Zone {
-  let format: Intl.DateTimeFormat;
-  try {
-    format = new Intl.DateTimeFormat('en', { timeZone: name, timeZoneName: 'longOffset' });
-  } catch {
+  if (zoneNamed(name) === undefined)
     throw usageFailure(`--zone must be a time zone such as Europe/Berlin or UTC, not '${name}'.`);
-  }
+  const format = new Intl.DateTimeFormat('en', { timeZone: name, timeZoneName: 'longOffset' });
   return {
     name,
     offset(time) {

@@ -5,6 +5,7 @@ import type { Position } from '../../../events/brand.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { inSlices } from '../../../events/slices.ts';
+import { zoneNamed } from '../../../events/time/zone.ts';
 import { covers } from '../../commands/scopes.ts';
 import type { Period } from '../../measurements/contract.ts';
 import { lackingScope } from '../auth/gatekeeper.ts';
@@ -45,14 +46,11 @@ const invalid = (parameter: string, message: string): ArcticError =>
     { pointer: `querystring/${parameter}`, message },
   ]);
 
-function zoneIn(timeZone = 'UTC'): string {
-  try {
-    return timeZone === 'UTC'
-      ? timeZone
-      : new Intl.DateTimeFormat('en-US', { timeZone }).resolvedOptions().timeZone;
-  } catch {
-    throw invalid('zone', `must be an IANA time zone such as Europe/Berlin, not '${timeZone}'`);
-  }
+function zoneIn(name = 'UTC'): string {
+  const zone = zoneNamed(name);
+  if (zone === undefined)
+    throw invalid('zone', `must be an IANA time zone such as Europe/Berlin, not '${name}'`);
+  return zone;
 }
 
 const seesClients = ({ caller }: FastifyRequest): boolean => covers(caller.scopes, 'history.read');

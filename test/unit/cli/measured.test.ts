@@ -190,6 +190,7 @@ Incomplete:   the figures miss 1 d 0 h of this period
     '--month 2025-13',
     '--month last --since 1d',
     '--zone Mars',
+    '--zone BST',
     '--since 12',
     '--month 2999-01',
   ])
