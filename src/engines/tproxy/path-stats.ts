@@ -73,9 +73,9 @@ export function statsByPeer({ activity = {}, ...relay }: RelayStats, config: Tpr
       reports.some((one) => one.carries && one.phase === 'up' && pathKey(peerId, one.number) === key);
     const bits = (key: string): number =>
       freshBits(relay.lines[key], 'in') + freshBits(relay.lines[key], 'out');
-    // The path that carries most comes first. An older entry's links arrive on path 0.
+    // The path that carries most comes first, and never a standby that is only probed. An older entry's links arrive on path 0.
     const ranked = [...new Set([...current, peerId])].sort(
-      (a, b) => bits(b) - bits(a) || Number(works(b)) - Number(works(a)),
+      (a, b) => Number(works(b)) - Number(works(a)) || bits(b) - bits(a),
     );
     const line = ranked.map((key) => relay.lines[key]).find((one) => one !== undefined);
     if (line) lines[peerId] = line;

@@ -10,7 +10,7 @@ const links = (phase: string, rttMs: number) => ({
 });
 const activity = (phase: string) => ({
   served: phase,
-  carries: true,
+  carries: phase !== 'standby',
   receivedBytes: 7,
   remoteIp: '',
   dialedKcp: phase,
@@ -22,7 +22,12 @@ const paths = [0x10, 0x20].map((number) => ({ number, mark: 1, standby: false })
 function statsOf(first: string, second: string, lines: object, entries: object[] = [{ peerId: 'p' }]) {
   const relay = {
     ...NO_STATS,
-    carriers: { p: links('up', 0), 'p/10': links(first, 30), 'p/20': links(second, 600), q: links('up', 5) },
+    carriers: {
+      p: links('up', 0),
+      'p/10': links(first, 30),
+      'p/20': links(second.replace('standby', 'up'), 600),
+      q: links('up', 5),
+    },
     kcp: { 'p/10': { state: first === 'up' ? 'up' : 'unreachable' }, 'p/20': { state: 'up' } },
     activity: { 'p/10': activity(first), 'p/20': activity(second) },
     lines,
@@ -37,6 +42,11 @@ t.test('a peer has the sums of its paths, and the line that carries most', async
   t.same(stats.carriers['q'], links('up', 5));
   t.same(stats.lines, { p: line(30e6) });
   t.same(jointLine(stats, 'p'), { line: line(45e6), lanes: 2 });
+});
+
+t.test('a standby does not speak for the peer at rest', async (t) => {
+  const stats = statsOf('up', 'standby', { 'p/10': line(15e6, false), 'p/20': line(1e3) });
+  t.equal(stats.carriers['p']?.path?.rttMs, 30);
 });
 
 t.test('a dead path does not speak for the peer', async (t) => {
