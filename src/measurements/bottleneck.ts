@@ -33,6 +33,9 @@ const LEAST_FILL = 0.4;
 const QUIET = 0.25;
 /** The tunnel's threads do not report their load, and a small CPU may be saturated above this rate. */
 const MOST_EASY_TUNNEL_BITS = 200e6;
+/** `kBulkHoldsUs` of src/native/tunnel/gauge.cc. Beside other traffic the tunnel samples only the delay, once in 10 s. */
+const MAX_RECEIPT_AGE_MS = 500;
+const HEAVY_LOSS = 0.1;
 
 export function limitOf(observed: Observed): Limit {
   const { way, bits, limitBits, waiting, suspended, line, peer, host } = observed;
@@ -44,9 +47,12 @@ export function limitOf(observed: Observed): Limit {
   if (busy && bits >= Math.max(LEAST_CPU_BITS, QUIET * host.flowBits)) return 'cpu';
   const model = line[way];
   if (model?.full && peer.bits >= LEAST_FILL * model.rateBits) return 'line';
-  // A peer reports nothing about the tunnel, but its receipts would show the sender a full line.
-  const isProbed = observed.tunnelled && model?.fresh && model.baseRttMs >= LOCAL_RTT_MS;
-  if (isProbed && peer.bits < MOST_EASY_TUNNEL_BITS) return 'application';
+  // Payload fills little of a line that loses this much, and no application is to blame for that.
+  if ((lossOf(model) ?? 0) >= HEAVY_LOSS) return model?.full ? 'line' : 'unknown';
+  // A peer reports nothing about the tunnel, but its receipts would show the sender a full line. Only bulk traffic gets enough of them.
+  const isProbed = model?.fresh && model.ownLoss !== null && model.ageMs < MAX_RECEIPT_AGE_MS;
+  if (observed.tunnelled && isProbed && model.baseRttMs >= LOCAL_RTT_MS && peer.bits < MOST_EASY_TUNNEL_BITS)
+    return 'application';
   // The application remains only if the peer reports, and a full line would have shown.
   return line.in?.fresh && line.in.baseRttMs >= LOCAL_RTT_MS ? 'application' : 'unknown';
 }
@@ -57,7 +63,7 @@ export const lossOf = (model: LineDirection | undefined): number | undefined =>
 /** The model needs up to half a minute to learn that a new loss is the line's own. Heavy loss without a queue counts at once. */
 function isLossy(model: LineDirection | undefined): boolean {
   if (model === undefined) return false;
-  return (model.ownLoss ?? 0) >= 0.05 || ((lossOf(model) ?? 0) >= 0.1 && model.queueMs < 10);
+  return (model.ownLoss ?? 0) >= 0.05 || ((lossOf(model) ?? 0) >= HEAVY_LOSS && model.queueMs < 10);
 }
 
 /** The same as `limitOf`, but tells a line that loses packets at any load from a full one. */

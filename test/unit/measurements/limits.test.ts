@@ -7,7 +7,7 @@ import { limitOf, type Observed } from '../../../src/measurements/bottleneck.ts'
 import { direction } from '../engines/line/direction.ts';
 import { createHost, NOTHING } from './host.ts';
 
-const ROOM = direction({ rateBits: 30e6, limitFound: true });
+const ROOM = direction({ rateBits: 30e6, limitFound: true, ownLoss: 0 });
 const FULL = { ...ROOM, full: true };
 
 /** A lone download of one connection, seen at the entry. */
@@ -55,6 +55,15 @@ t.test('the sender of a service without TCP knows its limit', async (t) => {
   t.equal(download(28, { out: FULL }, udp), 'line');
   t.equal(download(900, { out: ROOM }, udp), 'unknown', 'it may be the CPU');
   t.equal(download(8, { out: ROOM }, { tunnelled: true }), 'unknown', 'the receiver gets no report');
+});
+
+t.test('a throttle is not blamed on the application', async (t) => {
+  const udp = { way: 'out', tunnelled: true } as const;
+  const throttled = { ...ROOM, congestionLoss: 0.24 };
+  t.equal(download(1, { in: { ...throttled, full: true } }), 'line');
+  t.equal(download(1, { out: throttled }, udp), 'unknown');
+  t.equal(download(1, { out: { ...ROOM, ownLoss: null } }, udp), 'unknown', 'the loss was never measured');
+  t.equal(download(1, { out: { ...ROOM, ageMs: 3_000 } }, udp), 'unknown', 'nor is it measured now');
 });
 
 t.test('without figures nothing is guessed', async (t) => {
