@@ -105,12 +105,12 @@ const TOP: readonly Column<Busy>[] = [
     shrinkTo: 6,
   },
   { title: 'SIDE', value: ({ row }) => show(row, 'side') },
-  { title: 'ACTIVE', value: ({ row }) => show(row, 'active') },
+  { title: 'DOWNLOAD', value: (one) => rateText(one.row.side === 'entry' ? one.outward : one.inward) },
+  { title: 'UPLOAD', value: (one) => rateText(one.row.side === 'entry' ? one.inward : one.outward) },
+  { title: 'CONNECTIONS', value: ({ row }) => show(row, 'active') },
   { title: 'NEW/S', value: ({ opens }) => opens.toFixed(opens < 10 ? 1 : 0) },
-  { title: 'IN', value: ({ inward }) => rateText(inward) },
-  { title: 'OUT', value: ({ outward }) => rateText(outward) },
-  { title: 'OPEN', value: ({ openMs }) => millisecondsText(openMs) },
-  { title: 'WAITS', value: ({ row }) => show(row, 'limiter_waits') },
+  { title: 'CONNECT TIME', value: ({ openMs }) => millisecondsText(openMs), dispensable: 1 },
+  { title: 'HELD BY LIMIT', value: ({ row }) => show(row, 'limiter_waits'), dispensable: 2 },
   // Refused and failed in one, which leaves the name of the service room on 80 columns; JSON has them apart.
   { title: 'ERRORS', value: ({ row }) => String(numberOf(row, 'refused') + numberOf(row, 'failed')) },
 ];
@@ -118,9 +118,9 @@ const TOP: readonly Column<Busy>[] = [
 const links = (names: ReadonlyMap<string, string>): readonly Column<ItemOf<Traffic['links']>>[] => [
   { title: 'PEER', value: (row) => names.get(show(row, 'peer_id')) ?? show(row, 'peer_id'), shrinkTo: 6 },
   { title: 'TRANSPORT', value: (row) => show(row, 'transport') },
-  { title: 'IDLE', value: (row) => (row.transport === 'kcp' ? '-' : show(row, 'idle')) },
-  { title: 'LEASED', value: (row) => show(row, 'leased') },
-  { title: 'RTT', value: (row) => millisecondsText(row.rtt_ms) },
+  { title: 'LINKS IN USE', value: (row) => show(row, 'leased') },
+  { title: 'SPARE LINKS', value: (row) => (row.transport === 'kcp' ? '-' : show(row, 'idle')) },
+  { title: 'ROUND TRIP', value: (row) => millisecondsText(row.rtt_ms) },
   { title: 'LOSS', value: (row) => lossText(row.loss) },
 ];
 
@@ -166,7 +166,7 @@ async function present(
   const busy = compare(interval).filter(({ row }) => only === undefined || row.service_id === only);
   const all_protocols = interval.looks.length > 0;
   const notes = [
-    ...(all_protocols ? [] : ['this agent is older than 1.7, so IN and OUT count only TCP.']),
+    ...(all_protocols ? [] : ['this agent is older than 1.7, so its rates count only TCP.']),
     ...clientNotes(users),
   ].map((text) => printable(`Note: ${text}`));
   const answer: Immutable<Static<typeof TrafficByClient>> = {

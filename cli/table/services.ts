@@ -166,8 +166,8 @@ export const SERVICES: Group = {
       summary: 'Show the services and clients that fill the line now.',
       description:
         'Shows connections, rates and limits of the services on the queried agent, busiest first. Below them it ' +
-        "lists the largest clients at each service's entry. Rates count all protocols. IN is data " +
-        'read from clients (on an entry) or servers (on an exit). OUT is data written to them. The display ' +
+        "lists the largest clients at each service's entry. Rates count all protocols. CONNECT TIME is the mean time until a " +
+        'new connection reached its server. HELD BY LIMIT counts the waits for the bandwidth limit. The display ' +
         'refreshes on a terminal and prints once otherwise.',
       args: [{ ...SERVICE, required: false }],
       flags: [

@@ -57,6 +57,13 @@ function columnsOf({ by, rows }: Usage): readonly Column<Row>[] {
     value: (row: Row) => labelOf(row, by),
     ...(by !== 'client' && { shrinkTo: 10 }),
   };
+  // The host's own directions are the reverse of a client's at an exit. An agent before 1.8 gives only those.
+  if (rows.some((row) => row.download_bytes !== undefined))
+    return [
+      label,
+      { title: 'DOWNLOAD', align: 'right', value: (row) => volumeText(row.download_bytes ?? 0) },
+      { title: 'UPLOAD', align: 'right', value: (row) => volumeText(row.upload_bytes ?? 0) },
+    ];
   return [label, ...amounts, ...(by === 'day' ? [measured] : [])];
 }
 

@@ -42,6 +42,8 @@ export const UsageRow = Type.Object(
     }),
     name: Nullable(Type.String(), { description: 'Of the service or peer, also after its deletion.' }),
     ...amounts,
+    download_bytes: Type.Optional(Count('Of a client: the payload from its servers.')),
+    upload_bytes: Type.Optional(Count('Of a client: the payload to its servers.')),
     measured_ms: Type.Optional(Count('Of a day: its part with measurements. At 0 its amounts are unknown.')),
   },
   strict,

@@ -14,6 +14,7 @@ import {
   HOUR_MS,
   SERVICE,
   type Subject,
+  waysOf,
 } from '../interval.ts';
 import { MOST_HOURS } from '../retention.ts';
 import { coverageOf, periodOf, type Sources, watchClients } from './sources.ts';
@@ -21,15 +22,21 @@ import { coverageOf, periodOf, type Sources, watchClients } from './sources.ts';
 interface Sum {
   readonly payload: Figures;
   readonly line: Figures;
+  /** The payload as clients see it: their download, then their upload. */
+  readonly ofClients: Figures;
   ms: number;
   lineMs: number;
 }
 
-const emptySum = (): Sum => ({ payload: [], line: [], ms: 0, lineMs: 0 });
+const emptySum = (): Sum => ({ payload: [], line: [], ofClients: [], ms: 0, lineMs: 0 });
 
 function addCell(sum: Sum, { subject, figures }: Cell): void {
   if (subject.serviceId === '') addFigures(sum.line, figures.slice(0, BYTES.in + 1));
-  else addFigures(sum.payload, figures.slice(0, SERVICE.failures + 1));
+  else {
+    const { download, upload } = waysOf(subject.side);
+    addFigures(sum.payload, figures.slice(0, SERVICE.failures + 1));
+    addFigures(sum.ofClients, [at(figures, BYTES[download]), at(figures, BYTES[upload])]);
+  }
 }
 
 const amountsOf = ({ payload, line }: Sum, hasLine: boolean, hasConnections = true) => ({
@@ -46,14 +53,14 @@ const NO_PAYLOAD = { sent_bytes: 0, received_bytes: 0, connections: null, failur
 
 /** The total without these parts. */
 function restOf(total: Sum, parts: readonly Sum[]): Sum {
-  const left = (field: 'payload' | 'line') =>
+  const left = (field: 'payload' | 'line' | 'ofClients') =>
     total[field].map((all, place) =>
       Math.max(
         0,
         parts.reduce((sum, part) => sum - at(part[field], place), all),
       ),
     );
-  return { ...total, payload: left('payload'), line: left('line') };
+  return { ...total, payload: left('payload'), line: left('line'), ofClients: left('ofClients') };
 }
 
 const sizeOf = ({ payload, line }: Sum): number =>
@@ -133,6 +140,7 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
       by === 'day' ? hasLine(sum) : (by === 'peer' || by === 'uplink') && hasLine(total),
       by !== 'client',
     ),
+    ...(by === 'client' && { download_bytes: at(sum.ofClients, 0), upload_bytes: at(sum.ofClients, 1) }),
     ...(by === 'uplink' && NO_PAYLOAD),
     ...(by === 'day' && { measured_ms: sum.ms }),
   });

@@ -5,7 +5,7 @@ import { createHarness } from './harness.ts';
 
 const ADDRESS = '198.51.100.77';
 
-async function agentWithTraffic(t: Test) {
+async function agentWithTraffic(t: Test, side: 'entry' | 'exit' = 'entry') {
   const readings: Counted[] = [];
   const agent = createHarness(t, {
     counted: () => readings.pop() ?? { services: [], clients: [], lines: [] },
@@ -17,7 +17,7 @@ async function agentWithTraffic(t: Test) {
   const body = { name: 'web', target_peer_id: peerId };
   const serviceId: string = (await agent.send('POST', '/v1/services', { token, body })).body.id;
   await agent.measurements.start();
-  const bytes = { serviceId, side: 'entry', sent: 10, received: 1e7 } as const;
+  const bytes = { serviceId, side, sent: 10, received: 1e7 };
   readings.push({
     services: [{ ...bytes, peerId, protocol: 'other' }],
     clients: [{ ...bytes, address: ADDRESS }],
@@ -45,6 +45,18 @@ t.test("clients' addresses need the scope of the history", async (t) => {
   t.notMatch(JSON.stringify([lines, log.read({})]), ADDRESS, 'neither logged nor an event');
 });
 
+t.test("a client's download is the same direction at both ends", async (t) => {
+  for (const [side, download_bytes, upload_bytes] of [
+    ['entry', 1e7, 10],
+    ['exit', 10, 1e7],
+  ] as const) {
+    const { get } = await agentWithTraffic(t, side);
+    t.match((await get('/v1/usage?by=client')).body.rows, [
+      { key: ADDRESS, sent_bytes: 10, download_bytes, upload_bytes },
+    ]);
+  }
+});
+
 t.test('a deleted service and a removed peer keep their names', async (t) => {
   const { get, send, token, serviceId, peerId } = await agentWithTraffic(t);
   for (const path of [`/v1/services/${serviceId}`, `/v1/peers/${peerId}`])
@@ -64,6 +76,7 @@ t.test('periods and zones are checked', async (t) => {
     status: 400,
     text: /zone must be an IANA time zone/,
   });
+  t.match(await get('/v1/usage?by=day&zone=ist'), { status: 400 }, 'ICU would take it for India');
   t.match(await get('/v1/usage?since=1h&until=2h'), {
     status: 400,
     text: /since must not be later than until/,

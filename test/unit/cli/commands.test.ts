@@ -202,10 +202,10 @@ t.test('services top compares two looks, and ends after one where nobody watches
   const top = ['services', 'top', '--interval', '1', '--token', 'x', '--url', api.url];
   const { stdout, code } = await home.run(top);
   t.equal(code, 0);
-  t.match(stdout, /^SERVICE +SIDE +ACTIVE +NEW\/S +IN +OUT +OPEN/);
-  t.match(stdout, /web +entry +2 +10 +8.0 kbit\/s +10 Mbit\/s +101 ms +3 +7/);
-  t.match(stdout, /p +tcp +8 +2 +100 ms +1\.00 %/);
-  t.match(stdout, /p +kcp +- +5 +9\.0 ms +0\.00 %/);
+  t.match(stdout, /^SERVICE +SIDE +DOWNLOAD +UPLOAD +CONNECTIONS +NEW\/S +CONNECT TIME/);
+  t.match(stdout, /web +entry +10 Mbit\/s +8.0 kbit\/s +2 +10 +101 ms +3 +7/);
+  t.match(stdout, /p +tcp +2 +8 +100 ms +1\.00 %/);
+  t.match(stdout, /p +kcp +5 +- +9\.0 ms +0\.00 %/);
   t.notOk(stdout.includes('\u001b'));
   const json = await home.run([...top, '--json']);
   const [rates] = JSON.parse(json.stdout).services;
