@@ -8,6 +8,7 @@ import { Fold } from '../../projections/fold.ts';
 import type { CallResult, Channel } from '../../src/gossip/machine/channel.ts';
 import type { Mark } from '../../src/gossip/machine/core.ts';
 import { createMachine, type Machine } from '../../src/gossip/machine/machine.ts';
+import { boundsOf } from '../../src/gossip/machine/skew.ts';
 import type { Reply, Request } from '../../src/gossip/messages.ts';
 import { DEFLATE_FROM } from '../../src/gossip/parameters.ts';
 import { createMemoryLog } from './memory-log.ts';
@@ -309,7 +310,7 @@ export class Crowd {
           this.#count(reply);
           if (lost() || cut()) return;
           this.#deliver(from, this.#delay(from, to), () =>
-            finish({ ok: true, reply, session: sessionWith(peer), skew: to.skew - from.skew }),
+            finish({ ok: true, reply, session: sessionWith(peer), skew: boundsOf(from.skew - to.skew, 0) }),
           );
         });
       },
@@ -319,7 +320,7 @@ export class Crowd {
         return {
           session: sessionWith(letter.from),
           request: letter.request,
-          skew: (this.#byId.get(letter.from)?.skew ?? 0) - (this.#byId.get(peerId)?.skew ?? 0),
+          skew: boundsOf((this.#byId.get(peerId)?.skew ?? 0) - (this.#byId.get(letter.from)?.skew ?? 0)),
           answer: (reply) => {
             this.#reply = reply;
             return EMPTY;

@@ -6,6 +6,7 @@ import type { Signer } from '../../events/proof/ed25519.ts';
 import type { HybridClock } from '../../events/time/hlc.ts';
 import type { Channel } from '../../src/gossip/machine/channel-contract.ts';
 import type { Agreement, MachineDeps } from '../../src/gossip/machine/core.ts';
+import { boundsOf } from '../../src/gossip/machine/skew.ts';
 import { GOSSIP_PATH, type Reply, type Request } from '../../src/gossip/messages.ts';
 import type { Sessions } from '../../src/gossip/sessions.ts';
 import type { Verify } from '../../src/identity/contract.ts';
@@ -88,9 +89,13 @@ export function createLightChannel(
       const session = sessions.forSending(peer);
       if (session === undefined || endpoints.length === 0) return done({ ok: false, fault: 'no_session' });
       session.sent += 1;
-      const sentAt = clock.now();
       const startedAt = clock.monotonic();
-      const body = post.put({ session: session.id, counter: session.sent, time: sentAt, value: request });
+      const body = post.put({
+        session: session.id,
+        counter: session.sent,
+        time: clock.now(),
+        value: request,
+      });
       transport.post(
         { endpoints, path: GOSSIP_PATH, contentType: 'application/octet-stream', body, timeoutMs },
         (outcome) => {
@@ -99,7 +104,7 @@ export function createLightChannel(
           const letter = outcome.status === 200 ? post.take(outcome.body) : undefined;
           if (letter?.session !== session.id || sessions.find(session.id) === undefined)
             return done({ ok: false, fault: 'invalid', session });
-          const skew = letter.time - (sentAt + (clock.monotonic() - startedAt) / 2);
+          const skew = boundsOf(clock.now() - letter.time, clock.monotonic() - startedAt);
           done({ ok: true, reply: letter.value as Reply, session, skew });
         },
       );
@@ -113,7 +118,7 @@ export function createLightChannel(
       return {
         session,
         request: letter.value as Request,
-        skew: letter.time - clock.now(),
+        skew: boundsOf(clock.now() - letter.time),
         answer(reply) {
           session.sent += 1;
           return post.put({ session: session.id, counter: session.sent, time: clock.now(), value: reply });

@@ -2,13 +2,14 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { TransportFault } from '../failures.ts';
 import type { Reply, Request } from '../messages.ts';
 import type { Session } from '../sessions.ts';
+import type { SkewBounds } from './skew.ts';
 
 export type CallResult =
   | {
       readonly ok: true;
       readonly reply: Reply;
       readonly session: Session;
-      readonly skew: number;
+      readonly skew: SkewBounds;
       readonly endpoint?: string;
     }
   /** `no_session`: there is none, or the peer no longer knows it; a handshake is due. */
@@ -21,8 +22,7 @@ export type CallResult =
 export interface Opened {
   readonly session: Session;
   readonly request: Request;
-  /** The sender's wall clock minus ours, one way, ms. */
-  readonly skew: number;
+  readonly skew: SkewBounds;
   /** Throws RangeError when the reply is too large to travel. */
   answer(reply: Reply): Uint8Array;
 }

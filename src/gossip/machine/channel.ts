@@ -4,6 +4,7 @@ import { open, seal, sealedHeader } from '../seal.ts';
 import type { Session, Sessions } from '../sessions.ts';
 import type { CallResult, Channel, Opened } from './channel-contract.ts';
 import type { MachineDeps } from './core.ts';
+import { boundsOf } from './skew.ts';
 
 export type { CallResult, Channel, Opened };
 
@@ -44,12 +45,12 @@ export function createChannel(
         if (!(error instanceof RangeError)) throw error;
         return done({ ok: false, fault: 'too_large', session });
       }
-      let [sentAt, startedAt] = [deps.clock.now(), deps.clock.monotonic()];
+      let startedAt = deps.clock.monotonic();
       const renew = (): Uint8Array => {
         // The keys of a session that has ended are erased.
         if (sessions.find(session.id) === undefined) return sealed.body;
         sealed = sealNext(session, 'request', 'POST', path, 0, request);
-        [sentAt, startedAt] = [deps.clock.now(), deps.clock.monotonic()];
+        startedAt = deps.clock.monotonic();
         return sealed.body;
       };
       deps.transport.post(
@@ -68,7 +69,7 @@ export function createChannel(
           );
           const reply = opened === undefined ? undefined : readReply(opened.value);
           if (reply === undefined) return done({ ok: false, fault: 'invalid', session });
-          const skew = header.time - (sentAt + (deps.clock.monotonic() - startedAt) / 2);
+          const skew = boundsOf(deps.clock.now() - header.time, deps.clock.monotonic() - startedAt);
           done({ ok: true, reply, session, skew, endpoint: outcome.endpoint });
         },
       );
@@ -92,7 +93,7 @@ export function createChannel(
       return {
         session,
         request,
-        skew: header.time - deps.clock.now(),
+        skew: boundsOf(deps.clock.now() - header.time),
         answer: (reply) => sealNext(session, 'answer', method, path, header.counter, reply).body,
       };
     },

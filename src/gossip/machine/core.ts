@@ -146,7 +146,7 @@ export interface PostOptions {
   readonly path: string;
   readonly contentType: string;
   readonly body: Uint8Array;
-  /** Gives the body for the endpoint after one that timed out. The peer would refuse a repeated one, or take its age for skew. */
+  /** Gives the body for the endpoint after one that timed out. The peer would refuse a repeated one. */
   readonly renew?: () => Uint8Array;
   /** Limit of each endpoint's try, ms. */
   readonly timeoutMs: number;

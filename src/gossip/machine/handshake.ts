@@ -38,6 +38,7 @@ import { PROTOCOLS } from '../parameters.ts';
 import { open, seal, sealedHeader } from '../seal.ts';
 import type { MachineDeps } from './core.ts';
 import { isPartner } from './links.ts';
+import { boundsOf, type SkewBounds } from './skew.ts';
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 const unbase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'base64'));
@@ -54,6 +55,7 @@ export interface Agreement {
   readonly credentials: Credentials;
   /** The peer's wall clock minus ours, ms. */
   readonly offset: number;
+  readonly skew: SkewBounds;
   /** Initiator: the endpoint that answered. */
   readonly endpoint: string | undefined;
 }
@@ -257,6 +259,7 @@ export function initiate(
     const peer = answer.from.peer_id as PeerId;
     // Half the round trip is the fairest guess of when the other side read its clock.
     const offset = answer.time - (time + (deps.clock.monotonic() - startedAt) / 2);
+    const skew = boundsOf(deps.clock.now() - answer.time, deps.clock.monotonic() - startedAt);
     const checked = checkAnswer(options, deps, hello, answer, ephemeral.agree);
     if ('failure' in checked) return fail(checked.failure, peer);
     const { keys, transcript } = checked;
@@ -284,7 +287,7 @@ export function initiate(
       const party = { ...answer.from, peer_id: peer };
       done({
         ok: true,
-        agreement: { keys, side: 'initiator', party, credentials: theirs, offset, endpoint },
+        agreement: { keys, side: 'initiator', party, credentials: theirs, offset, skew, endpoint },
       });
     });
   });
@@ -456,5 +459,6 @@ export function verifyConfirm(
   if (refusal !== undefined) return { failure: refusal };
   const unlicensed = refuseLicense(deps, party, credentials);
   if (unlicensed !== undefined) return { failure: unlicensed };
-  return { agreement: { keys, side: 'responder', party, credentials, offset, endpoint: undefined } };
+  const skew = boundsOf(-offset);
+  return { agreement: { keys, side: 'responder', party, credentials, offset, skew, endpoint: undefined } };
 }

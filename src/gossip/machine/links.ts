@@ -8,6 +8,7 @@ import type { MachineDeps } from './core.ts';
 import type { Gap } from './gap.ts';
 import { Known } from './known.ts';
 import type { Parts } from './parts.ts';
+import type { Skew } from './skew.ts';
 
 /** What this host knows of its relation with one peer. Only the machine's own parts change it. */
 export interface Link {
@@ -48,7 +49,9 @@ export interface Link {
   confirmedBy: Set<PeerId> | undefined;
   /** When another member last vouched for it. */
   vouchedAt: number | undefined;
-  skew: number | undefined;
+  /** The estimate of skew.ts, and its late requests. */
+  skew: Skew['ms'];
+  late: Skew['late'];
   skewReported: boolean;
   /** Session the peer said it no longer knows; replaced as soon as a handshake gives another. */
   stale: string | undefined;
@@ -139,6 +142,7 @@ export const createLink = (peer: PeerId): Link => ({
   confirmedBy: undefined,
   vouchedAt: undefined,
   skew: undefined,
+  late: undefined,
   skewReported: false,
   stale: undefined,
   provenKey: undefined,

@@ -34,6 +34,7 @@ import { type Agreement, initiate } from './handshake.ts';
 import type { Hearsay } from './hearsay.ts';
 import { createLink, isPartner, joinedAt, type Link, partners } from './links.ts';
 import type { Rest } from './rest.ts';
+import { nextSkew, type SkewBounds } from './skew.ts';
 import type { Ways } from './ways.ts';
 
 export interface MembershipDeps {
@@ -41,7 +42,7 @@ export interface MembershipDeps {
   readonly sessions: Sessions;
   readonly links: Map<PeerId, Link>;
   readonly exchange: Pick<Exchange, 'compare'>;
-  readonly rest: Pick<Rest, 'wakeAll'>;
+  readonly rest: Pick<Rest, 'wake' | 'wakeAll'>;
   readonly ways: Pick<Ways, 'attempt' | 'canHold'>;
   readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'stopped'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
@@ -63,7 +64,7 @@ export interface Membership extends Pick<Detection, 'vouched' | 'suspectedBy' | 
   review(): boolean;
   tick(): void;
   /** An authentic word of the peer came in. */
-  heard(link: Link, skew: number): void;
+  heard(link: Link, skew: SkewBounds): void;
   /** The outcome of any request to the peer. */
   observe(link: Link, result: CallResult): void;
   /** A finished handshake becomes a session; a responder's waits for the initiator to use it. */
@@ -195,8 +196,14 @@ export function createMembership(
     noteSkew(link, skew);
   };
 
-  const noteSkew = (link: Link, skew: number): void => {
-    link.skew = Math.round(skew);
+  const noteSkew = (link: Link, bounds: SkewBounds): void => {
+    const { ms, late } = nextSkew({ ms: link.skew, late: link.late }, bounds, clock.monotonic());
+    if (late !== undefined && link.late === undefined) {
+      deps.rest.wake(link);
+      link.nextPingAt = 0;
+    }
+    [link.skew, link.late] = [ms, late];
+    const skew = ms ?? 0;
     const excessive = Math.abs(skew) > SKEW_LIMIT;
     if (excessive && !link.skewReported) reportSkew(link.peer, skew);
     link.skewReported = excessive;
@@ -262,7 +269,7 @@ export function createMembership(
     if (stale !== undefined) sessions.end(stale, 'renewed');
   };
 
-  const establish: Membership['establish'] = ({ keys, side, party, credentials, offset, endpoint }) => {
+  const establish: Membership['establish'] = ({ keys, side, party, credentials, offset, skew, endpoint }) => {
     const initiator = side === 'initiator';
     const now = clock.monotonic();
     const session = newSession({
@@ -298,7 +305,7 @@ export function createMembership(
         },
       ]);
     }
-    heard(link, offset);
+    heard(link, skew);
     return session;
   };
 
