@@ -44,6 +44,14 @@ export interface Tracked extends Path {
   readonly openingSince: number | undefined;
   /** When a transport began to fail, if none has heard the peer since. */
   readonly silentSince: number | undefined;
+  /** Monotonic: the last look that brought a sign of life, and the first of the looks since which the path has not worked. */
+  readonly heardAt: number;
+  readonly failedAt: number | undefined;
+  /** A standby is probed seldom, so it proves nothing until it is heard after the last failure of an active path. */
+  readonly isStale: boolean;
+  /** When no path reached the peer, unless this one has worked since. It is excused until it has had the time to open again. */
+  readonly cutOffAt: number | undefined;
+  readonly isExcused: boolean;
 }
 
 const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
@@ -68,18 +76,16 @@ function figuresOf(reports: readonly Report[]) {
 }
 
 /** A busy transport finds a dead line long before an idle one, whose `up` then counts only with bytes that prove it. */
-function silentSince(
-  last: Tracked | undefined,
-  reports: readonly Report[],
-  receivedBytes: number,
-  now: number,
-) {
-  if (last === undefined) return undefined;
-  const wasUp = ({ transport }: Report): boolean => last.transports[transport] === 'up';
-  if (last.state === 'carrying' && reports.some((one) => wasUp(one) && isFailing(one.phase))) return now;
+function signsOf(last: Tracked | undefined, reports: readonly Report[], receivedBytes: number, now: number) {
+  const wasUp = ({ transport }: Report): boolean => last?.transports[transport] === 'up';
   const isHeard =
-    receivedBytes > last.receivedBytes || reports.some((one) => !wasUp(one) && one.phase === 'up');
-  return isHeard ? undefined : last.silentSince;
+    receivedBytes > (last?.receivedBytes ?? receivedBytes) ||
+    reports.some((one) => !wasUp(one) && one.phase === 'up');
+  const fails = last?.state === 'carrying' && reports.some((one) => wasUp(one) && isFailing(one.phase));
+  return {
+    silentSince: fails ? now : isHeard ? undefined : last?.silentSince,
+    heardAt: isHeard ? now : (last?.heardAt ?? Number.NEGATIVE_INFINITY),
+  };
 }
 
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */
@@ -89,7 +95,7 @@ export function track(
   time: { readonly now: number; readonly monotonic: number },
 ): Tracked[] {
   const byNumber = [...groupBy(reports, ({ number }) => number)].sort(([a], [b]) => a - b);
-  return byNumber.flatMap(([number, ofPath]) => {
+  const looks = byNumber.flatMap(([number, ofPath]) => {
     const ends = endsOfPath(number);
     const near = own.find((one) => one.number === ends.own);
     const far = theirs.find((one) => one.number === ends.theirs);
@@ -100,31 +106,43 @@ export function track(
 
     const standby = Boolean(near?.standby || far?.standby);
     const figures = figuresOf(ofPath);
-    const silence = silentSince(last, ofPath, figures.receivedBytes, time.monotonic);
-    const isSilent = silence !== undefined && time.monotonic - silence < DOUBT_MS;
-    const reported = near?.fault || isSilent ? 'down' : stateOf(ofPath);
+    const signs = signsOf(last, ofPath, figures.receivedBytes, time.monotonic);
+    const isSilent = signs.silentSince !== undefined && time.monotonic - signs.silentSince < DOUBT_MS;
+    const state: State = near?.fault || isSilent ? 'down' : stateOf(ofPath);
+    const failedAt = works({ state }) ? undefined : (last?.failedAt ?? time.monotonic);
+    return {
+      near,
+      last,
+      state,
+      path: { peerId, uplink, peer_uplink, standby, ...figures, ...signs, failedAt },
+    };
+  });
+  const lastFailure = Math.max(...looks.flatMap(({ path }) => (path.standby ? [] : (path.failedAt ?? []))));
+  const isCutOff = before.some(({ hasWorked }) => hasWorked) && !before.some(works);
+  return looks.map(({ near, last, path, state: reported }) => {
+    const isStale = path.standby && path.heardAt <= lastFailure;
+    const openingMs = OPENING_MS[path.standby ? 'standby' : 'active'];
+    const cutOffAt = isCutOff ? time.monotonic : last && works(last) ? undefined : last?.cutOffAt;
     const openingSince = reported === 'unknown' ? (last?.openingSince ?? time.monotonic) : undefined;
-    const isOverdue =
-      time.monotonic - (openingSince ?? time.monotonic) >= OPENING_MS[standby ? 'standby' : 'active'];
+    const isOverdue = time.monotonic - (openingSince ?? time.monotonic) >= openingMs;
     const kept = last?.state ?? 'unknown';
     const seen = reported !== 'unknown' ? reported : !isOverdue ? kept : triesAll ? 'down' : 'unknown';
     const differsSince = seen === kept ? undefined : (last?.differsSince ?? time.monotonic);
-    const changes = time.monotonic - (differsSince ?? time.monotonic) >= CONFIRM_MS;
+    const changes =
+      time.monotonic - (differsSince ?? time.monotonic) >= CONFIRM_MS && !(isStale && seen === 'carrying');
     const state = changes ? seen : kept;
     return {
-      peerId,
-      uplink,
-      peer_uplink,
-      standby,
+      ...path,
       state,
       reason:
         state !== 'down' ? null : seen === 'down' ? (near?.fault?.text ?? SILENT) : (last?.reason ?? SILENT),
       since: changes
         ? time.now - Math.round(time.monotonic - (differsSince ?? 0))
         : (last?.since ?? time.now),
-      ...figures,
       ...(state === 'down' && { rttMs: null, line: undefined }),
-      silentSince: silence,
+      isStale,
+      cutOffAt,
+      isExcused: cutOffAt !== undefined && time.monotonic - cutOffAt < openingMs,
       reported,
       hasWorked: works({ state }) || last?.hasWorked === true,
       differsSince: changes ? undefined : differsSince,
@@ -137,7 +155,7 @@ export function track(
 export function switchesBetween(before: readonly Tracked[], after: readonly Tracked[]): AnyNewEvent[] {
   const [entity] = [...after, ...before].map(({ peerId }) => peerId);
   if (entity === undefined) return [];
-  const carrying = after.filter(({ reported }) => reported === 'carrying');
+  const carrying = after.filter(({ reported, isStale }) => reported === 'carrying' && !isStale);
   const event = (
     change: 'path_failed' | 'path_restored' | 'standby_began' | 'standby_ended',
     paths: readonly Path[],
@@ -177,20 +195,31 @@ export function switchesBetween(before: readonly Tracked[], after: readonly Trac
 }
 
 /**
- * An uplink by the paths through it. A peer that no uplink reaches blames no uplink.
+ * An uplink by the paths through it. A dead path blames it only if its other end has been heard over another uplink since,
+ * so a dead peer blames no uplink.
  * @param peers the paths to each peer that the uplink may lead to
  */
 export function healthOf(
   { name, standby, fault }: End,
   side: 'uplink' | 'peer_uplink',
-  peers: readonly (readonly Path[])[],
+  peers: readonly (readonly Tracked[])[],
 ): UplinkHealth {
   if (fault) return { name, standby, state: 'down', reason: fault.text, reason_code: fault.code };
-  const states = peers.flatMap((paths) =>
-    paths.some((path) => works(path) && path[side] !== null)
-      ? paths.filter((path) => path[side] === name).map(({ state }) => state)
-      : [],
-  );
+  const other = side === 'uplink' ? 'peer_uplink' : 'uplink';
+  const evidence = peers.flatMap((paths) => {
+    const alive = paths.filter((path) => works(path) && path[side] !== null);
+    const blames = (dead: Tracked): boolean =>
+      !dead.isExcused &&
+      alive.some((one) => one[other] === dead[other] && !one.isStale && one.heardAt > (dead.failedAt ?? 0));
+    return paths.filter(
+      (path) =>
+        path[side] === name && (works(path) || (path.state === 'down' ? blames(path) : alive.length > 0)),
+    );
+  });
+  const isBlamed = evidence.some(({ state }) => state === 'down');
+  const states = evidence
+    .filter(({ isStale }) => !(isBlamed && isStale && !standby))
+    .map(({ state }) => state);
   const state =
     (['carrying', 'ready', 'unknown', 'down'] as const).find((one) => states.includes(one)) ?? 'unknown';
   const silence = side === 'uplink' ? 'no peer answers over it' : 'the peer does not answer over it';

@@ -14,6 +14,10 @@ import { createPathWatch } from '../../../src/paths/watch.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
+/** In place of a count: it grows at each look. */
+const BUSY = -1;
+const IDLE = { receivedBytes: 0 };
+
 const report = (own: number, phase: Phase, carries = phase === 'up', more: Partial<Report> = {}): Report => ({
   peerId: 'hub',
   number: pathNumber(own, 0),
@@ -22,14 +26,17 @@ const report = (own: number, phase: Phase, carries = phase === 'up', more: Parti
   carries,
   rttMs: 20,
   sentBytes: 0,
-  receivedBytes: 0,
+  receivedBytes: carries ? BUSY : 0,
   ...more,
 });
 
-function scene(agent_version = '1.7.0') {
+function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
   const clock = new VirtualClock();
-  const self = { id: 'site', membership: 'member', uplinks: ['wan1'], standby_uplinks: ['lte0'] };
-  const peers = [self, { id: 'hub', membership: 'member', agent_version }] as unknown as PeerView[];
+  const self = { id: 'site', membership: 'member', uplinks: ['wan1'], standby_uplinks: ['lte0'], ...own };
+  const peers = [
+    self,
+    { id: 'hub', membership: 'member', agent_version, ...theirs },
+  ] as unknown as PeerView[];
   const world = {
     reports: [report(1, 'up'), report(2, 'up', false)],
     fault: null as UplinkFault | null,
@@ -45,7 +52,9 @@ function scene(agent_version = '1.7.0') {
     own: () => uplinksOf(self).map((one) => ({ ...one, fault: one.name === 'wan1' ? world.fault : null })),
     reports() {
       world.looks += 1;
-      return world.reports;
+      return world.reports.map((one) =>
+        one.receivedBytes === BUSY ? { ...one, receivedBytes: world.looks } : one,
+      );
     },
     isBeside: () => false,
     record: (events) =>
@@ -102,16 +111,66 @@ t.test('an uplink is blamed only while another path reaches the peer', async (t)
   t.match(await during(5_000, ...WELL), [/over wan1 failed: wan1 has no carrier/]);
 });
 
+t.test('a dead peer is no dead line, although its standby was last seen alive', async (t) => {
+  const { during, states } = scene();
+  await during(5_000, ...WELL);
+  t.strictSame(await during(60_000, report(1, 'down'), report(2, 'up', true, IDLE)), [
+    'path to peer hub over wan1 failed: the peer does not answer; no path is left',
+  ]);
+  t.strictSame(states(), ['unknown', 'ready']);
+  t.match(await during(5_000, report(1, 'down'), report(2, 'up')), [/^standby to peer hub in use/]);
+  t.strictSame(states(), ['down', 'carrying'], 'the standby answers, so the line is dead');
+});
+
+t.test('the paths to a peer that returns have the time to open', async (t) => {
+  const { during, states } = scene();
+  await during(5_000, ...WELL);
+  await during(60_000, report(1, 'down'), report(2, 'down'));
+  await during(100_000, report(1, 'up'), report(2, 'down'));
+  t.strictSame(states(), ['carrying', 'unknown']);
+  await during(60_000, report(1, 'up'), report(2, 'down'));
+  t.strictSame(states(), ['carrying', 'down']);
+});
+
+t.test('with two lines here and a standby there, only the dead line is blamed', async (t) => {
+  const path = (own: number, theirs: number, phase: Phase, carries: boolean, more = {}) =>
+    report(own, phase, carries, { number: pathNumber(own, theirs), ...more });
+  const [wan1, wan2] = [path(1, 1, 'up', true), path(2, 1, 'up', true)];
+  const [dead1, dead2] = [path(1, 1, 'down', false), path(2, 1, 'down', false)];
+  const [spare1, spare2] = [path(1, 2, 'up', false), path(2, 2, 'up', false)];
+  for (const [name, reports, expected] of [
+    ['wan2 here', [wan1, dead2, spare1, spare2], 'carrying down carrying ready'],
+    ['dsl there', [dead1, dead2, path(1, 2, 'up', true), spare2], 'carrying ready down carrying'],
+    ['the peer', [dead1, dead2, path(1, 2, 'up', true, IDLE), spare2], 'ready ready unknown ready'],
+    [
+      'the peer, at rest',
+      [dead1, path(2, 1, 'up', true, IDLE), spare1, spare2],
+      'ready carrying carrying ready',
+    ],
+  ] as const) {
+    const { during, watch } = scene(
+      '1.7.0',
+      { uplinks: ['wan1', 'wan2'], standby_uplinks: [] },
+      { uplinks: ['dsl'], standby_uplinks: ['lte'] },
+    );
+    await during(5_000, wan1, wan2, spare1, spare2);
+    await during(5_000, ...reports);
+    const states = ['site', 'hub'].flatMap((id) => watch.uplinksOf(id).map(({ state }) => state));
+    t.equal(states.join(' '), expected, name);
+  }
+});
+
 t.test('an idle transport vouches for a path only with bytes', async (t) => {
-  const kcp = (phase: Phase) => report(1, phase, true, { transport: 'kcp' });
+  const kcp = (phase: Phase) => report(1, phase, true, { transport: 'kcp', ...IDLE });
+  const tcp = report(1, 'up', true, IDLE);
   const dead = scene();
-  await dead.during(5_000, kcp('up'), report(1, 'up'));
-  t.match(await dead.during(3_000, kcp('suspect'), report(1, 'up')), [/over wan1 failed/]);
-  t.strictSame(await dead.during(15_000, report(1, 'up')), [], 'the busy one has given up');
+  await dead.during(5_000, kcp('up'), tcp);
+  t.match(await dead.during(3_000, kcp('suspect'), tcp), [/over wan1 failed/]);
+  t.strictSame(await dead.during(15_000, tcp), [], 'the busy one has given up');
 
   const blocked = scene();
-  await blocked.during(5_000, kcp('up'), report(1, 'up'));
-  const told = await blocked.during(1_000, kcp('suspect'), report(1, 'up'));
+  await blocked.during(5_000, kcp('up'), tcp);
+  const told = await blocked.during(1_000, kcp('suspect'), tcp);
   told.push(...(await blocked.during(9_000, kcp('down'), report(1, 'up', true, { receivedBytes: 1 }))));
   t.strictSame(told, [], 'only UDP is blocked');
 });
