@@ -108,6 +108,7 @@ export async function askAgent(
       reason: textOf(row, 'reason') ?? null,
       reasonCode: typeof row.reason === 'string' ? readPeerReason(row.reason, row.reason_code).code : null,
       ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
+      isUnrelated: row.unrelated === true,
       version: row.agent_version,
       isMissed: exits.has(row.id) && row.calls_back !== true,
       closedPorts: row.closed_ports ?? [],

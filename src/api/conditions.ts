@@ -163,6 +163,7 @@ export function factsOf(context: ApiContext): Facts {
           state: status.state,
           reason: status.reason,
           reasonCode: status.reason_code,
+          isUnrelated: status.unrelated,
           ...(status.forked_at === null ? {} : { forkedAt: status.forked_at }),
           version: status.agent_version,
           closedPorts: status.closed_ports,

@@ -96,6 +96,7 @@ export function peerStatus(context: ApiContext, peer: PeerView) {
   return {
     ...resource,
     membership: peer.membership,
+    unrelated: observed.unrelated === true,
     reason_code:
       resource.reason === null
         ? null

@@ -93,6 +93,8 @@ export interface PeerObservation {
   readonly reached_by?: 'direct' | 'held' | 'member' | null;
   /** The members that pass them on. */
   readonly through?: readonly PeerId[];
+  /** Another branch without a service with this host. Its outages are not recorded here. */
+  readonly unrelated?: boolean;
   /** The URL at which the peer last answered a dial. */
   readonly proved_at?: string | undefined;
   /** Where this host's carriers and tunnel dial the peer. */

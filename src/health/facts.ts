@@ -263,6 +263,8 @@ export interface PeerFacts {
   readonly state: string;
   readonly reason: string | null;
   readonly reasonCode?: PeerReasonCode | null;
+  /** Another branch, which shares no service with this host. */
+  readonly isUnrelated?: boolean;
   /** Its key signed two histories: from its event of this number on nothing of it counts. */
   readonly forkedAt?: number;
   /** Ports of the traffic that were found closed between the two. */

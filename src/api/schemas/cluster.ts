@@ -26,6 +26,12 @@ const PeerStatus = Type.Object(
     ...Peer.properties,
     ...OverUplinks,
     membership: Type.String(),
+    unrelated: Type.Optional(
+      Type.Boolean({
+        description:
+          'Another branch without a service with the queried agent, which does not record its outages. Since 1.8.',
+      }),
+    ),
     reason_code: Type.Optional(
       Nullable(Type.String(), {
         description: 'The stable code of `reason`, such as `timeout` or `stopped`. Since 1.8.',

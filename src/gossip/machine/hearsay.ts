@@ -26,6 +26,11 @@ export interface Hearsay {
   heardBy(link: Link): readonly PeerId[] | null;
   /** No service runs between this host and the peer, so a way through a third member is enough. */
   mayBeIndirect(link: Link): boolean;
+  /**
+   * The peer is another branch, and shares no service with this host, so its outages are not recorded here. For a limited host
+   * the branches are the limited members. For a full one they are the peers that only third members have reached.
+   */
+  isUnrelated(link: Link): boolean;
 }
 
 export function createHearsay(
@@ -103,6 +108,7 @@ export function createHearsay(
         // The members' next word must come before their last one expires.
         if (link.isVouched && !isOpen && through.length === 0) deps.rest.wakeAll();
         link.isVouched = through.length > 0;
+        link.wasVouched ||= link.isVouched;
         if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);
         if (link.isVouched || isOpen || now >= link.vouchedUntil) link.through = through;
         if (!link.isVouched && link.state === 'unreachable' && misses.length < MOST_MISSED)
@@ -158,5 +164,9 @@ export function createHearsay(
       return members.length > 0 || (allAnswered && (asked === 0 || askedFull > 0)) ? members : null;
     },
     mayBeIndirect: (link) => ways.canHold(link) && !servedPeers().has(link.peer),
+    isUnrelated: (link) =>
+      (isLimited(views, identity.peerId)
+        ? isLimited(views, link.peer)
+        : link.wasVouched && link.recorded === undefined) && !servedPeers().has(link.peer),
   };
 }

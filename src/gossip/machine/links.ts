@@ -38,8 +38,12 @@ export interface Link {
   /** Monotonic times until which their word counts, and until which this host waits for their first word. */
   vouchedUntil: number;
   undecidedUntil: number;
-  /** The log says that the peer is unreachable. It does not for one that a member reaches, unless a service needs it. */
+  /** The peer counts as unreachable. One that a member reaches does not, unless a service needs it. */
   lost: boolean;
+  /** The log's last word on the peer in this run. */
+  recorded: 'contact' | 'loss' | undefined;
+  /** A third member has reached the peer for this host in this run. */
+  wasVouched: boolean;
   /** The join found that the peer cannot open connections to this host. */
   oneWay: boolean;
   /** Ports of the data planes that were found closed. */
@@ -136,6 +140,8 @@ export const createLink = (peer: PeerId): Link => ({
   vouchedUntil: 0,
   undecidedUntil: 0,
   lost: false,
+  recorded: undefined,
+  wasVouched: false,
   oneWay: false,
   closed: [],
   suspectSince: undefined,

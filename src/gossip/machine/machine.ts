@@ -436,6 +436,7 @@ export function createMachine(options: MachineOptions, deps: MachineDeps): Machi
         ...membership.stateOf(link),
         reached_by: ways.reachedBy(link),
         through: link.through,
+        unrelated: hearsay.isUnrelated(link),
         proved_at: link.lastEndpoint,
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
         closed_ports: link.closed,

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
+import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { PeerObservation } from '../contract.ts';
 import type { HandshakeFailure } from '../failures.ts';
@@ -44,7 +45,7 @@ export interface MembershipDeps {
   readonly exchange: Pick<Exchange, 'compare'>;
   readonly rest: Pick<Rest, 'wake' | 'wakeAll'>;
   readonly ways: Pick<Ways, 'attempt' | 'canHold'>;
-  readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'stopped'>;
+  readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'isUnrelated' | 'stopped'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** Appends local events of this host. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
@@ -145,6 +146,8 @@ export function createMembership(
 
   const setFound = (link: Link): void => {
     link.lost = false;
+    if (link.recorded !== 'loss') return;
+    link.recorded = 'contact';
     record([{ type: 'peer.reachable', entity: link.peer, data: { peer_id: link.peer } }]);
     report('info', 'peer is reachable again', { peer: link.peer });
   };
@@ -154,14 +157,15 @@ export function createMembership(
     const undecided =
       !link.lost && clock.monotonic() < link.undecidedUntil && deps.hearsay.mayBeIndirect(link);
     const lost = !undecided && !isIndirect(link);
-    if (lost === link.lost) return;
     if (!lost) {
-      setFound(link);
+      if (link.lost) setFound(link);
       return;
     }
-    link.lost = true;
     // A new service needs a session with the peer.
-    if (link.isVouched) link.nextTryAt = 0;
+    if (!link.lost && link.isVouched) link.nextTryAt = 0;
+    link.lost = true;
+    if (link.recorded === 'loss' || deps.hearsay.isUnrelated(link)) return;
+    link.recorded = 'loss';
     const reason = (reasonOf(link) ?? peerReason('silent')).text;
     const address = viewOf(link)?.address ?? null;
     record([
@@ -296,7 +300,9 @@ export function createMembership(
     link.nextPingAt = now + jitter(heartbeat);
     // The initiator is about to use the session; a second handshake from this side would be one too many.
     if (!initiator) link.nextTryAt = now + options.handshakeTimeout;
-    if (first) {
+    // A full member that makes contact of its own is no other branch.
+    if (first && !(isLimited(views, identity.peerId) && deps.hearsay.isUnrelated(link))) {
+      link.recorded ??= 'contact';
       record([
         {
           type: 'handshake.succeeded',

@@ -8,6 +8,13 @@ export const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | un
     return instance === undefined ? [] : [{ subject: peer.name, ...instance }];
   });
 
+/** For a loss of contact. That of an unrelated peer is only a note, so the agent does not record it. */
+export const ofContacts = (select: Parameters<typeof ofPeers>[0]) =>
+  ofPeers((peer, facts) => {
+    const instance = select(peer, facts);
+    return instance && peer.isUnrelated ? { ...instance, severity: 'info' } : instance;
+  });
+
 /** For a fact that only the agent knows. A check from outside lacks the field, and leaves the condition to the agent's report. */
 export const ofPeersWith =
   (

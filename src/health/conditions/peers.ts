@@ -2,7 +2,7 @@ import { splitAddress } from '../../../events/net/address.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
 import { curlOf, handshakeRemedy, mayBeAlive, successorOf } from './handshake-advice.ts';
-import { ofPeers, ofPeersWith } from './of-peers.ts';
+import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
 const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Facts): string =>
   [...new Set(ids)].map((id) => peers.find((one) => one.id === id)?.name ?? id).join(', ') ||
@@ -113,7 +113,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       'Invalid signature',
     ],
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
-    detect: ofPeers((peer, facts) => {
+    detect: ofContacts((peer, facts) => {
       const { id, name, address, state, reason, tried } = peer;
       if (state !== 'unreachable') return undefined;
       const why = reason ?? tried?.api ?? 'it does not answer';
@@ -147,7 +147,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'A peer has not completed a handshake yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
     dependsOn: ['host-is-clone', 'peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
-    detect: ofPeers((peer, facts) => {
+    detect: ofContacts((peer, facts) => {
       const { name, address, state, reason } = peer;
       if (state !== 'pending') return undefined;
       return {
@@ -201,7 +201,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary: 'A peer is reached in one direction only, or only through other members.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
-    detect: ofPeers((peer) => {
+    detect: ofContacts((peer) => {
       const { name, address, state, reason, forkedAt } = peer;
       if (state !== 'active' || reason === null || forkedAt !== undefined) return undefined;
       return {

@@ -71,9 +71,27 @@ t.test('a star of sites that only dial out', { timeout: 300_000 }, async (t) => 
       await sites.nat.flush('west');
       await answers(sites, 'east', 'west');
       const hub = sites.memberOf('hub');
-      Object.assign(hub, { agent: await lab.restartAgent('hub') });
+      const agent = await lab.restartAgent('hub', () =>
+        within(
+          'east misses west',
+          async () => (await seen(sites, 'east', 'west')).state === 'unreachable',
+        ).then(async () => {
+          const { conditions } = await call('east', 'GET', '/v1/cluster/status');
+          const lost = conditions.filter(({ code }: { code: string }) => code === 'peer-unreachable');
+          t.match(lost, [
+            { subject: 'hub', severity: 'critical' },
+            { subject: 'west', severity: 'info' },
+          ]);
+        }),
+      );
+      Object.assign(hub, { agent });
       await answers(sites, 'east', 'west');
       t.equal(await losses(sites, 'hub', 'west'), 0);
+      t.same(
+        [await losses(sites, 'east', 'hub'), await losses(sites, 'east', 'west')],
+        [1, 0],
+        'a site records only its hub',
+      );
     },
   );
 
