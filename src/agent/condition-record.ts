@@ -72,10 +72,15 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
 
   function ended(episode: Episode, until: number): AnyNewEvent {
     const { prefix, entity } = subjectOf(episode);
+    // The wall clock may have been set back meanwhile.
+    const since =
+      episode.since <= until
+        ? episode.since
+        : Math.min(until, clock.now() - Math.round(clock.monotonic() - episode.seenAt));
     return {
       type: `${prefix}ended`,
       entity,
-      data: { ...dataOf(episode), until: isoTime(until), times: episode.times },
+      data: { ...dataOf({ ...episode, since }), until: isoTime(until), times: episode.times },
     };
   }
 

@@ -134,3 +134,16 @@ t.test('thousands of subjects of one condition are eleven events', async (t) => 
     [],
   );
 });
+
+t.test('a condition does not end before it began, although the clock was set back', async (t) => {
+  const time = { monotonic: 0, offset: 1_000_000 };
+  const record = createConditionRecord('peer_1', {
+    now: () => time.monotonic + time.offset,
+    monotonic: () => time.monotonic,
+  });
+  record.review([warning('a')]);
+  time.monotonic = 60_000;
+  record.review([warning('a')]);
+  time.offset -= 600_000;
+  t.match(record.review([]), [{ data: { since: second(400), until: second(460) } }]);
+});
