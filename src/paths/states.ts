@@ -35,6 +35,8 @@ export interface Sight {
   readonly triesAll: boolean;
 }
 
+type Side = 'uplink' | 'peer_uplink';
+
 export interface Tracked extends Path {
   readonly hasWorked: boolean;
   /** The state by the last reports alone. */
@@ -49,12 +51,15 @@ export interface Tracked extends Path {
   readonly failedAt: number | undefined;
   /** A standby is probed seldom, so it proves nothing until it is heard after the last failure of an active path. */
   readonly isStale: boolean;
-  /** When no path reached the peer, unless this one has worked since. It is excused until it has had the time to open again. */
+  /** When no path reached the peer, unless this one has worked since. It then gets the time to open again. */
   readonly cutOffAt: number | undefined;
-  readonly isExcused: boolean;
+  /** The ends that are at fault. They stay so until the path works, even if the peer dies meanwhile. */
+  readonly blamed: readonly Side[];
 }
 
 const works = ({ state }: Pick<Path, 'state'>): boolean => state === 'carrying' || state === 'ready';
+const openingMsOf = ({ standby }: Pick<Path, 'standby'>): number =>
+  OPENING_MS[standby ? 'standby' : 'active'];
 const endsOf = ({ uplink, peer_uplink }: Path) => ({ uplink, peer_uplink });
 
 /** One transport that answers is enough: a closed port has conditions of its own. */
@@ -119,12 +124,11 @@ export function track(
   });
   const lastFailure = Math.max(...looks.flatMap(({ path }) => (path.standby ? [] : (path.failedAt ?? []))));
   const isCutOff = before.some(({ hasWorked }) => hasWorked) && !before.some(works);
-  return looks.map(({ near, last, path, state: reported }) => {
+  const paths = looks.map(({ near, last, path, state: reported }) => {
     const isStale = path.standby && path.heardAt <= lastFailure;
-    const openingMs = OPENING_MS[path.standby ? 'standby' : 'active'];
     const cutOffAt = isCutOff ? time.monotonic : last && works(last) ? undefined : last?.cutOffAt;
     const openingSince = reported === 'unknown' ? (last?.openingSince ?? time.monotonic) : undefined;
-    const isOverdue = time.monotonic - (openingSince ?? time.monotonic) >= openingMs;
+    const isOverdue = time.monotonic - (openingSince ?? time.monotonic) >= openingMsOf(path);
     const kept = last?.state ?? 'unknown';
     const seen = reported !== 'unknown' ? reported : !isOverdue ? kept : triesAll ? 'down' : 'unknown';
     const differsSince = seen === kept ? undefined : (last?.differsSince ?? time.monotonic);
@@ -142,13 +146,25 @@ export function track(
       ...(state === 'down' && { rttMs: null, line: undefined }),
       isStale,
       cutOffAt,
-      isExcused: cutOffAt !== undefined && time.monotonic - cutOffAt < openingMs,
+      blamed: state === 'down' ? (last?.blamed ?? []) : [],
       reported,
       hasWorked: works({ state }) || last?.hasWorked === true,
       differsSince: changes ? undefined : differsSince,
       openingSince,
     };
   });
+  return paths.map((path) => ({ ...path, blamed: blamedBy(path, paths, time.monotonic) }));
+}
+
+/** A dead path blames an end only if its other end has been heard over another uplink since. So a dead peer blames no uplink. */
+function blamedBy(dead: Tracked, paths: readonly Tracked[], now: number): readonly Side[] {
+  if (dead.state !== 'down' || now - (dead.cutOffAt ?? -Infinity) < openingMsOf(dead)) return dead.blamed;
+  const alive = paths.filter((one) => works(one) && !one.isStale && one.heardAt > (dead.failedAt ?? now));
+  const isAtFault = (side: Side, other: Side): Side[] =>
+    dead.blamed.includes(side) || alive.some((one) => one[side] !== null && one[other] === dead[other])
+      ? [side]
+      : [];
+  return [...isAtFault('uplink', 'peer_uplink'), ...isAtFault('peer_uplink', 'uplink')];
 }
 
 /** The events between two looks at one peer. A path that has never worked in this run is only a condition. */
@@ -195,25 +211,19 @@ export function switchesBetween(before: readonly Tracked[], after: readonly Trac
 }
 
 /**
- * An uplink by the paths through it. A dead path blames it only if its other end has been heard over another uplink since,
- * so a dead peer blames no uplink.
+ * An uplink by the paths through it.
  * @param peers the paths to each peer that the uplink may lead to
  */
 export function healthOf(
   { name, standby, fault }: End,
-  side: 'uplink' | 'peer_uplink',
+  side: Side,
   peers: readonly (readonly Tracked[])[],
 ): UplinkHealth {
   if (fault) return { name, standby, state: 'down', reason: fault.text, reason_code: fault.code };
-  const other = side === 'uplink' ? 'peer_uplink' : 'uplink';
   const evidence = peers.flatMap((paths) => {
-    const alive = paths.filter((path) => works(path) && path[side] !== null);
-    const blames = (dead: Tracked): boolean =>
-      !dead.isExcused &&
-      alive.some((one) => one[other] === dead[other] && !one.isStale && one.heardAt > (dead.failedAt ?? 0));
+    const isReached = paths.some((path) => works(path) && path[side] !== null);
     return paths.filter(
-      (path) =>
-        path[side] === name && (works(path) || (path.state === 'down' ? blames(path) : alive.length > 0)),
+      (path) => path[side] === name && (path.state === 'down' ? path.blamed.includes(side) : isReached),
     );
   });
   const isBlamed = evidence.some(({ state }) => state === 'down');

@@ -103,9 +103,9 @@ t.test('an uplink is blamed only while another path reaches the peer', async (t)
   t.strictSame(await during(5_000, report(1, 'down'), report(2, 'down')), [
     'path to peer hub over wan1 failed: the peer does not answer; no path is left',
   ]);
-  t.strictSame(states(), ['unknown', 'unknown'], 'the peer may be gone');
-  await during(5_000, report(0, 'up'), report(1, 'down'), report(2, 'down'));
-  t.strictSame(states(), ['unknown', 'unknown'], 'it does not know the uplinks yet');
+  t.strictSame(states(), ['unknown', 'down'], 'the peer may be gone, which does not repair the standby');
+  await during(70_000, report(0, 'up'), report(1, 'down'), report(2, 'down'));
+  t.strictSame(states(), ['unknown', 'down'], 'it does not know the uplinks yet');
   await during(5_000, ...WELL);
   world.fault = uplinkFault('no_carrier', 'wan1');
   t.match(await during(5_000, ...WELL), [/over wan1 failed: wan1 has no carrier/]);
