@@ -123,7 +123,7 @@ export function track(
     };
   });
   const lastFailure = Math.max(...looks.flatMap(({ path }) => (path.standby ? [] : (path.failedAt ?? []))));
-  const isCutOff = before.some(({ hasWorked }) => hasWorked) && !before.some(works);
+  const isCutOff = before.some(({ state }) => state === 'down') && !before.some(works);
   const paths = looks.map(({ near, last, path, state: reported }) => {
     const isStale = path.standby && path.heardAt <= lastFailure;
     const cutOffAt = isCutOff ? time.monotonic : last && works(last) ? undefined : last?.cutOffAt;
