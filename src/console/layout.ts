@@ -9,13 +9,16 @@ export interface Size {
 }
 export type Box = Point & Size;
 
-const LARGE = { width: 196, height: 112 };
+const LARGE = { width: 196, height: 118 };
 const SMALL = { width: 124, height: 46 };
+const TINY = { width: 100, height: 32 };
 const LABEL = { width: 168, height: 24 };
 /** A label without room for words shows the number of its services. */
 const BUBBLE = { width: 34, height: 24 };
 /** More large cards would leave no room for the lines. */
 const MOST_LARGE = 6;
+/** More small cards would not fit on a laptop's screen. */
+const MAX_SMALL = 16;
 const MARGIN = 10;
 const GAP = 6;
 /** How far a line bends to its left, so that the two directions between two sites stay apart. */
@@ -32,10 +35,12 @@ export const overlap = (a: Box, b: Box): boolean =>
 /** Cards at equal distances, clockwise from the left. The ring is an ellipse, with straight sides of length `extra`. */
 function spread(places: number, card: Size, { width, height }: Size, extra: number): readonly Box[] {
   const [rx, ry] = [(width - card.width) / 2 - MARGIN, (height - card.height) / 2 - MARGIN];
+  // A ring that reaches into the corners has room for half as many cards again.
+  const bulge = (share: number) => (card === TINY ? Math.sign(share) * Math.abs(share) ** 0.2 : share);
   const half = (from: number, y: number) =>
     Array.from({ length: STEPS + 1 }, (_, step) => ({
-      x: width / 2 - rx * Math.cos(from + (Math.PI * step) / STEPS),
-      y: y - ry * Math.sin(from + (Math.PI * step) / STEPS),
+      x: width / 2 - rx * bulge(Math.cos(from + (Math.PI * step) / STEPS)),
+      y: y - ry * bulge(Math.sin(from + (Math.PI * step) / STEPS)),
     }));
   const upper = half(0, height / 2);
   const ring = [...upper, ...half(Math.PI, height / 2 + extra), ...upper.slice(0, 1)];
@@ -61,7 +66,7 @@ function spread(places: number, card: Size, { width, height }: Size, extra: numb
 }
 
 export interface Ring extends Size {
-  readonly isLarge: boolean;
+  readonly size: 'large' | 'small' | 'tiny';
   /** By place. */
   readonly cards: readonly Box[];
 }
@@ -73,14 +78,23 @@ export function ringOf(places: number, room: Size): Ring {
     cards.every((a, at) => !cards.slice(0, at).some((b) => overlap(a, b)));
   if (places <= MOST_LARGE && size.width >= 3.5 * LARGE.width) {
     const cards = spread(places, LARGE, size, 0);
-    if (fits(cards)) return { ...size, isLarge: true, cards };
+    if (fits(cards)) return { ...size, size: 'large', cards };
   }
-  for (let extra = 0; ; extra = Math.ceil(1.1 * extra) + SMALL.height) {
-    const cards = spread(places, SMALL, size, extra);
-    if (fits(cards) || extra > 4 * places * SMALL.height)
-      return { width: size.width, height: size.height + extra, isLarge: false, cards };
+  const card = places > MAX_SMALL ? TINY : SMALL;
+  for (let extra = 0; ; extra = Math.ceil(1.1 * extra) + card.height) {
+    const cards = spread(places, card, size, extra);
+    if (fits(cards) || extra > 4 * places * card.height)
+      return {
+        width: size.width,
+        height: size.height + extra,
+        size: card === TINY ? 'tiny' : 'small',
+        cards,
+      };
   }
 }
+
+/** The height of the map on a narrow screen, where the ring is two columns. */
+export const heightFor = (places: number): number => Math.max(300, places * (places > MAX_SMALL ? 21 : 50));
 
 /** The point just outside a card, in the direction of another point. */
 function borderOf(card: Box, towards: Point): Point {

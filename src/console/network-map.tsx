@@ -5,10 +5,12 @@ import { groupBy } from '../../events/group-by.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import type { Network, Observations, Service, Site } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
-import { type Box, lineBetween, placeLabels, type Ring, ringOf, type Size } from './layout.ts';
+import { type Box, heightFor, lineBetween, placeLabels, type Ring, ringOf, type Size } from './layout.ts';
+import { Badge } from './parts.tsx';
 import { hrefOf } from './place.ts';
 import { isFocused, rankOf, summaryOf } from './service-states.ts';
 import { useSession } from './session.ts';
+import { siteStateOf, uplinkTone, uplinkWord } from './site-states.ts';
 
 const MOST_NETWORKS = 3;
 /** Beyond this many pairs, only those of the selection and those in trouble have labels. */
@@ -86,7 +88,7 @@ function Labels({ ring, ...scene }: Scene & { readonly ring: Ring }) {
     });
 }
 
-function networksOf(site: Site, { services }: Network): readonly string[] {
+function networksOf(site: Site, { services }: Network, most: number): readonly string[] {
   const own = services.filter((one) => endsOf(one).includes(site.id));
   const cidrs = own.flatMap(({ target_peer_id, routes }) =>
     routes.map((route) =>
@@ -96,9 +98,7 @@ function networksOf(site: Site, { services }: Network): readonly string[] {
   const networks = [...new Set(cidrs)];
   // The answer has only the first routes of each service.
   const isPartial = own.some((one) => one.routes.length < one.route_count);
-  return networks.length > (isPartial ? 0 : MOST_NETWORKS)
-    ? [...networks.slice(0, MOST_NETWORKS - 1), 'and more']
-    : networks;
+  return networks.length > (isPartial ? 0 : most) ? [...networks.slice(0, most - 1), 'and more'] : networks;
 }
 
 function SiteCard({
@@ -110,23 +110,35 @@ function SiteCard({
   const link = useFocusLink();
   const box = ring.cards[site.place];
   if (box === undefined) return null;
-  const state = site.member === false ? 'removed' : (observations.get(site.id)?.state ?? 'unknown');
-  const networks = networksOf(site, network);
+  const { state, uplinks, note, text } = siteStateOf(site, observations);
+  const networks = networksOf(site, network, uplinks.length > 0 ? MOST_NETWORKS - 1 : MOST_NETWORKS);
+  const isLarge = ring.size === 'large';
+  const title = site.reach ? `${site.name}: limited, ${reachText(site.reach)}` : site.name;
   return (
     <a
-      class="site"
+      class={`site ${ring.size}`}
       style={styleOf(box)}
       data-tone={state}
-      title={site.reach ? `${site.name}: limited, ${reachText(site.reach)}` : site.name}
+      title={text ? `${title}; ${text}` : title}
       {...link(site.id)}
     >
-      <span class="name">{shortened(site.name, ring.isLarge ? 18 : 12)}</span>
-      <span>
-        <b class={state === 'up' ? 'unseen' : undefined}> {state} </b>
-        {(ring.isLarge || state === 'up') &&
-          (ring.isLarge ? site.address : site.address?.replace(/:\d+$/, ''))}
+      <span class="name">{shortened(site.name, isLarge ? 18 : 12)}</span>
+      <span class={ring.size === 'tiny' && state === 'up' ? 'unseen' : 'note'}>
+        <b class={state === 'up' ? 'unseen' : undefined}> {isLarge ? state : note} </b>
+        {(isLarge || state === 'up') &&
+          (isLarge && state === 'up' ? site.address : site.address?.replace(/:\d+$/, ''))}
       </span>
-      {ring.isLarge && (
+      {isLarge && (
+        <span class="uplinks">
+          {uplinks.map((uplink) => (
+            <Badge key={uplink.name} tone={uplinkTone(uplink)}>
+              {uplink.name}
+              <i class={uplinkTone(uplink) === 'up' ? 'unseen' : undefined}> {uplinkWord(uplink)} </i>
+            </Badge>
+          ))}
+        </span>
+      )}
+      {isLarge && (
         <span class="networks">
           {networks.map((text) => (
             <code key={text}>{text}</code>
@@ -180,7 +192,7 @@ export function NetworkMap(scene: Scene) {
     return () => observer.disconnect();
   }, []);
   return (
-    <div class="canvas" style={{ '--places': scene.network.places }} ref={canvas}>
+    <div class="canvas" style={{ '--height': `${heightFor(scene.network.places)}px` }} ref={canvas}>
       {room && <Picture room={room} {...scene} />}
     </div>
   );

@@ -1,14 +1,12 @@
 /** The paths over uplinks, as each host has them now. */
-import type { Answer, ItemOf } from '../../cli/answers.ts';
+
+import type { Answer } from '../../cli/answers.ts';
 import { pathRateText, pathText, roundTripText, stateText } from '../../events/text/uplink-text.ts';
 import { Badge, Table, Time } from './parts.tsx';
 import { useLoad, useSession } from './session.ts';
+import { uplinkTone } from './site-states.ts';
 
 type Peer = Pick<Answer<'GET /v1/peers/:id'>, 'id' | 'name' | 'paths'>;
-type Path = ItemOf<NonNullable<Peer['paths']>>;
-
-const toneOf = ({ state, standby }: Path): string =>
-  ({ carrying: standby ? 'warning' : 'up', ready: 'info', down: 'down', unknown: 'unknown' })[state];
 
 /** Nothing for hosts without paths. */
 export function PathTable({
@@ -35,7 +33,7 @@ export function PathTable({
               <b>{pathText(path)}</b>
             </td>
             <td>
-              <Badge tone={toneOf(path)}>{stateText(path)}</Badge> {path.reason}
+              <Badge tone={uplinkTone(path)}>{stateText(path)}</Badge> {path.reason}
             </td>
             <td>
               <Time of={path.since} />

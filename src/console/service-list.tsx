@@ -1,10 +1,12 @@
 /** The services beside the map: a table with the faults first, or the one that is selected. */
+
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import type { Network, Observations, Service } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';
 import { isFocused, rankOf, stateOf } from './service-states.ts';
 import { useSession } from './session.ts';
+import { SiteDetails } from './site-list.tsx';
 
 const MOST_ROWS = 200;
 
@@ -16,22 +18,25 @@ interface Scene {
 const pathOf = (network: Network, service: Service): string =>
   `${siteName(network, service.source_peer_id)} → ${siteName(network, service.target_peer_id)}`;
 
-const Reason = ({ of, observations }: { readonly of: string; readonly observations: Observations }) => (
-  <p class="reason" data-tone={observations.get(of)?.state}>
-    {observations.get(of)?.reason}
-  </p>
-);
+/** The verdict's word for a fault, as in `services list`. An agent before 1.8 sends only the state. */
+const wordOf = (service: Service, observations: Observations): string => {
+  const state = stateOf(service, observations);
+  return state === 'up' ? state : (observations.get(service.id)?.verdict?.status ?? state);
+};
 
 function ServiceDetails({ service, network, observations }: Scene & { readonly service: Service }) {
   const { place, go } = useSession();
   const { routes, route_count } = service;
+  const { state, verdict, reason } = observations.get(service.id) ?? {};
   return (
     <div class="service">
       <div class="heading">
         <span class="muted grow">{pathOf(network, service)}</span>
-        <Badge tone={stateOf(service, observations)} />
+        <Badge tone={stateOf(service, observations)}>{wordOf(service, observations)}</Badge>
       </div>
-      <Reason of={service.id} observations={observations} />
+      <p class="reason" data-tone={state}>
+        {verdict?.text ?? reason}
+      </p>
       <ul class="settings">
         {service.settings.map(({ label, text }) => (
           <li key={label}>
@@ -78,9 +83,14 @@ function ServiceTable({ network, observations }: Scene) {
   const words = search.toLowerCase().split(/\s+/);
   const rows = network.services
     .filter((service) => focus === undefined || isFocused(service, focus))
-    .map((service) => ({ ...service, path: pathOf(network, service), state: stateOf(service, observations) }))
-    .filter(({ name, path, state }) =>
-      words.every((word) => `${name} ${path} ${state}`.toLowerCase().includes(word)),
+    .map((service) => ({
+      ...service,
+      path: pathOf(network, service),
+      state: stateOf(service, observations),
+      word: wordOf(service, observations),
+    }))
+    .filter(({ name, path, state, word }) =>
+      words.every((one) => `${name} ${path} ${state} ${word}`.toLowerCase().includes(one)),
     )
     .sort(
       (a, b) => rankOf(a.state) - rankOf(b.state) || a.name.localeCompare(b.name, 'en', { numeric: true }),
@@ -96,7 +106,7 @@ function ServiceTable({ network, observations }: Scene) {
       />
       {rows.length > 0 ? (
         <Table columns={['Service', 'Entry → exit', 'Traffic', 'State']}>
-          {rows.slice(0, MOST_ROWS).map(({ id, name, path, state }) => {
+          {rows.slice(0, MOST_ROWS).map(({ id, name, path, state, word }) => {
             const { reason, bits_per_second: rate } = observations.get(id) ?? {};
             return (
               <tr key={id}>
@@ -106,7 +116,7 @@ function ServiceTable({ network, observations }: Scene) {
                 <td title={path}>{path}</td>
                 <td>{rate ? rateText(rate) : ''}</td>
                 <td title={reason ?? undefined}>
-                  <Badge tone={state} />
+                  <Badge tone={state}>{word}</Badge>
                 </td>
               </tr>
             );
@@ -139,7 +149,7 @@ export function ServiceList(scene: Scene) {
         {selected && <Link to={{ page: 'audit', search: selected.name, kind: 'all' }}>History</Link>}
         {focus && <Link to={{ focus: undefined, route: undefined }}>Show all</Link>}
       </div>
-      {site && <Reason of={site.id} observations={scene.observations} />}
+      {site && <SiteDetails site={site} observations={scene.observations} />}
       {service ? <ServiceDetails service={service} {...scene} /> : <ServiceTable {...scene} />}
     </section>
   );

@@ -69,6 +69,7 @@ export function Timeline({
   const { api, place, go, pulse, zone } = useSession();
   const { host } = place;
   const [error, setError] = useState<string | undefined>(undefined);
+  const [isOpen, setOpen] = useState(false);
   const length = durationOf(place.span ?? '');
   const end = timeOf(place.end);
   const range = rangeOf(place);
@@ -124,7 +125,7 @@ export function Timeline({
     );
 
   return (
-    <section class="timeline" aria-label="Timeline">
+    <section class={isOpen || place.from ? 'timeline' : 'timeline folded'} aria-label="Timeline">
       <div class="controls">
         <div class="joined">
           <button
@@ -147,6 +148,9 @@ export function Timeline({
           </button>
         </div>
         <TimeField mark="at" label="Time" time={at} onError={setError} />
+        <button type="button" class="fold" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+          {isOpen ? 'Less' : 'More'}
+        </button>
         <button type="button" aria-pressed={Boolean(place.from)} onClick={compare}>
           Compare
         </button>

@@ -3,7 +3,7 @@
 import { shellWord } from '../../cli/output/shell-word.ts';
 import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
 import { isDefault, SETTINGS } from '../../events/service-settings.ts';
-import type { Change } from './answers.ts';
+import type { Change, Site } from './answers.ts';
 
 function flag(name: string, value: unknown): string {
   if (typeof value === 'boolean') return value ? `--${name}` : `--no-${name}`;
@@ -57,9 +57,19 @@ function undoRoute(change: Change, all: readonly Change[]): readonly string[] {
   );
 }
 
-function undoPeer(change: Change): readonly string[] {
-  const [was, is] = [change.before, change.after].map((row) => row?.membership === 'member');
-  if (is && !was) return ['peers delete', shellWord(change.id)];
+const isMember = (row: Change['after']): boolean => row?.membership === 'member';
+const joins = ({ before, after }: Change): boolean => isMember(after) && !isMember(before);
+
+/** The member whose log has the changes. Only a limited one has a reach. */
+type Host = Pick<Site, 'id' | 'reach'>;
+
+/** The peers that came with the host's own bootstrap or join are its cluster, and deleting them undoes nothing. */
+const mayDeletePeers = (all: readonly Change[], host: Host): boolean =>
+  host.reach === undefined && !all.some((one) => one.id === host.id && joins(one));
+
+function undoPeer(change: Change, all: readonly Change[], host: Host): readonly string[] {
+  const [was, is] = [change.before, change.after].map(isMember);
+  if (is && !was) return mayDeletePeers(all, host) ? ['peers delete', shellWord(change.id)] : [];
   if (was && !is) return ['peers add', shellWord(String(change.before?.address))];
   return is
     ? update(
@@ -80,15 +90,18 @@ function undoPeer(change: Change): readonly string[] {
 const undoCredential = ({ id, kind, after }: Change): readonly string[] =>
   kind === 'added' && !after?.revoked ? ['credentials revoke', shellWord(id)] : [];
 
-const UNDO: Readonly<Record<string, typeof undoRoute>> = {
+const UNDO: Readonly<Record<string, typeof undoPeer>> = {
   services: undoService,
   routes: undoRoute,
   peers: undoPeer,
   credentials: undoCredential,
 };
 
-/** Undefined where no command undoes the change, such as a revocation. @param all the changes of the same difference */
-export function undoCommand(change: Change, all: readonly Change[]): string | undefined {
-  const words = UNDO[change.resource]?.(change, all) ?? [];
+/**
+ * Undefined where no command undoes the change, such as a revocation.
+ * @param all the changes of the same difference
+ */
+export function undoCommand(change: Change, all: readonly Change[], host: Host): string | undefined {
+  const words = UNDO[change.resource]?.(change, all, host) ?? [];
   return words.length === 0 ? undefined : ['arctic', ...words].join(' ');
 }

@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { LateChanges } from './events.ts';
 import { listOf, Nullable, strict, Time } from './fields.ts';
+import { UplinkHealth } from './paths.ts';
 import { ChoiceFields, Route } from './routes.ts';
 import { Verdict } from './verdict.ts';
 
@@ -149,6 +150,11 @@ export const TimelineObservations = Type.Object(
           ),
           reason: Nullable(Type.String()),
           verdict: Type.Optional(Verdict),
+          uplinks: Type.Optional(
+            Type.Array(UplinkHealth, {
+              description: 'Of a peer that has uplinks. The past has them from the recorded conditions.',
+            }),
+          ),
           bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
         },
         strict,

@@ -25,7 +25,8 @@ export const KINDS: readonly Kind[] = ['change', 'drift', 'repair', 'fault', 'ot
 export function kindOf(type: string): Kind {
   if (type === 'drift.found' || type === 'drift.traffic_began') return 'drift';
   if (type === 'condition.began') return 'fault';
-  if (type === 'condition.ended' || type === 'drift.traffic_ended') return 'repair';
+  // A condition also ends when a graver one replaces it, so `condition.ended` proves no repair.
+  if (type === 'drift.traffic_ended') return 'repair';
   if (type === 'flapping.started' || type === 'flapping.summarised') return 'fault';
   if (/\.(repaired|reachable|resumed|tunnel_up|path_restored|standby_ended)$/.test(type)) return 'repair';
   if (

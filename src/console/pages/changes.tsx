@@ -1,6 +1,6 @@
 import { shellWord } from '../../../cli/output/shell-word.ts';
 import { lateLines } from '../../../events/text/late-text.ts';
-import type { Change } from '../answers.ts';
+import type { Change, Network } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { counted } from '../format.ts';
 import { Author, Badge, Copyable, Empty, Link, Pending, Problem, Time } from '../parts.tsx';
@@ -43,7 +43,7 @@ function ChangeCard({ change, undo }: { readonly change: Change; readonly undo: 
   );
 }
 
-export function ChangesPage() {
+export function ChangesPage({ network }: { readonly network: Network }) {
   const { api, place, pulse, zone } = useSession();
   const { from, at, host } = place;
   const { data, error, stale } = useLoad([from, at, host], at ?? pulse.head, async () => {
@@ -59,6 +59,7 @@ export function ChangesPage() {
     return found.from.position > found.to.position ? compare({ from: at, to: from }) : found;
   });
   if (data === undefined) return <Pending error={error} />;
+  const shown = network.sites.find(({ id }) => id === data.peer) ?? { id: data.peer };
   const untilNow = from === undefined || at === undefined;
   return (
     <div class="stack" aria-busy={stale}>
@@ -87,7 +88,7 @@ export function ChangesPage() {
       )}
       <ul class="stack">
         {data.changes.map((change) => (
-          <ChangeCard key={change.id} change={change} undo={undoCommand(change, data.changes)} />
+          <ChangeCard key={change.id} change={change} undo={undoCommand(change, data.changes, shown)} />
         ))}
       </ul>
       {data.total > data.changes.length && (

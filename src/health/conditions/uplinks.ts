@@ -1,8 +1,22 @@
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, UplinkFacts } from '../facts.ts';
 
-const labelOf = ({ name, peer, isLocal }: UplinkFacts): string =>
-  isLocal ? name : `${name} of peer ${peer}`;
+/** The log keeps it as the key of a condition, so it never changes. */
+export const uplinkSubject = ({
+  name,
+  peer,
+  isLocal,
+}: Pick<UplinkFacts, 'name' | 'peer' | 'isLocal'>): string => (isLocal ? name : `${name} of peer ${peer}`);
+
+/** By the code of a condition: the state of its uplink. */
+export const UPLINK_STATES: Readonly<Record<string, UplinkFacts['state']>> = {
+  'uplink-missing': 'down',
+  'uplink-ignored': 'unknown',
+  'uplink-down': 'down',
+  'uplink-standby-down': 'down',
+  'uplink-standby-in-use': 'carrying',
+};
+
 const isMissing = ({ reason_code }: UplinkFacts): boolean => reason_code === 'no_interface';
 const isDown = (one: UplinkFacts): boolean => one.state === 'down' && !isMissing(one);
 
@@ -14,7 +28,7 @@ const checkLine = ({ isLocal }: UplinkFacts): string =>
 const each =
   (holds: (one: UplinkFacts) => boolean, tell: (one: UplinkFacts, label: string) => Instance) =>
   ({ uplinks }: Facts) =>
-    uplinks?.filter(holds).map((one) => ({ subject: labelOf(one), ...tell(one, labelOf(one)) }));
+    uplinks?.filter(holds).map((one) => ({ subject: uplinkSubject(one), ...tell(one, uplinkSubject(one)) }));
 
 const common = { severity: 'warning', area: 'peers', symptoms: [], dependsOn: [] } as const;
 

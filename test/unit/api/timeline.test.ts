@@ -14,6 +14,7 @@ const home = createHome();
 t.teardown(() => home.remove());
 const { client_id, client_secret } = await agent.bootstrap();
 const admin = await agent.token(client_id, client_secret);
+const alone = agent.log.head;
 const paris = agent.admit('paris');
 const get = (path: string, token = admin) => agent.send('GET', `/v1/timeline${path}`, { token });
 
@@ -79,6 +80,19 @@ t.test('each scope sees its own resources, and none sees a secret', async (t) =>
   }
 });
 
+t.test('no command deletes the host itself, or the cluster that it joined', async (t) => {
+  const undos = async (from: number, host: Parameters<typeof undoCommand>[2]) => {
+    const changes: Change[] = (await get(`/difference?from=${from}`)).body.changes;
+    return changes
+      .filter(({ resource }) => resource === 'peers')
+      .map((one) => undoCommand(one, changes, host));
+  };
+  const id = agent.log.origin;
+  t.strictSame(new Set(await undos(0, { id })), new Set([undefined]));
+  t.strictSame(await undos(alone, { id }), [`arctic peers delete ${paris}`]);
+  t.strictSame(await undos(alone, { id, reach: [] }), [undefined], 'a limited member deletes no peer');
+});
+
 t.test('pages, and bad questions', async (t) => {
   for (const order of ['asc', 'desc']) {
     const { events, next_cursor } = (await get(`/events?order=${order}&limit=3`)).body;
@@ -136,7 +150,8 @@ t.test('the command to copy undoes its change', async (t) => {
     const [before, from] = [await state(), agent.log.head];
     await type(`arctic ${line}`);
     const changes: Change[] = (await get(`/difference?from=${from}`)).body.changes;
-    for (const change of changes) await type(undoCommand(change, changes) ?? 'no command');
+    for (const change of changes)
+      await type(undoCommand(change, changes, { id: agent.log.origin }) ?? 'no command');
     t.equal(await state(), before, line);
     t.same([...new Set(changes.map(({ by }) => by?.actor))], ['first-admin']);
     t.ok(

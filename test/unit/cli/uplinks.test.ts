@@ -76,7 +76,7 @@ t.test('uplinks are declared, refused, exported, rolled back and counted', async
   const token = await agent.token(client_id, client_secret);
   const undoneSince = async (from: number) => {
     const { changes } = (await agent.send('GET', `/v1/timeline/difference?from=${from}`, { token })).body;
-    return undoCommand(changes[0], changes)?.replace(/^.*? --/, '--');
+    return undoCommand(changes[0], changes, { id: '' })?.replace(/^.*? --/, '--');
   };
   const declaredAt = agent.log.head;
   await good(`${update} --uplinks= --standby-uplinks=`);
